@@ -9,7 +9,7 @@ use futures::{StreamExt as _, TryStreamExt as _, stream};
 use reqwest::Client as Http;
 use testbed::fake_pods::{self, FakePod, simulated_ip};
 
-use crate::controller::Controller;
+use crate::controller::{Controller, Settings};
 use crate::cpu::Cpu;
 use crate::receivers::Receivers;
 use crate::replicas::Replicas;
@@ -117,6 +117,23 @@ async fn one_of_three(rig: &Rig, sizes: &Sizes, round: u16, report: &mut Report)
     Ok(rate / bare)
 }
 
+/// One burst in `section`, for a comparison: pushes per second, and the controller's CPU time per delivery.
+pub(crate) async fn with_settings(
+    rig: &Rig,
+    sizes: &Sizes,
+    section: &str,
+    round: u16,
+    settings: Settings,
+) -> Result<(f64, f64)> {
+    let mut pods = Waiting::all(rig, sizes, section, ADDRESSES, round).await?;
+    let controller = Controller::start_with(rig, format!("bench-{section}-{round}"), section, settings).await?;
+    let arrived = pods.receivers.collect(sizes.burst.into(), LIMIT).await?;
+    let cpu = controller.cpu_ms()? / f64::from(sizes.burst);
+    controller.stop().await?;
+    pods.run(rig).await?;
+    Ok((rate(&arrived)?.0, cpu))
+}
+
 /// Pushes per second between the first and the last, and the time of the last.
 fn rate(arrived: &HashMap<IpAddr, Instant>) -> Result<(f64, Instant)> {
     let first = *arrived.values().min().context("no push")?;
@@ -137,7 +154,8 @@ impl Waiting {
         let name = |n: u16| format!("pod-{round}-{n}");
         let pods: Vec<_> = (0..sizes.burst).map(|n| FakePod::asking_for(section, &name(n), section)).collect();
         fake_pods::for_all(&pods, |_, pod| fake_pods::create_pending(&rig.client, pod)).await?;
-        let waiting = Self { receivers: Receivers::new()?, pods, first: addresses + sizes.burst * round };
+        let first = addresses + sizes.burst * round;
+        let waiting = Self { receivers: Receivers::of(rig, &pods, first).await?, pods, first };
         for n in 0..waiting.pods.len() {
             let address = waiting.address(n);
             waiting.receivers.listen(address).await?;

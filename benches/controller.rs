@@ -28,6 +28,8 @@ pub(crate) struct Settings {
     pub(crate) peers: Vec<String>,
     /// TLS for the metrics; unencrypted unless set.
     pub(crate) metrics_tls: Option<MetricsTls>,
+    /// The file with its bindings.
+    pub(crate) bindings: Option<PathBuf>,
 }
 
 #[derive(Clone)]
@@ -73,7 +75,7 @@ impl Controller {
         // JSON is valid YAML.
         let raft_dir = settings.raft_dir.unwrap_or_else(|| rig.bed.directory().join(format!("{user}.raft")));
         let config = json!({
-            "raftDir": raft_dir, "raft": {"peers": settings.peers},
+            "raftDir": raft_dir, "raft": {"peers": settings.peers}, "bindings": {"path": settings.bindings},
             "vault": {"addr": rig.bed.vault()?.address(), "token": rig.token},
             "kubernetes": {"watchNamespace": namespaces, "serviceNamespace": "default", "service": "kubernetes"},
             "prometheus": {"address": metrics, "tls": tls}, "health": {"address": health},

@@ -48,10 +48,10 @@ pub(crate) async fn measure(rig: &Rig, controller: &Controller, sizes: &Sizes, r
 /// The same for pods in the namespace `section`, with any controller. `block` gives them their own names and addresses.
 pub(crate) async fn latencies(rig: &Rig, section: &str, block: u16, sizes: &Sizes) -> Result<Latencies> {
     let address = |number: u16| address(block * BLOCK + number);
-    let mut receivers = Receivers::new()?;
     let pods: Vec<_> =
         (0..sizes.deliveries).map(|n| FakePod::asking_for(section, &format!("pod-{block}-{n}"), section)).collect();
     fake_pods::for_all(&pods, |_, pod| fake_pods::create_pending(&rig.client, pod)).await?;
+    let mut receivers = Receivers::of(rig, &pods, ADDRESSES + block * BLOCK).await?;
     for number in 0..sizes.deliveries {
         receivers.listen(address(number)).await?;
     }

@@ -2,8 +2,8 @@
 //!
 //! Prints a table and writes `target/bench.json`. All sections of a run share one testbed. Options: `--small` uses a
 //! tenth of the pods, `--full` includes ten idle minutes, `--million` adds a million deliveries to the ledger. To run a
-//! single section: `--burst`, `--ledger`, `--replicas`, `--memory` (with many pods) or `--operators` (metrics pages and
-//! rejected clients).
+//! single section: `--burst`, `--ledger`, `--replicas`, `--trust`, `--memory` (with many pods) or `--operators`
+//! (metrics pages and rejected clients).
 
 mod burst;
 mod certificates;
@@ -22,6 +22,7 @@ mod replicas;
 mod report;
 mod rig;
 mod sizes;
+mod trust;
 
 use anyhow::Result;
 
@@ -60,6 +61,9 @@ async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Result<()> {
     if sizes.operators_alone {
         return operators::measure(rig, sizes, report).await;
     }
+    if sizes.trust_alone {
+        return trust::measure(rig, sizes, report).await;
+    }
     if sizes.memory_alone {
         return memory::measure(rig, sizes, report).await;
     }
@@ -79,15 +83,18 @@ async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Result<()> {
     replicas::measure(rig, sizes, report).await?;
     operators::measure(rig, sizes, report).await?;
     quiet.finish(rig, sizes, report).await?;
-    memory_apart(sizes, report).await?;
+    // Otherwise its servers would take CPU time from the next sections.
+    rig.bed.stop().await;
+    apart(async |rig| memory::measure(rig, sizes, report).await).await?;
+    apart(async |rig| trust::measure(rig, sizes, report).await).await?;
     kind::images(report);
     kind::take_over(report)
 }
 
-/// In a cluster of its own, because pods of other sections would count as the controller's memory.
-async fn memory_apart(sizes: &Sizes, report: &mut Report) -> Result<()> {
+/// In a cluster of its own, without the pods of other sections.
+async fn apart(measure: impl AsyncFnOnce(&Rig) -> Result<()>) -> Result<()> {
     let rig = Rig::start().await?;
-    let measured = memory::measure(&rig, sizes, report).await;
+    let measured = measure(&rig).await;
     rig.bed.stop().await;
     measured
 }

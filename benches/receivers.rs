@@ -11,7 +11,8 @@ use anyhow::{Context as _, Result, bail, ensure};
 use rustls::ServerConfig;
 use rustls::crypto::ring;
 use rustls::pki_types::PrivateKeyDer;
-use rustls::server::NoServerSessionStorage;
+use rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
+use testbed::fake_pods::{self, FakePod, simulated_ip};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::mpsc;
@@ -19,6 +20,9 @@ use tokio::task::JoinSet;
 use tokio::time::timeout;
 use tokio_rustls::TlsAcceptor;
 use wire::limits;
+
+use crate::rig::Rig;
+use crate::trust;
 
 /// The size of the queue of results: more than any section has pods.
 const ARRIVALS: usize = 8_192;
@@ -30,6 +34,8 @@ pub(crate) struct Arrival {
 
 pub(crate) struct Receivers {
     tls: TlsAcceptor,
+    /// The tokens of pods that authenticate.
+    tokens: HashMap<IpAddr, Arc<str>>,
     tell: mpsc::Sender<Arrival>,
     arrivals: mpsc::Receiver<Arrival>,
 }
@@ -37,18 +43,33 @@ pub(crate) struct Receivers {
 impl Receivers {
     pub(crate) fn new() -> Result<Self> {
         let (tell, arrivals) = mpsc::channel(ARRIVALS);
-        Ok(Self { tls: acceptor()?, tell, arrivals })
+        Ok(Self { tls: acceptor(None)?, tokens: HashMap::new(), tell, arrivals })
+    }
+
+    /// Receivers for `pods`, whose addresses follow `first`. In the section of proofs, they verify the controller and
+    /// show their tokens.
+    pub(crate) async fn of(rig: &Rig, pods: &[FakePod], first: u16) -> Result<Self> {
+        if pods.iter().all(|pod| pod.namespace != trust::SECTION) {
+            return Self::new();
+        }
+        let scope = tls::Scope { namespace: "default".into(), service: "kubernetes".into(), cluster: String::new() };
+        let (cas, audience) =
+            (tls::ClusterIdentity::derive(&scope, &rig.token.as_str().into(), None)?.cas(), scope.audience());
+        let tokens = fake_pods::for_all(pods, |_, pod| fake_pods::token(&rig.client, pod, &audience)).await?;
+        let tokens = (first..).map(simulated_ip).zip(tokens.into_iter().map(Arc::from)).collect();
+        Ok(Self { tls: acceptor(Some(&cas))?, tokens, ..Self::new()? })
     }
 
     /// Listens on a pod's address until a push was accepted.
     pub(crate) async fn listen(&self, ip: IpAddr) -> Result<()> {
         let listener = TcpListener::bind((ip, limits::PORT)).await.with_context(|| format!("cannot listen on {ip}"))?;
         let (tls, tell) = (self.tls.clone(), self.tell.clone());
+        let token = self.tokens.get(&ip).cloned();
         tokio::spawn(async move {
             let mut connections = JoinSet::new();
             loop {
                 tokio::select! {
-                    Ok((stream, _)) = listener.accept() => drop(connections.spawn(serve(tls.clone(), stream))),
+                    Ok((stream, _)) = listener.accept() => drop(connections.spawn(serve(tls.clone(), token.clone(), stream))),
                     // A broken connection, or one without a push, leaves it waiting, as with our init container.
                     Some(Ok(Ok(at))) = connections.join_next() => {
                         let _ = tell.send(Arrival { ip, at }).await;
@@ -76,23 +97,40 @@ impl Receivers {
     }
 }
 
-fn acceptor() -> Result<TlsAcceptor> {
+fn acceptor(controller_cas: Option<&str>) -> Result<TlsAcceptor> {
+    let verifier = match controller_cas {
+        Some(pem) => {
+            let cas = tls::pem::certificates(pem.as_bytes()).map_err(anyhow::Error::msg)?;
+            WebPkiClientVerifier::builder(tls::pem::roots(cas).map_err(anyhow::Error::msg)?.into()).build()?
+        }
+        None => WebPkiClientVerifier::no_client_auth(),
+    };
     let key = rcgen::KeyPair::generate()?;
     let certificate = rcgen::CertificateParams::new(vec!["simulated".to_owned()])?.self_signed(&key)?;
     let private = PrivateKeyDer::try_from(key.serialize_der()).map_err(anyhow::Error::msg)?;
     let mut config = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()))
         .with_safe_default_protocol_versions()?
-        .with_no_client_auth()
+        .with_client_cert_verifier(verifier)
         .with_single_cert(vec![certificate.der().clone()], private)?;
+    config.alpn_protocols.extend(controller_cas.map(|_| wire::proof::PROTOCOL.into()));
     config.session_storage = Arc::new(NoServerSessionStorage {});
     config.send_tls13_tickets = 0;
     Ok(TlsAcceptor::from(Arc::new(config)))
 }
 
 /// Handles one connection. Returns when its POST was complete.
-async fn serve(tls: TlsAcceptor, stream: TcpStream) -> Result<Instant> {
+async fn serve(tls: TlsAcceptor, token: Option<Arc<str>>, stream: TcpStream) -> Result<Instant> {
     let mut stream = tls.accept(stream).await?;
     let mut request = Vec::with_capacity(1_024);
+    if let Some(token) = token {
+        while !request.ends_with(b"\r\n\r\n") {
+            ensure!(stream.read_buf(&mut request).await? > 0, "the sender went");
+        }
+        request.clear();
+        stream
+            .write_all(format!("HTTP/1.1 200 OK\r\nContent-Length: {}\r\n\r\n{token}", token.len()).as_bytes())
+            .await?;
+    }
     let body = loop {
         ensure!(stream.read_buf(&mut request).await? > 0, "the sender went");
         if let Some(body) = complete(&request)? {

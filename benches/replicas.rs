@@ -49,6 +49,7 @@ impl Replicas {
         let mut controllers = Vec::new();
         for (n, ip) in addresses().enumerate() {
             let settings = Settings {
+                bindings: None,
                 raft_dir: Some(rig.bed.directory().join(format!("{user}-{n}.raft"))),
                 peers: peers.clone(),
                 metrics_tls: tls.cloned(),

@@ -7,8 +7,8 @@ use kube::Client;
 use testbed::{ControlPlaneOptions, ControllerPolicy, Testbed, TokenRole, fake_pods};
 
 /// Each section has its own namespace, and an AppRole of that name.
-pub(crate) const SECTIONS: [&str; 8] =
-    ["tokens", "random", "burst", "pending", "failover", "random3", "burst3", "operators"];
+pub(crate) const SECTIONS: [&str; 9] =
+    ["tokens", "random", "burst", "pending", "failover", "random3", "burst3", "operators", "proven"];
 
 pub(crate) struct Rig {
     pub(crate) bed: Testbed,

@@ -25,6 +25,7 @@ pub(crate) struct Sizes {
     pub(crate) memory_alone: bool,
     /// Only metrics pages and rejected clients.
     pub(crate) operators_alone: bool,
+    pub(crate) trust_alone: bool,
 }
 
 const TEN_MINUTES: Duration = Duration::from_secs(600);
@@ -43,6 +44,7 @@ impl Sizes {
             replicas_alone: false,
             memory_alone: false,
             operators_alone: false,
+            trust_alone: false,
             ledger_alone: false,
             million: false,
         };
@@ -60,6 +62,7 @@ impl Sizes {
                 "--replicas" => sizes.replicas_alone = true,
                 "--memory" => sizes.memory_alone = true,
                 "--operators" => sizes.operators_alone = true,
+                "--trust" => sizes.trust_alone = true,
                 "--small" => {
                     sizes.deliveries /= 10;
                     sizes.burst /= 10;
@@ -71,7 +74,7 @@ impl Sizes {
                 }
                 other => bail!(
                     "unknown argument {other}; known are --full, --small, --burst, --ledger, --million, --replicas, \
-                     --memory and --operators"
+                     --memory, --trust and --operators"
                 ),
             }
         }

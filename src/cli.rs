@@ -127,6 +127,11 @@ pub enum Command {
         #[arg(long, value_name = "FORMAT", default_value = "text", value_parser = one_of(&Output::ALL))]
         output: Output,
     },
+    /// Print the ConfigMap with which pods verify the controller. Only needed if the controller may not write it.
+    ///
+    /// Asks the controller in this container.
+    #[command(after_help = EXIT_CODES)]
+    Ca,
     /// Print the manifests that install the controller, its monitoring, or a sample application.
     ///
     /// Needs neither a cluster nor Vault. Rejects flags that have no effect.

@@ -1,5 +1,4 @@
-# Required: the pods to serve. A namespace, or "~" and a regular expression, such as "~^team-". Each of these pods may
-# ask for each AppRole in the controller's Vault policy.
+# Required: the pods to serve. A namespace, or "~" and a regular expression, such as "~^team-".
 watchNamespace: ""
 
 vault:
@@ -13,6 +12,10 @@ vault:
 # Which pods may have which AppRoles: docs/bindings.md. Changes apply without a restart. If empty, each pod that is served
 # may have each AppRole in the controller's Vault policy.
 bindings: []
+
+# Opens port 45680, at which running pods ask for another secret_id: docs/keep.md.
+calls:
+  enabled: false
 
 # Keys of docs/configuration.md below `vault`, `bindings`, `raft`, `prometheus.tls`, `log` and `limits`. They override
 # the chart's own.

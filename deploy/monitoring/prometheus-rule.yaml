@@ -327,6 +327,14 @@ spec:
             description: Vault did not know a wrapping token that was still valid. Another client may have a secret_id of that AppRole. First rule out that the pod's VAULT_ADDR points to another Vault, and that a standby lags. The Event WrappingTokenUsedByAnother names the pod.
             runbook_url: docs/runbooks.md#kubernetesvaultwrappingtokenusedbyanother
             summary: Another client may have used a wrapping token.
+        - alert: KubernetesVaultPodImpostor
+          expr: sum by (namespace, job) (increase(kubernetesvault_incidents_total{kind="pod_impostor"}[1h])) > 0
+          labels:
+            severity: warning
+          annotations:
+            description: Another pod keeps answering at the address of a pod that waits for its secret_id. It got nothing. The Event PodImpostor names the pod that waits, and the log of the leader names the other one.
+            runbook_url: docs/runbooks.md#kubernetesvaultpodimpostor
+            summary: A pod answers at the address of another pod.
         - alert: KubernetesVaultSecretIdsLeftToExpire
           expr: |
             sum by (namespace, job) (increase(kubernetesvault_secret_ids_neutralised_total{how="left_to_expire"}[1h]))

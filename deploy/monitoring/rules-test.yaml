@@ -1250,6 +1250,34 @@ tests:
       - alertname: KubernetesVaultWrappingTokenUsedByAnother
         eval_time: 30m
         exp_alerts: []
+  - name: 'KubernetesVaultPodImpostor fires: one incident is enough'
+    interval: 1m
+    input_series:
+      - series: 'kubernetesvault_incidents_total{namespace="vault",job="kubernetes-vault",instance="a",kind="pod_impostor"}'
+        values: '0 0 1x60'
+    alert_rule_test:
+      - alertname: KubernetesVaultPodImpostor
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels:
+              severity: warning
+              namespace: vault
+              job: kubernetes-vault
+            exp_annotations:
+              summary: 'A pod answers at the address of another pod.'
+              description: 'Another pod keeps answering at the address of a pod that waits for its secret_id. It got nothing. The Event PodImpostor names the pod that waits, and the log of the leader names the other one.'
+              runbook_url: 'docs/runbooks.md#kubernetesvaultpodimpostor'
+  - name: 'KubernetesVaultPodImpostor does not fire: other incidents do not count'
+    interval: 1m
+    input_series:
+      - series: 'kubernetesvault_incidents_total{namespace="vault",job="kubernetes-vault",instance="a",kind="pod_impostor"}'
+        values: '0x120'
+      - series: 'kubernetesvault_incidents_total{namespace="vault",job="kubernetes-vault",instance="a",kind="answer_lost"}'
+        values: '0+1x60'
+    alert_rule_test:
+      - alertname: KubernetesVaultPodImpostor
+        eval_time: 30m
+        exp_alerts: []
   - name: 'KubernetesVaultSecretIdsLeftToExpire fires: one secret_id is left every two minutes'
     interval: 1m
     input_series:

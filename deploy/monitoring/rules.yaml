@@ -404,6 +404,16 @@ groups:
           description: Vault did not know a wrapping token that was still valid. Another client may have a secret_id of that AppRole. First rule out that the pod's VAULT_ADDR points to another Vault, and that a standby lags. The Event WrappingTokenUsedByAnother names the pod.
           runbook_url: docs/runbooks.md#kubernetesvaultwrappingtokenusedbyanother
 
+      - alert: KubernetesVaultPodImpostor
+        # The controller has read the pod again before it counts this, so one incident is enough.
+        expr: sum by (namespace, job) (increase(kubernetesvault_incidents_total{kind="pod_impostor"}[1h])) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: A pod answers at the address of another pod.
+          description: Another pod keeps answering at the address of a pod that waits for its secret_id. It got nothing. The Event PodImpostor names the pod that waits, and the log of the leader names the other one.
+          runbook_url: docs/runbooks.md#kubernetesvaultpodimpostor
+
       - alert: KubernetesVaultSecretIdsLeftToExpire
         # A failure of the leader or Vault leaves a few. Their wrapping tokens expire within wrappingTTL.
         expr: |

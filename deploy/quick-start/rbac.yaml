@@ -14,6 +14,11 @@ rules:
   - apiGroups: [events.k8s.io]
     resources: [events]
     verbs: [create, patch]
+  # Only this ConfigMap, with which pods verify the controller.
+  - apiGroups: [""]
+    resources: [configmaps]
+    resourceNames: [kubernetes-vault-ca]
+    verbs: [create, patch, list]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding

@@ -150,7 +150,7 @@ if [ -f "$here/../Chart.yaml" ]; then
   chart=$(cd "$here/.." && pwd)
   what="the controller"
   create="create namespace kubernetes-vault"
-  install="helm install kubernetes-vault $chart -n kubernetes-vault --set watchNamespace=default"
+  install="helm install kubernetes-vault $chart -n kubernetes-vault --values $chart/cases/sample.yaml"
   [ -z "$own_ca" ] || install="$install --set-file vault.caCert=${VAULT_CACERT:-vault-ca.crt}"
   [ -z "${VAULT_NAMESPACE:-}" ] || install="$install --set config.vault.namespace=$VAULT_NAMESPACE"
   sample="kubectl apply -f $chart/examples/sample-app.yaml"

@@ -14,9 +14,11 @@ use rustls::crypto::ring;
 use rustls::pki_types::{PrivateKeyDer, PrivatePkcs8KeyDer};
 use rustls::server::NoServerSessionStorage;
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
+use rustls::version::TLS13;
 
 use crate::clock;
 use crate::exit::{Cause, Failure};
+use crate::identity_volume::IdentityVolume;
 
 /// The clocks of the node and the controller may differ, and a certificate that is not valid yet is rejected.
 const BACKDATED_SECS: i64 = 300;
@@ -27,21 +29,34 @@ const LIFETIME_MIN: SignedDuration = SignedDuration::from_mins(1);
 /// A TIMEOUT of centuries would make a date that X.509 cannot represent.
 const LIFETIME_MAX: SignedDuration = SignedDuration::from_hours(10 * 366 * 24);
 
-pub(crate) fn server(timeout: SignedDuration) -> Result<Arc<ServerConfig>, Failure> {
-    let failed = |what: &str, e: &dyn std::fmt::Display| {
-        Failure::new(Cause::Internal, format!("Cannot make a certificate ({what}): {e}."))
-    };
+fn failed(what: &str, e: &dyn std::fmt::Display) -> Failure {
+    Failure::new(Cause::Internal, format!("Cannot make a certificate ({what}): {e}."))
+}
+
+pub(crate) fn create(timeout: SignedDuration) -> Result<Arc<SingleCertAndKey>, Failure> {
     let key = KeyPair::generate().map_err(|e| failed("key", &e))?;
     let certificate = params(timeout, own_addresses()).self_signed(&key).map_err(|e| failed("signature", &e))?;
     let der = PrivateKeyDer::from(PrivatePkcs8KeyDer::from(key.serialize_der()));
     let signer = ring::sign::any_ecdsa_type(&der).map_err(|e| failed("key", &e))?;
     let chain = vec![certificate.der().clone()];
-    let shown = SingleCertAndKey::from(CertifiedKey::new(chain, signer));
-    let mut config = ServerConfig::builder_with_provider(Arc::new(crate::tls::provider()))
-        .with_safe_default_protocol_versions()
-        .map_err(|e| failed("versions", &e))?
-        .with_no_client_auth()
-        .with_cert_resolver(Arc::new(shown));
+    Ok(Arc::new(SingleCertAndKey::from(CertifiedKey::new(chain, signer))))
+}
+
+/// The TLS configuration for one connection. With `identity`, only the controller can complete a handshake.
+pub(crate) fn server(
+    certificate: Arc<SingleCertAndKey>,
+    identity: Option<&IdentityVolume>,
+) -> Result<Arc<ServerConfig>, Failure> {
+    let versions = if identity.is_some() { &[&TLS13] } else { rustls::DEFAULT_VERSIONS };
+    let builder = ServerConfig::builder_with_provider(Arc::new(crate::tls::provider()))
+        .with_protocol_versions(versions)
+        .map_err(|e| failed("versions", &e))?;
+    let builder = match identity {
+        Some(identity) => builder.with_client_cert_verifier(identity.verifier()?),
+        None => builder.with_no_client_auth(),
+    };
+    let mut config = builder.with_cert_resolver(certificate);
+    config.alpn_protocols.extend(identity.map(|_| wire::proof::PROTOCOL.into()));
     // Each sender connects once or twice, so sessions are not stored.
     config.session_storage = Arc::new(NoServerSessionStorage {});
     config.send_tls13_tickets = 0;
@@ -84,7 +99,7 @@ mod tests {
     #[test]
     fn certificate_is_created_for_any_timeout() {
         for timeout in [SignedDuration::MIN, SignedDuration::ZERO, SignedDuration::from_mins(5), SignedDuration::MAX] {
-            assert!(server(timeout).is_ok(), "{timeout}");
+            assert!(create(timeout).is_ok(), "{timeout}");
         }
     }
 

@@ -3,6 +3,7 @@
 //! Variables are checked in the order of the Go version, so that the same mistake gives the same message.
 
 use std::path::PathBuf;
+use std::time::Duration;
 
 use jiff::SignedDuration;
 use rustls::pki_types::ServerName;
@@ -12,6 +13,7 @@ use zeroize::Zeroizing;
 use crate::endpoint::Endpoint;
 use crate::exit::{Cause, Failure};
 use crate::identity::Identity;
+use crate::identity_volume::IdentityVolume;
 use crate::proxy::Proxies;
 
 const CREDENTIALS_PATH: &str = "/var/run/secrets/boostport.com";
@@ -54,6 +56,14 @@ pub(crate) struct Config {
     /// VAULT_NAMESPACE: overrides the push.
     pub(crate) vault_namespace: Option<String>,
     pub(crate) identity: Identity,
+    /// With it, only an authenticated controller may push.
+    pub(crate) identity_volume: Option<IdentityVolume>,
+    /// CALL_AFTER: when to call the controller, if no push has come.
+    pub(crate) call_after: Option<Duration>,
+    /// BARE_TOKEN: also write the token alone.
+    pub(crate) bare_token: bool,
+    /// REVOKE_TOKEN: `keep` revokes the token when it is stopped.
+    pub(crate) revoke_token: bool,
     pub(crate) proxies: Proxies,
     /// SSL_CERT_FILE: replaces the built-in public roots.
     pub(crate) public_roots: Option<PathBuf>,
@@ -66,6 +76,10 @@ pub(crate) fn debug_wanted(get: impl Fn(&str) -> Option<String>) -> Result<bool,
         Some("error") => Ok(false),
         Some(_) => Err(invalid("Invalid LOG_LEVEL. Valid values are \"debug\" and \"error\".")),
     }
+}
+
+pub(crate) fn credentials_path(get: impl Fn(&str) -> Option<String>) -> PathBuf {
+    value(&get, "CREDENTIALS_PATH").map_or_else(|| PathBuf::from(CREDENTIALS_PATH), PathBuf::from)
 }
 
 impl Config {
@@ -100,16 +114,27 @@ impl Config {
             // Vault will certainly be called at this address, so an unusable proxy is reported now.
             proxies.for_target(&address.endpoint).map_err(|why| invalid(format!("{why}.")))?;
         }
+        let credentials_path = credentials_path(get);
+        let call_after = get("CALL_AFTER").map(|text| call_after(&text)).transpose()?;
+        let identity_volume = IdentityVolume::open(get("IDENTITY_PATH"), &credentials_path)?;
+        if call_after.is_some() && identity_volume.is_none() {
+            return Err(invalid("CALL_AFTER needs the volume at IDENTITY_PATH: see docs/authentication.md."));
+        }
+        let uid = identity_volume.as_ref().map(|volume| volume.pod_uid.clone()).or_else(|| get("POD_UID"));
         Ok(Self {
             role_id: Zeroizing::new(role_id),
-            credentials_path: get("CREDENTIALS_PATH").map_or_else(|| PathBuf::from(CREDENTIALS_PATH), PathBuf::from),
+            credentials_path,
             mode,
             timeout,
             vault_addr,
             server_name,
             vault_cas,
             vault_namespace: get("VAULT_NAMESPACE"),
-            identity: Identity { name: get("POD_NAME"), namespace: get("POD_NAMESPACE"), uid: get("POD_UID") },
+            identity: Identity { name: get("POD_NAME"), namespace: get("POD_NAMESPACE"), uid },
+            identity_volume,
+            call_after,
+            bare_token: flag(get, "BARE_TOKEN", false)?,
+            revoke_token: flag(get, "REVOKE_TOKEN", true)?,
             proxies,
             public_roots: get("SSL_CERT_FILE").map(PathBuf::from),
         })
@@ -156,6 +181,17 @@ fn value(get: &impl Fn(&str) -> Option<String>, name: &str) -> Option<String> {
 
 fn is_true(value: Option<String>) -> bool {
     !value.is_some_and(|value| value.eq_ignore_ascii_case("false"))
+}
+
+/// Stricter than the Go version's variables: `REVOKE_TOKEN=no` must not mean true.
+fn flag(get: impl Fn(&str) -> Option<String>, name: &str, default: bool) -> Result<bool, Failure> {
+    let parsed = get(name).map_or(Ok(default), |value| value.to_ascii_lowercase().parse());
+    parsed.map_err(|_| invalid(format!("Invalid {name}. Valid values are \"true\" and \"false\".")))
+}
+
+fn call_after(text: &str) -> Result<Duration, Failure> {
+    let after = duration::parse(text).map_err(|e| invalid(format!("Invalid CALL_AFTER ({text}): {e}.")))?;
+    Ok(Duration::try_from(after).unwrap_or_default())
 }
 
 fn invalid(what: impl Into<String>) -> Failure {
@@ -256,6 +292,9 @@ mod tests {
         ] {
             assert_eq!(error(&[ROLE, ("TIMEOUT", timeout)]), expected);
         }
+        assert!(error(&[ROLE, ("REVOKE_TOKEN", "no")]).starts_with("Invalid REVOKE_TOKEN"));
+        assert!(error(&[ROLE, ("CALL_AFTER", "10")]).starts_with("Invalid CALL_AFTER"));
+        assert!(error(&[ROLE, ("CALL_AFTER", "10s")]).contains("IDENTITY_PATH"));
         assert!(error(&[ROLE, ("VAULT_ADDR", "vault:8200")]).contains("VAULT_ADDR"));
         assert!(error(&[ROLE, ("VAULT_CACERT", "/nonexistent")]).contains("VAULT_CACERT"));
         assert!(error(&[ROLE, ("VAULT_CACERT", "/proc/self/status")]).contains("no PEM certificate"));

@@ -4,11 +4,12 @@
 //! descriptor, names of temporary files are random, and symbolic links are not followed.
 
 use std::fs::File;
-use std::io::{self, Write as _};
+use std::io::{self, Read as _, Write as _};
 use std::path::Path;
 
 use rustix::fd::OwnedFd;
 use rustix::fs::{AtFlags, Dir, Mode, OFlags, fchmod, openat, renameat, unlinkat};
+use zeroize::Zeroizing;
 
 use crate::exit::{Cause, Failure};
 
@@ -53,6 +54,11 @@ impl Directory {
         self.replace(name, content).map_err(|e| unwritable(&self.path, &format!("{name}: {e}")))
     }
 
+    /// Removes a file, if it exists.
+    pub(crate) fn remove(&self, name: &str) {
+        let _ = unlinkat(&self.fd, name, AtFlags::empty());
+    }
+
     fn replace(&self, name: &str, content: &[u8]) -> io::Result<()> {
         let (mut file, temporary) = self.make_temporary()?;
         let placed = file
@@ -89,6 +95,16 @@ impl Directory {
             }
         }
     }
+}
+
+/// Reads a file of at most `most` bytes. The buffer never grows, so it leaves no copy of a secret.
+pub(crate) fn read_file(path: &Path, most: usize) -> io::Result<Zeroizing<Vec<u8>>> {
+    let mut file = File::open(path)?;
+    let length = usize::try_from(file.metadata()?.len()).ok().filter(|length| *length <= most);
+    let length = length.ok_or_else(|| io::Error::other(format!("it is longer than {most} bytes")))?;
+    let mut content = Zeroizing::new(vec![0; length]);
+    file.read_exact(&mut content)?;
+    Ok(content)
 }
 
 fn unwritable(path: &str, why: &str) -> Failure {

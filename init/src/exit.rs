@@ -9,6 +9,8 @@
 //! | 4 | CREDENTIALS_PATH is not writable |
 //! | 5 | cannot listen on port 50000 |
 //! | 6 | Vault refuses VAULT_ROLE_ID |
+//! | 7 | IDENTITY_PATH cannot be used |
+//! | 8 | `keep` or `ready` finds no token |
 //! | 143 | SIGTERM |
 //!
 //! The termination message never contains a secret: every user who may read the pod can read it.
@@ -33,6 +35,8 @@ pub(crate) enum Cause {
     Directory,
     Listen,
     RoleId,
+    Identity,
+    NoToken,
     Terminated,
 }
 
@@ -45,6 +49,8 @@ impl Cause {
             Self::Directory => 4,
             Self::Listen => 5,
             Self::RoleId => 6,
+            Self::Identity => 7,
+            Self::NoToken => 8,
             // 128 + SIGTERM, as a shell reports it.
             Self::Terminated => 143,
         }
@@ -59,6 +65,8 @@ impl Cause {
             Self::Directory => "directory",
             Self::Listen => "listen",
             Self::RoleId => "role-id",
+            Self::Identity => "identity",
+            Self::NoToken => "no-token",
             Self::Terminated => "terminated",
         }
     }
@@ -80,6 +88,14 @@ impl Cause {
             Self::RoleId => {
                 "Compare VAULT_ROLE_ID with `vault read auth/<mount>/role/<role>/role-id`; the annotation \
                  pod.boostport.com/vault-approle names the role."
+            }
+            Self::Identity => {
+                "Mount a projected volume there, with a serviceAccountToken for the controller and the ConfigMap with its \
+                 ca.crt: see docs/authentication.md."
+            }
+            Self::NoToken => {
+                "Start `keep` after the init container that logs in, with the same volumes. It can replace a token only \
+                 with the volume at IDENTITY_PATH; without it, delete the pod."
             }
             Self::Terminated => "No credentials were written.",
         }

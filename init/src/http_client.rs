@@ -26,7 +26,7 @@ use crate::proxy::Proxy;
 use crate::{body, dns};
 
 /// The time limit for one address. Shorter than the limit of a request, so that the next address is tried.
-const CONNECT_MAX: Duration = Duration::from_secs(3);
+pub(crate) const CONNECT_MAX: Duration = Duration::from_secs(3);
 
 /// The longest answer. Those of Vault have about a kilobyte.
 const ANSWER_BYTES_MAX: usize = 1 << 20;
@@ -90,7 +90,7 @@ pub(crate) struct RequestParts<'a> {
     pub(crate) body: Zeroizing<Vec<u8>>,
 }
 
-trait Stream: AsyncRead + AsyncWrite + Unpin + Send {}
+pub(crate) trait Stream: AsyncRead + AsyncWrite + Unpin + Send {}
 impl<T: AsyncRead + AsyncWrite + Unpin + Send> Stream for T {}
 
 type Sender = SendRequest<Full<Bytes>>;
@@ -285,7 +285,7 @@ async fn tunnel(stream: Box<dyn Stream>, proxy: &Proxy, target: &Endpoint) -> Re
     Ok(Box::new(TokioIo::new(upgraded)))
 }
 
-async fn handshake(stream: Box<dyn Stream>, upgrades: bool) -> Result<Sender, Error> {
+pub(crate) async fn handshake(stream: Box<dyn Stream>, upgrades: bool) -> Result<Sender, Error> {
     let (sender, connection) = http1::Builder::new()
         .max_buf_size(BUFFER_BYTES_MAX)
         .handshake(TokioIo::new(stream))
@@ -307,7 +307,7 @@ fn proxy_header(proxy: &Proxy) -> Option<HeaderValue> {
 }
 
 /// hyper's `Display` omits the cause.
-fn describe(error: &hyper::Error) -> String {
+pub(crate) fn describe(error: &hyper::Error) -> String {
     use std::error::Error as _;
     error.source().map_or_else(|| error.to_string(), |source| format!("{error}: {source}"))
 }

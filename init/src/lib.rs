@@ -3,6 +3,7 @@
 //! It has the push message ([`Push`]), its answers ([`answer`]) and limits ([`limits`]); the parsers for durations
 //! ([`duration`]) and NO_PROXY ([`NoProxy`]); the verification of Vault's certificate ([`verifier`]) and messages
 //! about Vault ([`words`]).
+//! [`proof`] says how both sides authenticate.
 //!
 //! The library does no I/O and reads no clock. Neither `Debug` output nor errors contain a wrapping token.
 #![forbid(unsafe_code)]
@@ -15,6 +16,7 @@ pub mod gojson;
 pub mod limits;
 mod message;
 mod no_proxy;
+pub mod proof;
 #[cfg(feature = "verifier")]
 pub mod verifier;
 pub mod words;

@@ -1,11 +1,14 @@
-//! The init container: waits for one push, writes credentials to a shared volume, and exits.
+//! The init container: waits for one push, writes credentials to a shared volume, and exits. With the argument `keep`
+//! it is a sidecar that keeps the token valid.
 #![forbid(unsafe_code)]
 
 mod body;
+mod call;
 mod cert;
 mod clock;
 mod config;
 mod connections;
+mod controller_verifier;
 mod creation_path;
 mod directory;
 mod dns;
@@ -14,12 +17,15 @@ mod entropy;
 mod exit;
 mod http_client;
 mod identity;
+mod identity_volume;
+mod keep;
 mod log;
 mod proxy;
 mod push_handler;
 mod push_slot;
 mod receive;
 mod tls;
+mod token_file;
 mod vault;
 
 use std::process::ExitCode;
@@ -27,22 +33,29 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rustix::process::{Resource, Rlimit, setrlimit};
-use tokio::signal::unix::{SignalKind, signal};
+use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::time::Instant;
 
-use crate::config::Config;
+use crate::config::{Config, Mode};
 use crate::exit::{Cause, Failure};
+use crate::push_handler::PushHandler;
 
 fn main() -> ExitCode {
-    if std::env::args().nth(1).as_deref() == Some("version") {
-        println!("{}", version());
-        return ExitCode::SUCCESS;
+    let command = std::env::args().nth(1);
+    match command.as_deref() {
+        Some("version") => {
+            println!("{}", version());
+            return ExitCode::SUCCESS;
+        }
+        Some("ready") => return ready(),
+        // The Go version ignores its arguments.
+        _ => {}
     }
     // Memory with secrets must not be written to the node in a core dump. One byte is too small for any file, and if
     // core dumps are piped to a program, Linux honours only this limit. The call fails if a stricter limit is set.
     let least = Rlimit { current: Some(1), maximum: Some(1) };
     let _ = setrlimit(Resource::Core, least);
-    match start() {
+    match start(command.as_deref() == Some("keep")) {
         Ok(()) => ExitCode::SUCCESS,
         Err(failure) => {
             failure.report();
@@ -59,39 +72,75 @@ fn version() -> String {
     format!("Kubernetes-Vault init container {version} ({commit}) built on {date}")
 }
 
-fn start() -> Result<(), Failure> {
+fn variable(name: &str) -> Option<String> {
+    std::env::var_os(name).map(|value| value.to_string_lossy().into_owned())
+}
+
+/// For a readiness probe.
+fn ready() -> ExitCode {
+    let path = config::credentials_path(variable).join(token_file::NAME);
+    if path.exists() {
+        return ExitCode::SUCCESS;
+    }
+    println!("There is no {}. The log of `keep` says why.", path.display());
+    ExitCode::from(Cause::NoToken.code())
+}
+
+fn start(keeps: bool) -> Result<(), Failure> {
     let started = Instant::now();
-    let get = |name: &str| std::env::var_os(name).map(|value| value.to_string_lossy().into_owned());
-    log::set_debug(config::debug_wanted(get)?);
-    let config = Config::read(get)?;
+    log::set_debug(config::debug_wanted(variable)?);
+    let config = Config::read(variable)?;
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()
         .map_err(|e| Failure::new(Cause::Internal, format!("Cannot start: {e}.")))?;
-    runtime.block_on(run(config, started))
+    runtime.block_on(async {
+        let sigterm = signal(SignalKind::terminate())
+            .map_err(|e| Failure::new(Cause::Internal, format!("Cannot listen for signals: {e}.")))?;
+        let directory = directory::Directory::open(&config.credentials_path)?;
+        let handler = Arc::new(PushHandler::new(config, directory));
+        if keeps { keep_token(handler, sigterm).await } else { wait_for_push(handler, sigterm, started).await }
+    })
 }
 
-async fn run(config: Config, started: Instant) -> Result<(), Failure> {
-    let mut sigterm = signal(SignalKind::terminate())
-        .map_err(|e| Failure::new(Cause::Internal, format!("Cannot listen for signals: {e}.")))?;
-    let directory = directory::Directory::open(&config.credentials_path)?;
+async fn keep_token(handler: Arc<PushHandler>, mut sigterm: Signal) -> Result<(), Failure> {
+    if handler.config().mode != Mode::Token {
+        return Err(Failure::new(Cause::Configuration, "`keep` needs a token, so RETRIEVE_TOKEN cannot be false."));
+    }
+    tokio::select! {
+        result = keep::run(&handler) => return result,
+        _ = sigterm.recv() => {}
+    }
+    keep::stop(&handler).await;
+    Ok(())
+}
+
+async fn wait_for_push(handler: Arc<PushHandler>, mut sigterm: Signal, started: Instant) -> Result<(), Failure> {
+    let config = handler.config();
     let timeout = config.timeout;
     // A TIMEOUT beyond the range of the clock means no deadline.
     let wait = Duration::try_from(timeout).unwrap_or(Duration::ZERO);
     let deadline = started.checked_add(wait);
-    let listener = receive::listen()?;
-    let tls = cert::server(timeout)?;
+    let listener = match receive::listen() {
+        Err(failure) if config.call_after.is_some() => {
+            log::debug(&format!("{} Calling the controller instead.", failure.what));
+            None
+        }
+        listener => Some(listener?),
+    };
+    let certificate = cert::create(timeout)?;
     for line in config.overrides() {
         log::debug(&line);
     }
-    log::debug(&format!(
-        "Listening on port {}, waiting {} for the secret_id.",
-        wire::limits::PORT,
-        wire::duration::format(timeout)
-    ));
-    let handler = Arc::new(push_handler::PushHandler::new(config, directory));
+    if listener.is_some() {
+        log::debug(&format!(
+            "Listening on port {}, waiting {} for the secret_id.",
+            wire::limits::PORT,
+            wire::duration::format(timeout)
+        ));
+    }
     tokio::select! {
-        result = receive::serve(listener, tls, handler, deadline) => result,
+        result = receive::serve(listener, certificate, handler, deadline) => result,
         _ = sigterm.recv() => Err(Failure::new(Cause::Terminated, "Terminated while waiting for the secret_id.")),
     }
 }

@@ -11,16 +11,15 @@ use wire::answer::{self, TokenFault, attempt_body, with_remedy};
 use wire::gojson::{self, Value};
 use wire::limits::{LOOKUP_MAX, WORK_MAX};
 use wire::{Push, duration, words};
-use zeroize::Zeroizing;
 
 use crate::config::{Config, Mode};
 use crate::directory::Directory;
 use crate::endpoint::Endpoint;
 use crate::exit::{Cause, Failure};
-use crate::http_client::Client;
 use crate::push_slot::PushResult;
+use crate::token_file::{self, VaultOptions};
 use crate::vault::{self, CallError, Login, SecretId, Vault, VaultError};
-use crate::{clock, creation_path, log, tls};
+use crate::{clock, creation_path, log};
 
 /// Vault's errors for an unknown role_id, in old and new versions.
 const UNKNOWN_ROLE_ID: [&str; 2] = ["invalid role ID", "invalid role_id"];
@@ -115,7 +114,11 @@ impl PushHandler {
             ]);
             return Ok(self.write(bundle, "vault-wrapped-secret-id", &content)?);
         }
-        let mut vault = self.vault(push, bundle)?;
+        let unavailable = |why| PushError::Unavailable(why, None, None);
+        let (endpoint, server_name) = self.config.vault_endpoint(push).map_err(unavailable)?;
+        let options = VaultOptions { namespace: self.namespace(push).map(str::to_owned), server_name };
+        let mut vault =
+            Vault::new(&self.config, endpoint, bundle, &options, push.vault_index.as_deref()).map_err(unavailable)?;
         let (mount, secret_id) = self.unwrap(&mut vault, push, started).await?;
         if self.config.mode == Mode::SecretId {
             let content = gojson::object(&[
@@ -127,7 +130,7 @@ impl PushHandler {
             return Ok(self.write(bundle, "vault-secret-id", &content)?);
         }
         let login = self.login(&mut vault, &mount, &secret_id, started).await?;
-        let written = self.write(bundle, "vault-token", &token_file(&login, address));
+        let written = self.write_token(bundle, &login, address, &options);
         if let Err(failure) = written {
             let deadline = (started + WORK_MAX).min(Instant::now() + REVOKE_MAX);
             if vault.revoke_self(&login.client_token.0, deadline).await.is_err() {
@@ -144,27 +147,26 @@ impl PushHandler {
     /// Writes the CA bundle first, so that it exists when the credentials appear.
     fn write(&self, bundle: Option<&[u8]>, name: &str, content: &[u8]) -> Result<(), Failure> {
         if let Some(pem) = bundle {
-            self.directory.write("ca.crt", pem)?;
+            self.directory.write(token_file::CA, pem)?;
         }
         self.directory.write(name, content)
     }
 
-    fn vault(&self, push: &Push, bundle: Option<&[u8]>) -> Result<Vault, PushError> {
-        let unavailable = |why| PushError::Unavailable(why, None, None);
-        let (endpoint, server_name) = self.config.vault_endpoint(push).map_err(unavailable)?;
-        let public = self.config.public_roots.as_deref();
-        let tls = if endpoint.https { Some(tls::client(bundle, public).map_err(unavailable)?) } else { None };
-        let proxy = match self.config.proxies.for_target(&endpoint).map_err(unavailable)? {
-            // The CA bundle is only for Vault. An https proxy needs a public certificate.
-            Some(proxy) if proxy.endpoint.https => Some((proxy, Some(tls::client(None, public).map_err(unavailable)?))),
-            Some(proxy) => Some((proxy, None)),
-            None => None,
-        };
-        let via = proxy.as_ref().map(|(p, _)| format!(" through the proxy {}", p.endpoint)).unwrap_or_default();
-        log::debug(&format!("Asking Vault at {endpoint}{via}."));
-        let namespace = self.namespace(push);
-        Vault::new(Client::new(endpoint, server_name, tls, proxy), namespace, push.vault_index.as_deref())
-            .ok_or_else(|| unavailable("the namespace cannot be sent as a header".to_owned()))
+    fn write_token(
+        &self,
+        bundle: Option<&[u8]>,
+        login: &Login,
+        address: &str,
+        options: &VaultOptions,
+    ) -> Result<(), Failure> {
+        if let Some(pem) = bundle {
+            self.directory.write(token_file::CA, pem)?;
+        }
+        token_file::write(&self.directory, login, address, options, self.config.bare_token)
+    }
+
+    pub(crate) fn remove_token(&self) {
+        token_file::remove(&self.directory, self.config.bare_token);
     }
 
     fn namespace<'a>(&'a self, push: &'a Push) -> Option<&'a str> {
@@ -216,7 +218,10 @@ impl PushHandler {
     ) -> Result<Login, PushError> {
         let role_id = &self.config.role_id;
         let failed = match vault.login(mount, role_id, &secret_id.secret_id.0, started + WORK_MAX).await {
-            Ok(login) => return Ok(login),
+            Ok(login) => {
+                self.refused_before.store(false, Ordering::Relaxed);
+                return Ok(login);
+            }
             Err(failed) => failed,
         };
         let text = format!("login at auth/{mount}: {}", failed.error.text());
@@ -240,16 +245,6 @@ impl PushHandler {
             error => PushError::Unavailable(text, error.remedy(), error.retry_after()),
         })
     }
-}
-
-fn token_file(login: &Login, address: &str) -> Zeroizing<Vec<u8>> {
-    gojson::object(&[
-        ("clientToken", Value::String(&login.client_token.0)),
-        ("accessor", Value::String(&login.accessor)),
-        ("leaseDuration", Value::Number(login.lease_duration)),
-        ("renewable", Value::Bool(login.renewable)),
-        ("vaultAddr", Value::String(address)),
-    ])
 }
 
 /// Like [`PushHandler::token_error`], without the advice about VAULT_ADDR.

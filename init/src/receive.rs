@@ -1,6 +1,6 @@
 //! The listener: accepts connections, checks requests, and answers pushes.
 //!
-//! Each connection serves one request and closes after the answer. The process can therefore wait until the answer to
+//! Each connection serves one push and closes after the answer. The process can therefore wait until the answer to
 //! the accepted push is delivered.
 
 use std::convert::Infallible;
@@ -12,13 +12,13 @@ use std::time::Duration;
 
 use http_body_util::Full;
 use hyper::body::{Bytes, Incoming};
-use hyper::header::{CONTENT_TYPE, EXPECT, HeaderValue, RETRY_AFTER};
+use hyper::header::{CONNECTION, CONTENT_TYPE, EXPECT, HeaderValue, RETRY_AFTER};
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper::{Method, Request, Response, StatusCode};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use rustix::net::{AddressFamily, SocketFlags, SocketType, sockopt};
-use rustls::ServerConfig;
+use rustls::sign::SingleCertAndKey;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{mpsc, oneshot};
@@ -26,14 +26,16 @@ use tokio::time::{Instant, sleep_until, timeout};
 use tokio_rustls::TlsAcceptor;
 use wire::answer::{self, attempt_body};
 use wire::limits::{BODY_BYTES_MAX, HEAD_BYTES_MAX, HEADERS_MAX, PATH, PORT};
+use wire::proof::PROOF_PATH;
 use wire::{Push, duration};
 
-use crate::body;
 use crate::connections::Connections;
 use crate::exit::{Cause, Failure};
-use crate::log;
+use crate::http_client::Stream;
+use crate::identity_volume::IdentityVolume;
 use crate::push_handler::{Outcome, PushHandler};
 use crate::push_slot::{Admission, PushSlot};
+use crate::{body, call, cert, controller_verifier, log};
 
 /// A TLS handshake needs two round trips, but a busy node may be slow.
 const HANDSHAKE_MAX: Duration = Duration::from_secs(10);
@@ -62,6 +64,9 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 
 /// Events in the queue. The one push that is being processed sends at most two.
 const EVENTS_MAX: usize = 4;
+
+/// The id of a connection that this process has opened. It does not count against the limit of connections.
+const OWN_CONNECTION: u64 = u64::MAX;
 
 /// What the connection tasks report to [`serve`].
 enum Event {
@@ -105,14 +110,14 @@ fn bind(ip: IpAddr) -> io::Result<TcpListener> {
     TcpListener::from_std(std::net::TcpListener::from(socket))
 }
 
-/// Serves until a push was accepted (`Ok`), no push can succeed, or `deadline` passes.
+/// Serves until a push was accepted (`Ok`), no push can succeed, or `deadline` passes. Without a listener, only
+/// calls bring pushes.
 pub(crate) async fn serve(
-    listener: TcpListener,
-    tls: Arc<ServerConfig>,
+    listener: Option<TcpListener>,
+    certificate: Arc<SingleCertAndKey>,
     handler: Arc<PushHandler>,
     deadline: Option<Instant>,
 ) -> Result<(), Failure> {
-    let acceptor = TlsAcceptor::from(tls);
     let timed_out = Failure::new(
         Cause::Timeout,
         format!(
@@ -120,8 +125,10 @@ pub(crate) async fn serve(
             duration::format(handler.config().timeout)
         ),
     );
-    let (events, mut inbox) = mpsc::channel(EVENTS_MAX);
-    let state = Arc::new(State { handler, slot: Mutex::default(), connections: Mutex::default(), events });
+    let (state, mut inbox) = State::new(handler);
+    if let Some(after) = state.handler.config().call_after {
+        tokio::spawn(run_calls(Arc::clone(&state), if listener.is_some() { after } else { Duration::ZERO }));
+    }
     let mut wake = deadline;
     let mut ended = None;
     for id in 0.. {
@@ -130,6 +137,9 @@ pub(crate) async fn serve(
             biased;
             Some(event) = inbox.recv() => match event {
                 Event::Ended(result) => {
+                    if result.is_ok() {
+                        log::debug("Successfully created the credentials. Exiting.");
+                    }
                     ended = Some(result);
                     wake = Some(Instant::now() + FLUSH_MAX);
                 }
@@ -146,8 +156,8 @@ pub(crate) async fn serve(
                 // A push is being processed. It has its own time limit, and no other one is accepted after it.
                 wake = None;
             }
-            accepted = listener.accept() => match accepted {
-                Ok((stream, peer)) => spawn_connection(&state, &acceptor, id, stream, peer.ip().to_canonical()),
+            accepted = accept(listener.as_ref()) => match accepted {
+                Ok((stream, peer)) => spawn_connection(&state, Arc::clone(&certificate), id, stream, peer.ip().to_canonical()),
                 Err(e) => {
                     log::debug_limited(&format!("Cannot accept a connection: {e}."));
                     tokio::time::sleep(ACCEPT_PAUSE).await;
@@ -169,23 +179,69 @@ async fn at(instant: Option<Instant>) {
     }
 }
 
-fn spawn_connection(state: &Arc<State>, acceptor: &TlsAcceptor, id: u64, stream: TcpStream, peer: IpAddr) {
-    let (task_state, acceptor) = (Arc::clone(state), acceptor.clone());
+async fn accept(listener: Option<&TcpListener>) -> io::Result<(TcpStream, SocketAddr)> {
+    match listener {
+        Some(listener) => listener.accept().await,
+        None => std::future::pending().await,
+    }
+}
+
+/// Calls the controller again and again. These pushes share the slot with all others, so only one is accepted.
+async fn run_calls(state: Arc<State>, mut wait: Duration) {
+    let Some(identity) = state.identity() else { return };
+    for failures in 0.. {
+        tokio::time::sleep(wait).await;
+        wait = call::retry_wait(failures);
+        match call::controller(identity).await {
+            Ok((stream, peer)) => serve_requests(&state, OWN_CONNECTION, stream, peer).await,
+            Err(retry_after) => wait = wait.max(retry_after),
+        }
+    }
+}
+
+/// Takes the push that answers a call. Returns whether it was accepted.
+pub(crate) async fn serve_call(
+    handler: Arc<PushHandler>,
+    stream: Box<dyn Stream>,
+    peer: IpAddr,
+) -> Result<bool, Failure> {
+    let (state, mut inbox) = State::new(handler);
+    serve_requests(&state, OWN_CONNECTION, stream, peer).await;
+    // The queue stays open while a push is being processed, also if the connection broke.
+    drop(state);
+    while let Some(event) = inbox.recv().await {
+        if let Event::Ended(result) = event {
+            return result.map(|()| true);
+        }
+    }
+    Ok(false)
+}
+
+fn spawn_connection(state: &Arc<State>, certificate: Arc<SingleCertAndKey>, id: u64, stream: TcpStream, peer: IpAddr) {
+    let task_state = Arc::clone(state);
     let task = tokio::spawn(async move {
-        handle_connection(&task_state, &acceptor, id, stream, peer).await;
+        match handshake(certificate, task_state.identity(), stream).await {
+            Ok(stream) => serve_requests(&task_state, id, stream, peer).await,
+            Err(why) => log::debug_limited(&format!("No TLS with {peer}: {}.", why.trim_end_matches('.'))),
+        }
         task_state.connections().release(id);
     });
     state.connections().add(id, peer, task.abort_handle());
 }
 
-async fn handle_connection(state: &Arc<State>, acceptor: &TlsAcceptor, id: u64, stream: TcpStream, peer: IpAddr) {
+async fn handshake(
+    certificate: Arc<SingleCertAndKey>,
+    identity: Option<&IdentityVolume>,
+    stream: TcpStream,
+) -> Result<Box<dyn Stream>, String> {
     // The answer is one small write, which Nagle's algorithm would only delay.
     let _ = stream.set_nodelay(true);
-    let stream = match timeout(HANDSHAKE_MAX, acceptor.accept(stream)).await {
-        Ok(Ok(stream)) => stream,
-        Ok(Err(e)) => return log::debug_limited(&format!("No TLS with {peer}: {e}.")),
-        Err(_) => return log::debug_limited(&format!("No TLS with {peer}: it took too long.")),
-    };
+    let acceptor = TlsAcceptor::from(cert::server(certificate, identity).map_err(|failure| failure.what)?);
+    let accepted = timeout(HANDSHAKE_MAX, acceptor.accept(stream)).await.map_err(|_| "it took too long")?;
+    Ok(Box::new(accepted.map_err(|e| controller_verifier::explain(&e))?))
+}
+
+async fn serve_requests(state: &Arc<State>, id: u64, stream: Box<dyn Stream>, peer: IpAddr) {
     let last = Arc::new(AtomicBool::new(false));
     let service = service_fn(|request| {
         let (state, last) = (Arc::clone(state), Arc::clone(&last));
@@ -196,7 +252,8 @@ async fn handle_connection(state: &Arc<State>, acceptor: &TlsAcceptor, id: u64, 
         .header_read_timeout(HEAD_MAX)
         .max_buf_size(HEAD_BYTES_MAX)
         .max_headers(HEADERS_MAX)
-        .keep_alive(false)
+        // The push follows the proof on the same connection.
+        .keep_alive(state.identity().is_some())
         .serve_connection(TokioIo::new(stream), service);
     let served = std::future::poll_fn(|cx| connection.poll_without_shutdown(cx)).await;
     if let Err(e) = served {
@@ -220,6 +277,16 @@ async fn linger(mut stream: impl AsyncRead + AsyncWrite + Unpin) {
 }
 
 impl State {
+    fn new(handler: Arc<PushHandler>) -> (Arc<Self>, mpsc::Receiver<Event>) {
+        let (events, inbox) = mpsc::channel(EVENTS_MAX);
+        (Arc::new(Self { handler, slot: Mutex::default(), connections: Mutex::default(), events }), inbox)
+    }
+
+    /// If there is one, each connection is with an authenticated controller.
+    fn identity(&self) -> Option<&IdentityVolume> {
+        self.handler.config().identity_volume.as_ref()
+    }
+
     fn slot(&self) -> MutexGuard<'_, PushSlot> {
         self.slot.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -240,6 +307,15 @@ impl State {
         peer: IpAddr,
         last: &AtomicBool,
     ) -> Response<Full<Bytes>> {
+        if let (Some(identity), &Method::GET, PROOF_PATH) = (self.identity(), request.method(), request.uri().path()) {
+            return match identity.token() {
+                Ok(token) => Response::new(Full::new(Bytes::from_owner(token))),
+                Err(failure) => {
+                    log::error(&failure.what);
+                    response(answer::CANNOT_NOW, failure.what)
+                }
+            };
+        }
         if request.uri().path() != PATH {
             return response(answer::NOT_FOUND, String::new());
         }
@@ -324,11 +400,8 @@ impl State {
             let _ = result.send(outcome);
             return;
         };
-        if end.is_ok() {
-            if let Some(attempt) = &push.attempt {
-                crate::exit::leave_message(&attempt_body(attempt));
-            }
-            log::debug("Successfully created the credentials. Exiting.");
+        if let (Ok(()), Some(attempt)) = (&end, &push.attempt) {
+            crate::exit::leave_message(&attempt_body(attempt));
         }
         self.send(Event::Ended(end)).await;
         if result.send(outcome).is_err() {
@@ -342,6 +415,7 @@ fn response(status: u16, body: String) -> Response<Full<Bytes>> {
     let text = !body.is_empty();
     let mut response = Response::new(Full::new(Bytes::from(body)));
     *response.status_mut() = StatusCode::from_u16(status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
+    response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
     if text {
         let plain = HeaderValue::from_static("text/plain; charset=utf-8");
         response.headers_mut().insert(CONTENT_TYPE, plain);

@@ -1,4 +1,4 @@
-//! The requests to Vault: look up and unwrap the wrapping token, log in, and revoke a token.
+//! The requests to Vault: look up and unwrap the wrapping token, log in, renew and revoke a token.
 //!
 //! Errors never contain a secret, and a token is never sent to another host.
 
@@ -18,7 +18,11 @@ use zeroize::Zeroizing;
 
 pub(crate) use self::response::{CallError, VaultError};
 use self::response::{classify, date, same_server_path, unexpected, wait_before_retry};
+use crate::config::Config;
+use crate::endpoint::Endpoint;
 use crate::http_client::{CONNECT_REMEDY, Client, Error, Problem, RequestParts};
+use crate::tls;
+use crate::token_file::VaultOptions;
 
 /// The limit for one lookup. If Vault hangs, a second try fits into the time.
 const LOOKUP_TRY_MAX: Duration = Duration::from_secs(5);
@@ -99,11 +103,33 @@ struct Call<'a> {
 }
 
 impl Vault {
-    /// `None` if the namespace is not a valid header value.
-    pub(crate) fn new(client: Client, namespace: Option<&str>, index: Option<&str>) -> Option<Self> {
-        let namespace = namespace.map(HeaderValue::from_str).transpose().ok()?;
+    /// Sends nothing yet. `bundle`: the CAs of Vault, unless its certificate is public.
+    pub(crate) fn new(
+        config: &Config,
+        endpoint: Endpoint,
+        bundle: Option<&[u8]>,
+        options: &VaultOptions,
+        index: Option<&str>,
+    ) -> Result<Self, String> {
+        let public = config.public_roots.as_deref();
+        let tls = if endpoint.https { Some(tls::client(bundle, public)?) } else { None };
+        let proxy = match config.proxies.for_target(&endpoint)? {
+            // The CA bundle is only for Vault. An https proxy needs a public certificate.
+            Some(proxy) if proxy.endpoint.https => Some((proxy, Some(tls::client(None, public)?))),
+            Some(proxy) => Some((proxy, None)),
+            None => None,
+        };
+        let via = proxy.as_ref().map(|(p, _)| format!(" through the proxy {}", p.endpoint)).unwrap_or_default();
+        crate::log::debug(&format!("Asking Vault at {endpoint}{via}."));
+        let namespace = options.namespace.as_deref().map(HeaderValue::from_str).transpose();
+        let namespace = namespace.map_err(|_| "the namespace cannot be sent as a header")?;
         let index = index.and_then(|index| HeaderValue::from_str(index).ok());
-        Some(Self { client, namespace, index, time: None })
+        Ok(Self {
+            client: Client::new(endpoint, options.server_name.clone(), tls, proxy),
+            namespace,
+            index,
+            time: None,
+        })
     }
 
     /// Returns the creation path of the wrapping token.
@@ -152,6 +178,19 @@ impl Vault {
             (true, Some(_)) => Err(CallError { error: VaultError::MfaRequired, lost: false }),
             (true, None) => Err(CallError { error: VaultError::Permanent(unexpected("login")), lost: true }),
         }
+    }
+
+    /// Returns the new lease. Tries once, because `keep` has its own schedule.
+    pub(crate) async fn renew_self(&mut self, token: &str, deadline: Instant) -> Result<Duration, CallError> {
+        let call = Call {
+            path: "auth/token/renew-self",
+            token: Some(token),
+            body: Zeroizing::default(),
+            secrets: &[token],
+            try_max: None,
+        };
+        let seconds = parse::<Auth>(&self.once(&call, deadline).await?, "renewal")?.auth.lease_duration;
+        Ok(Duration::from_secs(seconds.clamp(0, u32::MAX.into()).unsigned_abs()))
     }
 
     pub(crate) async fn revoke_self(&mut self, token: &str, deadline: Instant) -> Result<(), CallError> {

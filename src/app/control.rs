@@ -25,6 +25,7 @@ use config::Config;
 use domain::ids::{NodeId, PodUid};
 use domain::pod_name::PodName;
 use domain::quorum::{self, Missing};
+use tls::ClusterIdentity;
 
 /// The limit for listing pod names: the answer must also come while the API server is down.
 const NAMES_LIMIT: Duration = Duration::from_secs(1);
@@ -41,6 +42,8 @@ pub(super) struct Replica {
     pod: PodUid,
     /// How peers authenticate each other, in words.
     identity: &'static str,
+    certificate: Option<ClusterIdentity>,
+    service: String,
     other_clusters: OtherClusters,
     explainer: Explainer,
     pages: Arc<ReplicaPages>,
@@ -48,6 +51,10 @@ pub(super) struct Replica {
 
 #[async_trait]
 impl Control for Replica {
+    fn ca(&self) -> Option<String> {
+        self.certificate.as_ref().map(|own| kubernetes::ca::manifest(&self.service, &own.cas()))
+    }
+
     async fn status(&self) -> Status {
         let names = self.names().await;
         let storage = Storage {
@@ -116,6 +123,8 @@ impl Replica {
             pod: node.uid.clone(),
             identity: identity::description(&config.raft.identity),
             other_clusters: other_clusters.clone(),
+            certificate: node.certificate.clone(),
+            service: config.kubernetes.service.clone(),
             explainer,
             pages,
         }

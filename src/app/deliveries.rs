@@ -7,6 +7,7 @@ use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
 use super::Error;
+use super::authentication::Authentication;
 use crate::metrics::Metrics;
 use delivery::explain::Queries;
 use delivery::ports::Leadership;
@@ -19,13 +20,20 @@ pub(super) struct Deliveries {
     limits: Limits,
     metrics: Arc<Metrics>,
     queries: Queries,
+    authentication: Authentication,
     pub(super) tasks: JoinSet<()>,
     current: Option<CancellationToken>,
 }
 
 impl Deliveries {
-    pub(super) fn new(ports: Ports, limits: Limits, metrics: Arc<Metrics>, queries: Queries) -> Self {
-        Self { ports, limits, metrics, queries, tasks: JoinSet::new(), current: None }
+    pub(super) fn new(
+        ports: Ports,
+        limits: Limits,
+        metrics: Arc<Metrics>,
+        queries: Queries,
+        authentication: Authentication,
+    ) -> Self {
+        Self { ports, limits, metrics, queries, authentication, tasks: JoinSet::new(), current: None }
     }
 
     pub(super) fn begin(&mut self, leadership: Leadership) {
@@ -33,10 +41,15 @@ impl Deliveries {
         self.current = Some(leadership.ended.clone());
         let (ports, limits, metrics) = (self.ports.clone(), self.limits, self.metrics.clone());
         let questions = self.queries.open();
+        let Authentication { calls, ca, .. } = self.authentication.clone();
         self.tasks.spawn(async move {
             let ended = leadership.ended.clone();
-            let delivery = Service::new(ports, leadership, limits).with_queries(questions).run();
+            let feed = ports.feed.clone();
+            let delivery = Service::new(ports, leadership, limits).with_queries(questions).with_calls(calls).run();
             let announced = async {
+                if let Some(ca) = ca {
+                    ended.run_until_cancelled(ca.run(feed.events())).await;
+                }
                 ended.cancelled().await;
                 metrics.leadership_changed();
             };

@@ -4,6 +4,7 @@
 //! replica leads and the checks of Vault pass. `shutdown` has the order after SIGTERM.
 
 mod announcements;
+mod authentication;
 mod bindings;
 mod control;
 mod deliveries;
@@ -12,6 +13,7 @@ mod gossip;
 pub(crate) mod identity;
 pub(crate) mod metrics_tls;
 mod missing_identity;
+mod namespaces;
 mod node;
 mod other_clusters;
 mod pages;
@@ -44,7 +46,6 @@ use cluster::store::rocks::OpenError;
 use config::{BindingsError, Config};
 use delivery::Ports;
 use delivery::ports::Announcer;
-use delivery::push::TlsPodClient;
 use kubernetes::client::{self, ClientError};
 use kubernetes::events::EventAnnouncer;
 use kubernetes::standby::StandbyFeed;
@@ -81,6 +82,8 @@ pub enum Error {
     Marker(#[from] MarkerError),
     #[error("the replicated ledger has failed")]
     Raft(#[from] raft::Error),
+    #[error("cannot listen on calls.address")]
+    Calls(#[source] std::io::Error),
     #[error("no threads can be started")]
     Threads(#[source] std::io::Error),
     #[error("the {0} ended unexpectedly; this is a bug")]
@@ -109,6 +112,8 @@ pub async fn run(config: Config, stop: CancellationToken) -> Result<(), Error> {
     let tasks = TaskTracker::new();
     let rules = bindings::start(config.bindings.as_ref(), &metrics, &tasks, &background)?;
     let kube = client::connect().await?;
+    let (rules, updates) = namespaces::add_to(rules, kube.clone()).await;
+    tasks.spawn(background.clone().run_until_cancelled_owned(updates));
     let meter = Arc::new(VaultMeter(metrics.clone()));
     let (vault_service, issuer) = vault::Service::new(settings::vault_options(&config), meter)?;
     let namespaces = settings::namespaces(&config.kubernetes.watch_namespace);
@@ -162,11 +167,14 @@ pub async fn run(config: Config, stop: CancellationToken) -> Result<(), Error> {
         Some(Ok(node)) => {
             pages.raft.get_or_init(|| node.handle.clone());
             let memory = Arc::<AnnouncementLog>::default();
+            let authentication =
+                authentication::start(&config, node.certificate.clone(), &kube, &metrics, (&tasks, &background))
+                    .await?;
             let ports = Ports {
                 feed,
                 rules,
                 issuer: Arc::new(issuer.clone()),
-                pod_client: Arc::new(TlsPodClient::new()?),
+                pod_client: authentication.pod_client.clone(),
                 ledger: Arc::new(node.handle.ledger.clone()),
                 announcer: Arc::new(RecordingAnnouncer { inner: announcer, memory: memory.clone() }),
                 meter: metrics.clone(),
@@ -175,7 +183,8 @@ pub async fn run(config: Config, stop: CancellationToken) -> Result<(), Error> {
             };
             let announcer = ports.announcer.clone();
             let explainer = Explainer::of(&config, &node, &ports, pages.watch.clone(), issuer, kube, memory);
-            let deliveries = Deliveries::new(ports, config.limits, metrics.clone(), explainer.queries());
+            let deliveries =
+                Deliveries::new(ports, config.limits, metrics.clone(), explainer.queries(), authentication);
             let raft_dir = node.raft_dir.clone();
             start_control_and_gossip(&config, &node, explainer, announcer, &pages, &tasks, &background).await;
             tracing::info!(version = env!("CARGO_PKG_VERSION"), "kubernetes-vault has started");

@@ -49,6 +49,8 @@ pub(super) struct Node {
     pub(super) node: NodeId,
     pub(super) uid: PodUid,
     pub(super) identity: Option<ClusterIdentity>,
+    /// The same identity, for pods. A replica that can have no peers has it too.
+    pub(super) certificate: Option<ClusterIdentity>,
     pub(super) directory: Arc<dyn Directory>,
     pub(super) bound_to_pod: bool,
     pub(super) ip: IpAddr,
@@ -144,7 +146,8 @@ pub(super) async fn start(
     let random = RandomSource::system();
     let Deps { directory, uid, peers, ip } = deps;
     let (scope, now) = (identity::scope(config), identity.clock.now());
-    let identity = if peers { identity::establish(identity).await? } else { None };
+    let certificate = identity::establish(identity).await?;
+    let identity = certificate.clone().filter(|_| peers);
     let store = open(&config.raft_dir).await?;
     let claimant = Claimant {
         fresh: NodeId(random.next_u64()),
@@ -187,6 +190,7 @@ pub(super) async fn start(
         boot,
         node,
         uid,
+        certificate,
         identity,
         directory,
         bound_to_pod,

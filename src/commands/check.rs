@@ -5,6 +5,7 @@
 
 mod pods;
 pub(super) mod report;
+mod trust;
 
 use std::error::Error;
 use std::time::Duration;
@@ -68,7 +69,7 @@ pub(super) async fn check(source: &Source, all_pods: bool) -> Checked {
     findings.extend(address_for_pods(&config));
     // Without usable bindings there is nothing to compare.
     let all_pods = all_pods && rules.is_some();
-    let kubernetes = kubernetes(&config, &rules.unwrap_or_default(), all_pods).await;
+    let kubernetes = kubernetes(&config, rules.unwrap_or_default(), all_pods).await;
     findings.extend(kubernetes.findings);
     let requested_roles = kubernetes.requested_roles;
     let unknown = requested_roles.is_none();
@@ -215,7 +216,7 @@ fn mounts(config: &Config) -> Vec<(&'static str, String)> {
     mounts
 }
 
-async fn kubernetes(config: &Config, rules: &Rules, all_pods: bool) -> KubernetesState {
+async fn kubernetes(config: &Config, rules: Rules, all_pods: bool) -> KubernetesState {
     let failed = |finding| KubernetesState { findings: vec![finding], ..KubernetesState::default() };
     let error = |error: &AccessError| Finding::of(Group::Kubernetes, Level::Error, &error.problem());
     let (kube, at) = match client::connect_from_anywhere().await {
@@ -239,10 +240,17 @@ async fn kubernetes(config: &Config, rules: &Rules, all_pods: bool) -> Kubernete
     let kubernetes = &config.kubernetes;
     let service = (kubernetes.service_namespace.as_str(), kubernetes.service.as_str());
     let service = config.raft.peers.is_empty().then_some(service);
-    match access::review(&kube, rights::uses(kubernetes.watch_namespace.exact(), service)).await {
+    let mut uses = rights::uses(kubernetes.watch_namespace.exact(), service);
+    uses.extend(rights::ca_uses(kubernetes.watch_namespace.exact(), &kubernetes.service));
+    if rules.needs_namespaces() {
+        uses.extend(rights::namespace_uses());
+    }
+    match access::review(&kube, uses).await {
         Ok(answers) => findings.extend(rights::findings(&answers)),
         Err(cause) => findings.push(error(&cause)),
     }
+    let rules = &trust::with_namespaces(&kube, rules, &mut findings).await;
+    findings.push(trust::authentication(&kube, config, rules).await);
     findings.extend(pods::service(&kube, config).await);
     findings.extend(pods::unserved_pods(&kube, config).await);
     let feed = Feed::new(kube, settings::namespaces(&config.kubernetes.watch_namespace));

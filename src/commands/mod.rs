@@ -63,6 +63,7 @@ pub async fn run(command: &Command, config: &Source, paint: Paint) -> Result<Com
             };
             return Ok(CommandOutput { text: check::report::report(&checked, view(output)), code });
         }
+        Command::Ca => (Request::Ca, View::Text(paint)),
         Command::Status { output } => (Request::Status, view(output)),
         Command::Explain { pod, output, .. } => (Request::Explain { pod: pod.clone() }, view(output)),
         Command::Recover { yes, lost, output } => {

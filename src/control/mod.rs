@@ -39,6 +39,11 @@ const ANSWER_LIMIT: Duration = Duration::from_secs(60);
 pub trait Control: Send + Sync + 'static {
     async fn status(&self) -> Status;
 
+    /// The ConfigMap with the CAs as YAML. `None` if this replica has no certificate.
+    fn ca(&self) -> Option<String> {
+        None
+    }
+
     async fn explain(&self, pod: &PodName) -> Explanation;
 
     /// Checks whether the cluster can be recovered after the permanent loss of its quorum. Recovers it only if
@@ -51,6 +56,7 @@ pub trait Control: Send + Sync + 'static {
 #[serde(tag = "command", rename_all = "camelCase")]
 pub enum Request {
     Status,
+    Ca,
     Explain {
         pod: PodName,
     },
@@ -70,6 +76,8 @@ pub enum Answer {
     Status(Box<Status>),
     Explanation(Box<Explanation>),
     Recovery(Recovery),
+    /// A ConfigMap as YAML.
+    Ca(String),
     /// The request was invalid, or took too long.
     Error(String),
 }

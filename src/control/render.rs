@@ -24,6 +24,7 @@ pub fn report(answer: &Answer, view: View) -> Report {
         Answer::Status(status) => status.problems().is_empty(),
         Answer::Recovery(recovery) => !matches!(recovery.verdict, Verdict::Refused { .. }),
         Answer::Explanation(explanation) => explanation.is_well(),
+        Answer::Ca(_) => true,
         Answer::Error(_) => false,
     };
     let text = match (answer, view) {
@@ -33,6 +34,7 @@ pub fn report(answer: &Answer, view: View) -> Report {
         (Answer::Explanation(of), View::Text(paint)) => explain::explanation(of, paint),
         (Answer::Status(of), View::Text(paint)) => status(of, paint),
         (Answer::Recovery(of), View::Text(paint)) => recovery(of, paint),
+        (Answer::Ca(yaml), _) => yaml.clone(),
         (Answer::Error(why), _) => format!("{why}\n"),
     };
     Report { text, well }

@@ -183,6 +183,10 @@ async fn answer(request: Request, control: &dyn Control) -> Answer {
     let answered = timeout(ANSWER_LIMIT, async {
         match request {
             Request::Status => Answer::Status(Box::new(control.status().await)),
+            Request::Ca => control.ca().map_or_else(
+                || Answer::Error("The controller has no certificate: set raft.secrets or raft.tls.".to_owned()),
+                Answer::Ca,
+            ),
             Request::Explain { pod } => Answer::Explanation(Box::new(control.explain(&pod).await)),
             Request::Recover { confirm, lost } => Answer::Recovery(control.recover(confirm, &lost).await),
         }

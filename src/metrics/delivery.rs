@@ -19,7 +19,7 @@ const DELIVERY_BUCKETS: &[f64] =
 pub(super) const APPROLE: &[Label] = &[Label {
     name: "approle",
     values: Values::Open(
-        "the AppRole, once Vault has issued for it; until then, and beyond some 80 of them, `unknown`",
+        "the AppRole, once Vault has issued for it; until then, and beyond some 75 of them, `unknown`",
     ),
 }];
 
@@ -49,6 +49,35 @@ const INCIDENTS: &[Label] = &[Label {
         ("ledger_full", "a claim was not taken because the ledger is full"),
         ("too_many_pods", "a pod was not watched because too many are"),
         ("not_bound", "no binding allows a pod to have its AppRole; it is refused if bindings are enforced"),
+        ("pod_impostor", "**security**: another pod keeps answering at a pod's address; it gets nothing"),
+    ]),
+}];
+
+const PROOFS: &[Label] = &[Label {
+    name: "result",
+    values: Values::Known(&[
+        ("ok", "the pod has shown its token"),
+        ("none", "the pod does not authenticate"),
+        ("expired", "the token has expired, or is not valid yet"),
+        ("audience", "the token is for another audience"),
+        ("signature", "this cluster's API server did not sign the token"),
+        ("unreadable", "the answer is not the token of a pod"),
+        ("no_keys", "the controller cannot read the API server's keys"),
+        ("another_pod", "the token is of another pod"),
+    ]),
+}];
+
+const CALLS: &[Label] = &[Label {
+    name: "result",
+    values: Values::Known(&[
+        ("delivered", "the pod has its `secret_id`"),
+        ("failed", "Vault or the push failed; the pod calls again"),
+        ("not_proven", "the token is not valid"),
+        ("forbidden", "no binding matches, the namespace is not watched, or the address is not the pod's"),
+        ("gone", "the pod has ended, or is being deleted"),
+        ("not_leading", "the pod tries the next replica; this is usual"),
+        ("too_soon", "the pod's last call was less than a minute ago"),
+        ("unavailable", "Vault or the API server cannot be used, or too many calls are under way"),
     ]),
 }];
 
@@ -86,6 +115,8 @@ pub(super) struct DeliveryMetrics {
     limited: IntCounterVec,
     incidents: IntCounterVec,
     revoked: IntCounterVec,
+    proofs: IntCounterVec,
+    calls: IntCounterVec,
     pub(super) roles: Roles,
 }
 
@@ -137,6 +168,8 @@ impl DeliveryMetrics {
                 .counters(metric("limited_total", "Deliveries that had to wait for a limit, by limit.").by(LIMITS))?,
             incidents: metrics
                 .counters(metric("incidents_total", "What an operator should know of, by kind.").by(INCIDENTS))?,
+            proofs: metrics.counters(metric("proofs_total", "What pods have shown before a push.").by(PROOFS))?,
+            calls: metrics.counters(metric("calls_total", "Calls from pods for another secret_id.").by(CALLS))?,
             revoked: metrics.counters(
                 metric(
                     "secret_ids_neutralised_total",
@@ -185,6 +218,14 @@ impl Meter for Metrics {
 
     fn record_incident(&self, what: Incident, times: u64) {
         self.delivery.incidents.with_label_values(&[what.label()]).inc_by(times);
+    }
+
+    fn proof_checked(&self, result: &'static str) {
+        self.delivery.proofs.with_label_values(&[result]).inc();
+    }
+
+    fn called(&self, result: &'static str) {
+        self.delivery.calls.with_label_values(&[result]).inc();
     }
 
     fn revoked(&self, how: Revocation) {

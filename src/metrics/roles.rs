@@ -13,7 +13,7 @@ pub(super) const UNKNOWN_ROLE: &str = "unknown";
 
 /// The maximum size of all role labels on a page, in bytes. The page must stay below 64 KiB, because some Prometheus
 /// servers reject larger ones. Everything else needs the rest. With names of 20 bytes, 75 roles fit.
-pub(super) const MAX_ROLE_BYTES: usize = 31 << 10;
+pub(super) const MAX_ROLE_BYTES: usize = 30 << 10;
 
 /// The series of a role: requests and pushes, and the failures of both.
 pub(super) const SERIES_OF_A_ROLE: usize = 4;

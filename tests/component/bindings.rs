@@ -19,6 +19,7 @@ cases! { ALL:
     an_emptied_file_keeps_the_old_bindings,
     a_shared_pattern_ends_the_start,
     approle_names_ignore_case,
+    a_namespace_grants_and_withdraws_its_approles,
     a_mirror_pod_gets_no_secret_id,
     check_lists_running_pods_without_a_binding,
 }
@@ -169,6 +170,39 @@ async fn approle_names_ignore_case(suite: &Suite) -> Result<()> {
         refused.event(suite, "AppRoleNotAllowed").await?;
         ensure!(suite.secret_ids(&billing).await?.is_empty());
         Ok(())
+    };
+    controller.explain(checks).await
+}
+
+async fn a_namespace_grants_and_withdraws_its_approles(suite: &Suite) -> Result<()> {
+    let namespace = namespace(suite, "tenant").await?;
+    let files = Files::with(
+        "  - {name: tenants, approles: ['{annotation}'], namespaces: ['*'], namespaceLabels: {tenant: shop}}",
+    )?;
+    let controller = Controller::start_with(suite, &namespace, files.settings()).await?;
+    let pod = Pod::pending(suite, &namespace, "web").await?;
+    let receiver = Receiver::start(pod.ip, &[Reaction::Accepts]).await?;
+    pod.run(suite).await?;
+    let change = async |verb, what: &str| suite.bed.kubectl(&[verb, "namespace", &namespace, what]).await;
+    let lacks = async |what| {
+        let explains = || async {
+            let printed = controller
+                .command(program(), &["explain", "pod", &format!("{namespace}/web"), "--output=json"])
+                .output()
+                .await?;
+            Ok(Printed::of(printed)?.text.contains(&format!("except for the {what} of the Namespace")).then_some(()))
+        };
+        poll_until(what, LIMIT, explains).await
+    };
+    let checks = async {
+        lacks("labels").await?;
+        change("label", "tenant=shop").await?;
+        lacks("annotation").await?;
+        ensure!(suite.secret_ids(&pod.role).await?.is_empty());
+        change("annotate", &format!("namespace.boostport.com/vault-approles=other, {}", pod.role)).await?;
+        receiver.wait_for(1).await?;
+        change("label", "tenant-").await?;
+        lacks("labels").await
     };
     controller.explain(checks).await
 }

@@ -5,6 +5,7 @@
 
 mod api_proxy;
 mod bindings;
+mod calls;
 mod check_failures;
 mod check_pods;
 mod commands;
@@ -19,6 +20,7 @@ mod kubernetes_faults;
 mod kubernetes_peers;
 mod kubernetes_watch;
 mod limits;
+mod proofs;
 mod push_answers;
 mod push_life;
 mod push_outages;
@@ -54,7 +56,7 @@ fn main() -> ExitCode {
     arguments.test_threads.get_or_insert(CASES_AT_ONCE);
     let shared = Arc::new(Shared::new(|| Box::pin(Suite::start())));
     // Slow cases start first; those that run alone come last.
-    let parallel: [&[(&str, Case)]; 27] = [
+    let parallel: [&[(&str, Case)]; _] = [
         secrets::ALL,
         limits::ALL,
         push_unknown::ALL,
@@ -78,12 +80,15 @@ fn main() -> ExitCode {
         kubernetes_peers::ALL,
         push_start::ALL,
         bindings::ALL,
+        proofs::PARALLEL,
+        calls::ALL,
         secret_id_limits::ALL,
         dashboard::ALL,
         push_outages::PARALLEL,
         explain_outages::PARALLEL,
     ];
-    let alone = [vault_outages::ALONE, push_outages::ALONE, kubernetes_watch::ALONE, explain_outages::ALONE];
+    let alone =
+        [vault_outages::ALONE, push_outages::ALONE, kubernetes_watch::ALONE, explain_outages::ALONE, proofs::ALONE];
     let mut trials = Vec::new();
     for (cases, is_alone) in parallel.into_iter().map(|c| (c, false)).chain(alone.into_iter().map(|c| (c, true))) {
         for &(name, case) in cases {

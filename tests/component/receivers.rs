@@ -67,21 +67,27 @@ pub(crate) struct Receiver {
 impl Receiver {
     /// The n-th push (or connection, if there is no handshake) gets the n-th reaction, later ones the last.
     pub(crate) async fn start(ip: IpAddr, script: &[Reaction]) -> Result<Self> {
-        Self::listen(ip, script, usize::MAX).await
+        Self::listen(ip, script, usize::MAX, None).await
+    }
+
+    /// Shows `token` to any client, and accepts its push.
+    pub(crate) async fn showing(ip: IpAddr, token: &str) -> Result<Self> {
+        Self::listen(ip, &[Reaction::Accepts], usize::MAX, Some(token.to_owned())).await
     }
 
     /// Stops listening after its first push.
     pub(crate) async fn start_for_one(ip: IpAddr, reaction: Reaction) -> Result<Self> {
-        Self::listen(ip, &[reaction], 1).await
+        Self::listen(ip, &[reaction], 1, None).await
     }
 
-    async fn listen(ip: IpAddr, script: &[Reaction], connections: usize) -> Result<Self> {
+    async fn listen(ip: IpAddr, script: &[Reaction], connections: usize, token: Option<String>) -> Result<Self> {
         let key = KeyPair::generate()?;
         let certificate = CertificateParams::new(vec!["init".to_owned()])?.self_signed(&key)?;
         let key = PrivateKeyDer::try_from(key.serialize_der()).map_err(anyhow::Error::msg)?;
-        let tls = rustls::ServerConfig::builder()
+        let mut tls = rustls::ServerConfig::builder()
             .with_no_client_auth()
             .with_single_cert(vec![certificate.der().clone()], key)?;
+        tls.alpn_protocols.extend(token.as_ref().map(|_| wire::proof::PROTOCOL.into()));
         let tls = TlsAcceptor::from(Arc::new(tls));
         let listener = TcpListener::bind(SocketAddr::new(ip, PORT)).await?;
         let pushes = Arc::new(Mutex::new(Vec::new()));
@@ -90,7 +96,7 @@ impl Receiver {
             for _ in 0..connections {
                 let Ok((stream, _)) = listener.accept().await else { return };
                 // Broken connections are expected here.
-                tokio::spawn(serve(stream, tls.clone(), script.clone(), shared.clone()));
+                tokio::spawn(serve(stream, tls.clone(), token.clone(), script.clone(), shared.clone()));
             }
         });
         Ok(Self { ip, pushes, task })
@@ -116,6 +122,7 @@ impl Drop for Receiver {
 async fn serve(
     mut stream: TcpStream,
     tls: TlsAcceptor,
+    token: Option<String>,
     script: Vec<Reaction>,
     pushes: Arc<Mutex<Vec<Push>>>,
 ) -> Result<()> {
@@ -128,6 +135,12 @@ async fn serve(
         _ => {}
     }
     let mut stream = BufReader::new(tls.accept(stream).await?);
+    if let Some(token) = token {
+        while stream.read_line(&mut String::new()).await? > "\r\n".len() {}
+        stream
+            .write_all(format!("HTTP/1.1 200 OK\r\ncontent-length: {}\r\n\r\n{token}", token.len()).as_bytes())
+            .await?;
+    }
     let message = read(&mut stream).await?;
     let echo = format!("{} is no token: {message}", message["token"].as_str().unwrap_or_default());
     let attempt = message["attempt"].as_str().unwrap_or_default().to_owned();

@@ -8,6 +8,7 @@
 //! Each case has its own namespaces, AppRole, Vault policy and controller.
 
 mod announcements;
+mod authentication;
 mod burst;
 mod canary;
 mod certificates;
@@ -21,6 +22,7 @@ mod failover;
 mod foreign_cluster;
 mod full_disk;
 mod identity;
+mod keep;
 mod kind;
 mod login;
 mod membership;
@@ -135,6 +137,8 @@ fn beside_each_other() -> Vec<Named> {
         &certificates::ALL,
         &burst::ALL,
         &login::ALL,
+        &keep::ALL,
+        &authentication::ALL,
         &crashes::ALL,
         &announcements::ALL,
         &canary::ALL,

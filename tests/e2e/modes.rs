@@ -39,7 +39,7 @@ async fn token(cluster: Arc<Cluster>) -> Result<()> {
 
 async fn modes(cluster: Arc<Cluster>) -> Result<()> {
     let setup = Setup::up(&cluster, Plan { policy: Policy::Reference, ..Plan::new("modes") }).await?;
-    let token = setup.pod("token").create().await?;
+    let token = setup.pod("token").authenticating().create().await?;
     let secret_id = setup.pod("secret-id").init_env("RETRIEVE_TOKEN", "false").create().await?;
     let wrapped = setup.pod("wrapped").init_env("RETRIEVE_TOKEN", "FALSE").init_env("UNWRAP_SECRET", "false");
     let wrapped = wrapped.create().await?;

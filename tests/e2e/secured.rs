@@ -68,6 +68,7 @@ async fn works(cluster: &Arc<Cluster>, plan: Plan, ca: &str, own: &Pair) -> Resu
     replicas.settled(3).await?;
     let pods = create(&replicas.setup, "web", 2).await?;
     served(&replicas, &pods).await?;
+    replicas.setup.pod("proven").authenticating().create().await?.served().await?;
     for pod in replicas.pods().await? {
         let ip = cluster.bed()?.node_of(replicas.namespace(), &pod)?.network(replicas.namespace(), &pod)?.ip.into();
         let found = eventually("metrics page over TLS", LIMIT, || async {

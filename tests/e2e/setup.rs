@@ -50,6 +50,7 @@ pub(crate) struct Plan {
     pub(crate) prometheus: Value,
     /// Rules in addition to the controller's policy.
     pub(crate) rules: String,
+    pub(crate) calls: bool,
 }
 
 impl Plan {
@@ -70,6 +71,7 @@ impl Plan {
             raft: json!({}),
             prometheus: json!({"address": ":9090"}),
             rules: String::new(),
+            calls: false,
         }
     }
 }
@@ -106,6 +108,7 @@ impl Setup {
                 "serviceNamespace": system, "service": "kubernetes-vault",
             },
             "raft": plan.raft,
+            "calls": {"address": plan.calls.then_some(":45680")},
             "prometheus": plan.prometheus,
             "log": {"level": "debug"},
         });

@@ -24,6 +24,7 @@ pub(crate) struct Workload<'a> {
     container: String,
     role_id: String,
     init_env: Vec<(String, String)>,
+    authenticates: bool,
 }
 
 impl<'a> Workload<'a> {
@@ -36,6 +37,7 @@ impl<'a> Workload<'a> {
             container: INIT.to_owned(),
             role_id: setup.role_id.clone(),
             init_env: Vec::new(),
+            authenticates: false,
         }
     }
 
@@ -58,6 +60,12 @@ impl<'a> Workload<'a> {
 
     pub(crate) fn role_id(mut self, role_id: &str) -> Self {
         role_id.clone_into(&mut self.role_id);
+        self
+    }
+
+    /// Keeps the sample's volume `identity`. Without it, the pod is like those of older specs.
+    pub(crate) fn authenticating(mut self) -> Self {
+        self.authenticates = true;
         self
     }
 
@@ -135,6 +143,17 @@ impl<'a> Workload<'a> {
         let mut spec = sample.context("no sample")?.pointer("/spec/template/spec").context("no pod")?.clone();
         spec["initContainers"][0]["image"] = json!(image("init"));
         spec["containers"][0]["image"] = json!(image("sample-app"));
+        if self.authenticates {
+            let audience = wire::proof::audience(&self.setup.controller.namespace, super::controller::NAME);
+            spec["volumes"][1]["projected"]["sources"][0]["serviceAccountToken"]["audience"] = json!(audience);
+        } else {
+            for list in ["/volumes", "/initContainers/0/volumeMounts"] {
+                spec.pointer_mut(list)
+                    .and_then(Value::as_array_mut)
+                    .context(list)?
+                    .retain(|one| one["name"] != "identity");
+            }
+        }
         // The default of 30 s would slow down each case that deletes a pod.
         spec["terminationGracePeriodSeconds"] = json!(1);
         let variables = |list: &[(String, String)]| -> Vec<Value> {

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use anyhow::{Result, ensure};
-use domain::rights::uses;
+use domain::rights::{ca_uses, uses};
 use futures::FutureExt as _;
 use serde_json::json;
 use testbed::Testbed;
@@ -51,7 +51,10 @@ async fn exactly(clusters: &Clusters) -> Result<()> {
 
 /// The rights that the controller uses in a namespace.
 fn wanted(own: &str, watched: Option<&str>, namespace: &str) -> BTreeSet<Right> {
-    let all = uses(watched, Some((own, "kubernetes-vault"))).into_iter().map(|used| used.right);
+    let all = uses(watched, Some((own, "kubernetes-vault")))
+        .into_iter()
+        .chain(ca_uses(watched, "kubernetes-vault"))
+        .map(|used| used.right);
     let here = all.filter(|right| right.namespace.as_deref().is_none_or(|of| of == namespace));
     let right = |right: domain::rights::Right| {
         let group = if right.group.is_empty() { String::new() } else { format!(".{}", right.group) };

@@ -13,6 +13,9 @@ use crate::receivers::Kind;
 /// Milliseconds since the run began.
 pub(crate) type Millis = u64;
 
+/// The AppRole whose binding requires a proof. Only its pods authenticate.
+pub(crate) const PROVEN_ROLE: &str = "proven";
+
 #[derive(Clone, Debug)]
 pub(crate) struct Event {
     pub(crate) at: Millis,
@@ -79,6 +82,12 @@ pub(crate) enum EventKind {
         n: u8,
         attempt: AttemptId,
         role: RoleName,
+        pod: PodUid,
+    },
+    /// A controller has a connection to the init container of this pod.
+    Connected {
+        n: u8,
+        pod: PodUid,
     },
     /// A controller requested a `secret_id` from Vault.
     VaultAsked {

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use domain::ids::{AttemptId, PodUid, RoleName};
 use domain::ledger::{Command, Proposer, Reply, Verdict};
 
-use crate::history::{Event, EventKind, History};
+use crate::history::{Event, EventKind, History, PROVEN_ROLE};
 use crate::model::Model;
 use crate::receivers::Kind;
 
@@ -20,6 +20,7 @@ struct Attempt {
     issue_proposed: bool,
     accessor: Option<String>,
     asked: u32,
+    needs_proof: bool,
     sent: bool,
     pod: Option<PodUid>,
     /// The init container that got the push. It belongs to another pod if the address was reused.
@@ -69,6 +70,8 @@ struct Reading {
     by_accessor: BTreeMap<String, AttemptId>,
     /// The AppRole that no binding allows at this moment.
     without_binding: Option<RoleName>,
+    /// Which controller has had a connection to which pod.
+    connections: BTreeSet<(u8, PodUid)>,
     broken: Vec<String>,
 }
 
@@ -91,10 +94,18 @@ impl Reading {
                 }
             }
             EventKind::BindingRemoved { role } => self.without_binding.clone_from(role),
-            EventKind::SecretIdWanted { n, attempt, role } if self.without_binding.as_ref() == Some(role) => {
+            EventKind::SecretIdWanted { n, attempt, role, .. } if self.without_binding.as_ref() == Some(role) => {
                 self.broken.push(format!(
                     "at {at} ms controller {n} wanted a secret_id for {attempt}, but no binding allows {role}"
                 ));
+            }
+            EventKind::Connected { n, pod } => _ = self.connections.insert((*n, pod.clone())),
+            EventKind::SecretIdWanted { n, attempt, role, pod } if role.as_str() == PROVEN_ROLE => {
+                self.of(attempt).needs_proof = true;
+                if !self.connections.contains(&(*n, pod.clone())) {
+                    self.broken
+                        .push(format!("at {at} ms controller {n} wanted a secret_id for {attempt} without a proof"));
+                }
             }
             EventKind::VaultAsked { by, attempt, n } => {
                 let known = self.of(attempt);
@@ -136,6 +147,9 @@ impl Reading {
                 self.attempts.entry(attempt.clone()).or_default().reached = Some(*instance);
                 let Some(known) = self.instances.get_mut(instance) else { return };
                 known.got_foreign_push |= known.pod != *meant_for;
+                if known.pod != *meant_for && self.attempts[attempt].needs_proof {
+                    self.broken.push(format!("at {at} ms {attempt} reached another pod, although it needs a proof"));
+                }
             }
             EventKind::InstanceEnded { instance, code } => {
                 if let Some(known) = self.instances.get_mut(instance) {

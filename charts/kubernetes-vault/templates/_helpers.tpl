@@ -48,6 +48,9 @@ labels:
 {{- if .Values.bindings -}}
 {{- $_ := set $own "bindings" (dict "path" "/etc/kubernetes-vault/bindings") -}}
 {{- end -}}
+{{- if .Values.calls.enabled -}}
+{{- $_ := set $own "calls" (dict "address" ":45680") -}}
+{{- end -}}
 {{- mergeOverwrite $own (deepCopy .Values.config) | toYaml -}}
 {{- end }}
 

@@ -23,4 +23,17 @@ spec:
         - namespaceSelector:
             matchLabels:
               kubernetes.io/metadata.name: {{ .Values.networkPolicy.prometheusNamespace }}
+    {{- if .Values.calls.enabled }}
+    - ports:
+        - port: 45680
+      from:
+        {{- if hasPrefix "~" .Values.watchNamespace }}
+        # A policy cannot select by a regular expression. The controller refuses pods that it does not watch.
+        - namespaceSelector: {}
+        {{- else }}
+        - namespaceSelector:
+            matchLabels:
+              kubernetes.io/metadata.name: {{ .Values.watchNamespace }}
+        {{- end }}
+    {{- end }}
 {{- end }}

@@ -19,7 +19,9 @@ metadata:
   "namespace" (ternary "" .Values.watchNamespace $isPattern)
   "rules" (list
     (dict "apiGroups" (list "") "resources" (list "pods") "verbs" (list "list" "watch"))
-    (dict "apiGroups" (list "events.k8s.io") "resources" (list "events") "verbs" (list "create" "patch"))) }}
+    (dict "apiGroups" (list "events.k8s.io") "resources" (list "events") "verbs" (list "create" "patch"))
+    (dict "apiGroups" (list "") "resources" (list "configmaps") "resourceNames" (list (printf "%s-ca" $name))
+      "verbs" (list "create" "patch" "list"))) }}
 {{- /* To find the other replicas, and to see whether one that does not answer is running. */}}
 {{- $peers := dict
   "kind" "Role"
@@ -29,7 +31,15 @@ metadata:
     (dict "apiGroups" (list "discovery.k8s.io") "resources" (list "endpointslices") "verbs" (list "list" "watch"))
     (dict "apiGroups" (list "") "resources" (list "endpoints") "resourceNames" (list $name) "verbs" (list "get"))
     (dict "apiGroups" (list "") "resources" (list "pods") "verbs" (list "list"))) }}
-{{- range $role := list $pods $peers }}
+{{- $roles := list $pods $peers }}
+{{- if regexMatch `"\{annotation\}"|"namespaceLabels":` (toJson .Values.bindings) }}
+{{- $roles = append $roles (dict
+  "kind" "ClusterRole"
+  "name" (printf "%s-%s:namespaces" $name .Release.Namespace)
+  "namespace" ""
+  "rules" (list (dict "apiGroups" (list "") "resources" (list "namespaces") "verbs" (list "list" "watch")))) }}
+{{- end }}
+{{- range $role := $roles }}
 {{- range $kind := list $role.kind (printf "%sBinding" $role.kind) }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1

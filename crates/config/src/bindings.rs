@@ -22,7 +22,8 @@ const MAX_BYTES: usize = 1024 * 1024;
 /// More do not help, and each costs time.
 const MAX_PROBLEMS: usize = 20;
 
-const KEYS: [&str; 5] = ["name", "approles", "namespaces", "serviceAccounts", "secretID"];
+const KEYS: [&str; 7] =
+    ["name", "approles", "namespaces", "namespaceLabels", "serviceAccounts", "authenticated", "secretID"];
 
 /// `bindings`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -196,6 +197,8 @@ impl Reader {
         let namespaces = patterns("namespaces", is_of_a_label, namespaces);
         let service_accounts = patterns("serviceAccounts", |c| c == '.' || is_of_a_label(c), service_accounts);
         let limits = find("secretID").map(|child| self.limits(file, child)).unwrap_or_default();
+        let namespace_labels = find("namespaceLabels").map(|child| self.labels(file, child)).unwrap_or_default();
+        let authenticated = find("authenticated").is_some_and(|child| self.flag(file, "authenticated", child));
         if self.problems.len() == before {
             self.bindings.push(Binding {
                 name: name.into(),
@@ -203,9 +206,36 @@ impl Reader {
                 roles,
                 namespaces,
                 service_accounts,
+                namespace_labels,
+                authenticated,
                 limits,
             });
         }
+    }
+
+    fn flag(&mut self, file: &File<'_>, key: &str, node: &Node) -> bool {
+        let is = |word: &str| matches!(&node.value, Value::Text(text) if text.eq_ignore_ascii_case(word));
+        if !is("true") && !is("false") {
+            self.problem(file, node, "must be true or false", key);
+        }
+        is("true")
+    }
+
+    /// An empty map is an error: after a failed template it would match every Namespace.
+    fn labels(&mut self, file: &File<'_>, node: &Node) -> Vec<(String, String)> {
+        let entries = if let Value::Map(entries) = &node.value { entries.as_slice() } else { &[] };
+        if entries.is_empty() {
+            self.problem(file, node, "must have one label or more, such as {tenant: shop}", "namespaceLabels");
+        }
+        let mut labels: Vec<(String, String)> = Vec::new();
+        for (key, child) in entries {
+            match &child.value {
+                _ if labels.iter().any(|(earlier, _)| earlier == key) => self.problem(file, child, "is set twice", key),
+                Value::Text(value) if !value.contains('*') => labels.push((key.clone(), value.clone())),
+                _ => self.problem(file, child, "must be the whole value of a label, without patterns", key),
+            }
+        }
+        labels
     }
 
     /// The texts of a list that is not empty.
@@ -310,6 +340,10 @@ mod tests {
             (&GOOD.replace("name: teams, ", ""), "a.yaml:2: a binding needs a name"),
             (&GOOD.replace("name: teams", "name: teams, name: x"), "a.yaml:2: name is set twice"),
             (&format!("{GOOD}---\n{GOOD}"), "more than one YAML document"),
+            (&GOOD.replace("teams", "a, authenticated: yes"), "a.yaml:2: authenticated must be true or false"),
+            (&GOOD.replace("teams", "a, authenticated: "), "a.yaml:2: authenticated must be true or false"),
+            (&GOOD.replace("teams", "a, namespaceLabels: {}"), "a.yaml:2: namespaceLabels must have one label"),
+            (&GOOD.replace("teams", "a, namespaceLabels: {tenant: 'a*'}"), "a.yaml:2: tenant must be the whole value"),
             (&limited("5m"), "a.yaml:2: secretID must have one or more of the keys"),
             (&limited("{ttl: 59s}"), "a.yaml:2: secretID.ttl must be a duration of at least 60s"),
             (&limited("{numUses: 0}"), "a.yaml:2: secretID.numUses must be a whole number from 1 on"),

@@ -5,6 +5,7 @@
 //! no `Debug`. Files that this version does not use are not opened.
 
 mod bindings;
+mod calls;
 mod dotted;
 mod error;
 mod expand;
@@ -69,6 +70,8 @@ pub struct Config {
     pub kubernetes: Kubernetes,
     /// `None`: every pod may have every AppRole.
     pub bindings: Option<BindingFiles>,
+    /// `calls.address`. `None`: pods cannot call.
+    pub calls: Option<ListenAddr>,
     pub prometheus: Prometheus,
     pub health: Health,
     pub limits: Limits,
@@ -115,6 +118,7 @@ fn read(root: &tree::Node, cx: &mut Context<'_>) -> Option<Config> {
     let raft = raft::read(&root.section("raft", cx), vault.as_ref().map(|vault| &vault.login), cx);
     let kubernetes = kubernetes::read(&root.section("kubernetes", cx), cx);
     let bindings = bindings::read(&root.section("bindings", cx), cx);
+    let calls = calls::read(&root.section("calls", cx), raft.as_ref(), cx);
     let prometheus_section = root.section("prometheus", cx);
     let prometheus = prometheus::read(&prometheus_section, cx);
     let health_section = root.section("health", cx);
@@ -138,6 +142,7 @@ fn read(root: &tree::Node, cx: &mut Context<'_>) -> Option<Config> {
         vault: vault?,
         kubernetes: kubernetes?,
         bindings,
+        calls,
         prometheus,
         health,
         limits,

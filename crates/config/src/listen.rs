@@ -1,4 +1,4 @@
-//! Addresses to listen on: `prometheus.address` and `health.address`.
+//! Addresses to listen on: `prometheus.address`, `health.address` and `calls.address`.
 
 use std::fmt;
 use std::net::{IpAddr, SocketAddr};
@@ -50,13 +50,14 @@ impl fmt::Display for ListenAddr {
 }
 
 pub(super) fn read(section: &Section<'_>, default: ListenAddr, cx: &mut Context<'_>) -> ListenAddr {
-    let Some(setting) = section.text("address", cx) else {
-        return default;
-    };
-    setting.value.parse().unwrap_or_else(|()| {
-        cx.problem(&setting.location, "must be an address to listen on: :PORT, IPv4:PORT or [IPv6]:PORT");
-        default
-    })
+    optional(section, cx).unwrap_or(default)
+}
+
+pub(super) fn optional(section: &Section<'_>, cx: &mut Context<'_>) -> Option<ListenAddr> {
+    let setting = section.text("address", cx)?;
+    let invalid =
+        |()| cx.problem(&setting.location, "must be an address to listen on: :PORT, IPv4:PORT or [IPv6]:PORT");
+    setting.value.parse().map_err(invalid).ok()
 }
 
 #[cfg(test)]

@@ -136,6 +136,8 @@ pub const KEYS: &[Key] = &[
         .reloaded(),
     key("bindings.enforce", Kind::Flag, Fallback::Words("`true`"), "false")
         .new_key("`false` only reports the pods that no binding matches, and serves them"),
+    key("calls.address", Kind::Listen, Fallback::Words("pods cannot call"), ":45680")
+        .new_key("where pods call for another `secret_id`; the port is always 45680"),
     key("prometheus.address", Kind::Listen, Fallback::Words("`:80`, or `:443` with a certificate"), ":9090")
         .new_key("where `/metrics` is served"),
     key("prometheus.tls.certFile", Kind::Path, Fallback::Unset, "/etc/kubernetes-vault/metrics.crt")

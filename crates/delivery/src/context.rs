@@ -116,7 +116,7 @@ impl WorkerSlots {
         self.0.taken.load(Ordering::Relaxed) >= self.0.max
     }
 
-    /// Only the loop calls this, after [`WorkerSlots::are_full`].
+    /// Call this after [`WorkerSlots::are_full`].
     pub(super) fn acquire(&self) -> WorkerSlot {
         self.0.taken.fetch_add(1, Ordering::Relaxed);
         WorkerSlot(self.clone())

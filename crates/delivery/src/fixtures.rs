@@ -1,5 +1,6 @@
 use domain::ids::{ContainerId, PodRef, PodUid};
 use domain::pod::{ContainerState, ContainerStatus, Phase, Pod, RoleRequest, Target};
+use domain::proof::ProvenPod;
 
 /// A pod whose init container waits for a secret_id at `address`. Its container id is derived from its name.
 pub(crate) fn pod(name: &str, address: &str) -> Pod {
@@ -38,4 +39,9 @@ pub(crate) fn with_status(mut pod: Pod, state: ContainerState) -> Pod {
         status.state = state;
     }
     pod
+}
+
+/// What the token of `pod` says.
+pub(crate) fn token_of(pod: &Pod) -> ProvenPod {
+    ProvenPod { pod: pod.reference.clone(), service_account: pod.service_account.clone() }
 }

@@ -2,6 +2,7 @@
 //!
 //! [`ports`] has the interfaces to Kubernetes, Vault and the ledger. A [`Service`] runs for one leadership.
 
+pub mod calls;
 mod circuit_breaker;
 mod context;
 mod delays;
@@ -9,6 +10,7 @@ pub mod explain;
 #[cfg(test)]
 mod fixtures;
 pub mod ports;
+mod proofs;
 pub mod push;
 mod queue;
 mod reconcile;

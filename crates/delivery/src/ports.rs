@@ -20,6 +20,7 @@ use domain::ledger::{Accessors, Command, Entry, Proposer, Reply};
 use domain::limits::Limit;
 use domain::pod::Pod;
 use domain::problem::Problem;
+use domain::proof::{Proof, ProvenPod, TokenError};
 
 /// The rules in force. They change when the files of the bindings do.
 pub type RulesReceiver = watch::Receiver<Arc<Rules>>;
@@ -133,13 +134,26 @@ pub trait PodClient: Send + Sync {
 
 /// Nothing was sent.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("no TLS handshake with the init container: {0}")]
-pub struct DialError(pub String);
+pub enum DialError {
+    #[error("no TLS handshake with the init container: {0}")]
+    Unreachable(String),
+    #[error("the init container does not trust the controller: {0}")]
+    Rejected(Problem),
+}
+
+#[async_trait]
+pub trait TokenVerifier: Send + Sync {
+    /// Verifies the service account token of a pod. Asks the API server only for a key that it does not know.
+    async fn verify(&self, token: &[u8]) -> Result<ProvenPod, TokenError>;
+}
 
 #[async_trait]
 pub trait PodConnection: Send {
     /// The address that completed the handshake.
     fn peer(&self) -> IpAddr;
+
+    /// What the other side has shown on this connection.
+    fn proof(&self) -> &Proof;
 
     /// Sends `request` and waits up to 30 s for the answer.
     async fn push(self: Box<Self>, request: &PushRequest) -> Answer;
@@ -193,6 +207,9 @@ pub trait Meter: Send + Sync {
     /// `after`: the time since the init container started.
     fn delivered(&self, after: Duration);
     fn record_incident(&self, what: Incident, times: u64);
+    /// `result`: [`Proof::label`].
+    fn proof_checked(&self, _result: &'static str) {}
+    fn called(&self, _result: &'static str) {}
     fn revoked(&self, how: Revocation);
     /// Called once for each attempt that `limit` delays.
     fn limited(&self, limit: Limit);
@@ -218,11 +235,13 @@ pub enum Incident {
     TooManyPods,
     /// No binding matches a pod.
     NotBound,
+    /// Another pod keeps answering at a pod's address.
+    PodImpostor,
 }
 
 impl Incident {
     /// Each is a label of one metric.
-    pub const ALL: [Self; 9] = [
+    pub const ALL: [Self; 10] = [
         Self::Unreached,
         Self::NeverSent,
         Self::AnswerLost,
@@ -232,6 +251,7 @@ impl Incident {
         Self::LedgerFull,
         Self::TooManyPods,
         Self::NotBound,
+        Self::PodImpostor,
     ];
 
     pub fn label(self) -> &'static str {
@@ -245,6 +265,7 @@ impl Incident {
             Self::LedgerFull => "ledger_full",
             Self::TooManyPods => "too_many_pods",
             Self::NotBound => "not_bound",
+            Self::PodImpostor => "pod_impostor",
         }
     }
 }

@@ -114,9 +114,6 @@ impl Service {
                 tracked.separate_from_old_role(&*self.ctx.ports.ledger);
                 self.scheduler.put(uid.clone(), tracked.task(), Instant::now() + wait);
                 let pod = &tracked.pod.reference;
-                if tracked.pod.host_network {
-                    self.ctx.ports.announcer.announce(pod, Announcement::HostNetwork);
-                }
                 // The API server accepts a pod without a service account only if it is a mirror pod.
                 if tracked.pod.service_account.is_empty() {
                     let role = &candidate.role;

@@ -59,6 +59,21 @@ impl Service {
         }
     }
 
+    /// Settles claims that were committed after their proposal had timed out, and whose pod is no longer tracked.
+    pub(super) fn adopt_late_claims(&mut self) {
+        // Until the first list is complete, it is unknown which pods are gone.
+        if !self.open_in_ledger.is_empty() {
+            return;
+        }
+        for (key, entry) in self.ctx.ports.ledger.open() {
+            let has_owner = self.pods.by_uid.contains_key(&key.pod) || self.calls.is_calling(&key.pod);
+            if !has_owner && entry.unsettled().next().is_none() {
+                self.open_in_ledger.entry(key.pod.clone()).or_default().push(key);
+            }
+        }
+        self.adopt_orphans();
+    }
+
     /// The pod is back in the watch: its instance continues.
     pub(super) fn pod_returned(&mut self, uid: &PodUid) {
         self.reads.remove(uid);

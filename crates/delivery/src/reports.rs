@@ -15,6 +15,7 @@ use domain::backoff::{ATTEMPT, DIAL, ROLE};
 use domain::delivery::VaultError;
 use domain::ids::{InstanceKey, PodUid, RoleName};
 use domain::pod::runs_beside;
+use domain::proof::ProofError;
 
 /// Failed dials before an Event: about 5 s. An init container needs milliseconds until it listens, a NetworkPolicy sometimes a second.
 const DIALS_PER_EVENT: u32 = 10;
@@ -81,6 +82,13 @@ impl Service {
                 self.announce_unreachable(uid, dial_failures, attempted.cause);
                 Some(now + DIAL.wait(dial_failures, jitter))
             }
+            AttemptEnd::Rejected(ref cause) => {
+                let pod = &tracked.pod.reference;
+                tracing::warn!(%pod, pod.uid = %uid, "the init container does not trust the controller: {cause}");
+                self.ctx.ports.announcer.announce(pod, Announcement::ControllerRejected(cause.clone()));
+                Some(now + ATTEMPT.wait(attempt_failures, jitter))
+            }
+            AttemptEnd::NotProven(_) => Some(now + ROLE.wait(attempt_failures, jitter)),
             AttemptEnd::Retry(at_least) => {
                 Some(now + ATTEMPT.wait(attempt_failures, jitter).max(at_least.unwrap_or_default()))
             }
@@ -121,7 +129,7 @@ impl Service {
         if let Some(due) = due {
             self.schedule(uid, due);
         }
-        if matches!(end, AttemptEnd::WrongPod)
+        if matches!(end, AttemptEnd::WrongPod | AttemptEnd::NotProven(ProofError::AnotherPod(_)))
             && let Some(tracked) = self.pods.by_uid.get_mut(uid)
         {
             tracked.denied_identity = true;
@@ -137,6 +145,9 @@ impl Service {
             let cause = cause.unwrap_or_default();
             let (pod, attempt) = (&tracked.pod.reference, tracked.attempt().map(tracing::field::display));
             tracing::warn!(%pod, pod.uid = %uid, attempt, cause, "the init container does not answer");
+            if tracked.pod.host_network {
+                self.ctx.ports.announcer.announce(pod, Announcement::HostNetwork);
+            }
             self.ctx.ports.announcer.announce(&tracked.pod.reference, Announcement::Unreachable(cause));
         }
     }
@@ -192,11 +203,12 @@ impl Service {
         // A native sidecar keeps running after its delivery, and may keep answering.
         let Some(tracked) = self.pods.by_uid.get(&uid).filter(|tracked| !runs_beside(&tracked.pod)) else { return };
         let Some(key) = tracked.instance.as_ref().map(|instance| instance.key.clone()) else { return };
-        let (ctx, addresses) = (self.ctx.clone(), tracked.pod.ips.clone());
+        let (ctx, pod) = (self.ctx.clone(), tracked.pod.clone());
         let before_push = ctx.before_push.acquire();
         self.tasks.spawn(async move {
             let _permit = permit(&ctx.dials).await;
-            let answers = ctx.ports.pod_client.dial(&addresses).await.is_ok();
+            let dialled = ctx.ports.pod_client.dial(&pod.ips).await;
+            let answers = dialled.is_ok_and(|to| to.proof().check(&pod.reference, &pod.service_account, false).is_ok());
             drop(before_push);
             Report::StillRunning { uid, key, answers }
         });

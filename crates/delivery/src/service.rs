@@ -9,8 +9,9 @@ use std::time::Duration;
 
 use futures::StreamExt;
 use tokio::task::{self, JoinSet};
-use tokio::time::{Instant, sleep_until, timeout};
+use tokio::time::{Instant, interval_at, sleep_until, timeout};
 
+use super::calls::Calls;
 use super::context::{Context, MAX_READS, Ports};
 use super::explain::{self, QueryReceiver};
 use super::ports::{Leadership, PodEvent, ReadError};
@@ -33,6 +34,9 @@ const LOGIN_GRACE: Duration = Duration::from_secs(2);
 
 /// Two live pods may show one address until the kubelet reports the end of the first.
 const ADDRESS_PAUSE: Duration = Duration::from_secs(1);
+
+/// Between two searches for claims that were committed late. One search of a full ledger takes milliseconds.
+const LATE_CLAIMS_INTERVAL: Duration = Duration::from_secs(60);
 
 const LOAD_INTERVAL: Duration = Duration::from_millis(250);
 
@@ -61,6 +65,7 @@ pub struct Service {
     load_reported_at: Instant,
     pub(super) full_logged_at: Option<Instant>,
     pub(super) queries: Option<QueryReceiver>,
+    pub(super) calls: Calls,
     /// The Vault token has passed its checks: work may be claimed.
     usable: bool,
     started_at: Instant,
@@ -109,6 +114,7 @@ impl Service {
             load_reported_at: now,
             full_logged_at: None,
             queries: None,
+            calls: Calls::default(),
             usable: false,
             started_at: now,
         }
@@ -123,9 +129,11 @@ impl Service {
         for (key, _) in self.ctx.ports.ledger.open() {
             self.open_in_ledger.entry(key.pod.clone()).or_default().push(key);
         }
+        self.calls.open(&ctx);
         let mut events = self.ctx.ports.feed.events();
         let mut queries = self.queries.take();
         let mut rules = self.ctx.ports.rules.clone();
+        let mut late_claims = interval_at(Instant::now() + LATE_CLAIMS_INTERVAL, LATE_CLAIMS_INTERVAL);
         loop {
             let due = self.next_due();
             tokio::select! {
@@ -155,6 +163,7 @@ impl Service {
                     let all: Vec<PodUid> = self.pods.by_uid.keys().cloned().collect();
                     all.iter().for_each(|uid| self.evaluate(uid));
                 }
+                _ = late_claims.tick() => self.adopt_late_claims(),
                 Some(query) = explain::next(&mut queries) => self.answer(query),
                 () = sleep_until(due.unwrap_or_else(Instant::now)), if due.is_some() => {}
             }
@@ -285,21 +294,12 @@ impl Service {
         tracked.has_worker = true;
         instance.claimed = true;
         let mut progress = instance.progress.take().unwrap_or_default();
-        let job = Job {
-            key: instance.key.clone(),
-            pod: pod.reference.clone(),
-            role: instance.role.clone(),
-            node: pod.node.clone(),
-            service_account: pod.service_account.clone(),
-            addresses: pod.ips.clone(),
-            waited: instance.waited(wall, now),
-            made_at: now,
-        };
+        let job = Job::new(instance.key.clone(), &pod, instance.role.clone(), instance.waited(wall, now));
         let ctx = self.ctx.clone();
         let (before_push, in_flight) = (ctx.before_push.acquire(), ctx.in_flight.acquire());
         let in_progress = (uid.clone(), job.addresses.clone());
         let task = self.tasks.spawn(async move {
-            let attempted = worker::attempt(&ctx, &job, &mut progress, before_push).await;
+            let attempted = worker::attempt(&ctx, &job, &mut progress, before_push, None).await;
             drop(in_flight);
             Report::Attempted { uid, key: job.key, progress, attempted, addresses: job.addresses, task }
         });

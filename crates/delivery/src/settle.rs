@@ -51,7 +51,7 @@ pub(super) async fn by_answer(
         Meaning::TokenRefused { used: true } => meter.record_incident(Incident::TokenUsedByAnother, 1),
         _ => {}
     }
-    log(job, &attempt, &accessor, answer, waited);
+    log(job, progress.binding.as_deref(), &attempt, &accessor, answer, waited);
     if let Some(announcement) = announcement(&attempt, answer, waited, progress.wrong_pod) {
         ctx.ports.announcer.announce(&job.pod, announcement);
     }
@@ -64,12 +64,12 @@ pub(super) async fn by_answer(
     }
 }
 
-fn log(job: &Job, attempt: &AttemptId, accessor: &str, answer: &Answer, waited: Duration) {
+fn log(job: &Job, binding: Option<&str>, attempt: &AttemptId, accessor: &str, answer: &Answer, waited: Duration) {
     let (pod, uid, role) = (&job.pod, &job.pod.uid, &job.role);
     let duration_ms = u64::try_from(waited.as_millis()).unwrap_or(u64::MAX);
     match answer.meaning() {
         Meaning::Accepted => {
-            tracing::info!(%pod, pod.uid = %uid, %role, %attempt, duration_ms, "delivered");
+            tracing::info!(%pod, pod.uid = %uid, %role, %attempt, duration_ms, binding, "delivered");
         }
         Meaning::TokenRefused { used: true } => {
             let cause = answer.describe();

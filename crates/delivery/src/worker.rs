@@ -1,8 +1,8 @@
 //! One attempt: claim, dial, wrap, record `Issued`, push, record the outcome. Each step waits until the previous one
 //! is committed.
 //!
-//! Vault is asked only after a TLS handshake with the init container. A push is sent only after `Issued` is committed
-//! and while the lease is valid.
+//! Vault is asked only after a TLS handshake with the init container, and after its proof. A push is sent only after
+//! `Issued` is committed and while the lease is valid.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -12,12 +12,16 @@ use tokio::time::{Instant, sleep};
 
 use super::context::{CLAIM_MAX_AGE, Context, WorkerSlot, permit};
 use super::ports::{DialError, Incident, PodConnection, PushRequest, SecretIdRequest, WrappedSecretId};
+use super::proofs;
 use super::settle::{self, UnsettledToken};
 use domain::announcement::Announcement;
 use domain::binding::Terms;
 use domain::delivery::{Answer, Meaning, VaultError, may_still_be_sent};
 use domain::ids::{AttemptId, InstanceKey, PodRef, RoleName};
 use domain::ledger::{Accessors, AttemptState, Claim, Command, Issued, Outcome, Refused, Reply, Verdict};
+use domain::pod::Pod;
+use domain::problem::Problem;
+use domain::proof::ProofError;
 use domain::seeded::{self, Bug};
 
 /// Before the next push to a busy init container. It finishes or gives up the other push within 20 s.
@@ -38,9 +42,26 @@ pub(super) struct Job {
     pub(super) node: Arc<str>,
     pub(super) service_account: Arc<str>,
     pub(super) addresses: Vec<IpAddr>,
+    pub(super) host_network: bool,
     /// How long the instance had been running at `made_at`.
     pub(super) waited: Duration,
     pub(super) made_at: Instant,
+}
+
+impl Job {
+    pub(super) fn new(key: InstanceKey, pod: &Pod, role: RoleName, waited: Duration) -> Self {
+        Self {
+            key,
+            pod: pod.reference.clone(),
+            role,
+            node: pod.node.clone(),
+            service_account: pod.service_account.clone(),
+            addresses: pod.ips.clone(),
+            host_network: pod.host_network,
+            waited,
+            made_at: Instant::now(),
+        }
+    }
 }
 
 /// The state of an instance between its attempts.
@@ -49,12 +70,15 @@ pub(super) struct Progress {
     /// A claim without a request to Vault yet, and when it was last confirmed.
     claim: Option<(AttemptId, Instant)>,
     pub(super) dial_failures: u32,
-    /// Consecutive attempts that failed after Vault issued a `secret_id`, or because of the request itself.
+    /// Consecutive attempts that failed after Vault issued a `secret_id`, because of the request itself, or in
+    /// authentication.
     pub(super) attempt_failures: u32,
-    /// The last push was answered by another pod.
+    /// Another pod answered in the last attempt.
     pub(super) wrong_pod: bool,
     /// Wrapping tokens of unsettled attempts, needed to revoke their `secret_id`s if they were refused.
     pub(super) tokens: Vec<UnsettledToken>,
+    /// The binding that allowed the last `secret_id`, for the log.
+    pub(super) binding: Option<Arc<str>>,
 }
 
 impl Progress {
@@ -71,6 +95,9 @@ pub(super) enum AttemptEnd {
     /// No further attempt for this instance.
     Closed,
     Unreachable,
+    /// The init container does not accept the controller's certificate.
+    Rejected(Problem),
+    NotProven(ProofError),
     /// Retry after the back-off, and not before this time.
     Retry(Option<Duration>),
     Vault(VaultError),
@@ -100,24 +127,35 @@ impl From<AttemptEnd> for AttemptReport {
 }
 
 /// Runs one attempt. Drops `before_push` once Vault has answered, so that the next worker can start.
+///
+/// `call`: the connection, if the pod has opened it.
 pub(super) async fn attempt(
     ctx: &Context,
     job: &Job,
     progress: &mut Progress,
     before_push: WorkerSlot,
+    call: Option<Box<dyn PodConnection>>,
 ) -> AttemptReport {
     let attempt = match claim(ctx, job, progress).await {
         Ok(attempt) => attempt,
         Err(end) => return end.into(),
     };
     let dialling = permit(&ctx.dials).await;
-    let mut connection = match dial(ctx, job, progress, &attempt).await {
+    let is_call = call.is_some();
+    let connected = match call {
+        Some(connection) => Ok(connection),
+        None => dial(ctx, job, progress, &attempt).await,
+    };
+    let mut connection = match connected {
         Ok(connection) => connection,
         Err(failed) => return failed,
     };
     let reached = Instant::now();
     let asking = permit(&ctx.vault_requests).await;
     if reached.elapsed() > CONNECTION_MAX_AGE {
+        if is_call {
+            return AttemptEnd::Unreachable.into();
+        }
         drop(connection);
         connection = match dial(ctx, job, progress, &attempt).await {
             Ok(connection) => connection,
@@ -138,6 +176,10 @@ pub(super) async fn attempt(
     let rules = ctx.ports.rules.borrow().clone();
     let terms = rules.terms(&job.pod.namespace, &job.service_account, &job.role, &job.addresses);
     let Some(terms) = terms else { return AttemptEnd::NotBound.into() };
+    if let Err(error) = proofs::check(ctx, job, progress, connection.proof(), terms.needs_proof) {
+        return AttemptEnd::NotProven(error).into();
+    }
+    progress.binding.clone_from(&terms.binding);
     // Checked last, so that an unreachable pod never holds the probe.
     let asked = Instant::now();
     if !ctx.breakers().allow(&job.role, asked) {
@@ -182,7 +224,11 @@ async fn dial(
             progress.dial_failures = 0;
             Ok(connection)
         }
-        Err(DialError(cause)) => {
+        Err(DialError::Rejected(cause)) => {
+            progress.attempt_failures += 1;
+            Err(AttemptEnd::Rejected(cause).into())
+        }
+        Err(DialError::Unreachable(cause)) => {
             progress.dial_failures += 1;
             ctx.ports.meter.record_incident(Incident::Unreached, 1);
             let (pod, uid) = (&job.pod, &job.pod.uid);
@@ -378,6 +424,7 @@ async fn send(
     }
     // Once a body was sent, no other address of the pod is tried.
     let peer = [connection.peer()];
+    let proof = connection.proof().clone();
     let mut connection = connection;
     loop {
         let answer = connection.push(&request).await;
@@ -385,12 +432,17 @@ async fn send(
         if answer.meaning() != Meaning::Busy {
             return SendResult::Answered(request, answer);
         }
-        sleep(BUSY_PAUSE).await;
         let unknown = |cause: &str| Answer::Incomplete(format!("it was busy with another push, then {cause}").into());
+        if domain::call::is_call(&job.key) {
+            return SendResult::Answered(request, unknown("its call ended"));
+        }
+        sleep(BUSY_PAUSE).await;
         let dialling = permit(&ctx.dials).await;
         connection = match ctx.ports.pod_client.dial(&peer).await {
-            Ok(connection) => connection,
-            Err(DialError(cause)) => return SendResult::Answered(request, unknown(&cause)),
+            Ok(connection) if *connection.proof() == proof => connection,
+            Ok(_) => return SendResult::Answered(request, unknown("another process answered")),
+            Err(DialError::Unreachable(cause)) => return SendResult::Answered(request, unknown(&cause)),
+            Err(DialError::Rejected(why)) => return SendResult::Answered(request, unknown(why.cause())),
         };
         drop(dialling);
         if let Some(cause) = blocked_by() {

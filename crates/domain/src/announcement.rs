@@ -25,6 +25,12 @@ pub enum Announcement {
     VaultUnavailable(Problem),
     /// The controller cannot connect to the init container.
     Unreachable(String),
+    /// The init container does not accept the controller's certificate.
+    ControllerRejected(Problem),
+    /// The init container has shown no valid token.
+    NotProven(Problem),
+    /// Another pod answers at the pod's address. Only the log names it, because it may be another team's.
+    Impostor,
     /// The init container refused the push and accepts no other.
     PushRefused(Problem),
     /// The task for this pod panicked. The controller does not serve the pod again.
@@ -57,7 +63,9 @@ impl Announcement {
             Self::PodRefused(_) | Self::GivenUp => "SecretIdNotDelivered",
             Self::RoleRefused(..) => "AppRoleRefused",
             Self::VaultUnavailable(_) => "VaultUnavailable",
-            Self::Unreachable(_) => "InitContainerUnreachable",
+            Self::Unreachable(_) | Self::ControllerRejected(_) => "InitContainerUnreachable",
+            Self::NotProven(_) => "PodNotProven",
+            Self::Impostor => "PodImpostor",
             Self::PushRefused(_) => "PushRefused",
             Self::Retrying(_) => "SecretIdRetrying",
             Self::TokenUsedByAnother(_) => "WrappingTokenUsedByAnother",
@@ -89,6 +97,9 @@ impl Announcement {
             Self::Unreachable(cause) => format!(
                 "The init container does not answer on port 50000: {cause}. Check that no NetworkPolicy or service mesh blocks the port, and that the annotation names the kubernetes-vault init container. The controller tries again."
             ),
+            Self::NotProven(cause) => format!("The pod has not proven its identity: {} The controller sends nothing, and tries again.", sentences(cause)),
+            Self::Impostor => "SECURITY: the process at this pod's address shows the token of another pod. The controller sends nothing, and tries again. Its log names the other pod.".into(),
+            Self::ControllerRejected(cause) => format!("The init container does not trust the controller: {} The controller tries again.", sentences(cause)),
             Self::PushRefused(cause) => format!("The init container refused the push: {} The controller does not push to it again.", sentences(cause)),
             Self::GivenUp => "No secret_id is delivered, because of a bug in the controller; its log has the details. Delete the pod, so that its replacement is served.".into(),
             Self::Retrying(cause) => format!("The push failed: {} The controller tries again with a new secret_id.", sentences(cause)),

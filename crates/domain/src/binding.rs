@@ -3,7 +3,7 @@
 //! Pure. Owns the patterns and the order in which bindings apply. A pattern matches whole names, so that it cannot allow
 //! more than it shows.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::net::IpAddr;
 use std::sync::Arc;
 
@@ -17,6 +17,21 @@ pub const MAX_BINDINGS: usize = 4096;
 
 const NAMESPACE: &str = "{namespace}";
 const SERVICE_ACCOUNT: &str = "{serviceAccount}";
+const ANNOTATION: &str = "{annotation}";
+
+/// On a Namespace: the AppRoles that `{annotation}` stands for, separated by commas.
+pub const ROLES_ANNOTATION: &str = "namespace.boostport.com/vault-approles";
+
+/// The Namespaces by name. A persistent map, so that the change of one does not copy all.
+pub type Namespaces = rpds::RedBlackTreeMapSync<String, Namespace>;
+
+/// What bindings can ask of a Namespace.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Namespace {
+    pub labels: BTreeMap<String, String>,
+    /// The value of [`ROLES_ANNOTATION`].
+    pub roles: String,
+}
 
 /// The rules in force.
 #[derive(Clone, Debug, Default)]
@@ -33,11 +48,14 @@ pub enum Rules {
 /// Bindings in their order. The first one that matches decides.
 #[derive(Clone, Debug, Default)]
 pub struct Bindings {
-    all: Vec<Binding>,
+    all: Arc<[Binding]>,
     /// Bindings by each AppRole that they name in full, so that thousands of them cost a pod nothing.
-    by_role: HashMap<String, Vec<usize>>,
-    /// Bindings with a pattern for AppRoles.
-    patterns: Vec<usize>,
+    by_role: Arc<HashMap<String, Vec<usize>>>,
+    /// Other bindings, by each namespace if they name all of theirs in full.
+    by_namespace: Arc<HashMap<String, Vec<usize>>>,
+    /// Bindings with patterns for both.
+    patterns: Arc<[usize]>,
+    namespaces: Namespaces,
 }
 
 /// One binding. It matches a pod if all of its fields do.
@@ -49,6 +67,10 @@ pub struct Binding {
     pub namespaces: Vec<Pattern>,
     /// Empty: any service account.
     pub service_accounts: Vec<Pattern>,
+    /// The Namespace needs all of these labels.
+    pub namespace_labels: Vec<(String, String)>,
+    /// The pod has to prove its identity.
+    pub authenticated: bool,
     pub limits: SecretIdLimits,
 }
 
@@ -57,6 +79,7 @@ pub struct Binding {
 pub struct Terms {
     /// The binding's name.
     pub binding: Option<Arc<str>>,
+    pub needs_proof: bool,
     pub limits: RequestedLimits,
 }
 
@@ -73,7 +96,9 @@ pub struct RolePattern(String);
 pub enum PatternError {
     #[error("is empty")]
     Empty,
-    #[error("has a brace that belongs to neither {{namespace}} nor {{serviceAccount}}")]
+    #[error(
+        "has a brace that belongs to neither {{namespace}} nor {{serviceAccount}}, and {{annotation}} stands alone"
+    )]
     Brace,
     #[error("has a placeholder twice")]
     Repeated,
@@ -103,6 +128,9 @@ pub enum Judgement<'a> {
 pub enum Field {
     Namespace,
     ServiceAccount,
+    NamespaceLabels,
+    Annotation,
+    UnknownNamespace,
 }
 
 impl Field {
@@ -111,6 +139,9 @@ impl Field {
         match self {
             Self::Namespace => "the namespace",
             Self::ServiceAccount => "the service account",
+            Self::NamespaceLabels => "the labels of the Namespace",
+            Self::Annotation => "the annotation of the Namespace",
+            Self::UnknownNamespace => "the Namespace, which the controller has not read",
         }
     }
 }
@@ -148,15 +179,37 @@ impl Rules {
             Judgement::Allowed(binding) => {
                 let limits =
                     if self.is_enforced() { binding.limits.for_pod(addresses) } else { RequestedLimits::default() };
-                Some(Terms { binding: Some(binding.name.clone()), limits })
+                Some(Terms {
+                    binding: Some(binding.name.clone()),
+                    needs_proof: binding.authenticated && self.is_enforced(),
+                    limits,
+                })
             }
         }
     }
 
     /// Whether a binding limits the TTL or the uses of `secret_id`s.
     pub fn limits_secret_ids(&self) -> bool {
-        let (Self::Enforced(bindings) | Self::Tried(bindings)) = self else { return false };
-        bindings.all.iter().any(|binding| binding.limits.ttl.is_some() || binding.limits.num_uses.is_some())
+        self.all().iter().any(|binding| binding.limits.ttl.is_some() || binding.limits.num_uses.is_some())
+    }
+
+    /// Whether a binding requires a proof.
+    pub fn needs_proofs(&self) -> bool {
+        self.all().iter().any(|binding| binding.authenticated)
+    }
+
+    /// Whether a binding depends on the labels or the annotation of Namespaces.
+    pub fn needs_namespaces(&self) -> bool {
+        let needs = |binding: &Binding| binding.has_annotation() || !binding.namespace_labels.is_empty();
+        self.all().iter().any(needs)
+    }
+
+    #[must_use]
+    pub fn with_namespaces(mut self, namespaces: Namespaces) -> Self {
+        if let Self::Tried(bindings) | Self::Enforced(bindings) = &mut self {
+            bindings.namespaces = namespaces;
+        }
+        self
     }
 
     /// Whether there are bindings, and none matches.
@@ -172,9 +225,13 @@ impl Rules {
 
     /// How many bindings there are.
     pub fn count(&self) -> usize {
+        self.all().len()
+    }
+
+    fn all(&self) -> &[Binding] {
         match self {
-            Self::Open => 0,
-            Self::Tried(bindings) | Self::Enforced(bindings) => bindings.all.len(),
+            Self::Open => &[],
+            Self::Tried(bindings) | Self::Enforced(bindings) => &bindings.all,
         }
     }
 }
@@ -182,17 +239,24 @@ impl Rules {
 impl Bindings {
     /// `all`, in the order in which they apply.
     pub fn new(all: Vec<Binding>) -> Self {
-        let (mut by_role, mut patterns) = (HashMap::<_, Vec<_>>::new(), Vec::new());
+        let [mut by_role, mut by_namespace]: [HashMap<String, Vec<usize>>; 2] = Default::default();
+        let mut patterns = Vec::new();
         for (index, binding) in all.iter().enumerate() {
-            if binding.roles.iter().any(|role| !role.is_name()) {
+            if binding.roles.iter().all(RolePattern::is_name) {
+                binding.roles.iter().for_each(|role| by_role.entry(role.0.clone()).or_default().push(index));
+            } else if binding.namespaces.iter().all(|name| !name.0.contains('*')) {
+                binding.namespaces.iter().for_each(|name| by_namespace.entry(name.0.clone()).or_default().push(index));
+            } else {
                 patterns.push(index);
-                continue;
-            }
-            for role in &binding.roles {
-                by_role.entry(role.0.clone()).or_default().push(index);
             }
         }
-        Self { all, by_role, patterns }
+        Self {
+            all: all.into(),
+            by_role: by_role.into(),
+            by_namespace: by_namespace.into(),
+            patterns: patterns.into(),
+            namespaces: Namespaces::default(),
+        }
     }
 
     /// In the order in which they apply.
@@ -202,27 +266,43 @@ impl Bindings {
 
     fn judge(&self, namespace: &str, service_account: &str, role: &RoleName) -> Judgement<'_> {
         let role = role.as_str().to_ascii_lowercase();
-        let named = self.by_role.get(&role).map_or(&[][..], Vec::as_slice);
-        let mut first: Option<usize> = None;
-        let mut closest: Option<(usize, Field)> = None;
-        for &index in named.iter().chain(&self.patterns) {
-            match self.all[index].mismatch(namespace, service_account, &role) {
-                Ok(()) => first = Some(first.map_or(index, |other| other.min(index))),
-                Err(Some(field)) if closest.is_none_or(|(_, other)| other < field) => closest = Some((index, field)),
+        let named = [self.by_role.get(&role), self.by_namespace.get(namespace)].into_iter().flatten().flatten();
+        let mut candidates: Vec<usize> = named.chain(&*self.patterns).copied().collect();
+        candidates.sort();
+        let known = self.namespaces.get(namespace);
+        let mut closest: Option<(&Binding, Field)> = None;
+        for binding in candidates.into_iter().map(|index| &self.all[index]) {
+            match binding.mismatch(namespace, known, service_account, &role) {
+                Ok(()) => return Judgement::Allowed(binding),
+                // This binding may be the first that matches, and a later one may require less.
+                Err(Some(field @ Field::UnknownNamespace)) => return Judgement::Denied(Some((binding, field))),
+                Err(Some(field)) if closest.is_none_or(|(_, other)| other < field) => closest = Some((binding, field)),
                 Err(_) => {}
             }
         }
-        match first {
-            Some(index) => Judgement::Allowed(&self.all[index]),
-            None => Judgement::Denied(closest.map(|(index, field)| (&self.all[index], field))),
-        }
+        // The candidates do not include the bindings of other namespaces.
+        let of_another = || {
+            self.all.iter().find_map(|one| Some((one, one.mismatch(namespace, known, service_account, &role).err()??)))
+        };
+        Judgement::Denied(closest.or_else(of_another))
     }
 }
 
 impl Binding {
+    fn has_annotation(&self) -> bool {
+        self.roles.iter().any(|role| role.0 == ANNOTATION)
+    }
+
     /// The first field that does not match; none where it is the AppRole.
-    fn mismatch(&self, namespace: &str, account: &str, role: &str) -> Result<(), Option<Field>> {
-        if !self.roles.iter().any(|pattern| pattern.matches(role, namespace, account)) {
+    fn mismatch(
+        &self,
+        namespace: &str,
+        known: Option<&Namespace>,
+        account: &str,
+        role: &str,
+    ) -> Result<(), Option<Field>> {
+        let has_role = self.roles.iter().any(|pattern| pattern.matches(role, namespace, account));
+        if !has_role && !self.has_annotation() {
             return Err(None);
         }
         if !self.namespaces.iter().any(|pattern| pattern.matches(namespace)) {
@@ -233,6 +313,16 @@ impl Binding {
             self.service_accounts.is_empty() || self.service_accounts.iter().any(|one| one.matches(account));
         if account.is_empty() || !is_account {
             return Err(Some(Field::ServiceAccount));
+        }
+        if has_role && self.namespace_labels.is_empty() {
+            return Ok(());
+        }
+        let known = known.ok_or(Field::UnknownNamespace)?;
+        if !self.namespace_labels.iter().all(|(key, value)| known.labels.get(key) == Some(value)) {
+            return Err(Some(Field::NamespaceLabels));
+        }
+        if !has_role && !known.roles.split([',', '\n']).any(|listed| listed.trim().eq_ignore_ascii_case(role)) {
+            return Err(Some(Field::Annotation));
         }
         Ok(())
     }
@@ -268,6 +358,9 @@ impl RolePattern {
         let count = |placeholder: &str| text.matches(placeholder).count();
         if text.is_empty() {
             return Err(PatternError::Empty);
+        }
+        if text == ANNOTATION {
+            return Ok(Self(text.to_owned()));
         }
         if text.replace(NAMESPACE, "").replace(SERVICE_ACCOUNT, "").contains(['{', '}']) {
             return Err(PatternError::Brace);

@@ -141,6 +141,8 @@ pub enum Conclusion {
     WrongPod,
     TokenUsedByAnother(AttemptId),
     HostNetworkClash,
+    NotProven(Problem),
+    ControllerRejected(Problem),
     Unreachable(Option<String>),
     Retrying(Option<Problem>),
     /// With the number of failed starts in a row.
@@ -286,6 +288,8 @@ fn in_queue(facts: &Facts<'_>, pod: &Pod, work: &Work) -> Conclusion {
         Some(Announcement::Unreachable(cause)) if work.dial_failures > 0 || work.in_progress => {
             return unreached(Some(cause.clone()));
         }
+        Some(Announcement::NotProven(cause)) => return Conclusion::NotProven(cause.clone()),
+        Some(Announcement::ControllerRejected(cause)) => return Conclusion::ControllerRejected(cause.clone()),
         // Before `Retrying`, whose cause names only UIDs here.
         _ if work.wrong_pod => return Conclusion::WrongPod,
         // Vault refused only this pod's request, so its role has no gate.

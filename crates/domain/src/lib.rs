@@ -3,6 +3,7 @@
 pub mod announcement;
 pub mod backoff;
 pub mod binding;
+pub mod call;
 mod cluster;
 pub mod delivery;
 pub mod explain;
@@ -14,6 +15,7 @@ pub mod limits;
 pub mod pod;
 pub mod pod_name;
 pub mod problem;
+pub mod proof;
 pub mod requested_roles;
 pub mod rights;
 pub mod secret_id_limits;

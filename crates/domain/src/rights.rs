@@ -46,6 +46,10 @@ pub enum Purpose {
     Endpoints,
     /// To find out whether a peer that does not answer is running.
     PeerPods,
+    /// To write the ConfigMap with which pods verify the controller.
+    Ca,
+    /// For bindings that depend on Namespaces.
+    Namespaces,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -54,7 +58,7 @@ pub struct Use {
     pub right: Right,
 }
 
-/// Every permission that the controller needs. `watched`: the namespace of `kubernetes.watchNamespace`, or `None` for
+/// The permissions for pods and peers. `watched`: the namespace of `kubernetes.watchNamespace`, or `None` for
 /// all. `service`: namespace and name of the controller's service, or `None` if the configuration lists the peers.
 pub fn uses(watched: Option<&str>, service: Option<(&str, &str)>) -> Vec<Use> {
     let right = |purpose, group, resource, verb, namespace: Option<&str>| Use {
@@ -77,6 +81,28 @@ pub fn uses(watched: Option<&str>, service: Option<(&str, &str)>) -> Vec<Use> {
         all.push(right(Purpose::PeerPods, "", "pods", "list", here));
     }
     all
+}
+
+/// The name of the ConfigMap with the CAs of the controller behind `service`.
+pub fn ca_config_map(service: &str) -> String {
+    format!("{service}-ca")
+}
+
+/// The permissions for that ConfigMap alone. The API server also checks the name for a patch that creates an object,
+/// and for a list that selects by name.
+pub fn ca_uses(watched: Option<&str>, service: &str) -> [Use; 3] {
+    ["create", "patch", "list"].map(|verb| {
+        let (namespace, name) = (watched.map(str::to_owned), Some(ca_config_map(service)));
+        Use { purpose: Purpose::Ca, right: Right { group: "", resource: "configmaps", verb, namespace, name } }
+    })
+}
+
+/// The permissions for bindings that depend on Namespaces.
+pub fn namespace_uses() -> [Use; 2] {
+    ["list", "watch"].map(|verb| Use {
+        purpose: Purpose::Namespaces,
+        right: Right { group: "", resource: "namespaces", verb, namespace: None, name: None },
+    })
 }
 
 /// One finding per purpose, from the access reviews of [`uses`].
@@ -110,6 +136,16 @@ pub fn findings(answers: &[(Use, bool)]) -> Vec<Finding> {
             "pods of peers may be listed",
             "the controller waits for every listed peer, even one that is not running",
         ),
+        (
+            Purpose::Ca,
+            "the ConfigMap with the controller's CA may be written",
+            "pods that authenticate do not start, unless you create it with `kubernetes-vault ca`",
+        ),
+        (
+            Purpose::Namespaces,
+            "Namespaces may be listed and watched",
+            "bindings with {annotation} or namespaceLabels refuse their pods",
+        ),
     ] {
         if !asked(purpose) {
             continue;
@@ -119,7 +155,8 @@ pub fn findings(answers: &[(Use, bool)]) -> Vec<Finding> {
             findings.push(Finding::ok(Group::Kubernetes, granted));
             continue;
         }
-        let fatal = purpose == Purpose::Pods || (purpose == Purpose::Slices && !has_endpoints);
+        let fatal =
+            matches!(purpose, Purpose::Pods | Purpose::Namespaces) || (purpose == Purpose::Slices && !has_endpoints);
         findings.push(Finding {
             group: Group::Kubernetes,
             level: if fatal { Level::Error } else { Level::Warning },
@@ -134,8 +171,9 @@ fn remedy(purpose: Purpose, answers: &[(Use, bool)]) -> String {
     let cluster_wide = answers.iter().any(|(used, _)| used.purpose == purpose && used.right.namespace.is_none());
     let kind = if cluster_wide { "ClusterRole" } else { "Role" };
     let file = match purpose {
-        Purpose::Pods | Purpose::Events if cluster_wide => "deploy/quick-start/rbac.yaml",
-        Purpose::Pods | Purpose::Events => "deploy/one-namespace/rbac.yaml",
+        Purpose::Pods | Purpose::Events | Purpose::Ca if cluster_wide => "deploy/quick-start/rbac.yaml",
+        Purpose::Pods | Purpose::Events | Purpose::Ca => "deploy/one-namespace/rbac.yaml",
+        Purpose::Namespaces => "docs/bindings.md",
         Purpose::Slices | Purpose::Endpoints | Purpose::PeerPods => "deploy/base/rbac.yaml",
     };
     format!("grant it with a {kind} and a binding to the controller's service account, as in {file}")

@@ -30,10 +30,12 @@ pub enum Bug {
     VoteWhileUninitialised,
     /// The controller serves pods that no binding matches.
     BindingsIgnored,
+    /// The controller pushes to any process at the pod's address.
+    ProofsIgnored,
 }
 
 impl Bug {
-    pub const ALL: [Self; 12] = [
+    pub const ALL: [Self; 13] = [
         Self::NoSyncInCaller,
         Self::NoSyncInRocks,
         Self::NoTermFence,
@@ -46,6 +48,7 @@ impl Bug {
         Self::UnknownIsRefused,
         Self::VoteWhileUninitialised,
         Self::BindingsIgnored,
+        Self::ProofsIgnored,
     ];
 }
 

@@ -77,7 +77,7 @@ async fn may(client: &kube::Client, right: &Right) -> Result<bool, AccessError> 
     Ok(answer.status.is_some_and(|status| status.allowed))
 }
 
-async fn answered<T>(request: impl Future<Output = Result<T, kube::Error>>) -> Result<T, AccessError> {
+pub(crate) async fn answered<T>(request: impl Future<Output = Result<T, kube::Error>>) -> Result<T, AccessError> {
     let answer = timeout(REVIEW_LIMIT, request).await;
     let answer =
         answer.map_err(|_| AccessError::Unreachable(format!("no answer within {} s", REVIEW_LIMIT.as_secs())))?;

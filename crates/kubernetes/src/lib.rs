@@ -1,17 +1,20 @@
-//! Everything that talks to the Kubernetes API server: the pod watch, the controller's peers, Events, and their
-//! client.
+//! Everything that talks to the Kubernetes API server: the pod watch, the controller's peers, Events, what
+//! authentication needs, and their client.
 //!
 //! Other packages see pods as [`domain::pod::Pod`], so that `kube` and `k8s-openapi` stay in this one. Only pods that
 //! are starting are kept in memory ([`standby`]). Pods are never polled, and each retry waits.
 
 pub mod access;
 mod annotations;
+pub mod ca;
 pub mod client;
 pub mod events;
 #[cfg(test)]
 mod fake_api;
 pub mod health;
+pub mod namespaces;
 pub mod peers;
+pub mod pod_tokens;
 mod slim_pod;
 pub mod standby;
 pub mod unserved;

@@ -37,14 +37,14 @@ pub enum NamespaceFilter {
 }
 
 impl NamespaceFilter {
-    fn takes(&self, namespace: &str) -> bool {
+    pub(crate) fn takes(&self, namespace: &str) -> bool {
         match self {
             Self::One(only) => **only == *namespace,
             Self::Matching(matches) => matches(namespace),
         }
     }
 
-    fn scope(&self) -> Option<&str> {
+    pub(crate) fn scope(&self) -> Option<&str> {
         match self {
             Self::One(only) => Some(only),
             Self::Matching(_) => None,

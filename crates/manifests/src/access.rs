@@ -9,7 +9,7 @@ use k8s_openapi::api::rbac::v1::{ClusterRole, ClusterRoleBinding, PolicyRule, Ro
 use super::builders::{cluster_wide, named};
 use super::document::Document;
 use super::settings::{NAME, Settings, Watch};
-use domain::rights::{Purpose, Use, uses};
+use domain::rights::{Purpose, Use, ca_uses, uses};
 
 const FILE: &str = "rbac.yaml";
 const API_GROUP: &str = "rbac.authorization.k8s.io";
@@ -72,13 +72,17 @@ pub(super) fn pods(settings: &Settings) -> [Document; 2] {
 
 fn is_for_peers(purpose: Purpose) -> bool {
     match purpose {
-        Purpose::Pods | Purpose::Events => false,
+        Purpose::Pods | Purpose::Events | Purpose::Ca | Purpose::Namespaces => false,
         Purpose::Slices | Purpose::Endpoints | Purpose::PeerPods => true,
     }
 }
 
 fn rights(own: &str, watched: Option<&str>, wanted: impl Fn(Purpose) -> bool) -> Vec<Use> {
-    uses(watched, Some((own, NAME))).into_iter().filter(|used| wanted(used.purpose)).collect()
+    uses(watched, Some((own, NAME)))
+        .into_iter()
+        .chain(ca_uses(watched, NAME))
+        .filter(|used| wanted(used.purpose))
+        .collect()
 }
 
 fn purposes(rights: &[Use]) -> Vec<Purpose> {
@@ -108,6 +112,8 @@ fn with_comments(document: Document, rights: &[Use]) -> Document {
         Purpose::Events => {
             "To report on the pod what happened. Without this right, the controller logs that once and continues."
         }
+        Purpose::Ca => "Only this ConfigMap, with which pods verify the controller.",
+        Purpose::Namespaces => "For bindings that depend on Namespaces.",
         Purpose::Slices => "Kubernetes generates their names, so resourceNames cannot narrow this.",
         Purpose::Endpoints => "Only those of its own service: for the gauge of discovered nodes, and as a fallback.",
         Purpose::PeerPods => "So that it does not wait for a peer whose container is not running.",

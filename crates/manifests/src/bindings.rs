@@ -28,6 +28,7 @@ bindings:
 const SAMPLE: &str = "  - name: sample-app
     approles: [sample-app]
     namespaces: [default]
+    authenticated: true
 ";
 
 /// The section `bindings` of the configuration.

@@ -54,6 +54,11 @@ pub struct Flags {
     #[arg(long)]
     pub bindings: bool,
 
+    /// The namespace of the controller to which sample-app authenticates [default: kubernetes-vault; with --namespace
+    /// alone, the pod does not authenticate].
+    #[arg(long, value_name = "NAME")]
+    pub controller_namespace: Option<String>,
+
     /// What the init container gives to sample-app [default: token].
     #[arg(long, value_name = "MODE", value_parser = one_of(&Mode::ALL))]
     pub mode: Option<Mode>,

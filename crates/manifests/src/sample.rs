@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use k8s_openapi::api::apps::v1::{Deployment, DeploymentSpec};
 use k8s_openapi::api::core::v1::{
-    Container, ContainerPort, EmptyDirVolumeSource, PodSpec, PodTemplateSpec, Volume, VolumeMount,
+    ConfigMapProjection, Container, ContainerPort, EmptyDirVolumeSource, PodSpec, PodTemplateSpec,
+    ProjectedVolumeSource, ServiceAccountTokenProjection, Volume, VolumeMount, VolumeProjection,
 };
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
@@ -15,12 +16,16 @@ use super::builders::{
 };
 use super::case::{Image, Mode};
 use super::document::Document;
-use super::settings::Settings;
+use super::settings::{self, Settings};
+use domain::rights::ca_config_map;
 
 /// The name of the application and of its AppRole.
 const NAME: &str = "sample-app";
 const INIT: &str = "install";
 const CREDENTIALS: &str = "/var/run/secrets/boostport.com";
+const IDENTITY: &str = "identity";
+/// The least that Kubernetes allows.
+const TOKEN_SECONDS: i64 = 600;
 /// The application reads its secret within milliseconds.
 const SECONDS_TO_READ: i32 = 2;
 const PUSH_PORT: i32 = 50000;
@@ -76,19 +81,33 @@ fn template(settings: &Settings, name: &str) -> PodTemplateSpec {
     };
     let credentials =
         EmptyDirVolumeSource { medium: Some("Memory".to_owned()), size_limit: Some(Quantity("2Mi".to_owned())) };
+    let credentials = Volume { name: "credentials".to_owned(), empty_dir: Some(credentials), ..Volume::default() };
     let spec = PodSpec {
         automount_service_account_token: Some(false),
         security_context: Some(pod_security()),
         init_containers: Some(vec![init(settings)]),
         containers: vec![application(settings)],
-        volumes: Some(vec![Volume {
-            name: "credentials".to_owned(),
-            empty_dir: Some(credentials),
-            ..Volume::default()
-        }]),
+        volumes: Some(
+            [credentials].into_iter().chain(settings.controller_namespace.as_deref().map(identity)).collect(),
+        ),
         ..PodSpec::default()
     };
     PodTemplateSpec { metadata: Some(metadata), spec: Some(spec) }
+}
+
+fn identity(controller_namespace: &str) -> Volume {
+    let token = ServiceAccountTokenProjection {
+        audience: Some(wire::proof::audience(controller_namespace, settings::NAME)),
+        expiration_seconds: Some(TOKEN_SECONDS),
+        path: "token".to_owned(),
+    };
+    let ca = ConfigMapProjection { name: ca_config_map(settings::NAME), ..ConfigMapProjection::default() };
+    let sources = vec![
+        VolumeProjection { service_account_token: Some(token), ..VolumeProjection::default() },
+        VolumeProjection { config_map: Some(ca), ..VolumeProjection::default() },
+    ];
+    let projected = ProjectedVolumeSource { sources: Some(sources), ..ProjectedVolumeSource::default() };
+    Volume { name: IDENTITY.to_owned(), projected: Some(projected), ..Volume::default() }
 }
 
 fn init(settings: &Settings) -> Container {
@@ -101,6 +120,11 @@ fn init(settings: &Settings) -> Container {
         Mode::WrappedSecretId => &["RETRIEVE_TOKEN", "UNWRAP_SECRET"],
     };
     env.extend(left_out.iter().map(|name| plain_env(name, "false")));
+    let identity = settings.controller_namespace.as_ref().map(|_| VolumeMount {
+        name: IDENTITY.to_owned(),
+        mount_path: wire::proof::IDENTITY_PATH.to_owned(),
+        ..mount(true)
+    });
     let port = ContainerPort { container_port: PUSH_PORT, ..ContainerPort::default() };
     Container {
         name: INIT.to_owned(),
@@ -110,7 +134,7 @@ fn init(settings: &Settings) -> Container {
         ports: Some(vec![port]),
         security_context: Some(container_security()),
         resources: Some(resources("10m", "8Mi", "64Mi")),
-        volume_mounts: Some(vec![mount(false)]),
+        volume_mounts: Some([mount(false)].into_iter().chain(identity).collect()),
         ..Container::default()
     }
 }
@@ -159,6 +183,14 @@ fn with_comments(document: Document, settings: &Settings) -> Document {
                 ),
             ],
         );
+    let document = match settings.controller_namespace {
+        Some(_) => document.note(
+            format!("{POD}/volumes/1"),
+            "With this, the pod and the controller authenticate each other. The audience names the controller's \
+             namespace and service. The controller writes the ConfigMap.",
+        ),
+        None => document,
+    };
     // After the role_id and the variables that name the pod.
     let next = 1 + identity_env().len();
     let document = if settings.vault_addr.is_some() {

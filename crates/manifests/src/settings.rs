@@ -60,6 +60,8 @@ pub(super) struct Settings {
     pub(super) prometheus_namespace: String,
     pub(super) mode: Mode,
     pub(super) bindings: bool,
+    /// `None`: the sample application does not authenticate.
+    pub(super) controller_namespace: Option<String>,
     images: BTreeMap<Image, String>,
 }
 
@@ -84,6 +86,7 @@ impl Settings {
             prometheus_namespace: "monitoring".to_owned(),
             mode,
             bindings: false,
+            controller_namespace: Some(NAME.to_owned()),
             images,
         }
     }
@@ -103,6 +106,8 @@ impl Settings {
         }
         if let Some(namespace) = &flags.namespace {
             settings.namespace = label("--namespace", namespace)?;
+            // That namespace may have a controller of its own.
+            settings.controller_namespace = None;
             if matches!(case, Case::OneNamespace | Case::GoVersion) {
                 settings.watch = Watch::One(settings.namespace.clone());
             }
@@ -124,6 +129,9 @@ impl Settings {
         }
         if let Some(namespace) = &flags.prometheus_namespace {
             settings.prometheus_namespace = label("--prometheus-namespace", namespace)?;
+        }
+        if let Some(namespace) = &flags.controller_namespace {
+            settings.controller_namespace = Some(label("--controller-namespace", namespace)?);
         }
         settings.bindings = flags.bindings;
         Ok(settings)
@@ -213,7 +221,7 @@ fn check_reference(name: &str, reference: &str) -> Result<(), Error> {
 fn reject_unused_flags(case: Case, flags: &Flags) -> Result<(), Error> {
     use Case::{ExternalCa, GoVersion, Monitoring, OneNamespace, Production, QuickStart, Replicated, SampleApp};
     let controllers: &[Case] = &[QuickStart, Replicated, Production, ExternalCa, OneNamespace];
-    let table: [(&str, bool, &[Case]); 8] = [
+    let table: [(&str, bool, &[Case]); 9] = [
         ("--bindings", flags.bindings, controllers),
         ("--watch-namespace", flags.watch_namespace.is_some(), controllers),
         (
@@ -229,6 +237,7 @@ fn reject_unused_flags(case: Case, flags: &Flags) -> Result<(), Error> {
         ),
         ("--tls-secret", flags.tls_secret.is_some(), &[Production, ExternalCa, Monitoring]),
         ("--prometheus-namespace", flags.prometheus_namespace.is_some(), &[Production, ExternalCa]),
+        ("--controller-namespace", flags.controller_namespace.is_some(), &[SampleApp]),
         ("--mode", flags.mode.is_some(), &[SampleApp]),
     ];
     for (flag, is_given, cases) in table {

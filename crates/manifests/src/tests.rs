@@ -168,7 +168,8 @@ fn no_case_may_read_a_secret_or_change_a_pod() {
                 assert!(!list("resources").contains(&"secrets"), "{case:?}");
                 let reads = ["get", "list", "watch"];
                 let writes = list("verbs").into_iter().any(|verb| !reads.contains(&verb));
-                assert!(!writes || list("resources") == ["events"], "{case:?}: {rule:?}");
+                let is_own_ca = list("resources") == ["configmaps"] && list("resourceNames") == ["kubernetes-vault-ca"];
+                assert!(!writes || list("resources") == ["events"] || is_own_ca, "{case:?}: {rule:?}");
             }
         }
     }

@@ -3,13 +3,12 @@
 
 use std::path::{Path, PathBuf};
 
-use rustls::RootCertStore;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use secrecy::{ExposeSecret, SecretString};
 use zeroize::Zeroizing;
 
 use super::Error;
-use crate::pem::{certificates, private_key, roots};
+use crate::pem::{certificates, private_key};
 use util::files;
 
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -30,10 +29,6 @@ impl ConfiguredFile {
     /// At least one.
     pub(super) fn certificates(&self) -> Result<Vec<CertificateDer<'static>>, Error> {
         certificates(&self.read()?).map_err(|why| self.unusable(why.to_owned()))
-    }
-
-    pub(super) fn roots(&self) -> Result<RootCertStore, Error> {
-        roots(self.certificates()?).map_err(|why| self.unusable(why))
     }
 
     pub(super) fn private_key(&self) -> Result<PrivateKeyDer<'static>, Error> {

@@ -11,7 +11,9 @@ use std::sync::{Arc, PoisonError, RwLock};
 
 use rustls::client::Resumption;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
-use rustls::server::NoServerSessionStorage;
+use rustls::server::danger::ClientCertVerifier;
+use rustls::server::{NoClientAuth, NoServerSessionStorage};
+use rustls::sign::CertifiedKey;
 use rustls::version::TLS13;
 use rustls::{ClientConfig, RootCertStore, ServerConfig};
 use secrecy::SecretString;
@@ -60,6 +62,9 @@ struct ChannelConfigs {
 struct TlsState {
     raft: ChannelConfigs,
     gossip: ChannelConfigs,
+    calls: Arc<ServerConfig>,
+    certificate: Arc<CertifiedKey>,
+    cas: String,
     verifier: Arc<PeerVerifier>,
     validity: Option<Validity>,
 }
@@ -85,14 +90,15 @@ impl ClusterIdentity {
     /// from the first secret; certificates from the second one are trusted as well.
     pub fn derive(scope: &Scope, first: &SecretString, second: Option<&SecretString>) -> Result<Self, Error> {
         let ca = DerivedCa::new(first, scope)?;
-        let mut roots = RootCertStore::empty();
-        roots.add(ca.certificate()?).map_err(Error::Setup)?;
+        let mut cas = vec![ca.certificate()?];
         if let Some(second) = second {
-            roots.add(DerivedCa::new(second, scope)?.certificate()?).map_err(Error::Setup)?;
+            cas.push(DerivedCa::new(second, scope)?.certificate()?);
         }
+        let mut roots = RootCertStore::empty();
+        cas.iter().try_for_each(|ca| roots.add(ca.clone())).map_err(Error::Setup)?;
         let leaf = ca.issue(scope)?;
         let verifier = verifier(scope, roots, Naming::UriOrService)?;
-        Self::build(verifier, vec![leaf.certificate], leaf.key, None).map_err(Error::Setup)
+        Self::build(verifier, &cas, vec![leaf.certificate], leaf.key, None).map_err(Error::Setup)
     }
 
     /// Reads the identity from files. After a renewal, read them again and call [`Self::replace`]. Fails if peers would
@@ -102,7 +108,8 @@ impl ClusterIdentity {
         let verifier = verifier(scope, read.roots, Naming::UriOrService)?;
         peer_files::check(paths, scope, &verifier, &read.chain, now)?;
         let validity = x509::validity(&read.chain).ok();
-        Self::build(verifier, read.chain, read.key, validity).map_err(|cause| peer_files::unusable_key(paths, &cause))
+        Self::build(verifier, &read.cas, read.chain, read.key, validity)
+            .map_err(|cause| peer_files::unusable_key(paths, &cause))
     }
 
     /// Uses a certificate that Vault's PKI issued, if peers would accept it at `now`. Peers need the URI here, not only
@@ -113,7 +120,8 @@ impl ClusterIdentity {
         let verifier = verifier(scope, read.roots, Naming::Uri)?;
         issued_peer::check(scope, &verifier, &read.chain, now)?;
         let validity = x509::validity(&read.chain).ok();
-        Self::build(verifier, read.chain, read.key, validity).map_err(|cause| Error::Issued { why: cause.to_string() })
+        Self::build(verifier, &read.cas, read.chain, read.key, validity)
+            .map_err(|cause| Error::Issued { why: cause.to_string() })
     }
 
     /// Switches to the certificate and CAs of `other`. Closes the connections to peers that are no longer trusted, and
@@ -127,6 +135,21 @@ impl ClusterIdentity {
     /// `None` for a derived certificate, which never expires.
     pub fn validity(&self) -> Option<Validity> {
         self.state().validity
+    }
+
+    /// What this replica shows to pods.
+    pub fn certificate(&self) -> Arc<CertifiedKey> {
+        Arc::clone(&self.state().certificate)
+    }
+
+    /// The CAs of all replicas, as PEM. Pods verify the controller with them.
+    pub fn cas(&self) -> String {
+        self.state().cas.clone()
+    }
+
+    /// For calls from pods, which show a token instead of a certificate.
+    pub fn call_server(&self) -> Arc<ServerConfig> {
+        Arc::clone(&self.state().calls)
     }
 
     /// Closes `stream` once its peer is no longer trusted. If the identity was replaced during the handshake, the peer
@@ -152,11 +175,15 @@ impl ClusterIdentity {
 
     fn build(
         verifier: Arc<PeerVerifier>,
+        cas: &[CertificateDer<'_>],
         chain: Vec<CertificateDer<'static>>,
         key: PrivateKeyDer<'static>,
         validity: Option<Validity>,
     ) -> Result<Self, rustls::Error> {
-        let server = server(Arc::clone(&verifier), chain.clone(), key.clone_key())?;
+        let certificate = Arc::new(CertifiedKey::from_der(chain.clone(), key.clone_key(), &provider())?);
+        let mut calls = server(Arc::new(NoClientAuth), chain.clone(), key.clone_key())?;
+        calls.alpn_protocols = vec![wire::proof::PROTOCOL.into()];
+        let server = server(verifier.clone(), chain.clone(), key.clone_key())?;
         let client = client(Arc::clone(&verifier), chain, key)?;
         let configs = |channel: Channel| {
             let (mut server, mut client) = (server.clone(), client.clone());
@@ -164,7 +191,15 @@ impl ClusterIdentity {
             client.alpn_protocols = vec![channel.alpn().to_vec()];
             ChannelConfigs { server: Arc::new(server), client: Arc::new(client) }
         };
-        let state = TlsState { raft: configs(Channel::Raft), gossip: configs(Channel::Gossip), verifier, validity };
+        let state = TlsState {
+            raft: configs(Channel::Raft),
+            gossip: configs(Channel::Gossip),
+            calls: Arc::new(calls),
+            certificate,
+            cas: crate::pem::encode(cas),
+            verifier,
+            validity,
+        };
         Ok(Self { current: Arc::new(RwLock::new(Arc::new(state))), connections: Arc::default() })
     }
 
@@ -227,7 +262,7 @@ fn verifier(scope: &Scope, roots: RootCertStore, naming: Naming) -> Result<Arc<P
 }
 
 fn server(
-    verifier: Arc<PeerVerifier>,
+    verifier: Arc<dyn ClientCertVerifier>,
     chain: Vec<CertificateDer<'static>>,
     key: PrivateKeyDer<'static>,
 ) -> Result<ServerConfig, rustls::Error> {

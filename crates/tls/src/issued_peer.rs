@@ -121,7 +121,7 @@ impl IssuedPeer {
         let trusted = self.former.iter().filter(|former| former.until > now.0 / 1000);
         trusted.for_each(|former| append(&mut cas, &former.certificate));
         let cas = certificates(cas.as_bytes()).map_err(|why| error(format!("the CAs of peers: {why}")))?;
-        Ok(Credentials { chain, key, roots: roots(cas).map_err(error)? })
+        Ok(Credentials { chain, key, roots: roots(cas.clone()).map_err(error)?, cas })
     }
 }
 

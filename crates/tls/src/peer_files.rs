@@ -30,12 +30,15 @@ pub(super) struct Credentials {
     pub(super) chain: Vec<CertificateDer<'static>>,
     pub(super) key: PrivateKeyDer<'static>,
     pub(super) roots: RootCertStore,
+    pub(super) cas: Vec<CertificateDer<'static>>,
 }
 
 pub(super) fn read(paths: &PeerFiles) -> Result<Credentials, Error> {
     let chain = ConfiguredFile::new(CERT, &paths.cert).certificates()?;
     let key = ConfiguredFile::new(KEY, &paths.key).private_key()?;
-    Ok(Credentials { chain, key, roots: ConfiguredFile::new(CA, &paths.ca).roots()? })
+    let cas = ConfiguredFile::new(CA, &paths.ca).certificates()?;
+    let roots = crate::pem::roots(cas.clone()).map_err(|why| unusable(CA, &paths.ca, why))?;
+    Ok(Credentials { chain, key, roots, cas })
 }
 
 /// Checks the certificate as a peer with the same CA file would at `now`.

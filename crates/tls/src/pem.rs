@@ -25,6 +25,17 @@ pub fn append(bundle: &mut String, pem: &str) {
     bundle.push_str(pem);
 }
 
+pub(crate) fn encode(certificates: &[CertificateDer<'_>]) -> String {
+    let mut pem = String::new();
+    for certificate in certificates {
+        pem += "-----BEGIN CERTIFICATE-----\n";
+        // 48 bytes make a line of 64 characters.
+        pem.extend(certificate.chunks(48).map(|line| wire::base64_encode(line) + "\n"));
+        pem += "-----END CERTIFICATE-----\n";
+    }
+    pem
+}
+
 pub fn private_key(pem: &[u8]) -> Result<PrivateKeyDer<'static>, &'static str> {
     if is_encrypted(pem) {
         return Err("the key is encrypted: store it unencrypted, readable only by this user");

@@ -28,7 +28,12 @@ pub struct Scope {
 
 impl Scope {
     pub fn uri(&self) -> String {
-        format!("kubernetes-vault://{}/{}/peer", self.namespace, self.service)
+        wire::proof::controller_uri(&self.namespace, &self.service)
+    }
+
+    /// The audience of the pods' tokens.
+    pub fn audience(&self) -> String {
+        wire::proof::audience(&self.namespace, &self.service)
     }
 
     /// DNS SANs that are accepted instead of the URI, as certificates of a service usually have them. The bare service

@@ -74,6 +74,9 @@ spec:
           volumeMounts:
             - name: credentials
               mountPath: /var/run/secrets/boostport.com
+            - name: identity
+              mountPath: /var/run/secrets/kubernetes-vault
+              readOnly: true
       containers:
         - name: sample-app
           image: localhost/kubernetes-vault/sample-app:0.1.0
@@ -100,3 +103,14 @@ spec:
           emptyDir:
             medium: Memory
             sizeLimit: 2Mi
+        # With this, the pod and the controller authenticate each other. The audience names the controller's namespace
+        # and service. The controller writes the ConfigMap.
+        - name: identity
+          projected:
+            sources:
+              - serviceAccountToken:
+                  audience: kubernetes-vault://kubernetes-vault/kubernetes-vault
+                  expirationSeconds: 600
+                  path: token
+              - configMap:
+                  name: kubernetes-vault-ca

@@ -1,3 +1,5 @@
+use zeroize::Zeroizing;
+
 use super::*;
 
 fn push(ttl_secs: i64) -> Push {

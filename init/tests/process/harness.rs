@@ -257,7 +257,7 @@ pub(crate) async fn connect(address: &str, versions: &[&'static SupportedProtoco
 }
 
 #[derive(Debug)]
-struct NoVerification;
+pub(crate) struct NoVerification;
 
 impl ServerCertVerifier for NoVerification {
     fn verify_server_cert(

@@ -6,11 +6,13 @@
 //! All cases use the same marked secrets, and each log is searched for them.
 #![expect(clippy::unwrap_used, reason = "a test ends where its assumptions do not hold")]
 
+mod authentication;
 mod environment;
 mod fake_vault;
 mod files;
 mod harness;
 mod http;
+mod keep;
 mod proxies;
 mod pushes;
 mod vault_errors;

@@ -27,7 +27,10 @@ pub(crate) fn is_for_shape(case: &str, on: On) -> bool {
 }
 
 /// The cases of `make kind-smoke`: one node, a few minutes.
-pub(crate) const SMOKE: [&str; 9] = [
+pub(crate) const SMOKE: [&str; 12] = [
+    "restart_all_containers_brings_a_new_token",
+    "keep_replaces_token_before_max_ttl",
+    "keep_revokes_token_at_the_end",
     "a_pod_holds_a_token_that_reads_a_secret",
     "main_job_in_three_modes",
     "a_killed_controller_serves_all_pods_after_restart",

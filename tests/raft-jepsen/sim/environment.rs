@@ -18,7 +18,7 @@ use super::net::Net;
 use super::pods::{Pods, ROLES};
 use super::rng::Rng;
 use super::vault::Vault;
-use crate::history::{EventKind, History, Millis};
+use crate::history::{EventKind, History, Millis, PROVEN_ROLE};
 
 /// One step of the simulation, and the shortest delay in the network.
 pub(crate) const TICK: Millis = 5;
@@ -125,9 +125,12 @@ fn rules(removed: Option<&str>) -> Rules {
         file: "bindings.yaml".into(),
         roles: RolePattern::parse(role).into_iter().collect(),
         namespaces: vec![Pattern::new("*")],
+        authenticated: *role == PROVEN_ROLE,
         ..Binding::default()
     };
-    Rules::Enforced(Bindings::new(ROLES.iter().filter(|role| removed != Some(**role)).map(binding).collect()))
+    Rules::Enforced(Bindings::new(
+        ROLES.iter().chain(&[PROVEN_ROLE]).filter(|role| removed != Some(**role)).map(binding).collect(),
+    ))
 }
 
 impl Environment {

@@ -124,7 +124,7 @@ pub(crate) fn changes_membership(fault: Fault) -> bool {
 }
 
 /// More classes that a full run has to cover, as consequences of [`all`].
-pub(crate) const REQUIRED: [&str; 24] = [
+pub(crate) const REQUIRED: [&str; 26] = [
     "loss",
     "reordering",
     "clock skew",
@@ -149,6 +149,8 @@ pub(crate) const REQUIRED: [&str; 24] = [
     "Go: exit before the answer",
     "fenced",
     "a pod without a binding is refused",
+    "another pod shows its token",
+    "a call is served",
 ];
 
 pub(crate) fn class(fault: Fault) -> String {

@@ -23,7 +23,7 @@ use tokio_util::sync::CancellationToken;
 use util::clock::RandomSource;
 
 use super::environment::{Endpoint, Shared, TICK};
-use super::ports::{Controller, Gate, ports};
+use super::ports::{Controller, Gate, ports, run_calls};
 use super::raft_network::SimNetwork;
 use super::rng::Rng;
 use crate::history::{EventKind, Millis};
@@ -206,6 +206,8 @@ async fn lead(controller: Controller, handle: Handle, mut leaderships: mpsc::Rec
         let cluster = handle.status().map(|seen| seen.cluster);
         controller.env.lock().record(EventKind::Leads { n: controller.n, by, cluster });
         let ports = ports(&controller, by, rng.fork());
-        tokio::spawn(delivery::Service::new(ports, leadership, Limits::default()).run());
+        let (calls, ended) = (delivery::calls::Calls::default(), leadership.ended.clone());
+        tokio::spawn(delivery::Service::new(ports, leadership, Limits::default()).with_calls(calls.clone()).run());
+        tokio::spawn(ended.run_until_cancelled_owned(run_calls(controller.clone(), by, calls)));
     }
 }

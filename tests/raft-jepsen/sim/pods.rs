@@ -7,14 +7,18 @@ use std::sync::Arc;
 use domain::delivery::Answer as PushAnswer;
 use domain::ids::{AttemptId, ContainerId, PodRef, PodUid, Timestamp};
 use domain::pod::{ContainerState, ContainerStatus, Phase, Pod, RoleRequest, Target, Termination};
+use domain::proof::ProvenPod;
 
 use super::environment::{Answer, Environment};
 use super::vault::Token;
-use crate::history::{EventKind, Millis};
+use crate::history::{EventKind, Millis, PROVEN_ROLE};
 use crate::receivers::{Kind, Receiver, Reply, Taken, Worked};
 
 /// The AppRoles of the pods. Each has a binding.
 pub(crate) const ROLES: [&str; 3] = ["role-0", "role-1", "role-2"];
+
+/// A pod that authenticates calls the controller if it has waited this long, as with `CALL_AFTER`.
+const CALL_AFTER: Millis = 1_000;
 
 /// The time limit of our init container's work: well below the limit of a push, as in production.
 const WORK: Millis = 2_500;
@@ -61,6 +65,23 @@ impl Pods {
         self.instances[&instance].listens.then_some(instance)
     }
 
+    pub(crate) fn pod_of(&self, instance: u64) -> &PodRef {
+        &self.pods[self.instances[&instance].pod].reference
+    }
+
+    /// The pod in the token of an init container, if it authenticates.
+    pub(crate) fn token_of(&self, instance: u64) -> Option<ProvenPod> {
+        let pod = &self.pods[self.instances[&instance].pod];
+        (*pod.role == *PROVEN_ROLE).then(|| ProvenPod { pod: pod.reference.clone(), service_account: "default".into() })
+    }
+
+    /// The init containers that call the controller now.
+    pub(crate) fn callers(&self, now: Millis) -> Vec<(u64, IpAddr, ProvenPod)> {
+        let due =
+            self.instances.iter().filter(|(_, instance)| instance.listens && instance.started + CALL_AFTER <= now);
+        due.filter_map(|(id, instance)| Some((*id, instance.ip, self.token_of(*id)?))).collect()
+    }
+
     /// Init containers that have not finished.
     pub(crate) fn waiting(&self) -> Vec<u64> {
         self.instances.iter().filter(|(_, instance)| instance.ended.is_none()).map(|(id, _)| *id).collect()
@@ -96,7 +117,9 @@ impl Environment {
             uid: PodUid::from(format!("app-uid-{number}").as_str()),
         };
         let ip = reused.unwrap_or_else(|| self.new_ip());
-        let role = ROLES[number % ROLES.len()].into();
+        let role =
+            if kind == Kind::Ours && number.is_multiple_of(2) { PROVEN_ROLE } else { ROLES[number % ROLES.len()] }
+                .into();
         self.pods.pods.push(AppPod { reference, kind, ip, role, restarts: 0, last: None });
         self.start_instance(number);
     }

@@ -9,6 +9,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use cluster::raft::RaftLedger;
 use delivery::Ports;
+use delivery::calls::Calls;
 use delivery::ports::*;
 use domain::announcement::Announcement;
 use domain::delivery::{Answer, VaultError};
@@ -17,6 +18,7 @@ use domain::ledger::{Accessors, Command, Entry, Proposer, Reply};
 use domain::limits::Limit;
 use domain::pod::{Pod, PodError};
 use domain::problem::Problem;
+use domain::proof::Proof;
 use futures::StreamExt;
 use futures::stream::{self, BoxStream};
 use secrecy::{ExposeSecret, SecretString};
@@ -33,6 +35,8 @@ use crate::history::{EventKind, key_of};
 /// Limits of the push client: for a dial as in production; for a push 4 s instead of 30 s, to save simulated time.
 const DIAL: Duration = Duration::from_secs(1);
 const PUSH: Duration = Duration::from_secs(4);
+
+const CALL_PAUSE: Duration = Duration::from_secs(1);
 
 /// For requests to Vault and to the API server.
 const REQUEST: Duration = Duration::from_secs(5);
@@ -179,7 +183,12 @@ impl SecretIssuer for Port {
 
     async fn wrap(&self, request: &SecretIdRequest) -> Result<WrappedSecretId, VaultError> {
         let (n, attempt, role) = (self.controller.n, request.attempt.clone(), request.role.clone());
-        self.controller.env.lock().record(EventKind::SecretIdWanted { n, attempt: attempt.clone(), role });
+        self.controller.env.lock().record(EventKind::SecretIdWanted {
+            n,
+            attempt: attempt.clone(),
+            role,
+            pod: request.pod.uid.clone(),
+        });
         self.controller.point(Point::Wrap, true).await;
         let asked = {
             let mut env = self.controller.env.lock();
@@ -297,6 +306,35 @@ struct SimConnection {
     by: Proposer,
     ip: IpAddr,
     instance: u64,
+    proof: Proof,
+}
+
+fn connect(controller: &Controller, by: Proposer, ip: IpAddr, instance: u64) -> Box<dyn PodConnection> {
+    let mut env = controller.env.lock();
+    let pod = env.pods.pod_of(instance).uid.clone();
+    env.record(EventKind::Connected { n: controller.n, pod });
+    let proof = env.pods.token_of(instance).map_or(Proof::None, Proof::Valid);
+    Box::new(SimConnection { controller: controller.clone(), by, ip, instance, proof })
+}
+
+/// Passes the calls of waiting init containers to a leader. They race with its own pushes.
+pub(crate) async fn run_calls(controller: Controller, by: Proposer, calls: Calls) {
+    loop {
+        let callers = {
+            let env = controller.env.lock();
+            env.pods.callers(env.now)
+        };
+        for (instance, ip, caller) in callers {
+            let (controller, calls) = (controller.clone(), calls.clone());
+            tokio::spawn(async move {
+                let Ok(call) = calls.admit(&caller, ip).await else { return };
+                if call.deliver(connect(&controller, by, ip, instance)).await {
+                    controller.env.lock().cover("a call is served");
+                }
+            });
+        }
+        tokio::time::sleep(CALL_PAUSE).await;
+    }
 }
 
 #[async_trait]
@@ -311,10 +349,10 @@ impl PodClient for Port {
                 });
             if let Ok(Ok(Some(instance))) = timeout(DIAL, dialled).await {
                 self.controller.point(Point::Dial, false).await;
-                return Ok(Box::new(SimConnection { controller: self.controller.clone(), by: self.by, ip, instance }));
+                return Ok(connect(&self.controller, self.by, ip, instance));
             }
         }
-        Err(DialError("no answer".to_owned()))
+        Err(DialError::Unreachable("no answer".to_owned()))
     }
 }
 
@@ -324,8 +362,12 @@ impl PodConnection for SimConnection {
         self.ip
     }
 
+    fn proof(&self) -> &Proof {
+        &self.proof
+    }
+
     async fn push(self: Box<Self>, request: &PushRequest) -> Answer {
-        let Self { controller, by, ip, instance } = *self;
+        let Self { controller, by, ip, instance, .. } = *self;
         let (attempt, pod) = (request.attempt.clone(), request.pod.uid.clone());
         controller.point(Point::Send, true).await;
         let secret = vault::number_in(request.secret.token.expose_secret());
@@ -385,6 +427,11 @@ impl Meter for Port {
         if what != Incident::Unreached {
             let what = format!("{} x {times}", what.label());
             self.controller.env.lock().record(EventKind::Counted { n: self.controller.n, what });
+        }
+    }
+    fn proof_checked(&self, result: &'static str) {
+        if result == "another_pod" {
+            self.controller.env.lock().cover("another pod shows its token");
         }
     }
     fn revoked(&self, _how: Revocation) {}

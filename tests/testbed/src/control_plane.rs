@@ -104,6 +104,19 @@ impl ControlPlane {
         audit::read(&self.audit_log())
     }
 
+    /// The key that signs service account tokens: P-256, as PEM.
+    pub fn signing_key(&self) -> Result<String> {
+        Ok(std::fs::read_to_string(self.directory.join("accounts.key"))?)
+    }
+
+    /// After its next start, the API server signs with a new key. It still accepts the old ones.
+    pub fn rotate_signing_key(&self) -> Result<()> {
+        let (private, public) = crate::pki::signing_key()?;
+        let accepted = self.directory.join("accounts.pub");
+        std::fs::write(&accepted, std::fs::read_to_string(&accepted)? + &public)?;
+        Ok(std::fs::write(self.directory.join("accounts.key"), private)?)
+    }
+
     /// The directory of the servers' logs.
     #[must_use]
     pub fn logs(&self) -> &Path {

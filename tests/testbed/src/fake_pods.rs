@@ -149,6 +149,15 @@ pub async fn set_running(client: &Client, pod: &FakePod, ip: IpAddr, id: &str) -
     patch(client, pod, &status).await
 }
 
+/// A service account token that is bound to the pod.
+pub async fn token(client: &Client, pod: &FakePod, audience: &str) -> Result<String> {
+    let bound = json!({"apiVersion": "v1", "kind": "Pod", "name": pod.name});
+    let request = serde_json::from_value(json!({"spec": {"audiences": [audience], "boundObjectRef": bound}}))?;
+    let accounts: Api<k8s_openapi::api::core::v1::ServiceAccount> = Api::namespaced(client.clone(), &pod.namespace);
+    let answer = accounts.create_token_request("default", &PostParams::default(), &request).await?;
+    Ok(answer.status.context("the API server sent no token")?.token)
+}
+
 /// Deletes a pod without a grace period.
 pub async fn delete(client: &Client, pod: &FakePod) -> Result<()> {
     let pods: Api<Pod> = Api::namespaced(client.clone(), &pod.namespace);

@@ -72,6 +72,7 @@ const SECTIONS: &[(&str, &str)] = &[
     ),
     ("kubernetes", "What is watched, and where the controller itself runs."),
     ("bindings", "Which pods may have which AppRoles: [bindings.md](bindings.md)."),
+    ("calls", "For [`keep`](keep.md) and `CALL_AFTER`."),
     ("prometheus", "Metrics."),
     (
         "prometheus.tls",
@@ -284,14 +285,14 @@ fn the_example_of_every_key_loads() {
 
 /// The parts of a configuration that can be compared. Secrets have no `Debug`.
 fn comparable(config: &Config) -> String {
-    let Config { raft_dir, raft, vault, kubernetes, bindings, prometheus, health, limits, log } = config;
+    let Config { raft_dir, raft, vault, kubernetes, bindings, calls, prometheus, health, limits, log } = config;
     let login = match &vault.login {
         Login::Kubernetes(auth) => format!("{auth:?}"),
         Login::Token(_) => "a token".to_owned(),
         Login::TokenFile(path) => format!("{path:?}"),
     };
     format!(
-        "{raft_dir:?} {:?} {:?} {:?} {:?} {login} {:?} {:?} {:?} {:?} {:?} {kubernetes:?} {bindings:?} {prometheus:?} {health:?} \
+        "{raft_dir:?} {:?} {:?} {:?} {:?} {login} {:?} {:?} {:?} {:?} {:?} {kubernetes:?} {bindings:?} {calls:?} {prometheus:?} {health:?} \
          {limits:?} {log:?}",
         raft.cluster_name,
         raft.peers,

@@ -1,27 +1,30 @@
-//! Sends one POST over an established connection and reads the answer within limits.
+//! The requests on a connection to a pod: its proof, and one push. Answers are read within limits.
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use async_trait::async_trait;
-use http::{HeaderMap, Request, header};
+use bytes::buf::Chain;
+use futures::future::{BoxFuture, Fuse, FutureExt};
+use http::response::Parts;
+use http::{HeaderMap, Request, header, request};
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::{Buf, Bytes};
-use hyper::client::conn::http1;
-use hyper_util::rt::TokioIo;
-use secrecy::{ExposeSecret, SecretString};
-use tokio::net::TcpStream;
+use hyper::client::conn::http1::{self, SendRequest};
+use hyper::rt::{Read, Write};
+use secrecy::ExposeSecret;
 use tokio::time::timeout;
-use tokio_rustls::client::TlsStream;
 use wire::answer::{TOKEN_REFUSED, TokenFault, parse_remedy};
 use wire::limits;
+use wire::proof::{PROOF_PATH, TOKEN_BYTES_MAX};
 use zeroize::Zeroizing;
 
 use crate::ports::{PodConnection, PushRequest, VaultAddress};
 use domain::delivery::Answer;
 use domain::ids::AttemptId;
 use domain::problem::Problem;
+use domain::proof::Proof;
 use util::causes::with_causes;
 
 /// Vault's own messages have up to 300 characters.
@@ -45,37 +48,61 @@ impl CaBundle {
     }
 }
 
+/// The head of a push, the CA bundle, and the rest.
+type Body = Full<Chain<Chain<Bytes, Bytes>, Bytes>>;
+
 pub(super) struct TlsPodConnection {
     peer: SocketAddr,
-    stream: TlsStream<TcpStream>,
+    sender: SendRequest<Body>,
+    /// Moves the bytes. It is polled only during a request, so dropping it closes the connection at once.
+    driver: Fuse<BoxFuture<'static, hyper::Result<()>>>,
+    pub(super) proof: Proof,
     limit: Duration,
     bundle: Arc<CaBundle>,
 }
 
 impl TlsPodConnection {
-    pub(super) fn new(peer: SocketAddr, stream: TlsStream<TcpStream>, limit: Duration, bundle: Arc<CaBundle>) -> Self {
-        Self { peer, stream, limit, bundle }
+    /// Sends nothing yet.
+    pub(super) async fn new(
+        peer: SocketAddr,
+        stream: impl Read + Write + Send + Unpin + 'static,
+        limit: Duration,
+        bundle: Arc<CaBundle>,
+    ) -> hyper::Result<Self> {
+        let (sender, driver) = http1::Builder::new().max_buf_size(limits::HEAD_BYTES_MAX).handshake(stream).await?;
+        Ok(Self { peer, sender, driver: driver.boxed().fuse(), proof: Proof::None, limit, bundle })
     }
 
-    async fn exchange(self, body: impl Buf + Send + 'static, token: &SecretString) -> Result<Answer, ExchangeError> {
-        let request = Request::post(limits::PATH)
-            .header(header::HOST, self.peer.to_string())
-            .header(header::CONTENT_TYPE, limits::CONTENT_TYPE)
-            .body(Full::new(body))?;
-        let (mut sender, connection) =
-            http1::Builder::new().max_buf_size(limits::HEAD_BYTES_MAX).handshake(TokioIo::new(self.stream)).await?;
+    /// Asks for the pod's token. `None` if the answer is something else.
+    pub(super) async fn token(&mut self) -> Result<Option<Zeroizing<Vec<u8>>>, ExchangeError> {
+        match self.exchange(Request::get(PROOF_PATH), Full::default(), TOKEN_BYTES_MAX).await {
+            Ok((head, body)) => Ok(head.status.is_success().then(|| Zeroizing::new(body.into()))),
+            Err(ExchangeError::Body(_)) => Ok(None),
+            Err(error) => Err(error),
+        }
+    }
+
+    async fn exchange(
+        &mut self,
+        request: request::Builder,
+        body: Body,
+        most: usize,
+    ) -> Result<(Parts, Bytes), ExchangeError> {
+        let request = request.header(header::HOST, self.peer.to_string()).body(body)?;
         let answer = async {
-            let response = sender.send_request(request).await?;
-            let (head, body) = response.into_parts();
-            let body =
-                Limited::new(body, limits::ANSWER_BYTES_MAX).collect().await.map_err(ExchangeError::Body)?.to_bytes();
-            Ok(answer(head.status.as_u16(), &head.headers, &body, token.expose_secret()))
+            self.sender.ready().await?;
+            let (head, body) = self.sender.send_request(request).await?.into_parts();
+            Ok((head, Limited::new(body, most).collect().await.map_err(ExchangeError::Body)?.to_bytes()))
         };
-        tokio::pin!(answer, connection);
-        // The connection ends by itself only on an error; then `answer` has either that error or the complete answer.
+        tokio::pin!(answer);
         tokio::select! {
+            biased;
+            ended = &mut self.driver => match (answer.await, ended) {
+                // The connection's own error says more than "closed".
+                (Err(_), Err(error)) => Err(error.into()),
+                (answer, _) => answer,
+            },
             answer = &mut answer => answer,
-            _ = &mut connection => answer.await,
         }
     }
 }
@@ -86,11 +113,18 @@ impl PodConnection for TlsPodConnection {
         self.peer.ip()
     }
 
-    async fn push(self: Box<Self>, request: &PushRequest) -> Answer {
+    fn proof(&self) -> &Proof {
+        &self.proof
+    }
+
+    async fn push(mut self: Box<Self>, request: &PushRequest) -> Answer {
         let body = encode(request, self.bundle.encoded(&request.vault));
+        let post = Request::post(limits::PATH).header(header::CONTENT_TYPE, limits::CONTENT_TYPE);
         let limit = self.limit;
-        match timeout(limit, self.exchange(body, &request.secret.token)).await {
-            Ok(Ok(answer)) => answer,
+        match timeout(limit, self.exchange(post, body, limits::ANSWER_BYTES_MAX)).await {
+            Ok(Ok((head, body))) => {
+                answer(head.status.as_u16(), &head.headers, &body, request.secret.token.expose_secret())
+            }
             Ok(Err(error)) => Answer::Incomplete(with_causes(&error).into()),
             Err(_) => Answer::Incomplete(format!("none within {limit:?}").into()),
         }
@@ -98,7 +132,7 @@ impl PodConnection for TlsPodConnection {
 }
 
 /// The token's bytes are wiped when the last reference to them is dropped.
-fn encode(request: &PushRequest, cas: Bytes) -> impl Buf + Send + use<> {
+fn encode(request: &PushRequest, cas: Bytes) -> Body {
     let secret = &request.secret;
     let message = wire::Push {
         token: Zeroizing::new(secret.token.expose_secret().to_owned()),
@@ -115,7 +149,7 @@ fn encode(request: &PushRequest, cas: Bytes) -> impl Buf + Send + use<> {
         vault_index: secret.index.clone(),
     };
     let [head, tail] = message.encode().map(Bytes::from_owner);
-    head.chain(cas).chain(tail)
+    Full::new(head.chain(cas).chain(tail))
 }
 
 /// Removes `token` from the text, in case the answer repeats it.
@@ -143,7 +177,7 @@ fn answer(status: u16, headers: &HeaderMap, body: &[u8], token: &str) -> Answer 
 
 /// Why there is no complete answer. No cause contains a byte of the push.
 #[derive(Debug, thiserror::Error)]
-enum ExchangeError {
+pub(super) enum ExchangeError {
     #[error("the request could not be made")]
     Request(#[from] http::Error),
     #[error("the connection broke")]

@@ -1,7 +1,7 @@
 //! TLS to init containers. They create a self-signed certificate at startup, so it is not verified.
 //!
-//! The connection is encrypted, but the server may be any process at the pod's address. The wrapping token is
-//! single-use, so its theft is noticed, and the receiver checks that the push names its pod.
+//! The server may be any process at the pod's address, until it shows the pod's token. A relay cannot get that token:
+//! the pod first requires the controller's signature, which covers the pod's certificate.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -22,27 +22,36 @@ pub(super) fn client_config() -> Result<ClientConfig, Error> {
     // As in the Go version. There is one connection to each init container, so nothing to resume.
     config.enable_sni = false;
     config.resumption = Resumption::disabled();
+    // A server in Go ends the handshake if it knows none of the protocols.
+    config.alpn_protocols = vec![wire::proof::PROTOCOL.into(), "http/1.1".into()];
     Ok(config)
 }
 
-/// Has no certificate and records whether the server demands one. With TLS 1.3 the client's handshake completes
-/// before the server rejects it, so there is no earlier sign.
-#[derive(Debug, Default)]
-pub(super) struct NoCertificate(AtomicBool);
+/// Shows the replica's certificate, and records whether the server demands one. With TLS 1.3 the client's handshake
+/// completes before the server rejects it, so there is no earlier sign.
+#[derive(Debug)]
+pub(super) struct ClientCertificate {
+    certificate: Option<Arc<CertifiedKey>>,
+    demanded: AtomicBool,
+}
 
-impl NoCertificate {
+impl ClientCertificate {
+    pub(super) fn new(certificate: Option<Arc<CertifiedKey>>) -> Arc<Self> {
+        Arc::new(Self { certificate, demanded: AtomicBool::new(false) })
+    }
+
     pub(super) fn was_demanded(&self) -> bool {
-        self.0.load(Ordering::Relaxed)
+        self.demanded.load(Ordering::Relaxed)
     }
 }
 
-impl ResolvesClientCert for NoCertificate {
+impl ResolvesClientCert for ClientCertificate {
     fn resolve(&self, _: &[&[u8]], _: &[SignatureScheme]) -> Option<Arc<CertifiedKey>> {
-        self.0.store(true, Ordering::Relaxed);
-        None
+        self.demanded.store(true, Ordering::Relaxed);
+        self.certificate.clone()
     }
 
     fn has_certs(&self) -> bool {
-        false
+        self.certificate.is_some()
     }
 }

@@ -17,6 +17,7 @@ use tokio::time::{Instant, timeout};
 use tokio_util::sync::CancellationToken;
 
 pub(crate) use self::init_containers::{Receiver, bare_200, broken, status};
+use crate::calls::Calls;
 use crate::explain::QueryReceiver;
 use crate::ports::*;
 use crate::{Ports, Service};
@@ -28,6 +29,7 @@ use domain::ledger::{Accessors, Command, Entry, Ledger, Proposer, Reply};
 use domain::limits::{Limit, Limits};
 use domain::pod::Pod;
 use domain::problem::Problem;
+use domain::proof::Proof;
 use util::clock::{Clock, RandomSource};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -51,6 +53,8 @@ pub(crate) enum Call {
 pub(crate) struct State {
     pub(crate) trace: Vec<Call>,
     pub(crate) receivers: HashMap<IpAddr, Receiver>,
+    /// What receivers show; nothing unless set.
+    pub(crate) proofs: HashMap<IpAddr, Proof>,
     /// Vault's errors by role or pod. Without one, Vault issues a secret_id.
     pub(crate) vault_errors: HashMap<String, VaultError>,
     pub(crate) sealed: bool,
@@ -82,6 +86,7 @@ pub(crate) struct TestEnv {
     pub(crate) ended: CancellationToken,
     pub(crate) term: Term,
     pub(super) limits: Limits,
+    pub(crate) calls: Calls,
     pub(crate) rules: watch::Sender<Arc<Rules>>,
 }
 
@@ -97,6 +102,7 @@ impl TestEnv {
             ended: CancellationToken::new(),
             term: Term(1),
             limits: Limits::default(),
+            calls: Calls::default(),
             rules: watch::Sender::default(),
         }
     }
@@ -143,6 +149,7 @@ impl TestEnv {
         };
         let author = Proposer { term: self.term, boot: BootId(self.term.0) };
         Service::new(ports, Leadership { author, ended: self.ended.clone() }, self.limits)
+            .with_calls(self.calls.clone())
     }
 
     pub(crate) fn with<R>(&self, f: impl FnOnce(&mut State) -> R) -> R {

@@ -27,6 +27,7 @@ fn binding(name: &str, roles: &[&str], namespaces: &[&str], service_accounts: &[
         namespaces: patterns(namespaces),
         service_accounts: patterns(service_accounts),
         limits: SecretIdLimits { ttl: Some(300), cidrs: vec![Cidr::Pod], ..SecretIdLimits::default() },
+        ..Binding::default()
     }
 }
 
@@ -144,4 +145,33 @@ proptest! {
         let shared = all.iter().any(|pattern| pattern.matches(&role, &other, &account));
         prop_assert!(!(taken && shared), "{role} belongs to {one} and {other}");
     }
+}
+
+fn with_shop(bindings: Vec<Binding>, tenant: &str, roles: &str) -> Rules {
+    let shop = Namespace { labels: [("tenant".to_owned(), tenant.to_owned())].into(), roles: roles.to_owned() };
+    Rules::Enforced(Bindings::new(bindings)).with_namespaces(Namespaces::default().insert("shop".to_owned(), shop))
+}
+
+#[test]
+fn annotation_lists_whole_names_of_roles() {
+    let rules = with_shop(vec![binding("listed", &["{annotation}"], &["*"], &[])], "a", "web, Jobs\ndb-*,");
+    assert!(rules.needs_namespaces());
+    for role in ["web", "jobs", "WEB"] {
+        assert_eq!(judged(&rules, &pod("shop", "default"), role), Ok("listed".to_owned()));
+    }
+    for role in ["we", "db-1"] {
+        assert_eq!(judged(&rules, &pod("shop", "default"), role), Err(Some(("listed".to_owned(), Field::Annotation))));
+    }
+    assert_eq!(RolePattern::parse("{annotation}.*"), Err(PatternError::Brace));
+}
+
+#[test]
+fn unknown_namespace_never_reaches_a_later_binding() {
+    let namespace_labels = vec![("tenant".to_owned(), "bank".to_owned())];
+    let strict = Binding { namespace_labels, authenticated: true, ..binding("strict", &["*"], &["*"], &[]) };
+    let rules = |tenant| with_shop(vec![strict.clone(), binding("lax", &["web"], &["*"], &[])], tenant, "");
+    assert_eq!(judged(&rules("bank"), &pod("shop", "default"), "web"), Ok("strict".to_owned()));
+    assert_eq!(judged(&rules("other"), &pod("shop", "default"), "web"), Ok("lax".to_owned()));
+    let unknown = Err(Some(("strict".to_owned(), Field::UnknownNamespace)));
+    assert_eq!(judged(&rules("bank"), &pod("new", "default"), "web"), unknown);
 }

@@ -135,7 +135,11 @@ fn of_entry(key: &InstanceKey, entry: &Entry, now: Timestamp) -> String {
     let attempts: Vec<String> = entry.attempts[skipped..].iter().map(|attempt| of_attempt(attempt, now)).collect();
     let earlier = if skipped > 0 { format!("{skipped} earlier attempts; ") } else { String::new() };
     let attempts = if attempts.is_empty() { "no attempt".to_owned() } else { attempts.join("; ") };
-    format!("{} {}{again}: {settled}; {earlier}{attempts}", key.container, key.container_id)
+    let subject = match crate::call::is_call(key) {
+        true => "a call from the pod".to_owned(),
+        false => format!("{} {}{again}", key.container, key.container_id),
+    };
+    format!("{subject}: {settled}; {earlier}{attempts}")
 }
 
 fn of_attempt(attempt: &Attempt, now: Timestamp) -> String {

@@ -41,7 +41,8 @@ impl Conclusion {
             Self::WrongPod => "wrongPod",
             Self::TokenUsedByAnother(_) => "tokenUsedByAnother",
             Self::HostNetworkClash => "hostNetworkClash",
-            Self::Unreachable(_) => "unreachable",
+            Self::NotProven(_) => "notProven",
+            Self::Unreachable(_) | Self::ControllerRejected(_) => "unreachable",
             Self::Retrying(_) => "retrying",
             Self::CrashLoop(_) => "crashLoop",
             Self::Limited(_) => "limited",
@@ -88,6 +89,12 @@ impl Conclusion {
                 "{name} has no token, because its init container ended with exit code {code}{}.",
                 meaning_of(*code).map_or_else(String::new, |meaning| format!(": {meaning}"))
             ),
+            Self::NotProven(cause) => {
+                format!("{name} waits, because it has not proven its identity: {}.", cause.cause())
+            }
+            Self::ControllerRejected(cause) => {
+                format!("{name} waits, because its init container does not trust the controller: {}.", cause.cause())
+            }
             Self::NoAddress => format!("{name} has no token yet, because its status shows no address."),
             Self::NoContainerId => {
                 format!("{name} has no token yet, because its status shows no id of the running init container.")
@@ -209,6 +216,10 @@ impl Conclusion {
             Self::NotAnnotated => vec![format!(
                 "Annotate the pod (in a Deployment: its template) with {ROLE_ANNOTATION} and {CONTAINER_ANNOTATION}."
             )],
+            Self::NotProven(cause) | Self::ControllerRejected(cause) => remedy_of(Some(cause)).into_iter().collect(),
+            Self::Refused(PodError::NotBound(..)) => {
+                say(&["Add a binding (docs/bindings.md), or correct the pod's annotation."])
+            }
             Self::Refused(_) => say(&["Correct the pod or its template, and create the pod again."]),
             Self::PodFailed(_) => {
                 say(&["kubectl describe pod shows why. A Deployment, for example, replaces the pod."])
@@ -292,6 +303,7 @@ fn exit_code_advice(code: i32) -> &'static str {
         4 => "Mount the volume at CREDENTIALS_PATH writable in the init container.",
         5 => "Another process listens on port 50000: another pod with hostNetwork on that node, or a sidecar.",
         6 => "Compare VAULT_ROLE_ID with the role_id of the AppRole that the annotation names.",
+        7 => "Correct the volume at IDENTITY_PATH: see docs/authentication.md.",
         _ => "The init container's log says why.",
     }
 }
@@ -304,6 +316,7 @@ fn meaning_of(code: i32) -> Option<&'static str> {
         4 => "it cannot write to CREDENTIALS_PATH",
         5 => "it cannot listen on port 50000",
         6 => "Vault refuses its VAULT_ROLE_ID",
+        7 => "it cannot use the token or ca.crt in IDENTITY_PATH",
         137 => "it was killed, for example because it ran out of memory",
         143 => "it was stopped",
         _ => return None,

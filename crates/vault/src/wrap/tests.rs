@@ -186,7 +186,7 @@ async fn refused_metadata_is_not_sent_again() {
 fn limited_request() -> SecretIdRequest {
     let cidrs = vec!["10.0.0.1/32".to_owned()];
     let limits = RequestedLimits { ttl: Some(300), num_uses: Some(2), token_cidrs: cidrs.clone(), cidrs };
-    SecretIdRequest { terms: Terms { binding: None, limits }, ..mk_request("web") }
+    SecretIdRequest { terms: Terms { limits, ..Terms::default() }, ..mk_request("web") }
 }
 
 #[tokio::test]

@@ -11,6 +11,7 @@ use tokio::time::Instant;
 use super::{Call, TestEnv};
 use crate::ports::{DialError, PodClient, PodConnection, PushRequest};
 use domain::delivery::Answer;
+use domain::proof::Proof;
 
 /// An init container closes the connection if it receives nothing for this time after the handshake.
 const HANGS_UP: Duration = Duration::from_secs(30);
@@ -39,10 +40,16 @@ impl PodClient for TestEnv {
             if matches!(receiver, Some(Receiver::Gone)) {
                 tokio::time::sleep(Duration::from_secs(1)).await;
             } else if !matches!(receiver, None | Some(Receiver::Silent)) {
-                return Ok(Box::new(FakeConnection { env: self.clone(), address: *address, made: Instant::now() }));
+                let proof = self.with(|state| state.proofs.get(address).cloned()).unwrap_or(Proof::None);
+                return Ok(Box::new(FakeConnection {
+                    proof,
+                    env: self.clone(),
+                    address: *address,
+                    made: Instant::now(),
+                }));
             }
         }
-        Err(DialError("connection refused".into()))
+        Err(DialError::Unreachable("connection refused".into()))
     }
 }
 
@@ -50,6 +57,7 @@ struct FakeConnection {
     env: TestEnv,
     address: IpAddr,
     made: Instant,
+    proof: Proof,
 }
 
 impl Drop for FakeConnection {
@@ -62,6 +70,10 @@ impl Drop for FakeConnection {
 impl PodConnection for FakeConnection {
     fn peer(&self) -> IpAddr {
         self.address
+    }
+
+    fn proof(&self) -> &Proof {
+        &self.proof
     }
 
     async fn push(self: Box<Self>, request: &PushRequest) -> Answer {

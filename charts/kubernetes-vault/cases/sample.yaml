@@ -1,0 +1,9 @@
+# For the sample application. Only pods that prove their identity get a token, and only of the AppRoles below.
+watchNamespace: default
+bindings:
+  - name: sample-app
+    approles: [sample-app]
+    namespaces: [default]
+    authenticated: true
+calls:
+  enabled: true

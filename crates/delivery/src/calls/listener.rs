@@ -1,0 +1,150 @@
+//! The port for calls: TLS, one request with the pod's token, and then the push in the other direction.
+//!
+//! A client without a valid token causes no request for a pod, and none to Vault or the ledger.
+
+use std::convert::Infallible;
+use std::net::{IpAddr, SocketAddr};
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use http::header::{AUTHORIZATION, CONNECTION, RETRY_AFTER, UPGRADE};
+use http::{HeaderValue, Method, Request, Response, StatusCode};
+use hyper::body::Incoming;
+use hyper::server::conn::http1;
+use hyper::service::service_fn;
+use hyper::upgrade::OnUpgrade;
+use hyper_util::rt::TokioIo;
+use tokio::net::{TcpListener, TcpStream};
+use tokio::time::{sleep, timeout};
+use tokio_rustls::TlsAcceptor;
+use wire::limits::HEAD_BYTES_MAX;
+use wire::proof::{CALL_PATH, PROTOCOL};
+
+use super::{AdmittedCall, Calls};
+use crate::ports::{Meter, TokenVerifier};
+use crate::push::TlsPodClient;
+use domain::call::CallError;
+use domain::proof::ProvenPod;
+use tls::ClusterIdentity;
+use util::connection_limit::ConnectionLimit;
+use util::log_limit::LogLimit;
+
+/// Connections whose call is not admitted yet. Each costs 30 KiB.
+const MAX_CONNECTIONS: usize = 256;
+
+/// From the connection to the answer: 2 s for the handshake and the request, and 10 s to read the pod.
+const ANSWER_LIMIT: Duration = Duration::from_secs(12);
+
+/// Before the next `accept` after an error, which is usually a lack of file descriptors.
+const ACCEPT_PAUSE: Duration = Duration::from_millis(200);
+
+pub struct CallListener {
+    pub calls: Calls,
+    pub identity: ClusterIdentity,
+    pub tokens: Arc<dyn TokenVerifier>,
+    pub pod_client: Arc<TlsPodClient>,
+    pub is_watched: Box<dyn Fn(&str) -> bool + Send + Sync>,
+    pub meter: Arc<dyn Meter>,
+    pub log_limit: LogLimit<(IpAddr, &'static str)>,
+}
+
+struct Admitted {
+    call: AdmittedCall,
+    caller: ProvenPod,
+    upgrade: OnUpgrade,
+}
+
+impl CallListener {
+    pub async fn run(self, listener: TcpListener) {
+        let (this, limit) = (Arc::new(self), ConnectionLimit::new(MAX_CONNECTIONS));
+        loop {
+            let Ok((stream, from)) = listener.accept().await else {
+                sleep(ACCEPT_PAUSE).await;
+                continue;
+            };
+            let from = SocketAddr::new(from.ip().to_canonical(), from.port());
+            let (this, slot) = (Arc::clone(&this), limit.enter(from.ip()));
+            tokio::spawn(async move {
+                let admitted = tokio::select! {
+                    admitted = timeout(ANSWER_LIMIT, this.receive(stream, from.ip())) => admitted.ok().flatten(),
+                    () = slot.evicted() => None,
+                };
+                drop(slot);
+                if let Some(admitted) = admitted {
+                    let delivered = this.deliver(admitted, from).await;
+                    this.meter.called(if delivered { "delivered" } else { "failed" });
+                }
+            });
+        }
+    }
+
+    async fn receive(&self, stream: TcpStream, from: IpAddr) -> Option<Admitted> {
+        stream.set_nodelay(true).ok()?;
+        let stream = TlsAcceptor::from(self.identity.call_server()).accept(stream).await.ok()?;
+        let admitted = OnceLock::new();
+        let service = service_fn(|request| async { Ok::<_, Infallible>(self.answer(request, from, &admitted).await) });
+        let mut builder = http1::Builder::new();
+        // A caller that disconnects does not cancel its call, and so cannot skip the pause after a failure.
+        builder.half_close(true).max_buf_size(HEAD_BYTES_MAX);
+        builder.serve_connection(TokioIo::new(stream), service).with_upgrades().await.ok()?;
+        admitted.into_inner()
+    }
+
+    async fn answer(
+        &self,
+        request: Request<Incoming>,
+        from: IpAddr,
+        admitted: &OnceLock<Admitted>,
+    ) -> Response<String> {
+        let upgrades = request.headers().get(UPGRADE).is_some_and(|protocol| protocol == PROTOCOL);
+        if request.method() != Method::POST || request.uri().path() != CALL_PATH || !upgrades {
+            return response(400, "close", "this port is for calls from pods".to_owned());
+        }
+        let token = request.headers().get(AUTHORIZATION).and_then(|value| value.as_bytes().strip_prefix(b"Bearer "));
+        match self.admit(token.unwrap_or_default(), from).await {
+            Ok((call, caller)) => {
+                let _ = admitted.set(Admitted { call, caller, upgrade: hyper::upgrade::on(request) });
+                let mut response = response(101, "upgrade", String::new());
+                response.headers_mut().insert(UPGRADE, HeaderValue::from_static(PROTOCOL));
+                response
+            }
+            Err(error) => self.refuse(from, &error),
+        }
+    }
+
+    async fn admit(&self, token: &[u8], from: IpAddr) -> Result<(AdmittedCall, ProvenPod), CallError> {
+        let caller = self.tokens.verify(token).await.map_err(|error| CallError::NotProven(error.problem()))?;
+        if !(self.is_watched)(&caller.pod.namespace) {
+            return Err(CallError::NotWatched);
+        }
+        Ok((self.calls.admit(&caller, from).await?, caller))
+    }
+
+    fn refuse(&self, from: IpAddr, error: &CallError) -> Response<String> {
+        let (status, label) = error.status();
+        self.meter.called(label);
+        if *error != CallError::NotLeading
+            && let Some(omitted) = self.log_limit.admit((from, label))
+        {
+            tracing::warn!(peer = %from, omitted, "refused a call: {error}");
+        }
+        let mut response = response(status, "close", error.to_string());
+        if let CallError::TooSoon(wait) = error {
+            response.headers_mut().insert(RETRY_AFTER, wait.as_secs().into());
+        }
+        response
+    }
+
+    async fn deliver(&self, Admitted { call, caller, upgrade }: Admitted, from: SocketAddr) -> bool {
+        let Ok(stream) = upgrade.await else { return false };
+        let Ok(connection) = self.pod_client.reverse(stream, from, caller).await else { return false };
+        call.deliver(connection).await
+    }
+}
+
+fn response(status: u16, connection: &'static str, text: String) -> Response<String> {
+    let mut response = Response::new(text);
+    *response.status_mut() = StatusCode::from_u16(status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
+    response.headers_mut().insert(CONNECTION, HeaderValue::from_static(connection));
+    response
+}

@@ -1,0 +1,47 @@
+//! Checks what a pod has shown on its connection, and reports the result.
+
+use super::context::Context;
+use super::ports::Incident;
+use super::worker::{Job, Progress};
+use domain::announcement::Announcement;
+use domain::proof::{Proof, ProofError};
+
+pub(super) fn check(
+    ctx: &Context,
+    job: &Job,
+    progress: &mut Progress,
+    proof: &Proof,
+    required: bool,
+) -> Result<(), ProofError> {
+    let (pod, uid) = (&job.pod, &job.pod.uid);
+    let announce = |what| ctx.ports.announcer.announce(pod, what);
+    ctx.ports.meter.proof_checked(proof.label(pod));
+    let Err(error) = proof.check(pod, &job.service_account, required) else {
+        if let Proof::Invalid(error) = proof {
+            tracing::warn!(%pod, pod.uid = %uid, "the pod is served without a proof: {}", error.problem());
+        }
+        if job.host_network && !proof.is_valid() {
+            announce(Announcement::HostNetwork);
+        }
+        return Ok(());
+    };
+    match &error {
+        ProofError::NotProven(cause) => {
+            tracing::warn!(%pod, pod.uid = %uid, "the pod has not proven its identity: {cause}");
+            announce(Announcement::NotProven(cause.clone()));
+        }
+        // Pods in their node's network share one address, so this is no attack.
+        ProofError::AnotherPod(_) if job.host_network => announce(Announcement::HostNetwork),
+        ProofError::AnotherPod(other) if progress.wrong_pod => {
+            tracing::error!(%pod, pod.uid = %uid, %other, other.uid = %other.uid,
+                "SECURITY: the process at this pod's address shows the token of another pod");
+            ctx.ports.meter.record_incident(Incident::PodImpostor, 1);
+            announce(Announcement::Impostor);
+        }
+        // Usually the address was reused, and the status is behind. The pod is read again before the next attempt.
+        ProofError::AnotherPod(_) => {}
+    }
+    progress.wrong_pod = matches!(error, ProofError::AnotherPod(_));
+    progress.attempt_failures += 1;
+    Err(error)
+}

@@ -1,0 +1,100 @@
+//! Which calls get a `secret_id`. A pod calls if its token nears its maximum TTL, or if no push reaches it.
+//!
+//! Each call has its own entry in the ledger, with one attempt. The key has the second of the call, so that every
+//! leader finds a pod's recent calls without a search, and older replicas can store the entry.
+
+use std::net::IpAddr;
+use std::time::Duration;
+
+use super::binding::Rules;
+use super::ids::{ContainerId, InstanceKey, PodUid, RoleName, Timestamp};
+use super::ledger::{AttemptState, Entry, Verdict};
+use super::pod::{Pod, PodError, ROLE_ANNOTATION};
+use super::problem::Problem;
+use super::proof::ProvenPod;
+
+/// A container that fails in a loop, or an attacker in the pod, gets one `secret_id` in this many seconds.
+const INTERVAL_SECS: u32 = 60;
+
+/// In place of a container in the ledger's key. No container can have this name.
+const CALL: &str = "(call)";
+
+/// Why a call gets no `secret_id`. The pod logs the text.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum CallError {
+    #[error("the pod has not proven its identity: {0}")]
+    NotProven(Problem),
+    #[error("kubernetes.watchNamespace does not include the pod's namespace")]
+    NotWatched,
+    #[error(
+        "the call comes from {0}, which is not in the pod's status; exclude the port from any proxy or service mesh"
+    )]
+    Address(IpAddr),
+    #[error(transparent)]
+    Pod(#[from] PodError),
+    #[error("the pod has ended, or is being deleted")]
+    Gone,
+    #[error("this replica does not lead")]
+    NotLeading,
+    #[error("the pod gets one secret_id in {INTERVAL_SECS} s; its AppRole needs a token_max_ttl of some minutes")]
+    TooSoon(Duration),
+    #[error("{0}")]
+    Unavailable(Problem),
+}
+
+impl CallError {
+    /// The HTTP status, and a label for metrics.
+    pub fn status(&self) -> (u16, &'static str) {
+        match self {
+            Self::NotProven(_) => (401, "not_proven"),
+            Self::NotWatched | Self::Address(_) | Self::Pod(_) => (403, "forbidden"),
+            Self::Gone => (404, "gone"),
+            Self::NotLeading => (421, "not_leading"),
+            Self::TooSoon(_) => (429, "too_soon"),
+            Self::Unavailable(_) => (503, "unavailable"),
+        }
+    }
+}
+
+/// The AppRole of a call from the address `from`. `pod`: a fresh read of the pod with the caller's name.
+pub fn decide(caller: &ProvenPod, from: IpAddr, pod: &Pod, rules: &Rules) -> Result<RoleName, CallError> {
+    let is_caller = pod.reference == caller.pod && pod.service_account == caller.service_account;
+    if !is_caller || pod.deleting || pod.phase.is_final() {
+        return Err(CallError::Gone);
+    }
+    // So a stolen token is not enough.
+    if !pod.ips.contains(&from) {
+        return Err(CallError::Address(from));
+    }
+    let role = pod.role_request.as_ref().and_then(|request| request.role.as_deref());
+    let role = role.ok_or(PodError::AnnotationMissing(ROLE_ANNOTATION, None))?;
+    let role = RoleName::parse(role).map_err(PodError::from)?;
+    if rules.is_enforced() && rules.is_denied(pod, &role) {
+        return Err(PodError::not_bound(pod, role).into());
+    }
+    Ok(role)
+}
+
+/// The ledger's key for a call at `now`, unless the pod has had a `secret_id` from a recent call.
+pub fn next_key(
+    pod: &PodUid,
+    now: Timestamp,
+    read: impl Fn(&InstanceKey) -> Option<Entry>,
+) -> Result<InstanceKey, CallError> {
+    let second = (now.0 / 1000) as u32;
+    let mut key =
+        InstanceKey { pod: pod.clone(), container: CALL.into(), container_id: ContainerId::from(CALL), generation: 0 };
+    // Later seconds count too: the clock of the previous leader may have been ahead.
+    for wait in (1..=2 * INTERVAL_SECS).rev() {
+        key.generation = second.wrapping_add(wait).wrapping_sub(INTERVAL_SECS);
+        let sent = |state| !matches!(state, AttemptState::Claimed | AttemptState::Over(Verdict::NeverSent));
+        if read(&key).is_some_and(|entry| entry.attempts.iter().any(|attempt| sent(attempt.state))) {
+            return Err(CallError::TooSoon(Duration::from_secs(wait.into())));
+        }
+    }
+    Ok(InstanceKey { generation: second, ..key })
+}
+
+pub fn is_call(key: &InstanceKey) -> bool {
+    *key.container == *CALL
+}

@@ -1,0 +1,123 @@
+//! Calls the controller for a secret_id. The pod's token is sent only to a server with the controller's certificate.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use http_body_util::Full;
+use hyper::body::Bytes;
+use hyper::header::{AUTHORIZATION, CONNECTION, HOST, HeaderValue, RETRY_AFTER, UPGRADE};
+use hyper::{Method, Request, StatusCode, Uri};
+use hyper_util::rt::TokioIo;
+use rustls::ClientConfig;
+use rustls::version::TLS13;
+use tokio::net::TcpStream;
+use tokio::time::timeout;
+use tokio_rustls::TlsConnector;
+use wire::limits::ANSWER_BYTES_MAX;
+use wire::proof::{CALL_PATH, CALL_PORT, NOT_THE_LEADER, PROTOCOL};
+use zeroize::Zeroizing;
+
+use crate::http_client::{self, CONNECT_MAX, Stream, describe};
+use crate::identity_volume::IdentityVolume;
+use crate::{body, controller_verifier, dns, entropy, log, tls};
+
+/// For one replica. The leader reads the pod before it answers, which may take 10 s.
+const ANSWER_MAX: Duration = Duration::from_secs(15);
+
+/// Five replicas with two addresses each, and their successors during an update.
+const ADDRESSES_MAX: usize = 20;
+
+/// The controller gives a pod one secret_id a minute, so a longer wait gains nothing.
+const RETRY_WAIT_MAX: Duration = Duration::from_secs(60);
+
+enum CallError {
+    /// Another replica may answer.
+    Replica(String),
+    /// The leader has refused, and says how long to wait.
+    Refused(String, Duration),
+}
+
+/// Returns the connection over which the leader is about to push. Otherwise logs why not, and returns the least wait.
+pub(crate) async fn controller(identity: &IdentityVolume) -> Result<(Box<dyn Stream>, IpAddr), Duration> {
+    let host = &identity.controller_host;
+    let mut causes = Vec::new();
+    let addresses = dns::lookup(host).await.map_err(|why| causes.push(format!("cannot resolve it: {why}")));
+    for address in addresses.unwrap_or_default().into_iter().take(ADDRESSES_MAX) {
+        match timeout(ANSWER_MAX, Box::pin(replica(identity, address))).await {
+            Ok(Ok(stream)) => return Ok((stream, address)),
+            Ok(Err(CallError::Refused(why, wait))) => {
+                log::error(&format!("The controller at {host} refuses the call: {why}. Trying again."));
+                return Err(wait);
+            }
+            Ok(Err(CallError::Replica(why))) => causes.push(format!("{address}: {why}")),
+            Err(_) => causes.push(format!("{address}: no answer in time")),
+        }
+    }
+    log::error(&format!(
+        "Cannot call the controller at {host}:{CALL_PORT} ({}). Trying again. It needs calls.address in its \
+         configuration, and no NetworkPolicy may close the port.",
+        causes.join("; ")
+    ));
+    Err(Duration::ZERO)
+}
+
+/// 1 s, 2 s, 4 s and so on.
+pub(crate) fn retry_wait(failures: u32) -> Duration {
+    entropy::jitter(Duration::from_secs(1 << failures.min(6)).min(RETRY_WAIT_MAX))
+}
+
+async fn replica(identity: &IdentityVolume, address: IpAddr) -> Result<Box<dyn Stream>, CallError> {
+    let stream = connect(identity, address).await?;
+    let mut sender = http_client::handshake(stream, true).await.map_err(|_| failed("the connection broke"))?;
+    let response = sender.send_request(request(identity)?).await.map_err(|e| failed(describe(&e)))?;
+    if response.status() == StatusCode::SWITCHING_PROTOCOLS {
+        let upgraded = hyper::upgrade::on(response).await.map_err(|e| failed(describe(&e)))?;
+        return Ok(Box::new(TokioIo::new(upgraded)));
+    }
+    let (head, text) = response.into_parts();
+    let text = body::read(text, ANSWER_BYTES_MAX, None).await.unwrap_or_default();
+    let why = String::from_utf8_lossy(&text).into_owned();
+    if head.status == NOT_THE_LEADER {
+        return Err(CallError::Replica(why));
+    }
+    let seconds = head.headers.get(RETRY_AFTER).and_then(|value| value.to_str().ok()?.parse().ok());
+    Err(CallError::Refused(why, Duration::from_secs(seconds.unwrap_or(0)).min(RETRY_WAIT_MAX)))
+}
+
+async fn connect(identity: &IdentityVolume, address: IpAddr) -> Result<Box<dyn Stream>, CallError> {
+    let mut config = ClientConfig::builder_with_provider(Arc::new(tls::provider()))
+        .with_protocol_versions(&[&TLS13])
+        .map_err(failed)?
+        .dangerous()
+        .with_custom_certificate_verifier(identity.verifier().map_err(|failure| failed(failure.what))?)
+        .with_no_client_auth();
+    config.alpn_protocols = vec![PROTOCOL.into()];
+    let stream = timeout(CONNECT_MAX, TcpStream::connect(std::net::SocketAddr::new(address, CALL_PORT))).await;
+    let stream = stream.map_err(|_| failed("no connection in time"))?.map_err(failed)?;
+    let _ = stream.set_nodelay(true);
+    // The same type as for Vault, so that the binary has the TLS client once.
+    let stream: Box<dyn Stream> = Box::new(stream);
+    let secured = TlsConnector::from(Arc::new(config)).connect(address.into(), stream).await;
+    Ok(Box::new(secured.map_err(|e| failed(controller_verifier::explain(&e)))?))
+}
+
+fn request(identity: &IdentityVolume) -> Result<Request<Full<Bytes>>, CallError> {
+    let token = identity.token().map_err(|failure| failed(failure.what))?;
+    let bearer = Zeroizing::new([b"Bearer ", token.trim_ascii()].concat());
+    let mut bearer = HeaderValue::from_maybe_shared(Bytes::from_owner(bearer)).map_err(failed)?;
+    bearer.set_sensitive(true);
+    let mut request = Request::new(Full::default());
+    *request.method_mut() = Method::POST;
+    *request.uri_mut() = Uri::from_static(CALL_PATH);
+    let headers = request.headers_mut();
+    headers.insert(HOST, HeaderValue::from_str(&identity.controller_host).map_err(failed)?);
+    headers.insert(AUTHORIZATION, bearer);
+    headers.insert(CONNECTION, HeaderValue::from_static("upgrade"));
+    headers.insert(UPGRADE, HeaderValue::from_static(PROTOCOL));
+    Ok(request)
+}
+
+fn failed(why: impl std::fmt::Display) -> CallError {
+    CallError::Replica(why.to_string())
+}

@@ -1,0 +1,91 @@
+//! The ConfigMap with the controller's CAs, with real pods and the rights of `deploy/`.
+
+use std::sync::Arc;
+
+use anyhow::{Context as _, Result, ensure};
+use futures::FutureExt as _;
+use k8s_openapi::api::core::v1::ConfigMap;
+use kube::api::{Api, DeleteParams};
+use serde_json::{Value, json};
+
+use super::cluster::{Cluster, LIMIT, eventually};
+use super::clusters::{Case, On};
+use super::controller::{NAME, stateful_set};
+use super::replicas::Replicas;
+use super::setup::{Plan, Setup};
+
+const MAP: &str = "kubernetes-vault-ca";
+
+pub(crate) const ALL: [(&str, On, Case); 2] = [
+    ("both_cas_are_trusted_during_rotation", On::Testbed, |cluster| rotation(cluster).boxed_local()),
+    ("ca_is_published_with_narrow_rights", On::Testbed, |cluster| narrow_rights(cluster).boxed_local()),
+];
+
+async fn published(cluster: &Cluster, namespace: &str) -> Result<String> {
+    let map = Api::<ConfigMap>::namespaced(cluster.client.clone(), namespace).get(MAP).await?;
+    map.data.and_then(|mut data| data.remove("ca.crt")).context("no ca.crt")
+}
+
+async fn narrow_rights(cluster: Arc<Cluster>) -> Result<()> {
+    let setup = Setup::up(&cluster, Plan::new("narrow")).await?;
+    let system = &setup.controller.namespace;
+    let account = format!("--as=system:serviceaccount:{system}:{NAME}");
+    for denied in [&["create", "configmap", "other"][..], &["get", "configmaps"]] {
+        let answer = cluster.bed()?.kubectl(&[denied, &["-n", setup.name, &account]].concat()).await;
+        ensure!(answer.is_err_and(|error| format!("{error:#}").contains("forbidden")), "it may {denied:?}");
+    }
+    setup.pod("first").authenticating().create().await?.served().await?;
+    let printed = cluster.exec(system, &setup.controller.pod(&cluster).await?, NAME, &[NAME, "ca"]).await?;
+    let mut map: Value = serde_yaml::from_slice(&printed.stdout)?;
+    ensure!(map["data"]["ca.crt"] == published(&cluster, setup.name).await?, "{map}");
+
+    // A deleted ConfigMap comes back for the next pod.
+    Api::<ConfigMap>::namespaced(cluster.client.clone(), setup.name).delete(MAP, &DeleteParams::default()).await?;
+    setup.pod("second").authenticating().create().await?.served().await?;
+
+    // One that another owner declares stays, even if it is wrong.
+    let declared = cluster.bed()?.control_plane().ca();
+    (map["metadata"]["namespace"], map["data"]["ca.crt"]) = (json!(setup.name), json!(declared));
+    cluster.apply(&map).await?;
+    let pod = setup.pod("third").authenticating().create().await?;
+    pod.event_saying("InitContainerUnreachable", "its ca.crt is of another CA").await?;
+    let refused =
+        || async { Ok(setup.controller.logs(&cluster).await?.contains("if another owner declares").then_some(())) };
+    setup.with_logs(eventually("warning about the ConfigMap", LIMIT, refused).await).await?;
+    ensure!(published(&cluster, setup.name).await? == declared && setup.logins().await?.len() == 2);
+    Ok(())
+}
+
+async fn rotation(cluster: Arc<Cluster>) -> Result<()> {
+    let [old, new, next] = [(); 3].map(|()| format!("{:032x}{:032x}", rand::random::<u128>(), rand::random::<u128>()));
+    let with = |first: &str, second: &str| -> Result<Value> {
+        let mut set = stateful_set()?;
+        set["spec"]["replicas"] = json!(1);
+        let env = set["spec"]["template"]["spec"]["containers"][0]["env"].as_array_mut().context("no environment")?;
+        env.extend([json!({"name": "FIRST", "value": first}), json!({"name": "SECOND", "value": second})]);
+        Ok(set)
+    };
+    let raft = json!({"secrets": ["$FIRST", "$SECOND"]});
+    let replicas =
+        Replicas::up(&cluster, Plan { raft, replicas: Some(vec![with(&old, &new)?]), ..Plan::new("rotation") }).await?;
+    let setup = &replicas.setup;
+    setup.pod("before").authenticating().create().await?.served().await?;
+    let before = published(&cluster, setup.name).await?;
+
+    // No pod is starting, but the running one needs the new CAs.
+    replicas.patch("StatefulSet", &json!({"spec": with(&new, &next)?["spec"]})).await?;
+    let updated = || async { Ok((published(&cluster, setup.name).await? != before).then_some(())) };
+    setup.with_logs(eventually("new CAs", LIMIT, updated).await).await?;
+
+    // A pod whose kubelet still has the earlier ConfigMap trusts the new certificate.
+    let metadata = json!({"name": "earlier", "namespace": setup.name});
+    cluster
+        .apply(&json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": {"ca.crt": before}}))
+        .await?;
+    let during = setup.pod("during").authenticating();
+    let mut object = during.object()?;
+    object["spec"]["volumes"][1]["projected"]["sources"][1]["configMap"]["name"] = json!("earlier");
+    cluster.apply(&object).await?;
+    during.served().await?;
+    setup.pod("after").authenticating().create().await?.served().await.map(drop)
+}
