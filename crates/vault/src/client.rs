@@ -34,8 +34,8 @@ const MAX_BODY: usize = 1024 * 1024;
 /// Enough for the parallel requests of a burst.
 const MAX_IDLE_CONNECTIONS: usize = 64;
 
-/// By default Vault closes idle connections after five minutes.
-const IDLE_TIMEOUT: Duration = Duration::from_secs(90);
+/// Closes the connections of a burst soon after it. A pod that starts later costs one more handshake.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// How often a request is repeated after a 412, with which a node says that it lags behind an earlier write. As in
 /// HashiCorp's client.
