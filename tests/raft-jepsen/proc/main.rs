@@ -7,7 +7,7 @@
 //! a run. A failure prints the trace.
 //!
 //! With `KV_RELEASED_BIN`, rolling updates from that version and back follow (`update.rs`). An argument selects one
-//! part: `faults` or `updates`.
+//! part: `faults`, `followers` or `updates`.
 //!
 //! Must never happen: a run that passes although some kind of fault did not happen.
 
@@ -17,6 +17,8 @@ mod cluster;
 #[expect(dead_code, reason = "shared with the end-to-end cases, which use all of it")]
 #[path = "../../e2e/controller.rs"]
 mod controller;
+mod followers;
+mod machine;
 mod nemesis;
 #[expect(dead_code, reason = "shared with the end-to-end cases, which use all of it")]
 #[path = "../../e2e/nodes.rs"]
@@ -66,7 +68,7 @@ fn main() -> ExitCode {
     testbed::enter();
     let list = std::env::args().any(|argument| argument == "--list");
     if list {
-        println!("faults: test\nupdates: test");
+        println!("faults: test\nfollowers: test\nupdates: test");
         return ExitCode::SUCCESS;
     }
     let seed = number("KV_PROC_SEED").unwrap_or_else(|| u64::from(std::process::id()) ^ now());
@@ -95,6 +97,9 @@ async fn run(seed: u64) -> Result<()> {
         if is_chosen("faults") {
             Box::pin(rig(&cluster, seed)).await?;
         }
+        if is_chosen("followers") {
+            Box::pin(followers::run(&cluster)).await?;
+        }
         match released {
             Some(released) if is_chosen("updates") => Box::pin(update::run(&cluster, &released)).await,
             _ => Ok(()),
@@ -106,7 +111,7 @@ async fn run(seed: u64) -> Result<()> {
 }
 
 async fn rig(cluster: &Arc<Cluster>, seed: u64) -> Result<()> {
-    let mut plan = Plan::new(NAME);
+    let mut plan = Plan { replicas: Some(vec![machine::stateful_set(cluster)?]), ..Plan::new(NAME) };
     // The checks read from Vault which pod and attempt each secret_id belongs to.
     plan.vault["podMetadata"] = true.into();
     let replicas = Replicas::up(cluster, plan).await?;

@@ -10,10 +10,11 @@ use testbed::{Direction, Signal};
 use tokio::time::{Instant, sleep};
 
 use crate::cluster::Cluster;
+use crate::machine::{self, Fault};
 use crate::pods::Served;
 use crate::replicas::Replicas;
 
-const KINDS: [&str; 10] = [
+const KINDS: [&str; 12] = [
     "kill the leader",
     "kill another",
     "pause",
@@ -22,6 +23,8 @@ const KINDS: [&str; 10] = [
     "bridge",
     "lose storage",
     "rolling restart",
+    "slow disks",
+    "clock jump",
     "seal Vault",
     "crash the control plane",
 ];
@@ -146,6 +149,19 @@ impl<'a> Nemesis<'a> {
                     Ok((new.len() == 3 && new.is_disjoint(&old)).then_some(()))
                 })
                 .await?;
+            }
+            "slow disks" => {
+                let slow = Fault::SyncDelay { ms: 100 + self.random.below(500) as i64 };
+                let two = || pods.iter().filter(|pod| **pod != any);
+                two().try_for_each(|pod| machine::set(self.cluster, pod, slow))?;
+                sleep(hold).await;
+                two().try_for_each(|pod| machine::set(self.cluster, pod, Fault::None))?;
+            }
+            "clock jump" => {
+                let seconds = 3_600 * [1, 24 * 30, 24 * 365][self.random.below(3)];
+                machine::set(self.cluster, &leader, Fault::ClockAhead { seconds })?;
+                sleep(hold).await;
+                machine::set(self.cluster, &leader, Fault::None)?;
             }
             "seal Vault" => {
                 bed.vault()?.seal().await?;

@@ -96,9 +96,9 @@ async fn there_and_back(replicas: &Replicas, storage: &str, first: u16) -> Resul
 }
 
 /// A simulated init container that has been served.
-struct Served {
+pub(crate) struct Served {
     name: String,
-    waited: Duration,
+    pub(crate) waited: Duration,
     receiver: Receiver,
 }
 
@@ -115,7 +115,7 @@ async fn run_pods(client: Client, first: u16, stop: watch::Receiver<bool>) -> Re
         }
         let (permit, client) = (waiting.clone().acquire_owned().await?, client.clone());
         pods.spawn(async move {
-            let served = run_pod(client, index).await;
+            let served = run_pod(client, CASE, index).await;
             drop(permit);
             served
         });
@@ -128,10 +128,10 @@ async fn run_pods(client: Client, first: u16, stop: watch::Receiver<bool>) -> Re
 }
 
 /// Two requests only: the API server has to keep up with 50 pods a second.
-async fn run_pod(client: Client, index: u16) -> Result<Served> {
+pub(crate) async fn run_pod(client: Client, case: &str, index: u16) -> Result<Served> {
     let (name, ip) = (format!("pod-{index}"), simulated_ip(index + 1));
     let receiver = Receiver::start(ip, &[Reaction::Accepts, Reaction::Answers(410, "", "")]).await?;
-    let pod = FakePod::asking_for(CASE, &name, CASE);
+    let pod = FakePod::asking_for(case, &name, case);
     fake_pods::create_pending(&client, &pod).await?;
     let start = Instant::now();
     fake_pods::set_init_running(&client, &pod, ip, &format!("containerd://{index:064}"), 0).await?;

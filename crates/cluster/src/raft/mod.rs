@@ -5,6 +5,7 @@
 
 mod early_election;
 pub mod gossip;
+mod heartbeats;
 mod leader;
 mod ledger;
 mod log_store;

@@ -101,7 +101,7 @@ impl Responder {
         let raft = &running.raft;
         let unable = |error: &dyn std::fmt::Display| Response::Unable(error.to_string());
         let response = match request {
-            RaftRequest::Append(request) => raft.append_entries(request).await.map(RaftResponse::Append),
+            RaftRequest::Append(request) => running.acknowledged.append(raft, request).await.map(RaftResponse::Append),
             RaftRequest::Vote(request) => raft.vote(request).await.map(RaftResponse::Vote),
             RaftRequest::PreVote(request) => raft.pre_vote(request).await.map(RaftResponse::Vote),
             // Other nodes get this message, too: it tells them that the leader gives up its lease.

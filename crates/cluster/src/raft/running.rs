@@ -15,6 +15,7 @@ use tokio::sync::Notify;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
+use super::heartbeats::Acknowledged;
 use super::log_store::LogStore;
 use super::proposals::{self, Proposals};
 use super::rpc::client::Links;
@@ -94,6 +95,7 @@ pub(super) struct Running {
     /// A member that acknowledged something within this time is alive.
     pub(super) alive_within: Duration,
     pub(super) snapshots: SnapshotStore,
+    pub(super) acknowledged: Acknowledged,
     /// The node that last sent a message as the leader, and when.
     leader_contact: Mutex<Option<(NodeId, Instant)>>,
     /// The last term in which this node led, and since when.
@@ -148,6 +150,7 @@ impl Running {
             votes_from: Instant::now() + lease_granted,
             alive_within: alive_within(timings.heartbeat),
             snapshots,
+            acknowledged: Acknowledged::default(),
             leader_contact: Mutex::default(),
             leads_since: Mutex::default(),
             handed_over: AtomicU64::new(0),

@@ -9,16 +9,21 @@
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::sync::{Arc, PoisonError, RwLock};
 use std::thread::{Builder, JoinHandle};
+use std::time::Instant;
 
 use tokio::sync::{mpsc, oneshot, watch};
 
 use super::engine::{Batch, Engine, EngineError};
+use util::log_limit::LogLimit;
 
 /// The size of the writer's queue. If it is full, callers wait: a slow disk slows Raft down instead of using memory.
 pub const QUEUE: usize = 64;
 
 /// The number of written batches that may wait for a sync. Beyond it the writer waits.
 pub const UNSYNCED: usize = 256;
+
+/// A healthy disk syncs within 10 ms, a busy one within 100.
+const SLOW_SYNC_MS: u128 = 250;
 
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum StoreError {
@@ -175,10 +180,20 @@ fn write_all(core: &Core, mut jobs: mpsc::Receiver<Job>, written: &SyncSender<On
 }
 
 fn sync_all(core: &Core, waiting: &Receiver<OnDurable>) {
+    let log_limit = LogLimit::<()>::default();
     while let Ok(first) = waiting.recv() {
         // All batches in the channel were written before this sync.
         let group: Vec<OnDurable> = std::iter::once(first).chain(waiting.try_iter().take(UNSYNCED)).collect();
+        let start = Instant::now();
         let outcome = core.sync();
+        if let took @ SLOW_SYNC_MS.. = start.elapsed().as_millis()
+            && let Some(omitted) = log_limit.admit(())
+        {
+            tracing::warn!(
+                omitted,
+                "the disk of raftDir is slow: a sync took {took} ms, and each delivery waits for two on a majority of the replicas; use faster storage"
+            );
+        }
         group.into_iter().for_each(|durable| durable(outcome.clone()));
     }
 }
