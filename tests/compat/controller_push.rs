@@ -113,11 +113,11 @@ fn recorded(section: Section) -> Result<Value> {
     Ok(serde_json::from_str(body)?)
 }
 
-/// Compares the request line and the relevant headers. The TLS handshake has no server name and no ALPN.
+/// Compares the request line and the relevant headers. The TLS handshake has no server name, and settles on HTTP/1.1.
 fn same_request(received: &Received, section: Section, ip: IpAddr) -> Result<()> {
     let (head, _) = section.text.split_once("\r\n\r\n").context("no end of the recorded head")?;
     ensure!(received.head.lines().next() == head.lines().next(), "{}", received.head);
-    ensure!(received.server_name.is_none() && received.alpn.is_none(), "{received:?}");
+    ensure!(received.server_name.is_none() && received.alpn.as_deref() == Some(b"http/1.1"), "{received:?}");
     for line in head.lines().skip(1) {
         let (name, value) = line.split_once(": ").context("a recorded header has no value")?;
         if IGNORED_HEADERS.contains(&name) {

@@ -265,7 +265,7 @@ fn equal_keys() -> Result<()> {
     ensure!(have == allowed, "only in one of them: {:?}", have.symmetric_difference(&allowed));
     // The chart itself sets the ports, the namespaces and `raftDir`.
     let sections = KEYS.iter().filter_map(|key| Some(key.name.split_once('.')?.0));
-    let sections: BTreeSet<&str> = sections.filter(|name| !["kubernetes", "health"].contains(name)).collect();
+    let sections: BTreeSet<&str> = sections.filter(|name| !["kubernetes", "health", "calls"].contains(name)).collect();
     let known = schema["properties"]["config"]["properties"].as_object().context("no sections")?;
     ensure!(known.keys().map(String::as_str).collect::<BTreeSet<_>>() == sections, "config has not {sections:?}");
     Ok(())

@@ -55,7 +55,8 @@ async fn documented(clusters: &Clusters) -> Result<()> {
     shell.one(&format!("kubectl -n team-a rollout restart deployment/sample-app && {SAMPLE}")).await?;
     shell.all(&remove).await?;
     // Replicas finish their pushes first. The pod of `helm test` must be gone.
-    let left = format!("kubectl get -A -o name {KINDS} | grep kubernetes-vault | grep -v 'pod/.*-[0-9]$' || true");
+    let stay = "-e 'pod/.*-[0-9]$' -e configmap/kubernetes-vault-ca";
+    let left = format!("kubectl get -A -o name {KINDS} | grep kubernetes-vault | grep -v {stay} || true");
     poll_until("removal of all objects but the Secrets", LIMIT, || async {
         let left = shell.one(&left).await?;
         Ok((left.lines().eq(["secret/kubernetes-vault", "secret/kubernetes-vault-tls"])).then_some(()))

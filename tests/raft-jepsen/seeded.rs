@@ -29,7 +29,7 @@ fn brought_out_by(bug: Bug) -> Fault {
         Bug::BusyIsDelivered => Fault::LosePushAnswers,
         Bug::UnknownIsRefused => Fault::Lossy,
         Bug::BindingsIgnored => Fault::RemoveBinding,
-        Bug::ProofsIgnored => Fault::KillLeader,
+        Bug::ProofsIgnored => Fault::Impostor,
         Bug::NoSyncInRocks | Bug::NoClaim | Bug::DoneBeforeCommit => Fault::KillLeader,
     }
 }

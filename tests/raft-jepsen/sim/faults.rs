@@ -128,6 +128,7 @@ impl Sim {
             // The work takes longer than the pause before the next attempt.
             Fault::LosePushAnswers => (env.pods.loses_answers, env.vault.slow) = (60, 1_500),
             Fault::StolenTokens => env.vault.steals_tokens = true,
+            Fault::Impostor => env.pods.impostor = true,
             Fault::RemoveBinding => env.remove_binding(Some(self.rng.pick(&ROLES))),
             Fault::Relist => {
                 env.api.forget_places();
@@ -163,6 +164,7 @@ impl Sim {
             Fault::SlowVault => env.vault.slow = 10,
             Fault::LosePushAnswers => (env.pods.loses_answers, env.vault.slow) = (0, 10),
             Fault::StolenTokens => env.vault.steals_tokens = false,
+            Fault::Impostor => env.pods.impostor = false,
             Fault::RemoveBinding => env.remove_binding(None),
             _ => {}
         }

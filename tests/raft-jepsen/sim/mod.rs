@@ -171,6 +171,7 @@ impl Sim {
             env.vault.steals_tokens = false;
             env.remove_binding(None);
             env.pods.loses_answers = 0;
+            env.pods.impostor = false;
             env.vault.revoke_mode = RevokeMode::Works;
             env.vault.slow = 10;
         }

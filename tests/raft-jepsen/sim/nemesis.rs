@@ -62,6 +62,8 @@ pub(crate) enum Fault {
     SlowVault,
     LosePushAnswers,
     StolenTokens,
+    /// Another pod answers at the addresses of pods that authenticate.
+    Impostor,
     Relist,
     KillReceiver,
     LateCommand,
@@ -105,6 +107,7 @@ pub(crate) fn all() -> Vec<Fault> {
         Fault::SlowVault,
         Fault::LosePushAnswers,
         Fault::StolenTokens,
+        Fault::Impostor,
         Fault::Relist,
         Fault::KillReceiver,
         Fault::LateCommand,

@@ -54,6 +54,8 @@ pub(crate) struct Pods {
     next: u64,
     /// Percentage of pushes whose connection breaks before the answer.
     pub(crate) loses_answers: u64,
+    /// Whether another pod answers for the pods that authenticate.
+    pub(crate) impostor: bool,
     /// The longest delay of a kubelet's report.
     pub(crate) report_lag: Millis,
 }
@@ -62,6 +64,10 @@ impl Pods {
     /// The init container that listens at `ip`.
     pub(crate) fn at(&self, ip: IpAddr) -> Option<u64> {
         let instance = *self.by_ip.get(&ip)?;
+        if self.impostor && self.token_of(instance).is_some() {
+            let another = |id: &u64| self.token_of(*id).is_some_and(|token| token.pod != *self.pod_of(instance));
+            return self.instances.keys().copied().rfind(another);
+        }
         self.instances[&instance].listens.then_some(instance)
     }
 
