@@ -16,6 +16,7 @@ pub(crate) const ALL: &[(&str, Case)] = &[
     ("the_chart_makes_the_printed_objects", |_| async { same_objects() }.boxed_local()),
     ("bad_values_get_one_clear_line", |_| async { bad_values() }.boxed_local()),
     ("the_chart_mounts_the_bindings", |_| async { bindings() }.boxed_local()),
+    ("only_bindings_that_read_namespaces_get_the_right", |_| async { namespace_rights() }.boxed_local()),
     ("the_chart_keeps_what_kubernetes_cannot_change", |_| async { unchangeable() }.boxed_local()),
     ("openshift_chooses_the_group_of_volumes", |_| async { openshift() }.boxed_local()),
     ("helm_lint_accepts_the_chart", |_| async { lint() }.boxed_local()),
@@ -117,6 +118,20 @@ fn bindings() -> Result<()> {
     let (volume, mount) = (volume.context("no volume")?, mount.context("no mount")?);
     ensure!(volume["configMap"]["name"] == files["metadata"]["name"], "{volume}");
     ensure!(configuration["bindings"]["path"] == mount["mountPath"], "{configuration} and {mount}");
+    Ok(())
+}
+
+fn namespace_rights() -> Result<()> {
+    for (binding, needed) in [
+        (json!({"name": "a", "approles": ["a"], "namespaces": ["*"]}), false),
+        (json!({"name": "a", "approles": ["{annotation}"], "namespaces": ["*"]}), true),
+        (json!({"name": "a", "approles": ["a"], "namespaces": ["*"], "namespaceLabels": {"tier": "a"}}), true),
+    ] {
+        let value = format!("--set-json=bindings=[{binding}]");
+        let objects = rendered("kubernetes-vault", &["--set=watchNamespace=default", &value])?;
+        let granted = objects.iter().any(|role| role["rules"][0]["resources"] == json!(["namespaces"]));
+        ensure!(granted == needed, "{binding}: granted is {granted}");
+    }
     Ok(())
 }
 
