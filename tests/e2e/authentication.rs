@@ -1,5 +1,6 @@
-//! The ConfigMap with the controller's CAs, with real pods and the rights of `deploy/`.
+//! Real pods verify the controller, by the CAs that it publishes with the rights of `deploy/`.
 
+use std::net::Ipv4Addr;
 use std::sync::Arc;
 
 use anyhow::{Context as _, Result, ensure};
@@ -7,16 +8,22 @@ use futures::FutureExt as _;
 use k8s_openapi::api::core::v1::ConfigMap;
 use kube::api::{Api, DeleteParams};
 use serde_json::{Value, json};
+use tls::Channel;
+use tokio::net::TcpStream;
+use wire::limits::PORT;
 
 use super::cluster::{Cluster, LIMIT, eventually};
 use super::clusters::{Case, On};
 use super::controller::{NAME, stateful_set};
 use super::replicas::Replicas;
 use super::setup::{Plan, Setup};
+use super::unauthorized_peers::UnauthorizedPeers;
+use super::workload::INIT;
 
 const MAP: &str = "kubernetes-vault-ca";
 
-pub(crate) const ALL: [(&str, On, Case); 2] = [
+pub(crate) const ALL: [(&str, On, Case); 3] = [
+    ("false_controllers_and_relays_get_nothing", On::Testbed, |cluster| false_controllers(cluster).boxed_local()),
     ("both_cas_are_trusted_during_rotation", On::Testbed, |cluster| rotation(cluster).boxed_local()),
     ("ca_is_published_with_narrow_rights", On::Testbed, |cluster| narrow_rights(cluster).boxed_local()),
 ];
@@ -24,6 +31,28 @@ pub(crate) const ALL: [(&str, On, Case); 2] = [
 async fn published(cluster: &Cluster, namespace: &str) -> Result<String> {
     let map = Api::<ConfigMap>::namespaced(cluster.client.clone(), namespace).get(MAP).await?;
     map.data.and_then(|mut data| data.remove("ca.crt")).context("no ca.crt")
+}
+
+async fn false_controllers(cluster: Arc<Cluster>) -> Result<()> {
+    let setup = Setup::up(&cluster, Plan::new("false")).await?;
+    // The CAs are published for the first pod that can be served.
+    setup.pod("first").authenticating().create().await?.served().await?;
+    // The annotation names no init container yet, so the real one waits.
+    let pod = setup.pod("web").authenticating().container("none").create().await?;
+    pod.waiting().await?;
+    let status = cluster.pods(setup.name).get("web").await?.status;
+    let address: Ipv4Addr = status.and_then(|status| status.pod_ip).context("no address")?.parse()?;
+    eventually("open port", LIMIT, || async { Ok(TcpStream::connect((address, PORT)).await.ok()) }).await?;
+    let clients = UnauthorizedPeers::of(&setup.controller.namespace, &setup.token, Channel::Raft)?.towards_pods();
+    clients.cannot_replay(address, PORT).await?;
+    let rejected =
+        || async { Ok(cluster.logs(setup.name, "web", INIT).await?.contains("cannot decrypt").then_some(())) };
+    eventually("rejection of the replay", LIMIT, rejected).await?;
+    clients.are_refused(address, PORT).await?;
+    ensure!(setup.logins().await?.len() == 1);
+    let annotation = format!("pod.boostport.com/vault-init-container={INIT}");
+    cluster.bed()?.kubectl(&["annotate", "--overwrite", "-n", setup.name, "pod", "web", &annotation]).await?;
+    pod.served().await.map(drop)
 }
 
 async fn narrow_rights(cluster: Arc<Cluster>) -> Result<()> {

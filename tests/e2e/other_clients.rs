@@ -53,7 +53,7 @@ async fn ports(cluster: Arc<Cluster>) -> Result<()> {
         }
         let unauthorized_peers = UnauthorizedPeers::of(replicas.namespace(), &replicas.setup.token, channel)?;
         unauthorized_peers.are_refused(address, port).await?;
-        unauthorized_peers.cannot_replay(channel, address, port).await?;
+        unauthorized_peers.cannot_replay(address, port).await?;
     }
     let pods = create(&replicas.setup, "web", 2).await?;
     served(&replicas, &pods).await?;

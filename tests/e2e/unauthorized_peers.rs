@@ -21,7 +21,7 @@ const PIPE: usize = 64 << 10;
 
 /// Wrong credentials for the cluster of `token` in `namespace`, each with the expected reason for the refusal.
 pub(crate) struct UnauthorizedPeers {
-    ours: ClusterIdentity,
+    ours: ClientConfig,
     others: Vec<(&'static str, ClientConfig)>,
 }
 
@@ -39,7 +39,15 @@ impl UnauthorizedPeers {
             ("the certificate of another token", certified(&identity(namespace, "hvs.another-token-of-that-length")?)),
             ("the certificate of the same token in another namespace", certified(&identity("elsewhere", token)?)),
         ];
-        Ok(Self { ours, others })
+        Ok(Self { ours: certified(&ours), others })
+    }
+
+    /// The same credentials, for the port of an init container.
+    pub(crate) fn towards_pods(mut self) -> Self {
+        for config in self.others.iter_mut().map(|(_, config)| config).chain([&mut self.ours]) {
+            config.alpn_protocols = vec![wire::proof::PROTOCOL.into()];
+        }
+        self
     }
 
     /// The server closes each connection without sending application data.
@@ -59,7 +67,7 @@ impl UnauthorizedPeers {
     }
 
     /// A recorded handshake is of no use to another client.
-    pub(crate) async fn cannot_replay(&self, channel: Channel, address: Ipv4Addr, port: u16) -> Result<()> {
+    pub(crate) async fn cannot_replay(&self, address: Ipv4Addr, port: u16) -> Result<()> {
         let stream = TcpStream::connect((address, port)).await?;
         let (near, far) = duplex(PIPE);
         let ((mut client_bytes, mut client_answers), (mut from, mut to)) = (split(far), stream.into_split());
@@ -74,7 +82,8 @@ impl UnauthorizedPeers {
             recorded
         });
         let answers = tokio::spawn(async move { copy(&mut from, &mut client_answers).await });
-        let ours = timeout(CLOSE_LIMIT, self.ours.connect(channel, near)).await?;
+        let connector = TlsConnector::from(Arc::new(self.ours.clone()));
+        let ours = timeout(CLOSE_LIMIT, connector.connect(ClusterIdentity::server_name(), near)).await?;
         drop(ours.with_context(|| format!("port {port} rejects a peer"))?);
         let recorded = forwards.await?;
         answers.abort();
