@@ -20,10 +20,4 @@ rm -rf "$folder/deploy" "$folder/kubernetes-vault"
 if [[ -d $images/deploy ]]; then # older commits have none
     cp -r --no-preserve=mode,ownership,timestamps "$images/deploy/" "$folder/deploy"
 fi
-if [[ -z $commit ]]; then
-    # The Helm chart with these images, unpacked.
-    image=$(sed -n 's/^ *image: //p' "$folder/deploy/quick-start/deployment.yaml")
-    nix/chart "$folder/deploy" "$folder/chart.tgz" "$image"
-    tar -xzf "$folder/chart.tgz" -C "$folder"
-    rm "$folder/chart.tgz"
-fi
+[[ -n $commit ]] || add_chart "$folder"

@@ -183,3 +183,12 @@ set_up_for() {
     (cd "$HERE/earlier" && add_crates)
     FLAKE=path:$HERE/earlier
 }
+
+# add_chart FOLDER: unpacks the Helm chart there, with the images that FOLDER/deploy names.
+add_chart() {
+    local image
+    image=$(sed -n 's/^ *image: //p' "$1/deploy/quick-start/deployment.yaml")
+    nix/chart "$1/deploy" "$1/chart.tgz" "$image"
+    tar -xzf "$1/chart.tgz" -C "$1"
+    rm "$1/chart.tgz"
+}
