@@ -4,6 +4,8 @@ use std::sync::Arc;
 
 use anyhow::{Context as _, Result, ensure};
 use futures::FutureExt as _;
+use k8s_openapi::api::core::v1::Pod;
+use kube::api::{Api, ApiResource, DynamicObject};
 use serde_json::{Value, json};
 
 use super::cluster::{Cluster, LIMIT, eventually};
@@ -96,7 +98,14 @@ async fn restart_all(cluster: Arc<Cluster>) -> Result<()> {
         json!([{"action": "RestartAllContainers", "exitCodes": {"operator": "NotIn", "values": [0]}}]);
     let created = cluster.apply(&object).await;
     if cluster.client.apiserver_version().await?.minor.parse::<u32>()? < 36 {
-        ensure!(created.is_err(), "docs/keep.md says that Kubernetes before 1.36 rejects this pod");
+        // Untyped, because our types of Kubernetes do not have the field.
+        let pods =
+            Api::<DynamicObject>::namespaced_with(cluster.client.clone(), setup.name, &ApiResource::erase::<Pod>(&()));
+        let stored = pods.get_opt("web").await?;
+        ensure!(
+            stored.is_none_or(|pod| pod.data["spec"]["containers"][0]["restartPolicyRules"].is_null()),
+            "docs/keep.md says that the rule needs Kubernetes 1.36"
+        );
         return Ok(());
     }
     created?;
