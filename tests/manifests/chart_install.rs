@@ -3,7 +3,7 @@
 
 use std::process::Output;
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result, bail, ensure};
 use futures::FutureExt as _;
 use testbed::{Testbed, poll_until};
 use tokio::process::Command;
@@ -25,6 +25,7 @@ const CLASS: &str = "of-the-first";
 pub(crate) const ALL: &[(&str, Case)] = &[
     ("the_chart_is_installed_scaled_and_removed", |clusters| documented(clusters).boxed_local()),
     ("the_chart_takes_over_a_running_stateful_set", |clusters| taken_over(clusters).boxed_local()),
+    ("an_interrupted_upgrade_and_a_reinstall_keep_the_secret", |clusters| interrupted(clusters).boxed_local()),
     ("a_second_release_names_the_first_and_the_remedy", |clusters| two_releases(clusters).boxed_local()),
 ];
 
@@ -67,7 +68,7 @@ async fn documented(clusters: &Clusters) -> Result<()> {
 async fn helm(bed: &Testbed, arguments: &[&str]) -> Result<Output> {
     let mut command = Command::new(testbed::helm()?);
     command.args(arguments).current_dir(chart()).env("HOME", bed.directory()).env("KUBECONFIG", bed.kubeconfig());
-    command.output().await.context("cannot start helm")
+    command.kill_on_drop(true).output().await.context("cannot start helm")
 }
 
 async fn done(bed: &Testbed, arguments: &[&str]) -> Result<()> {
@@ -92,6 +93,36 @@ async fn taken_over(clusters: &Clusters) -> Result<()> {
     ensure!(!before.is_empty() && before == after, "the StatefulSet {before} was replaced by {after}");
     done(bed, &[&["uninstall"], &release[..]].concat()).await?;
     bed.kubectl(&["delete", "-k", &folder, "--ignore-not-found"]).await.map(drop)
+}
+
+async fn interrupted(clusters: &Clusters) -> Result<()> {
+    const NAMESPACE: &str = "--namespace=interrupted";
+    let bed = clusters.start_plane().await?;
+    bed.kubectl(&["create", "namespace", "interrupted"]).await?;
+    bed.kubectl(&["create", "secret", "generic", "kubernetes-vault", NAMESPACE, "--from-literal=token=a"]).await?;
+    let secret = ["get", "secret", "kubernetes-vault", NAMESPACE, "-o=json"];
+    let before = bed.kubectl(&secret).await?;
+    let install = ["install", "release", ".", NAMESPACE, "--set=watchNamespace=interrupted"];
+    done(bed, &install).await?;
+
+    // Without nodes, Helm waits until it is killed.
+    let upgrade = ["upgrade", "release", ".", NAMESPACE, "--reuse-values", "--set=replicaCount=3"];
+    let waiting = [&upgrade[..], &["--wait"]].concat();
+    let replicas = ["get", "statefulset", "kubernetes-vault", NAMESPACE, "-o=jsonpath={.spec.replicas}"];
+    let applied = || async { Ok((bed.kubectl(&replicas).await?.trim() == "3").then_some(())) };
+    tokio::select! {
+        ended = helm(bed, &waiting) => bail!("helm has not waited: {ended:?}"),
+        applied = poll_until("three replicas", LIMIT, applied) => applied?,
+    }
+    let error = String::from_utf8(helm(bed, &upgrade).await?.stderr)?;
+    ensure!(error.contains("another operation (install/upgrade/rollback) is in progress"), "{error}");
+
+    let uninstall = ["uninstall", "release", NAMESPACE];
+    for command in [&["rollback", "release", NAMESPACE][..], &upgrade, &uninstall, &install, &uninstall] {
+        done(bed, command).await?;
+    }
+    ensure!(bed.kubectl(&secret).await? == before, "the Secret has changed");
+    bed.kubectl(&["delete", "namespace", "interrupted", "--wait=false"]).await.map(drop)
 }
 
 async fn two_releases(clusters: &Clusters) -> Result<()> {
