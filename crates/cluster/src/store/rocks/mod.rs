@@ -14,9 +14,13 @@ use std::ops::Range;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
+use std::time::{Duration, Instant};
 
 use rocksdb::statistics::Ticker;
-use rocksdb::{ColumnFamily, ColumnFamilyDescriptor, DB, Direction, IteratorMode, Options, ReadOptions, WriteBatch};
+use rocksdb::{
+    ColumnFamily, ColumnFamilyDescriptor, DB, Direction, ErrorKind, IteratorMode, Options, ReadOptions, WriteBatch,
+    WriteOptions,
+};
 
 use super::engine::{Batch, Change, Engine, EngineError, Family, Record};
 use super::rocks_error::RocksError;
@@ -25,6 +29,14 @@ use domain::seeded::{self, Bug};
 
 /// The unit of `st_blocks`, whatever the block size of the disk.
 const STAT_BLOCK_BYTES: u64 = 512;
+
+/// A flush of 2 MiB takes seconds on the slowest disk. A longer stall means that a compaction has no room.
+const STALL_LIMIT: Duration = Duration::from_secs(60);
+
+/// Between two tries of a stalled write. A flush on a fast disk takes a few of these.
+const STALL_PAUSE: Duration = Duration::from_millis(2);
+
+const WRITE: &str = "a write to the storage";
 
 #[derive(Debug, thiserror::Error)]
 #[error("cannot open the storage {}: {cause}", folder.display())]
@@ -88,6 +100,41 @@ impl RocksEngine {
         Ok((Self { compactor, db }, WalSyncs(Arc::new(options))))
     }
 
+    /// RocksDB stalls writes while it flushes, and would wait forever if that flush finds the disk full. So the wait is
+    /// here, where the next try gets the error.
+    fn write_within(&self, batch: &Batch, limit: Duration) -> Result<(), EngineError> {
+        let (mut options, began) = (WriteOptions::default(), Instant::now());
+        options.set_no_slowdown(true);
+        loop {
+            match self.db.write_opt(self.writes(batch)?, &options) {
+                Err(error) if error.kind() == ErrorKind::Incomplete => {}
+                result => return result.map_err(failed(WRITE)),
+            }
+            if began.elapsed() >= limit {
+                let cause =
+                    format!("it has stalled for {limit:?}: make room on the disk of raftDir, or use a faster one");
+                return Err(EngineError { operation: WRITE, cause: cause.into() });
+            }
+            std::thread::sleep(STALL_PAUSE);
+        }
+    }
+
+    fn writes(&self, batch: &Batch) -> Result<WriteBatch, EngineError> {
+        let mut writes = WriteBatch::default();
+        for change in &batch.0 {
+            match change {
+                Change::Put(family, key, value) => writes.put_cf(self.family(*family)?, key, value),
+                Change::Delete(family, key) => writes.delete_cf(self.family(*family)?, key),
+                // RocksDB rejects a range that ends before it starts.
+                Change::DeleteRange(_, range) if range.is_empty() => {}
+                Change::DeleteRange(family, range) => {
+                    writes.delete_range_cf(self.family(*family)?, &range.start, &range.end)
+                }
+            }
+        }
+        Ok(writes)
+    }
+
     fn family(&self, family: Family) -> Result<&ColumnFamily, EngineError> {
         self.db.cf_handle(family.name()).ok_or_else(|| EngineError {
             operation: "a look-up of a family",
@@ -145,24 +192,14 @@ fn failed(operation: &'static str) -> impl Fn(rocksdb::Error) -> EngineError {
 
 impl Engine for RocksEngine {
     fn write(&self, batch: Batch) -> Result<(), EngineError> {
-        let mut writes = WriteBatch::default();
-        let mut deleted = Vec::new();
+        self.write_within(&batch, STALL_LIMIT)?;
         for change in batch.0 {
-            match change {
-                Change::Put(family, key, value) => writes.put_cf(self.family(family)?, key, value),
-                Change::Delete(family, key) => writes.delete_cf(self.family(family)?, key),
-                // RocksDB rejects a range that ends before it starts.
-                Change::DeleteRange(_, range) if range.start >= range.end => {}
-                Change::DeleteRange(family, range) => {
-                    writes.delete_range_cf(self.family(family)?, &range.start, &range.end);
-                    if family == Family::Snapshot {
-                        deleted.push(range);
-                    }
-                }
+            if let Change::DeleteRange(Family::Snapshot, range) = change
+                && !range.is_empty()
+            {
+                self.compactor.compact(range);
             }
         }
-        self.db.write(writes).map_err(failed("a write to the storage"))?;
-        deleted.into_iter().for_each(|range| self.compactor.compact(range));
         Ok(())
     }
 
@@ -193,5 +230,26 @@ impl Engine for RocksEngine {
         let last = self.db.iterator_cf(self.family(family)?, IteratorMode::End).next().transpose();
         let last = last.map_err(failed("a read of the storage"))?;
         Ok(last.map(|(key, value)| (key.into_vec(), value.into_vec())))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn stalled_write_ends_with_an_error() {
+        let folder = tempfile::tempdir().unwrap();
+        let engine = RocksEngine::open(folder.path()).unwrap();
+        let put = |key: &str| Batch::default().put(Family::Log, key, "x").clone();
+        let log = engine.family(Family::Log).unwrap();
+        engine.write(put("before")).unwrap();
+        engine.db.flush_cf(log).unwrap();
+        engine.db.set_options_cf(log, &[("level0_stop_writes_trigger", "1")]).unwrap();
+        let error = engine.write_within(&put("stalled"), STALL_PAUSE).unwrap_err();
+        assert!(error.cause.to_string().starts_with("it has stalled for 2ms: make room"), "{error:?}");
+        assert_eq!(engine.get(Family::Log, b"stalled").unwrap(), None);
+        engine.db.set_options_cf(log, &[("level0_stop_writes_trigger", "36")]).unwrap();
+        engine.write(put("after")).unwrap();
     }
 }
