@@ -4,32 +4,29 @@
 //! Vault is asked only after a TLS handshake with the init container, and after its proof. A push is sent only after
 //! `Issued` is committed and while the lease is valid.
 
+mod send;
+
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
+use self::send::{SendResult, send};
 use super::context::{CLAIM_MAX_AGE, Context, WorkerSlot, permit};
 use super::ports::{DialError, Incident, PodConnection, PushRequest, SecretIdRequest, WrappedSecretId};
 use super::proofs;
 use super::settle::{self, UnsettledToken};
 use domain::announcement::Announcement;
 use domain::binding::Terms;
-use domain::delivery::{Answer, Meaning, VaultError, may_still_be_sent};
+use domain::call::is_call;
+use domain::delivery::VaultError;
 use domain::ids::{AttemptId, InstanceKey, PodRef, RoleName};
 use domain::ledger::{Accessors, AttemptState, Claim, Command, Issued, Outcome, Refused, Reply, Verdict};
 use domain::pod::Pod;
 use domain::problem::Problem;
 use domain::proof::ProofError;
 use domain::seeded::{self, Bug};
-
-/// Before the next push to a busy init container. It finishes or gives up the other push within 20 s.
-const BUSY_PAUSE: Duration = Duration::from_millis(500);
-
-/// No push starts later than this after its `secret_id` was issued: an init container that stays busy would occupy one
-/// of the deliveries in flight.
-const SEND_WITHIN: Duration = Duration::from_secs(60);
 
 /// An init container closes a connection that is silent for 30 s after the handshake. Vault may take 10 s of these,
 /// and the ledger needs time too, so an older connection is replaced.
@@ -141,7 +138,6 @@ pub(super) async fn attempt(
         Err(end) => return end.into(),
     };
     let dialling = permit(&ctx.dials).await;
-    let is_call = call.is_some();
     let connected = match call {
         Some(connection) => Ok(connection),
         None => dial(ctx, job, progress, &attempt).await,
@@ -153,7 +149,7 @@ pub(super) async fn attempt(
     let reached = Instant::now();
     let asking = permit(&ctx.vault_requests).await;
     if reached.elapsed() > CONNECTION_MAX_AGE {
-        if is_call {
+        if is_call(&job.key) {
             return AttemptEnd::Unreachable.into();
         }
         drop(connection);
@@ -396,57 +392,4 @@ async fn revoke_unsent(ctx: &Context, job: &Job, attempt: AttemptId, secret: Wra
     let how = ctx.ports.issuer.revoke(&job.role, &accessors, Some(token)).await;
     ctx.ports.meter.revoked(how);
     settle::record(ctx, &job.pod, outcome).await;
-}
-
-enum SendResult {
-    NotSent(PushRequest),
-    Answered(PushRequest, Answer),
-}
-
-/// Pushes until the init container is no longer busy.
-async fn send(
-    ctx: &Context,
-    job: &Job,
-    request: PushRequest,
-    issued_at: Instant,
-    connection: Box<dyn PodConnection>,
-) -> SendResult {
-    let ttl = Duration::from_secs(request.secret.ttl_seconds.into());
-    let blocked_by = || {
-        // FENCING: without a valid lease no push may start.
-        if !ctx.ports.ledger.holds_lease(ctx.leadership.author.term) {
-            return Some("this controller no longer led");
-        }
-        (!may_still_be_sent(ttl.min(SEND_WITHIN), issued_at.elapsed())).then_some("the wrapping token was too old")
-    };
-    if blocked_by().is_some() {
-        return SendResult::NotSent(request);
-    }
-    // Once a body was sent, no other address of the pod is tried.
-    let peer = [connection.peer()];
-    let proof = connection.proof().clone();
-    let mut connection = connection;
-    loop {
-        let answer = connection.push(&request).await;
-        ctx.ports.meter.pushed(&job.role, &answer);
-        if answer.meaning() != Meaning::Busy {
-            return SendResult::Answered(request, answer);
-        }
-        let unknown = |cause: &str| Answer::Incomplete(format!("it was busy with another push, then {cause}").into());
-        if domain::call::is_call(&job.key) {
-            return SendResult::Answered(request, unknown("its call ended"));
-        }
-        sleep(BUSY_PAUSE).await;
-        let dialling = permit(&ctx.dials).await;
-        connection = match ctx.ports.pod_client.dial(&peer).await {
-            Ok(connection) if *connection.proof() == proof => connection,
-            Ok(_) => return SendResult::Answered(request, unknown("another process answered")),
-            Err(DialError::Unreachable(cause)) => return SendResult::Answered(request, unknown(&cause)),
-            Err(DialError::Rejected(why)) => return SendResult::Answered(request, unknown(why.cause())),
-        };
-        drop(dialling);
-        if let Some(cause) = blocked_by() {
-            return SendResult::Answered(request, unknown(cause));
-        }
-    }
 }
