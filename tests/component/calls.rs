@@ -12,19 +12,21 @@ use tokio_rustls::TlsConnector;
 use wire::proof::CALL_PORT;
 
 use crate::controller::{Controller, Pod, Settings, namespace};
+use crate::fault_proxy::{Fault, FaultProxy};
 use crate::proofs::token;
 use crate::suite::{Suite, cases};
 
 cases! { ALL:
     stolen_token_fails_from_another_address,
     calls_are_limited_to_one_a_minute,
+    a_call_gets_one_secret_id_despite_crashes,
 }
 
 /// A controller, the address of its port for calls, and a running pod.
-async fn start(suite: &Suite) -> Result<(Controller, IpAddr, Pod)> {
+async fn start(suite: &Suite, vault: Option<String>) -> Result<(Controller, IpAddr, Pod)> {
     let (namespace, address) = (namespace(suite, "calls").await?, suite.address());
     let settings =
-        Settings { sections: format!("calls: {{address: '{address}:{CALL_PORT}'}}\n"), ..Settings::default() };
+        Settings { vault, sections: format!("calls: {{address: '{address}:{CALL_PORT}'}}\n"), ..Settings::default() };
     let controller = Controller::start_with(suite, &namespace, settings).await?;
     Ok((controller, address, running(suite, &namespace).await?))
 }
@@ -67,7 +69,7 @@ async fn call(from: IpAddr, to: IpAddr, token: &str, status: u16) -> Result<Stri
 }
 
 async fn stolen_token_fails_from_another_address(suite: &Suite) -> Result<()> {
-    let (controller, address, pod) = start(suite).await?;
+    let (controller, address, pod) = start(suite, None).await?;
     let checks = async {
         let stolen = token(suite, &pod).await?;
         ensure!(call(suite.address(), address, &stolen, 403).await?.contains("not in the pod's status"));
@@ -87,7 +89,7 @@ async fn stolen_token_fails_from_another_address(suite: &Suite) -> Result<()> {
 }
 
 async fn calls_are_limited_to_one_a_minute(suite: &Suite) -> Result<()> {
-    let (controller, address, pod) = start(suite).await?;
+    let (controller, address, pod) = start(suite, None).await?;
     let checks = async {
         // More than the port admits. They displace only each other.
         let mut idle = Vec::new();
@@ -102,4 +104,24 @@ async fn calls_are_limited_to_one_a_minute(suite: &Suite) -> Result<()> {
         Ok(())
     };
     controller.explain(checks).await
+}
+
+async fn a_call_gets_one_secret_id_despite_crashes(suite: &Suite) -> Result<()> {
+    let vault = FaultProxy::start(suite).await?;
+    let (mut controller, address, pod) = start(suite, Some(vault.url())).await?;
+    let token = token(suite, &pod).await?;
+    vault.inject("/secret-id", Fault::Hang, 1);
+    let crash = async {
+        vault.wait_for("/secret-id").await?;
+        controller.crash().await
+    };
+    let (interrupted, ()) = tokio::try_join!(call(pod.ip, address, &token, 101), crash)?;
+    ensure!(!interrupted.contains("podName"));
+    // A call in the same second has the same key in the ledger, so it gets no push.
+    let pushed = || async { Ok(call(pod.ip, address, &token, 101).await?.contains("podName").then_some(())) };
+    controller.explain(testbed::poll_until("a push", crate::suite::LIMIT, pushed)).await?;
+    controller.crash().await?;
+    controller.explain(call(pod.ip, address, &token, 429)).await?;
+    ensure!(suite.secret_ids(&pod.role).await?.len() == 1);
+    Ok(())
 }

@@ -19,6 +19,7 @@ use crate::suite::{LIMIT, Suite};
 
 /// Killed when dropped.
 pub(crate) struct Controller {
+    command: Command,
     child: Child,
     config: PathBuf,
     raft_dir: PathBuf,
@@ -95,7 +96,8 @@ impl Controller {
         );
         std::fs::write(&config, text)?;
         let file = std::fs::File::create(&log)?;
-        let child = Command::new(env!("CARGO_BIN_EXE_kubernetes-vault"))
+        let mut command = Command::new(env!("CARGO_BIN_EXE_kubernetes-vault"));
+        command
             .arg(format!("--config={}", config.display()))
             .args(settings.arguments)
             .env("KUBECONFIG", settings.kubeconfig.unwrap_or_else(|| suite.bed.kubeconfig()))
@@ -105,10 +107,9 @@ impl Controller {
             .stdin(Stdio::null())
             .stdout(file.try_clone()?)
             .stderr(file)
-            .kill_on_drop(true)
-            .spawn()
-            .context("cannot start the controller")?;
-        Ok(Self { child, config, raft_dir, log, address })
+            .kill_on_drop(true);
+        let child = command.spawn().context("cannot start the controller")?;
+        Ok(Self { command, child, config, raft_dir, log, address })
     }
 
     /// Runs `program` with these arguments and this controller's configuration.
@@ -123,6 +124,13 @@ impl Controller {
         let killed = Command::new("sh").args(["-c", &format!("kill -TERM {id}")]).status().await?;
         ensure!(killed.success(), "it cannot be signalled");
         Ok(())
+    }
+
+    /// Sends SIGKILL, and starts it again on the same storage.
+    pub(crate) async fn crash(&mut self) -> Result<()> {
+        self.child.kill().await?;
+        self.child = self.command.spawn()?;
+        self.wait_until_ready().await
     }
 
     /// The exit code, if it has ended.

@@ -13,7 +13,7 @@ use tokio::task::JoinHandle;
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
 
-use crate::suite::Suite;
+use crate::suite::{LIMIT, Suite};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Fault {
@@ -108,6 +108,10 @@ impl FaultProxy {
     /// The requests whose path contains `part`, in order.
     pub(crate) fn seen(&self, part: &str) -> Vec<Seen> {
         self.script().seen.iter().filter(|seen| seen.path.contains(part)).cloned().collect()
+    }
+
+    pub(crate) async fn wait_for(&self, part: &str) -> Result<Seen> {
+        testbed::poll_until(part, LIMIT, || async { Ok(self.seen(part).pop()) }).await
     }
 
     fn script(&self) -> std::sync::MutexGuard<'_, Script> {

@@ -13,7 +13,8 @@ use testbed::{fake_pods, poll_until};
 
 use crate::bindings::Files;
 use crate::commands::explained;
-use crate::controller::{Controller, Pod, namespace};
+use crate::controller::{Controller, Pod, Settings, namespace};
+use crate::fault_proxy::{Fault, FaultProxy};
 use crate::receivers::{Reaction, Receiver};
 use crate::suite::{LIMIT, Suite, cases};
 
@@ -21,6 +22,7 @@ cases! { PARALLEL:
     a_binding_can_require_a_proof,
     token_of_another_pod_is_rejected,
     invalid_tokens_are_rejected,
+    a_proof_ends_with_its_leader,
 }
 
 cases! { ALONE:
@@ -82,6 +84,34 @@ async fn token_of_another_pod_is_rejected(suite: &Suite) -> Result<()> {
     controller.explain(try_join_all([rejected("web", &other), rejected("same-name", &of_deleted)])).await?;
     ensure!(controller.log().contains(&format!("other={namespace}/other")));
     Ok(())
+}
+
+async fn a_proof_ends_with_its_leader(suite: &Suite) -> Result<()> {
+    let (namespace, files) = (namespace(suite, "killed").await?, Files::with(REQUIRED)?);
+    let vault = FaultProxy::start(suite).await?;
+    let settings = Settings { vault: Some(vault.url()), ..files.settings() };
+    let mut controller = Controller::start_with(suite, &namespace, settings).await?;
+    let pod = Pod::pending(suite, &namespace, "web").await?;
+    let token = token(suite, &pod).await?;
+    let proven = Receiver::showing(pod.ip, &token).await?;
+    // Holds the leader between the proof and the push.
+    vault.inject("/secret-id", Fault::Hang, 1);
+    pod.run(suite).await?;
+    vault.wait_for("/secret-id").await?;
+    drop(proven);
+    controller.crash().await?;
+    let checks = async {
+        let impostor = Receiver::start(pod.ip, &[Reaction::Accepts]).await?;
+        pod.event(suite, "PodNotProven").await?;
+        got_nothing(suite, &pod, &impostor).await?;
+        drop(impostor);
+        let listens = || async { Ok(Receiver::showing(pod.ip, &token).await.ok()) };
+        let proven = poll_until("a free port", LIMIT, listens).await?;
+        pod.event(suite, "SecretIdDelivered").await?;
+        ensure!(proven.pushes().len() == 1 && suite.secret_ids(&pod.role).await?.len() == 1);
+        Ok(())
+    };
+    controller.explain(checks).await
 }
 
 fn base64(bytes: impl AsRef<[u8]>) -> String {

@@ -18,7 +18,7 @@ use super::controller::{NAME, stateful_set};
 use super::replicas::Replicas;
 use super::setup::{Plan, Setup};
 use super::unauthorized_peers::UnauthorizedPeers;
-use super::workload::INIT;
+use super::workload::{INIT, Workload};
 
 const MAP: &str = "kubernetes-vault-ca";
 
@@ -33,17 +33,29 @@ async fn published(cluster: &Cluster, namespace: &str) -> Result<String> {
     map.data.and_then(|mut data| data.remove("ca.crt")).context("no ca.crt")
 }
 
+/// Creates `pod` with these CAs instead of the published ones.
+async fn create_trusting(setup: &Setup, pod: &Workload<'_>, cas: &str) -> Result<()> {
+    let metadata = json!({"name": "own-cas", "namespace": setup.name});
+    let map = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": {"ca.crt": cas}});
+    setup.cluster.apply(&map).await?;
+    let mut object = pod.object()?;
+    object["spec"]["volumes"][1]["projected"]["sources"][1]["configMap"]["name"] = json!("own-cas");
+    setup.cluster.apply(&object).await.map(drop)
+}
+
 async fn false_controllers(cluster: Arc<Cluster>) -> Result<()> {
     let setup = Setup::up(&cluster, Plan::new("false")).await?;
     // The CAs are published for the first pod that can be served.
     setup.pod("first").authenticating().create().await?.served().await?;
+    let mut clients = UnauthorizedPeers::of(&setup.controller.namespace, &setup.token, Channel::Raft)?.towards_pods();
+    let cas = published(&cluster, setup.name).await? + &clients.add_other_names()?;
     // The annotation names no init container yet, so the real one waits.
-    let pod = setup.pod("web").authenticating().container("none").create().await?;
+    let pod = setup.pod("web").authenticating().container("none");
+    create_trusting(&setup, &pod, &cas).await?;
     pod.waiting().await?;
     let status = cluster.pods(setup.name).get("web").await?.status;
     let address: Ipv4Addr = status.and_then(|status| status.pod_ip).context("no address")?.parse()?;
     eventually("open port", LIMIT, || async { Ok(TcpStream::connect((address, PORT)).await.ok()) }).await?;
-    let clients = UnauthorizedPeers::of(&setup.controller.namespace, &setup.token, Channel::Raft)?.towards_pods();
     clients.cannot_replay(address, PORT).await?;
     let rejected =
         || async { Ok(cluster.logs(setup.name, "web", INIT).await?.contains("cannot decrypt").then_some(())) };
@@ -107,14 +119,8 @@ async fn rotation(cluster: Arc<Cluster>) -> Result<()> {
     setup.with_logs(eventually("new CAs", LIMIT, updated).await).await?;
 
     // A pod whose kubelet still has the earlier ConfigMap trusts the new certificate.
-    let metadata = json!({"name": "earlier", "namespace": setup.name});
-    cluster
-        .apply(&json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": {"ca.crt": before}}))
-        .await?;
     let during = setup.pod("during").authenticating();
-    let mut object = during.object()?;
-    object["spec"]["volumes"][1]["projected"]["sources"][1]["configMap"]["name"] = json!("earlier");
-    cluster.apply(&object).await?;
+    create_trusting(setup, &during, &before).await?;
     during.served().await?;
     setup.pod("after").authenticating().create().await?.served().await.map(drop)
 }

@@ -93,16 +93,16 @@ async fn stopped(replicas: &Replicas) -> Result<()> {
     let vault: SocketAddr = cluster.vault.for_pods.strip_prefix("http://").context("Vault serves TLS")?.parse()?;
     // An init container that reaches Vault through this listener has accepted its push, and answers it once it is let
     // through.
-    let door = TcpListener::bind((BRIDGE_IP, 0)).await?;
-    let address = format!("http://{}", door.local_addr()?);
+    let listener = TcpListener::bind((BRIDGE_IP, 0)).await?;
+    let address = format!("http://{}", listener.local_addr()?);
     let slow = replicas.setup.pod("stopped-slow").init_env("VAULT_ADDR", &address).create().await?;
-    let came = timeout(LIMIT, door.accept()).await.context("no push").and_then(|came| Ok(came?));
+    let came = timeout(LIMIT, listener.accept()).await.context("no push").and_then(|came| Ok(came?));
     let (first, _) = replicas.with_logs(came).await?;
     let at = Timestamp::now();
     replicas.signal(&leader, Signal::TERM)?;
     let taken_over = replicas.taken_over(at, &log).await?;
     // The init container waits 10 s for Vault, and the stopping leader waits as long for its push.
-    tokio::spawn(let_through(door, first, vault));
+    tokio::spawn(let_through(listener, first, vault));
     check_duration("SIGTERM to the next leader", taken_over, STOPPED)?;
     let uid = cluster.pods(&slow.namespace).get(&slow.name).await?.metadata.uid;
     let ended_well = eventually("delivery by the stopping leader", LIMIT, || async {
@@ -117,14 +117,14 @@ async fn stopped(replicas: &Replicas) -> Result<()> {
 }
 
 /// Forwards `first` and then all other connections to Vault.
-async fn let_through(door: TcpListener, first: TcpStream, vault: SocketAddr) {
+async fn let_through(listener: TcpListener, first: TcpStream, vault: SocketAddr) {
     let mut next = Ok(first);
     while let Ok(mut from) = next {
         tokio::spawn(async move {
             let mut to = TcpStream::connect(vault).await?;
             copy_bidirectional(&mut from, &mut to).await
         });
-        next = door.accept().await.map(|(stream, _)| stream);
+        next = listener.accept().await.map(|(stream, _)| stream);
     }
 }
 

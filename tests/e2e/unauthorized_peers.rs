@@ -4,8 +4,10 @@ use std::net::Ipv4Addr;
 use std::sync::Arc;
 
 use anyhow::{Context as _, Result, ensure};
+use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair, SanType};
 use rustls::ClientConfig;
 use rustls::crypto::ring::default_provider;
+use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use secrecy::SecretString;
 use tls::crypto::AnyCertificate;
 use tls::{Channel, ClusterIdentity, Scope};
@@ -40,6 +42,25 @@ impl UnauthorizedPeers {
             ("the certificate of the same token in another namespace", certified(&identity("elsewhere", token)?)),
         ];
         Ok(Self { ours: certified(&ours), others })
+    }
+
+    /// Adds certificates for another controller and for the metrics page. Returns their CA, for the server to trust.
+    pub(crate) fn add_other_names(&mut self) -> Result<String> {
+        let mut ca = CertificateParams::default();
+        ca.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+        let ca = CertifiedIssuer::self_signed(ca, KeyPair::generate()?)?;
+        for (shows, name) in [
+            ("another URI", SanType::URI("kubernetes-vault://team/kubernetes-vault/peer".try_into()?)),
+            ("a DNS name alone", SanType::DnsName(NAME.try_into()?)),
+        ] {
+            let (key, mut params, mut config) = (KeyPair::generate()?, CertificateParams::default(), self.ours.clone());
+            params.subject_alt_names.push(name);
+            let chain = vec![params.signed_by(&key, &ca)?.into()];
+            let certified = CertifiedKey::from_der(chain, key.into(), &default_provider())?;
+            config.client_auth_cert_resolver = Arc::new(SingleCertAndKey::from(certified));
+            self.others.push((shows, config));
+        }
+        Ok(ca.pem())
     }
 
     /// The same credentials, for the port of an init container.
