@@ -127,6 +127,7 @@ async fn start(rig: &Rig, list: &Arc<List>, identity: &ClusterIdentity, leaders:
             election_max: Duration::from_millis(300),
         },
         grace: Duration::from_secs(600),
+        rollback_window: Duration::ZERO,
         random,
     };
     let (service, handle, leaderships) = Service::new(options);

@@ -172,6 +172,7 @@ fn cluster_status(seen: &NodeStatus, names: &Names, empty: Status) -> Status {
             entries: seen.entries as u64,
             open: seen.entries.saturating_sub(seen.tombstones) as u64,
             tombstones: seen.tombstones as u64,
+            format: seen.format.0,
         },
         ..empty
     }

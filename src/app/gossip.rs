@@ -162,7 +162,10 @@ mod tests {
         for is_replica in [true, false] {
             let (near, far) = duplex(1 << 16);
             let own = own.clone();
-            let handshake = Box::pin(async move { Ok(Box::new(own.accept(channel, far).await?) as Connection) });
+            let handshake =
+                Box::pin(
+                    async move { Ok(Connection::new(own.accept(channel, far).await?, domain::format::Format::V1)) },
+                );
             let dials = async {
                 // A port scanner connects and closes the connection.
                 if is_replica {

@@ -263,7 +263,7 @@ async fn first(
 async fn ask(vault: &Handle, request: &CertificateRequest, from: (&str, &[String])) -> Result<IssuedPeer, String> {
     let (origin, cas) = from;
     let cas = vault.ca_certificates(CA_BACKENDS, cas).await?;
-    let issued = vault.issue_certificate(request).await.map_err(|trouble| trouble.to_string())?;
+    let issued = vault.issue_certificate(request).await.map_err(|error| error.to_string())?;
     Ok(IssuedPeer {
         origin: origin.to_owned(),
         certificate: issued.certificate,

@@ -179,6 +179,7 @@ pub(super) async fn start(
             election_max: timing.election_max,
         },
         grace: timing.dead_server_grace,
+        rollback_window: timing.rollback_window,
         random,
     };
     let (service, handle, leaderships) = Service::new(options);

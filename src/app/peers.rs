@@ -19,11 +19,11 @@ use tokio_util::task::AbortOnDropHandle;
 pub(super) use self::static_peers::StaticPeers;
 use cluster::raft::gossip;
 use cluster::raft::ports::Directory;
-use cluster::raft::rpc::network::{Acceptor, Connection, Incoming, Network};
+use cluster::raft::rpc::network::{Acceptor, Connection, Incoming, Network, Stream};
 use domain::ids::PodUid;
 use domain::peers::{Listed, PodState, ProbeError};
 use kubernetes::peers::{Peer, PeerDirectory, PeersError};
-use tls::{Channel, ClusterIdentity, PeerTlsError, explain, speaks_go_version};
+use tls::{Channel, ClusterIdentity, PeerStream, PeerTlsError, explain, speaks_go_version};
 
 /// TLS connections with the cluster's identity.
 pub struct TlsNetwork {
@@ -32,6 +32,10 @@ pub struct TlsNetwork {
     pub ip: IpAddr,
     /// The runtime for incoming handshakes. On Raft's own thread, a flood of connections would delay heartbeats.
     pub handshakes: Runtime,
+}
+
+fn connection(stream: PeerStream<impl Stream + 'static>) -> Connection {
+    Connection { format: stream.format, stream: Box::new(stream) }
 }
 
 struct TlsListener {
@@ -51,7 +55,7 @@ impl Acceptor for TlsListener {
         let handshake = async move {
             let shaking = handshakes.spawn(async move { identity.accept(channel, stream).await });
             let shaken = AbortOnDropHandle::new(shaking).await.map_err(io::Error::other)?;
-            Ok(Box::new(shaken?) as Connection)
+            shaken.map(connection)
         };
         Ok(Incoming { from: from.ip().to_canonical(), handshake: Box::pin(handshake) })
     }
@@ -72,7 +76,7 @@ impl Network for TlsNetwork {
     async fn connect(&self, address: SocketAddr) -> io::Result<Connection> {
         let stream = dial(self.ip, address).await?;
         stream.set_nodelay(true)?;
-        Ok(Box::new(self.identity.connect(self.channel, stream).await?))
+        self.identity.connect(self.channel, stream).await.map(connection)
     }
 
     async fn diagnose(&self, address: SocketAddr, error: &io::Error) -> ProbeError {

@@ -67,6 +67,7 @@ fn raft_sample(seen: &NodeStatus) -> RaftSample {
         most_behind: leads.then(|| seen.members.iter().filter_map(|member| member.lag).max().unwrap_or(0)),
         entries: seen.entries,
         tombstones: seen.tombstones,
+        format: seen.format.0,
         capacity: MAX_ENTRIES,
     }
 }
@@ -127,6 +128,7 @@ mod tests {
             alive_within: Duration::from_secs(1),
             entries: 5,
             tombstones: 2,
+            format: domain::format::Format::V1,
         }
     }
 

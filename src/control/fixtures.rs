@@ -29,7 +29,7 @@ pub(super) fn status() -> Status {
         vault: None,
         watch: None,
         waiting: Waiting::default(),
-        ledger: Ledger { entries: 42, open: 1, tombstones: 41 },
+        ledger: Ledger { entries: 42, open: 1, tombstones: 41, format: 1 },
         storage: Storage {
             directory: "/var/lib/kubernetes-vault/".to_owned(),
             bytes: Some(12_897_485),

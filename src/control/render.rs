@@ -2,6 +2,8 @@
 
 mod explain;
 
+use domain::format::Format;
+
 use super::{Answer, LogPosition, Member, MemberKind, Peer, Plan, Recovery, Role, Status, Verdict, Waiting};
 use util::print::{Color, Paint, View, pretty, short_time, table, tail, wrap};
 
@@ -42,8 +44,8 @@ pub fn report(answer: &Answer, view: View) -> Report {
 
 fn status(of: &Status, paint: Paint) -> String {
     let mut text = String::new();
-    for trouble in of.problems() {
-        text += &paint.wrap(Color::Red, "! ", &trouble);
+    for problem in of.problems() {
+        text += &paint.wrap(Color::Red, "! ", &problem);
     }
     if !text.is_empty() {
         text.push('\n');
@@ -76,6 +78,7 @@ fn status(of: &Status, paint: Paint) -> String {
             ),
         ),
         ("ledger", format!("{} entries: {} open, {} tombstones", ledger.entries, ledger.open, ledger.tombstones)),
+        ("format", cluster_format(Format(ledger.format))),
         ("storage", format!("{}, {}, {bound}", of.storage.directory, size(of.storage.bytes))),
         ("identity", of.identity.clone()),
     ] {
@@ -89,6 +92,14 @@ fn status(of: &Status, paint: Paint) -> String {
         text += "\n? is known to the leader only.\n";
     }
     text
+}
+
+fn cluster_format(format: Format) -> String {
+    match format {
+        Format(0) => "none".to_owned(),
+        Format::NEWEST => format.to_string(),
+        _ => format!("{format}; upgrades to {} after raft.rollbackWindow", Format::NEWEST),
+    }
 }
 
 fn waiting(of: Waiting) -> String {

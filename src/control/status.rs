@@ -122,6 +122,9 @@ pub struct Ledger {
     pub open: u64,
     /// Finished deliveries that are still remembered.
     pub tombstones: u64,
+    /// The cluster's format; 0 outside of a cluster.
+    #[serde(default)]
+    pub format: u8,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -137,15 +140,15 @@ pub struct Storage {
 impl Status {
     /// The problems that an operator should look at. A member that is down is not one while the others have a quorum.
     pub fn problems(&self) -> Vec<String> {
-        let mut trouble = self.cluster_problems();
+        let mut problems = self.cluster_problems();
         if self.another_cluster_met_ms.is_some() {
-            trouble.push(format!(
+            problems.push(format!(
                 "there are two clusters behind this service: a peer belongs to another one. Both deliver, and \
                  {SEVERAL_CLUSTERS_REMEDY}"
             ));
         }
-        trouble.extend(self.delivery_problems());
-        trouble
+        problems.extend(self.delivery_problems());
+        problems
     }
 
     /// Problems that keep pods waiting although the replicas work.
@@ -207,10 +210,10 @@ mod tests {
     fn two_clusters_behind_one_service_are_a_problem() {
         let mut status = fixtures::status();
         status.another_cluster_met_ms = Some(4_000);
-        let trouble = status.problems();
+        let problems = status.problems();
         assert!(
-            trouble.len() == 1 && trouble[0].contains("two clusters") && trouble[0].contains("raftDir"),
-            "{trouble:?}"
+            problems.len() == 1 && problems[0].contains("two clusters") && problems[0].contains("raftDir"),
+            "{problems:?}"
         );
         status.leader = None;
         assert_eq!(status.problems().len(), 2, "other problems are still reported");

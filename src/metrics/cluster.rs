@@ -56,6 +56,7 @@ pub struct RaftSample {
     pub most_behind: Option<u64>,
     pub entries: usize,
     pub tombstones: usize,
+    pub format: u8,
     pub capacity: usize,
 }
 
@@ -72,6 +73,7 @@ pub(super) struct ClusterMetrics {
     most_behind: OptionalGauge,
     entries: IntGauge,
     tombstones: IntGauge,
+    format: IntGauge,
     capacity: IntGauge,
     info: IntGaugeVec,
     refused: IntCounterVec,
@@ -114,6 +116,8 @@ impl ClusterMetrics {
                 "ledger_tombstones",
                 "Settled entries of the ledger that are still remembered, for ten minutes.",
             ))?,
+            format: metrics
+                .gauge(metric("ledger_format", "The cluster's format. Versions that do not know it cannot join."))?,
             capacity: metrics.gauge(metric(
                 "ledger_capacity_entries",
                 "Entries that the ledger may hold. With as many unsettled ones nothing more is claimed.",
@@ -166,6 +170,7 @@ impl ClusterMetrics {
         self.lag.set(whole(raft.lag));
         self.entries.set(whole(raft.entries as u64));
         self.tombstones.set(whole(raft.tombstones as u64));
+        self.format.set(raft.format.into());
         self.capacity.set(whole(raft.capacity as u64));
     }
 }

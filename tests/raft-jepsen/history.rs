@@ -186,7 +186,7 @@ pub(crate) struct LogEntry {
 #[derive(Clone, Debug)]
 pub(crate) struct RemainingSecret {
     pub(crate) attempt: AttemptId,
-    /// Its wrapping token still works.
+    /// Its wrapping token has reached a controller, and still works. After a lost answer, an attempt asks again.
     pub(crate) obtainable: bool,
 }
 
@@ -237,5 +237,6 @@ pub(crate) fn key_of(command: &Command) -> &InstanceKey {
         Command::Claim(claim) => &claim.key,
         Command::Issued(issued) => &issued.key,
         Command::Outcome(outcome) => &outcome.key,
+        Command::Upgrade(_) => unreachable!("only Raft proposes it"),
     }
 }

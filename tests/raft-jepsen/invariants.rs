@@ -133,7 +133,7 @@ fn acknowledged_proposals_are_in_the_log(history: &History, log: &[LogEntry]) ->
     let mut model = Model::default();
     let replies: Vec<Reply> = log.iter().map(|logged| model.apply(logged)).collect();
     let all = proposals(history);
-    for logged in log {
+    for logged in log.iter().filter(|logged| !matches!(logged.command, Command::Upgrade(_))) {
         if !all.values().any(|proposal| *proposal.command == logged.command) {
             broken.push(format!("entry {} was never proposed: {}", logged.index, logged.command));
         }

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use domain::ids::{AttemptId, InstanceKey, Timestamp};
+use domain::ids::{AttemptId, InstanceKey, Term, Timestamp};
 use domain::ledger::{AttemptState, Command, Entry, MAX_ATTEMPTS, Proposer, Refused, Reply, TOMBSTONE_AGE, Verdict};
 
 use crate::history::LogEntry;
@@ -25,22 +25,22 @@ struct Instance {
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Model {
     instances: BTreeMap<InstanceKey, Instance>,
-    /// The latest time in any command: no run lasts until an instance expires, but a clock may be far ahead.
+    /// No run lasts until an instance expires, but a clock may be far ahead.
     latest: Timestamp,
+    upgraded: bool,
+    /// The earliest time of each term's leader since the upgrade.
+    leaders: BTreeMap<Term, Timestamp>,
 }
 
 impl Model {
     /// Applies a committed command and returns its reply.
     pub(crate) fn apply(&mut self, logged: &LogEntry) -> Reply {
-        let at = match &logged.command {
-            Command::Claim(claim) => claim.at,
-            Command::Issued(issued) => issued.at,
-            Command::Outcome(outcome) => outcome.at,
-        };
-        self.latest = self.latest.max(at);
-        let latest = self.latest;
-        self.instances.retain(|_, instance| !instance.has_expired(latest));
+        self.expire(logged);
         let answered = match &logged.command {
+            Command::Upgrade(_) => {
+                self.upgraded = true;
+                Ok(())
+            }
             Command::Claim(claim) if claim.by.term != logged.term => Err(Refused::Fenced),
             Command::Issued(issued) if issued.by.term != logged.term => Err(Refused::Fenced),
             Command::Claim(claim) => {
@@ -55,7 +55,7 @@ impl Model {
             },
             Command::Outcome(outcome) => match self.instances.get_mut(&outcome.key) {
                 Some(instance) => {
-                    instance.settle(&outcome.verdicts, outcome.close, latest);
+                    instance.settle(&outcome.verdicts, outcome.close, self.latest.max(outcome.at));
                     Ok(())
                 }
                 None => Err(Refused::NotOpen),
@@ -65,6 +65,31 @@ impl Model {
             Ok(()) => Reply::Done,
             Err(why) => Reply::Refused(why),
         }
+    }
+
+    fn expire(&mut self, logged: &LogEntry) {
+        let (at, term) = match &logged.command {
+            Command::Claim(claim) => (claim.at, Some(claim.by.term)),
+            Command::Issued(issued) => (issued.at, Some(issued.by.term)),
+            Command::Outcome(outcome) => (outcome.at, None),
+            Command::Upgrade(_) => return,
+        };
+        if self.upgraded {
+            if term != Some(logged.term) {
+                return;
+            }
+            self.latest = at;
+            let mut future: Vec<_> =
+                self.instances.values_mut().filter(|one| one.settled() >= Some(at.plus(TOMBSTONE_AGE))).collect();
+            future.sort_by_key(|instance| instance.closed);
+            future.into_iter().rev().take(16).for_each(|instance| instance.closed = Some(at));
+            let first = self.leaders.entry(logged.term).and_modify(|first| *first = at.min(*first)).or_insert(at);
+            if at.since(*first).as_secs() < 60 {
+                return;
+            }
+        }
+        self.latest = self.latest.max(at);
+        self.instances.retain(|_, one| one.settled().is_none_or(|closed| self.latest.since(closed) < TOMBSTONE_AGE));
     }
 
     pub(crate) fn keys(&self) -> impl Iterator<Item = &InstanceKey> {
@@ -82,9 +107,9 @@ impl Model {
 }
 
 impl Instance {
-    fn has_expired(&self, latest: Timestamp) -> bool {
+    fn settled(&self) -> Option<Timestamp> {
         let open = |attempt: &Attempt| matches!(attempt.state, AttemptState::Issued | AttemptState::Unknown);
-        self.closed.is_some_and(|closed| latest.since(closed) >= TOMBSTONE_AGE) && !self.attempts.iter().any(open)
+        self.closed.filter(|_| !self.attempts.iter().any(open))
     }
 
     fn claim(&mut self, id: AttemptId, by: Proposer) -> Result<(), Refused> {

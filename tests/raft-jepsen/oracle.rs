@@ -165,6 +165,7 @@ impl Reading {
         match command {
             Command::Claim(claim) => self.of(&claim.attempt).claimed = Some(claim.by),
             Command::Issued(issued) => self.of(&issued.attempt).issued = Some(issued.by),
+            Command::Upgrade(_) => {}
             Command::Outcome(outcome) => {
                 for (attempt, verdict) in &outcome.verdicts {
                     let known = self.of(attempt);

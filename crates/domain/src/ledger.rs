@@ -4,23 +4,21 @@
 //! `Issued` needs a claim of the same term; a settled instance takes no claim; the outcome of an attempt never changes.
 //! The ledger holds accessors, never a secret.
 
+mod expiry;
 mod record;
-
-use std::time::Duration;
 
 use rpds::{RedBlackTreeMapSync, RedBlackTreeSetSync};
 use serde::{Deserialize, Serialize};
 
 use crate::seeded::{self, Bug};
 
+use super::format::Format;
 use super::ids::{InstanceKey, Term, Timestamp};
 
+pub use expiry::{LedgerRules, TOMBSTONE_AGE};
 pub use record::{
     Accessors, Attempt, AttemptState, Claim, Command, Entry, Issued, Outcome, Proposer, Refused, Reply, Verdict,
 };
-
-/// How long a settled entry stays: longer than any pod status or watch event lags behind.
-pub const TOMBSTONE_AGE: Duration = Duration::from_secs(600);
 
 /// Settled entries count too. A full ledger takes 20 MiB as a snapshot (about 300 bytes per entry) and 48 MiB in
 /// memory. When it is full, a new claim removes the oldest settled entry. If there is none, the ledger refuses the
@@ -40,8 +38,11 @@ pub struct Ledger {
     /// Settled entries by the time when they were closed. Derived from `entries`.
     #[serde(skip)]
     tombstones: RedBlackTreeSetSync<(Timestamp, InstanceKey)>,
-    /// The latest time in any command. Tombstones age by it, so a leader with a slow clock cannot keep them longer.
+    /// The time by which tombstones age: see [`LedgerRules`].
     latest: Timestamp,
+    /// Stored after the other fields, because format 1 has no place for it.
+    #[serde(skip)]
+    pub rules: LedgerRules,
 }
 
 #[derive(Deserialize)]
@@ -54,28 +55,33 @@ impl From<Stored> for Ledger {
     fn from(Stored { entries, latest }: Stored) -> Self {
         let settled = entries.iter().filter(|(_, entry)| entry.is_settled());
         let tombstones = settled.filter_map(|(key, entry)| Some((entry.closed?, key.clone()))).collect();
-        Self { entries, tombstones, latest }
+        Self { entries, tombstones, latest, rules: LedgerRules::V1 }
     }
 }
 
 impl Ledger {
     /// Applies `command`, which was committed in `term`.
     pub fn apply(&mut self, command: &Command, term: Term) -> Reply {
-        let at = match command {
-            Command::Claim(claim) => claim.at,
-            Command::Issued(issued) => issued.at,
-            Command::Outcome(outcome) => outcome.at,
-        };
-        self.latest = self.latest.max(at);
-        self.remove_expired();
+        self.advance_clock(command, term);
         let result = match command {
             Command::Claim(claim) => self.claim(claim, term),
             Command::Issued(issued) => self.issued(issued, term),
             Command::Outcome(outcome) => self.outcome(outcome),
+            Command::Upgrade(format) => {
+                self.rules.upgrade(*format);
+                Ok(())
+            }
         };
         match result {
             Ok(()) => Reply::Done,
             Err(refused) => Reply::Refused(refused),
+        }
+    }
+
+    pub fn format(&self) -> Format {
+        match self.rules {
+            LedgerRules::V1 => Format::V1,
+            LedgerRules::V2 { .. } => Format::V2,
         }
     }
 
@@ -183,8 +189,8 @@ impl Ledger {
             }
         }
         if entry.accepted().is_some() || outcome.close {
-            // Not `outcome.at`: after a leader with a fast clock, the next command would remove the entry at once.
-            entry.closed.get_or_insert(self.latest);
+            // The later of both times: with the earlier one, the next command might remove the entry at once.
+            entry.closed.get_or_insert(self.latest.max(outcome.at));
         }
         if let (Some(closed), true) = (entry.closed, entry.is_settled()) {
             // No `secret_id` is left to destroy, and there are many tombstones.
@@ -192,14 +198,6 @@ impl Ledger {
             self.tombstones.insert_mut((closed, outcome.key.clone()));
         }
         Ok(())
-    }
-
-    fn remove_expired(&mut self) {
-        while let Some((closed, _)) = self.tombstones.first()
-            && self.latest.since(*closed) >= TOMBSTONE_AGE
-        {
-            self.remove_oldest_tombstone();
-        }
     }
 
     fn remove_oldest_tombstone(&mut self) -> Option<()> {

@@ -23,4 +23,4 @@ pub mod seeded;
 pub mod unbound_pods;
 pub mod vault_check;
 
-pub use cluster::{bootstrap, handover, membership, peers, quorum, storage};
+pub use cluster::{bootstrap, format, handover, membership, peers, quorum, storage};

@@ -28,6 +28,7 @@ use super::peer_files::{self, PeerFiles};
 use super::verify::{Naming, PeerVerifier, Scope};
 use crate::crypto::provider;
 use crate::x509::{self, Validity};
+use domain::format::Format;
 use domain::ids::Timestamp;
 
 /// The DNS name in derived certificates, which connectors require. It is neither resolved nor sent nor checked: peers
@@ -45,11 +46,23 @@ pub enum Channel {
 }
 
 impl Channel {
-    pub fn alpn(self) -> &'static [u8] {
+    /// The newest first: the server takes the first that the client offers, too.
+    fn protocols(self) -> &'static [(&'static [u8], Format)] {
         match self {
-            Self::Raft => b"kv-raft/1",
-            Self::Gossip => b"kv-gossip/1",
+            Self::Raft => &[(b"kv-raft/2", Format::V2), (b"kv-raft/1", Format::V1)],
+            Self::Gossip => &[(b"kv-gossip/1", Format::V1)],
         }
+    }
+
+    pub fn alpn(self) -> Vec<Vec<u8>> {
+        self.protocols().iter().map(|(name, _)| name.to_vec()).collect()
+    }
+
+    /// The format of the protocol that a handshake has agreed on. TLS accepts a peer that names none. With certificates
+    /// from files, that may be another program with the same certificate.
+    fn format(self, agreed: Option<&[u8]>) -> io::Result<Format> {
+        let found = self.protocols().iter().find(|(name, _)| Some(*name) == agreed).map(|(_, format)| *format);
+        found.ok_or_else(|| io::Error::new(io::ErrorKind::InvalidData, rustls::Error::NoApplicationProtocol))
     }
 }
 
@@ -157,10 +170,11 @@ impl ClusterIdentity {
     fn watch<S>(
         &self,
         stream: S,
+        format: Format,
         chain: &[CertificateDer<'_>],
         handshake_state: &Arc<TlsState>,
     ) -> io::Result<PeerStream<S>> {
-        let watched = self.connections.watch(stream, chain);
+        let watched = self.connections.watch(stream, format, chain);
         let now = self.state();
         if Arc::ptr_eq(&now, handshake_state) || now.verifier.trusts(chain, UnixTime::now()) {
             return Ok(watched);
@@ -187,8 +201,8 @@ impl ClusterIdentity {
         let client = client(Arc::clone(&verifier), chain, key)?;
         let configs = |channel: Channel| {
             let (mut server, mut client) = (server.clone(), client.clone());
-            server.alpn_protocols = vec![channel.alpn().to_vec()];
-            client.alpn_protocols = vec![channel.alpn().to_vec()];
+            server.alpn_protocols = channel.alpn();
+            client.alpn_protocols = channel.alpn();
             ChannelConfigs { server: Arc::new(server), client: Arc::new(client) }
         };
         let state = TlsState {
@@ -226,9 +240,9 @@ impl ClusterIdentity {
         let state = self.state();
         let stream = TlsAcceptor::from(Arc::clone(&state.configs(channel).server)).accept(stream).await?;
         let session = stream.get_ref().1;
-        check_protocol(session.alpn_protocol(), channel)?;
+        let format = channel.format(session.alpn_protocol())?;
         let chain = session.peer_certificates().unwrap_or_default().to_vec();
-        self.watch(stream, &chain, &state)
+        self.watch(stream, format, &chain, &state)
     }
 
     /// Runs the client's handshake, without a timeout. Whether the peer accepts this replica's certificate shows only
@@ -241,19 +255,10 @@ impl ClusterIdentity {
         let connector = TlsConnector::from(Arc::clone(&state.configs(channel).client));
         let stream = connector.connect(Self::server_name(), stream).await?;
         let session = stream.get_ref().1;
-        check_protocol(session.alpn_protocol(), channel)?;
+        let format = channel.format(session.alpn_protocol())?;
         let chain = session.peer_certificates().unwrap_or_default().to_vec();
-        self.watch(stream, &chain, &state)
+        self.watch(stream, format, &chain, &state)
     }
-}
-
-/// TLS accepts a peer that names no protocol. With certificates from files, that may be another program with the same
-/// certificate.
-fn check_protocol(agreed: Option<&[u8]>, channel: Channel) -> io::Result<()> {
-    if agreed == Some(channel.alpn()) {
-        return Ok(());
-    }
-    Err(io::Error::new(io::ErrorKind::InvalidData, rustls::Error::NoApplicationProtocol))
 }
 
 fn verifier(scope: &Scope, roots: RootCertStore, naming: Naming) -> Result<Arc<PeerVerifier>, Error> {

@@ -7,6 +7,7 @@ use std::pin::Pin;
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::task::{Context, Poll};
 
+use domain::format::Format;
 use rustls::pki_types::{CertificateDer, UnixTime};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
@@ -24,20 +25,22 @@ struct Peer {
 
 pub struct PeerStream<S> {
     stream: S,
+    /// The newest format that both ends know.
+    pub format: Format,
     rejected: Pin<Box<WaitForCancellationFutureOwned>>,
     _peer: Arc<Peer>,
 }
 
 impl PeerConnections {
     /// Registers the connection to the peer that sent `chain`.
-    pub(super) fn watch<S>(&self, stream: S, chain: &[CertificateDer<'_>]) -> PeerStream<S> {
+    pub(super) fn watch<S>(&self, stream: S, format: Format, chain: &[CertificateDer<'_>]) -> PeerStream<S> {
         let chain = chain.iter().map(|certificate| certificate.clone().into_owned()).collect();
         // The TLS library used the same clock.
         let peer = Arc::new(Peer { chain, checked_at: UnixTime::now(), rejected: CancellationToken::new() });
         let mut peers = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         peers.retain(|peer| peer.strong_count() > 0);
         peers.push(Arc::downgrade(&peer));
-        PeerStream { stream, rejected: Box::pin(peer.rejected.clone().cancelled_owned()), _peer: peer }
+        PeerStream { stream, format, rejected: Box::pin(peer.rejected.clone().cancelled_owned()), _peer: peer }
     }
 
     /// Closes the connections whose peer is not `trusted`, and returns their number.

@@ -99,6 +99,6 @@ fn accepting_client(
         Some((chain, key)) => builder.with_client_auth_cert(chain, key).unwrap(),
         None => builder.with_no_client_auth(),
     };
-    config.alpn_protocols = vec![Channel::Raft.alpn().to_vec()];
+    config.alpn_protocols = Channel::Raft.alpn();
     config
 }

@@ -176,6 +176,6 @@ sandboxed_test!(one_connection_takes_one_request, async {
     let reply = send(stream, Method::POST, "/", &[], "{}").await;
     assert_eq!(reply.headers["connection"], "close");
     let reply = request(Method::POST, "/", &[("content-type", "text/plain")], "{}").await;
-    assert_eq!(reply.status, 400, "the type is not looked at, as in the reference");
+    assert_eq!(reply.status, 400, "the type is not looked at, as in the Go version");
     assert_eq!(init.stop().await.code, Some(143));
 });

@@ -26,6 +26,7 @@ watch    up to date
 waiting  no pod
 log      committed 8120, applied 8120, last 8121, snapshot none
 ledger   42 entries: 1 open, 41 tombstones
+format   1; upgrades to 2 after raft.rollbackWindow
 storage  /var/lib/kubernetes-vault/, 12.3 MiB, goes with the pod
 identity a key derived from vault.token
 
@@ -53,7 +54,7 @@ a1b2c3d4  learner    ?      ?  ?   …33:4444:5555:6666     …me-kubernetes-vau
 
 ? is known to the leader only.
 ";
-    let table: String = text.lines().skip(12).map(|line| line.to_owned() + "\n").collect();
+    let table: String = text.lines().skip_while(|line| !line.is_empty()).map(|line| line.to_owned() + "\n").collect();
     let squeezed = |text: &str| text.split_whitespace().map(str::to_owned).collect::<Vec<_>>();
     assert_eq!(squeezed(&table)[..7], squeezed(golden)[..7]);
     assert!(table.contains("  …") && table.contains(":6666  ") && table.contains("kubernetes-vault-0\n"), "{table}");

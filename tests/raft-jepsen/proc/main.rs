@@ -114,6 +114,8 @@ async fn rig(cluster: &Arc<Cluster>, seed: u64) -> Result<()> {
     let mut plan = Plan { replicas: Some(vec![machine::stateful_set(cluster)?]), ..Plan::new(NAME) };
     // The checks read from Vault which pod and attempt each secret_id belongs to.
     plan.vault["podMetadata"] = true.into();
+    // The upgrade comes among the faults.
+    plan.raft["rollbackWindow"] = "3s".into();
     let replicas = Replicas::up(cluster, plan).await?;
     replicas.settled(3).await?;
     let (stop, stopped) = watch::channel(false);

@@ -1,4 +1,5 @@
-//! Rolling updates from the released version to this one and back, while 50 pods start each second.
+//! Rolling updates from the released version to this one and back, while 50 pods start each second. Then the
+//! upgrade of the format, after which the released version is refused.
 //!
 //! `KV_RELEASED_BIN` names the released controller: `scripts/released` builds it.
 
@@ -51,15 +52,56 @@ pub(crate) async fn run(cluster: &Arc<Cluster>, released: &Path) -> Result<()> {
     unpack(&node.host_path(&format!("{FOLDER}/{NAME}-0"))?)?;
     let mut none = lasting_set(FOLDER)?;
     none["spec"]["replicas"] = json!(0);
-    let replicas = Replicas::up(cluster, Plan { replicas: Some(vec![none]), ..Plan::new(CASE) }).await?;
+    let raft = json!({"rollbackWindow": "$ROLLBACK_WINDOW"});
+    let replicas = Replicas::up(cluster, Plan { raft, replicas: Some(vec![none]), ..Plan::new(CASE) }).await?;
     start(&replicas, lasting_set(FOLDER)?).await?;
     there_and_back(&replicas, "kept storage", 0).await?;
+    upgrade(&replicas, SECOND_PODS - 1, "has the format 2 and this version knows 1").await?;
 
-    replicas.scale(0).await?;
-    eventually("end of all replicas", LIMIT, || async { Ok(replicas.uids().await?.is_empty().then_some(())) }).await?;
+    stop_all(&replicas).await?;
     unpack(&node.host_path(&format!("{SEED}/{NAME}-0"))?)?;
     start(&replicas, seeded_set()?).await?;
-    there_and_back(&replicas, "empty storage", SECOND_PODS).await
+    there_and_back(&replicas, "empty storage", SECOND_PODS).await?;
+    upgrade(&replicas, 2 * SECOND_PODS, "the cluster has the format 2, and this replica knows 1 at most").await?;
+    // The way back that docs/operations.md gives.
+    stop_all(&replicas).await?;
+    replicas.scale(REPLICAS).await?;
+    replicas.settled(REPLICAS).await?;
+    serve_one(&replicas, 2 * SECOND_PODS + 1).await
+}
+
+/// Updates without a rollback window. The first replica of a rollback then logs `refusal`, and the others serve `pod`.
+async fn upgrade(replicas: &Replicas, pod: u16, refusal: &str) -> Result<()> {
+    update(replicas, &image("controller"), "0s").await?;
+    let upgraded = eventually("format 2 on all replicas", LIMIT, || async {
+        Ok(replicas.statuses().await?.iter().all(|seen| seen.status["ledger"]["format"] == 2).then_some(()))
+    });
+    replicas.with_logs(upgraded.await).await?;
+    set_version(replicas, RELEASED, "").await?;
+    let refused = eventually("refusal of the released version", LIMIT, || async {
+        let log = replicas.setup.cluster.logs(replicas.namespace(), &format!("{NAME}-2"), NAME).await?;
+        Ok(log.contains(refusal).then_some(()))
+    });
+    replicas.with_logs(refused.await).await?;
+    serve_one(replicas, pod).await
+}
+
+async fn serve_one(replicas: &Replicas, pod: u16) -> Result<()> {
+    let client = &replicas.setup.cluster.client;
+    replicas.with_logs(run_pod(client.clone(), CASE, pod).await).await?;
+    delete_pods(client).await
+}
+
+/// Otherwise the controller would serve them again after 30 s, because they do not end.
+async fn delete_pods(client: &Client) -> Result<()> {
+    let pods: Api<Pod> = Api::namespaced(client.clone(), CASE);
+    pods.delete_collection(&DeleteParams::default().grace_period(0), &ListParams::default()).await?;
+    Ok(())
+}
+
+async fn stop_all(replicas: &Replicas) -> Result<()> {
+    replicas.scale(0).await?;
+    eventually("end of all replicas", LIMIT, || async { Ok(replicas.uids().await?.is_empty().then_some(())) }).await
 }
 
 /// Starts the released version. The replica with the fixture starts alone: otherwise the others may form a cluster
@@ -80,19 +122,16 @@ async fn there_and_back(replicas: &Replicas, storage: &str, first: u16) -> Resul
     let (stop, stopped) = watch::channel(false);
     let workload = tokio::spawn(run_pods(client.clone(), first, stopped));
     let updated = async {
-        update(replicas, &image("controller")).await?;
+        update(replicas, &image("controller"), "").await?;
         eventually("new snapshot", LIMIT, || async { Ok((snapshot(replicas).await? > before).then_some(())) }).await?;
-        update(replicas, RELEASED).await
+        update(replicas, RELEASED, "").await
     };
     let updated = updated.await;
     stop.send_replace(true);
     replicas.with_logs(updated).await?;
     let served = replicas.with_logs(workload.await?).await?;
     replicas.with_logs(check(replicas, known, &served, storage).await).await?;
-    // Otherwise the controller would serve them again after 30 s, because they do not end.
-    let pods: Api<Pod> = Api::namespaced(client.clone(), CASE);
-    pods.delete_collection(&DeleteParams::default().grace_period(0), &ListParams::default()).await?;
-    Ok(())
+    delete_pods(client).await
 }
 
 /// A simulated init container that has been served.
@@ -139,11 +178,17 @@ pub(crate) async fn run_pod(client: Client, case: &str, index: u16) -> Result<Se
     Ok(Served { name, waited: pushes[0].at.duration_since(start), receiver })
 }
 
+/// Starts a rolling update. An empty `rollback_window` is the default.
+async fn set_version(replicas: &Replicas, image: &str, rollback_window: &str) -> Result<()> {
+    let env = json!([{"name": "ROLLBACK_WINDOW", "value": rollback_window}]);
+    let containers = json!([{"name": NAME, "image": image, "env": env}]);
+    replicas.patch_within("StatefulSet", &json!({"spec": {"template": {"spec": {"containers": containers}}}})).await
+}
+
 /// Replaces all replicas, one at a time.
-async fn update(replicas: &Replicas, image: &str) -> Result<()> {
+async fn update(replicas: &Replicas, image: &str, rollback_window: &str) -> Result<()> {
     let (old, since) = (replicas.uids().await?, Instant::now());
-    let containers = json!([{"name": NAME, "image": image}]);
-    replicas.patch_within("StatefulSet", &json!({"spec": {"template": {"spec": {"containers": containers}}}})).await?;
+    set_version(replicas, image, rollback_window).await?;
     eventually("three replicas of another version", LIMIT, || async {
         let new = replicas.uids().await?;
         Ok((new.len() == REPLICAS && new.is_disjoint(&old)).then_some(()))

@@ -108,7 +108,7 @@ impl Watch {
         self.queue.push_back(PodEvent::Synced);
     }
 
-    fn go_on(&mut self, now: Millis, versions: &[(Millis, PodUid, Pod)]) {
+    fn resume(&mut self, now: Millis, versions: &[(Millis, PodUid, Pod)]) {
         while let Some((at, uid, pod)) = versions.get(self.cursor) {
             if at + self.lag > now {
                 break;
@@ -163,7 +163,7 @@ impl Environment {
                 relisted += 1;
                 watch.list(&self.api.versions, self.api.versions.len());
             } else {
-                watch.go_on(self.now, &self.api.versions);
+                watch.resume(self.now, &self.api.versions);
             }
             if !watch.queue.is_empty() {
                 watch.waker.take().into_iter().for_each(Waker::wake);

@@ -277,7 +277,7 @@ impl Sim {
         let by = match &command {
             Command::Claim(claim) => Some(claim.by.term),
             Command::Issued(issued) => Some(issued.by.term),
-            Command::Outcome(_) => None,
+            Command::Outcome(_) | Command::Upgrade(_) => None,
         };
         if by == term || by.is_none() {
             return false;

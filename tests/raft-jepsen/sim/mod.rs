@@ -218,7 +218,7 @@ impl Sim {
             };
             match process.paused_until {
                 Some(until) if until > now => continue,
-                Some(_) => process.go_on(),
+                Some(_) => process.resume(),
                 None => {}
             }
             process.step(now);

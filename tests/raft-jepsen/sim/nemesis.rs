@@ -127,7 +127,7 @@ pub(crate) fn changes_membership(fault: Fault) -> bool {
 }
 
 /// More classes that a full run has to cover, as consequences of [`all`].
-pub(crate) const REQUIRED: [&str; 26] = [
+pub(crate) const REQUIRED: [&str; 27] = [
     "loss",
     "reordering",
     "clock skew",
@@ -151,6 +151,7 @@ pub(crate) const REQUIRED: [&str; 26] = [
     "answer 503",
     "Go: exit before the answer",
     "fenced",
+    "upgrade between deliveries",
     "a pod without a binding is refused",
     "another pod shows its token",
     "a call is served",

@@ -156,9 +156,9 @@ impl Process {
     }
 
     /// Continues after a pause.
-    pub(crate) fn go_on(&mut self) {
+    pub(crate) fn resume(&mut self) {
         self.paused_until = None;
-        self.controller.gate.go_on.notify_waiters();
+        self.controller.gate.resume.notify_waiters();
     }
 }
 
@@ -194,6 +194,8 @@ async fn begin(env: &Shared, start: Start, boot: BootId, rng: &mut Rng) -> Begun
         },
         // Ten minutes in production; shorter to save simulated time.
         grace: Duration::from_secs(10),
+        // The upgrade comes before the faults, among them, or never.
+        rollback_window: Duration::from_secs([0, 2, 4, 3_600][(boot.0 % 4) as usize]),
         random: random(rng.fork()),
     });
     (service, (handle, ip, skew), leaderships)

@@ -45,7 +45,7 @@ const REQUEST: Duration = Duration::from_secs(5);
 #[derive(Default)]
 pub(crate) struct Gate {
     pub(crate) stop: Notify,
-    pub(crate) go_on: Notify,
+    pub(crate) resume: Notify,
 }
 
 /// A controller's process, as its ports see it.
@@ -86,7 +86,7 @@ impl Controller {
     async fn point(&self, point: Point, before: bool) {
         if self.env.lock().trigger(self.n, point, before) {
             self.gate.stop.notify_one();
-            self.gate.go_on.notified().await;
+            self.gate.resume.notified().await;
         }
     }
 
@@ -118,6 +118,7 @@ impl LedgerPort for Port {
             Command::Claim(_) => Point::Claim,
             Command::Issued(_) => Point::Issued,
             Command::Outcome(_) => Point::Outcome,
+            Command::Upgrade(_) => unreachable!("only Raft proposes it"),
         };
         self.controller.point(point, true).await;
         if point != Point::Outcome {
@@ -215,6 +216,7 @@ impl SecretIssuer for Port {
             Ok(Err(_)) => Err(VaultError::Unreachable("the connection broke".into())),
             Err(_) => Err(VaultError::TimedOut("vault".to_owned())),
         }?;
+        self.controller.env.lock().vault.receive(number);
         self.controller.point(Point::Wrap, false).await;
         Ok(WrappedSecretId {
             token: SecretString::from(format!("token-{number}")),

@@ -8,6 +8,7 @@ use std::task::{Context, Poll};
 
 use async_trait::async_trait;
 use cluster::raft::rpc::network::{Acceptor, Connection, Incoming, Network};
+use domain::format::Format;
 use domain::peers::ProbeError;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
@@ -43,7 +44,7 @@ impl Acceptor for Listening {
             None => Poll::Pending,
         })
         .await;
-        let connection: Connection = Box::new(End { env: self.env.clone(), id, side: 1 });
+        let connection = Connection::new(End { env: self.env.clone(), id, side: 1 }, Format::NEWEST);
         Ok(Incoming { from, handshake: Box::pin(async move { Ok(connection) }) })
     }
 }
@@ -64,7 +65,7 @@ impl Network for SimNetwork {
             None => Poll::Pending,
         })
         .await?;
-        Ok(Box::new(end))
+        Ok(Connection::new(end, Format::NEWEST))
     }
 
     async fn diagnose(&self, _address: SocketAddr, error: &io::Error) -> ProbeError {

@@ -22,6 +22,8 @@ struct Secret {
     made: Millis,
     unwrapped: bool,
     destroyed: bool,
+    /// Vault's answer has reached the controller.
+    received: bool,
 }
 
 pub(crate) struct Vault {
@@ -71,8 +73,18 @@ impl Vault {
 
     /// Issues a `secret_id` and returns its number. The names of its token and accessors contain it.
     pub(crate) fn make(&mut self, attempt: AttemptId, now: Millis) -> usize {
-        self.secrets.push(Secret { attempt, made: now, unwrapped: self.steals_tokens, destroyed: false });
+        self.secrets.push(Secret {
+            attempt,
+            made: now,
+            unwrapped: self.steals_tokens,
+            destroyed: false,
+            received: false,
+        });
         self.secrets.len() - 1
+    }
+
+    pub(crate) fn receive(&mut self, number: usize) {
+        self.secrets[number].received = true;
     }
 
     fn expired(secret: &Secret, now: Millis) -> bool {
@@ -107,7 +119,7 @@ impl Vault {
         let left = self.secrets.iter().filter(|secret| !secret.destroyed);
         left.map(|secret| RemainingSecret {
             attempt: secret.attempt.clone(),
-            obtainable: !secret.unwrapped && !Self::expired(secret, now),
+            obtainable: secret.received && !secret.unwrapped && !Self::expired(secret, now),
         })
         .collect()
     }

@@ -169,6 +169,10 @@ impl Sim {
             return;
         }
         let log: Vec<LogEntry> = ours.range(..=committed).filter_map(|(_, bytes)| decode(bytes)).collect();
+        let upgrade = log.iter().position(|logged| matches!(logged.command, Command::Upgrade(_)));
+        if upgrade.is_some_and(|at| at > 0 && at + 1 < log.len()) {
+            self.env.lock().cover("upgrade between deliveries");
+        }
         let mut model = Model::default();
         for logged in &log {
             model.apply(logged);
@@ -192,7 +196,7 @@ fn log(engine: &MemEngine) -> Log {
 
 fn decode(bytes: &[u8]) -> Option<LogEntry> {
     let body = &bytes[1..bytes.len() - 4];
-    debug_assert_eq!(bytes[0], codec::FORMAT);
+    debug_assert!(codec::format_of(bytes).is_known());
     let ((term, index, payload), _) = postcard::take_from_bytes::<(u64, u64, Payload)>(body).ok()?;
     match payload {
         Payload::Normal(command) => Some(LogEntry { term: Term(term), index, command }),

@@ -56,9 +56,9 @@ impl Acknowledged {
     }
 
     fn record(&self, vote: Vote, last: Option<LogId>) {
-        if !self.covers(vote, last) {
-            *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some((vote, last));
-        }
+        let mut acknowledged = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let synced = acknowledged.filter(|(of, _)| *of == vote).and_then(|(_, synced)| synced);
+        *acknowledged = Some((vote, synced.max(last)));
     }
 }
 

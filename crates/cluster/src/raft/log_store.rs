@@ -10,8 +10,8 @@ use std::ops::{Bound, RangeBounds};
 use openraft::OptionalSend;
 use openraft::storage::{IOFlushed, LogState, RaftLogReader, RaftLogStorage};
 
-use super::types::{Entry, LogId, TypeConfig, Vote};
-use crate::store::{Batch, Family, Store, codec, keys};
+use super::types::{Entry, LogId, TypeConfig, Vote, format_of};
+use crate::store::{Batch, Family, Store, codec, keys, marker};
 use domain::seeded::{self, Bug};
 
 /// The number of entries in one read. openraft reads a few hundred for a message, or all entries to apply after a
@@ -166,7 +166,9 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     {
         let mut batch = Batch::default();
         for entry in entries {
-            let value = codec::encode(&entry).map_err(io::Error::other)?;
+            let format = format_of(&entry);
+            marker::raise_format(&self.store, &mut batch, format).map_err(io::Error::other)?;
+            let value = codec::encode_as(format, &entry).map_err(io::Error::other)?;
             batch.put(Family::Log, keys::log(entry.log_id.index()), value);
         }
         // SEEDED BUG: acknowledged before the sync.

@@ -16,6 +16,7 @@ use super::rounds::{PeriodicLog, RoundResult, Rounds};
 use super::rpc::message::{MemberRequest, MemberResponse};
 use super::running::{Identity, Running};
 use domain::bootstrap::Decision;
+use domain::format::Format;
 use domain::ids::{Epoch, NodeId, PodUid};
 use domain::membership::{Member, Progress};
 use domain::peers::{Answer, Listed, ProbeResult};
@@ -164,7 +165,7 @@ impl MembershipTask {
         let Some(member) = self.myself.clone() else { return false };
         if self.running.is_leader() {
             if !stops {
-                self.running.add_presented(self.running.identity.node, member);
+                self.running.add_presented(self.running.identity.node, member, Format::NEWEST);
             }
             return true;
         }

@@ -30,6 +30,7 @@ mod tests;
 pub mod thread;
 mod ticks;
 mod types;
+mod upgrade;
 
 pub use ledger::RaftLedger;
 pub use running::Timings;

@@ -13,6 +13,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::ports::Directory;
 use super::running::{Intent, Running};
+use super::upgrade::Upgrade;
 use domain::ids::{NodeId, PodUid};
 use domain::membership::{Change, Configuration, Progress, RunningNode, Situation, decide};
 use domain::peers::Listed;
@@ -33,12 +34,17 @@ const PRESENTED_FOR: Duration = Duration::from_secs(30);
 const CHANGE_LIMIT: Duration = Duration::from_secs(5);
 
 /// Reconciles while this node leads.
-pub(super) async fn run(running: Arc<Running>, directory: Arc<dyn Directory>, grace: Duration) {
+pub(super) async fn run(
+    running: Arc<Running>,
+    directory: Arc<dyn Directory>,
+    grace: Duration,
+    rollback_window: Duration,
+) {
     // These do not change with each heartbeat, unlike the full metrics.
     let mut metrics = running.raft.server_metrics();
     loop {
         while metrics.borrow_watched().state == ServerState::Leader {
-            while_leading(&running, &directory, grace).await;
+            while_leading(&running, &directory, grace, Upgrade::new(rollback_window)).await;
             // The full metrics, which `while_leading` reads, may change a moment later.
             yield_now().await;
         }
@@ -48,7 +54,7 @@ pub(super) async fn run(running: Arc<Running>, directory: Arc<dyn Directory>, gr
     }
 }
 
-async fn while_leading(running: &Running, directory: &Arc<dyn Directory>, grace: Duration) {
+async fn while_leading(running: &Running, directory: &Arc<dyn Directory>, grace: Duration, mut upgrade: Upgrade) {
     let mut changed = directory.changed();
     let mut list: Option<(Option<Vec<Listed>>, Instant)> = None;
     while running.is_leader() {
@@ -72,6 +78,7 @@ async fn while_leading(running: &Running, directory: &Arc<dyn Directory>, grace:
                 continue;
             }
         }
+        upgrade.propose_if_due(running).await;
         tokio::select! {
             () = running.wake.notified() => {}
             // This marks the change as seen, so the list has to be dropped here.
@@ -106,9 +113,12 @@ struct View {
 
 impl View {
     fn of(running: &Running) -> Self {
+        let format = running.format();
         let mut shown: Vec<_> = {
             let mut all = running.presented.lock().unwrap_or_else(PoisonError::into_inner);
             all.retain(|_, presented| presented.at.elapsed() < PRESENTED_FOR);
+            // An older version may have presented itself just before an upgrade.
+            all.retain(|_, presented| presented.format.is_none_or(|newest| newest >= format));
             all.iter().map(|(node, presented)| (presented.at, *node, presented.member.clone())).collect()
         };
         // If two nodes presented themselves from one pod, the later one replaced the other.

@@ -13,11 +13,11 @@ use openraft::storage::RaftLogReader;
 use openraft::{EntryPayload, Membership};
 
 use super::log_store::LogStore;
-use super::snapshot::SnapshotStore;
+use super::snapshot::{self, SnapshotStore};
 use super::state_machine::Machine;
 use super::types::{SnapshotMeta, StoredMembership, term_of};
 use crate::store::marker::{self, Marker};
-use crate::store::{Family, Store, codec, keys};
+use crate::store::{Family, Store, keys};
 use domain::ids::{Epoch, NodeId};
 use domain::membership::Member;
 
@@ -44,7 +44,7 @@ pub(super) async fn with_single_voter(
     let membership =
         Membership::new(vec![BTreeSet::from([node])], BTreeMap::from([(node, member)])).map_err(io::Error::other)?;
     let meta = SnapshotMeta { last_log_id: Some(last), last_membership: StoredMembership::new(Some(last), membership) };
-    let ledger = codec::encode(&applied.ledger).map_err(io::Error::other)?;
+    let ledger = snapshot::encode(&applied.ledger)?;
     let mut batch = SnapshotStore::new(store.clone()).replacement(&meta, &ledger).await?;
     batch.delete_range(Family::Log, keys::all());
     log.begin_after(&mut batch, &last)?;

@@ -3,7 +3,6 @@
 //! A Raft message for another cluster, epoch or node never reaches openraft, and neither does any message before this
 //! node is in a cluster: an openraft node without a cluster votes for every candidate.
 
-use std::net::IpAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -21,8 +20,10 @@ use super::types::{LogId, Snapshot, SnapshotMeta, TypeConfig, Vote};
 use crate::store::Store;
 use crate::store::marker::Marker;
 use domain::bootstrap::{Bootstrap, LocalNode};
+use domain::format::Format;
 use domain::ids::{ClusterId, Epoch, NodeId};
 use domain::ledger::Command;
+use domain::membership::Member;
 use domain::peers::NodeState;
 use domain::seeded::{self, Bug};
 
@@ -119,13 +120,13 @@ impl Responder {
         response.map_or_else(|error| unable(&error), |response| Response::Raft(Box::new(response)))
     }
 
-    async fn member(running: &Running, source: NodeId, request: MemberRequest) -> MemberResponse {
+    async fn member(running: &Running, source: NodeId, format: Format, request: MemberRequest) -> MemberResponse {
         if !running.is_leader() {
             return MemberResponse::NotLeader(running.leader());
         }
         match request {
             MemberRequest::Present(member) => {
-                running.add_presented(source, member);
+                running.add_presented(source, member, format);
                 MemberResponse::Done
             }
             MemberRequest::Leave => match running.may_leave(source) {
@@ -160,7 +161,7 @@ impl From<Misdirected> for Response {
 
 #[async_trait]
 impl Handler for Responder {
-    async fn answer(&self, _from: IpAddr, request: Request) -> Response {
+    async fn answer(&self, format: Format, request: Request) -> Response {
         match request {
             Request::Probe(probe) => Response::Probe(self.with(|bootstrap| bootstrap.answer(&probe))),
             Request::Raft(address, request) => match self.find_target(&address) {
@@ -174,7 +175,15 @@ impl Handler for Responder {
                 Err(misdirected) => misdirected.into(),
             },
             Request::Member(address, request) => match self.find_target(&address) {
-                Ok(running) => Response::Member(Self::member(&running, address.source, request).await),
+                // The sender logs this text. It is not ready, so a rollout of its version stops.
+                Ok(running) if format < running.format() && matches!(request, MemberRequest::Present(_)) => {
+                    Response::Unable(format!(
+                        "the cluster has the format {}, and this replica knows {format} at most: run the newer version \
+                         again, or empty raftDir of all replicas at once",
+                        running.format()
+                    ))
+                }
+                Ok(running) => Response::Member(Self::member(&running, address.source, format, request).await),
                 Err(misdirected) => misdirected.into(),
             },
         }
@@ -230,7 +239,7 @@ impl Running {
         early.then(|| Response::Unable("it has just started, and may have granted a lease before".into()))
     }
 
-    pub(super) fn add_presented(&self, node: NodeId, member: domain::membership::Member) {
+    pub(super) fn add_presented(&self, node: NodeId, member: Member, format: Format) {
         // Update the address at once: the majority that commits it may need this node.
         self.links.addresses.set_current(node, member.address);
         let mut presented = self.presented.lock().unwrap_or_else(PoisonError::into_inner);
@@ -238,7 +247,7 @@ impl Running {
             let oldest = presented.iter().min_by_key(|(_, presented)| presented.at).map(|(node, _)| *node);
             oldest.map(|node| presented.remove(&node));
         }
-        presented.insert(node, RunningNode { member, at: Instant::now(), intent: Intent::Stays });
+        presented.insert(node, RunningNode { member, at: Instant::now(), intent: Intent::Stays, format: Some(format) });
         drop(presented);
         self.wake.notify_one();
     }
@@ -249,7 +258,7 @@ impl Running {
         let mut presented = self.presented.lock().unwrap_or_else(PoisonError::into_inner);
         let at = Instant::now();
         if let Some(member) = member {
-            presented.entry(node).or_insert(RunningNode { member, at, intent: Intent::Stays });
+            presented.entry(node).or_insert(RunningNode { member, at, intent: Intent::Stays, format: None });
         }
         let known = presented.get_mut(&node)?;
         let before = known.intent;

@@ -26,6 +26,7 @@ use super::status::CAUGHT_UP;
 use super::ticks;
 use super::types::{LogId, RaftMetrics, Runtime, StoredMembership, TypeConfig, term_of};
 use crate::store::{Batch, Family, Store, StoreError};
+use domain::format::Format;
 use domain::ids::{ClusterId, Epoch, NodeId, Term};
 use domain::ledger::{Command, Reply};
 use domain::membership::{Configuration, Member, Progress, alive_within};
@@ -111,6 +112,8 @@ pub(super) struct RunningNode {
     pub(super) member: Member,
     pub(super) at: Instant,
     pub(super) intent: Intent,
+    /// The newest format that it and this node know. `None` until it has presented itself.
+    pub(super) format: Option<Format>,
 }
 
 /// What a node is about to do. Each intent includes those before it.
@@ -259,6 +262,11 @@ impl Running {
     pub(super) async fn ask_leader(&self, request: MemberRequest) -> Result<MemberResponse, String> {
         let leader = self.leader().ok_or("no leader is known")?;
         self.links.ask(leader, request).await
+    }
+
+    /// The cluster's format, as of the last applied entry.
+    pub(super) fn format(&self) -> Format {
+        self.ledger.read(|applied| applied.ledger.format())
     }
 
     /// The term of the last applied entry.

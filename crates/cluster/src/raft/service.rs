@@ -59,6 +59,8 @@ pub struct Options {
     pub timings: Timings,
     /// `raft.deadServerGrace`.
     pub grace: Duration,
+    /// `raft.rollbackWindow`.
+    pub rollback_window: Duration,
     pub random: RandomSource,
 }
 
@@ -235,7 +237,7 @@ impl Service {
         directory.urgent(false);
         let mut tasks = JoinSet::new();
         tasks.spawn(leader::run(running.clone(), *boot, self.leaderships.clone()));
-        tasks.spawn(reconcile::run(running.clone(), directory.clone(), grace));
+        tasks.spawn(reconcile::run(running.clone(), directory.clone(), grace, self.options.rollback_window));
         tasks.spawn(open_links::run(running.clone()));
         let membership = MembershipTask {
             running: running.clone(),

@@ -12,8 +12,9 @@ use tokio::sync::Mutex;
 
 use super::state_machine::Applied;
 use super::types::{Snapshot, SnapshotMeta, TypeConfig};
-use crate::store::{Batch, Family, Store, codec, keys};
-use domain::ledger::Ledger;
+use crate::store::{Batch, Family, Store, codec, keys, marker};
+use domain::format::Format;
+use domain::ledger::{Ledger, LedgerRules};
 
 /// The key of the current snapshot's record.
 const CURRENT: &[u8] = b"snapshot";
@@ -47,15 +48,27 @@ impl RaftSnapshotBuilder<TypeConfig> for Builder {
     async fn build_snapshot(&mut self) -> Result<Snapshot, io::Error> {
         let applied = self.applied.take().ok_or_else(|| io::Error::other("a snapshot builder builds once"))?;
         let meta = SnapshotMeta { last_log_id: applied.log_id, last_membership: applied.membership };
-        let encoded = self.snapshots.store.run_blocking(move || codec::encode(&applied.ledger)).await?;
-        let snapshot = encoded.map_err(io::Error::other)?;
+        let snapshot = self.snapshots.store.run_blocking(move || encode(&applied.ledger)).await??;
         self.snapshots.put(&meta, &snapshot).await?;
         Ok(Snapshot { meta, snapshot })
     }
 }
 
+pub(super) fn encode(ledger: &Ledger) -> io::Result<Vec<u8>> {
+    let encoded = match ledger.format() {
+        Format::V1 => codec::encode(ledger),
+        format => codec::encode_as(format, &(ledger, ledger.rules)),
+    };
+    encoded.map_err(io::Error::other)
+}
+
 pub(super) fn decode(meta: &SnapshotMeta, data: &[u8]) -> io::Result<Applied> {
-    let ledger: Ledger = codec::decode(Family::Snapshot, CURRENT, data).map_err(io::Error::other)?;
+    let decoded = match codec::format_of(data) {
+        Format::V1 => codec::decode::<Ledger>(Family::Snapshot, CURRENT, data).map(|ledger| (ledger, LedgerRules::V1)),
+        _ => codec::decode(Family::Snapshot, CURRENT, data),
+    };
+    let (mut ledger, rules) = decoded.map_err(io::Error::other)?;
+    ledger.rules = rules;
     Ok(Applied { log_id: meta.last_log_id, membership: meta.last_membership.clone(), ledger })
 }
 
@@ -124,6 +137,7 @@ impl SnapshotStore {
         let mut batch = Batch::default();
         batch.put(Family::Meta, CURRENT, codec::encode(&record).map_err(io::Error::other)?);
         batch.delete_range(Family::Snapshot, keys::snapshots_before(serial));
+        marker::raise_format(&self.store, &mut batch, codec::format_of(data)).map_err(io::Error::other)?;
         Ok(batch)
     }
 

@@ -10,6 +10,7 @@ use super::rpc::server::Counts;
 use super::running::{Running, acknowledged};
 use super::service::Handle;
 use super::types::LogId;
+use domain::format::Format;
 use domain::ids::{ClusterId, Epoch, NodeId, Term};
 use domain::ledger::Ledger;
 use domain::membership::Member;
@@ -58,6 +59,7 @@ pub struct NodeStatus {
     pub alive_within: Duration,
     pub entries: usize,
     pub tombstones: usize,
+    pub format: Format,
 }
 
 impl NodeStatus {
@@ -173,6 +175,7 @@ impl Running {
             alive_within: self.alive_within,
             entries,
             tombstones,
+            format: self.format(),
         }
     }
 }

@@ -1,9 +1,11 @@
 //! Raft's types, as this cluster uses them.
 
+use openraft::EntryPayload;
 use openraft::impls::leader_id_std::LeaderId;
 use openraft_rt::deterministic_rng::DeterministicRng;
 use openraft_rt_tokio::TokioRuntime;
 
+use domain::format::Format;
 use domain::ids::{NodeId, Term};
 use domain::ledger::{Command, Reply};
 use domain::membership::Member;
@@ -35,4 +37,12 @@ pub(super) type RaftMetrics = openraft::RaftMetrics<TypeConfig>;
 /// The term in which the entry was proposed.
 pub(super) fn term_of(log_id: &LogId) -> Term {
     Term(log_id.committed_leader_id().term)
+}
+
+/// The oldest format that has this entry.
+pub(super) fn format_of(entry: &Entry) -> Format {
+    match &entry.payload {
+        EntryPayload::Normal(command) => command.format(),
+        EntryPayload::Blank | EntryPayload::Membership(_) => Format::V1,
+    }
 }

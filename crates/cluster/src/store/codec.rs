@@ -1,20 +1,19 @@
-//! The encoding of records on disk: one byte of format version, postcard, and a CRC-32 of both.
+//! The encoding of records on disk: one byte of format, postcard, and a CRC-32 of both.
 //!
 //! RocksDB's checksums find damaged files. This one also finds bits that flipped in memory before the write, and damage
 //! in the in-memory engine. A damaged record is an error, never an old or empty record.
 //!
 //! Postcard stores no field names, so a released type must never change. Use an enum, and add new variants at the end.
+//! A record has the oldest format that can hold it, so an upgrade rewrites nothing.
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::engine::Family;
 use super::keys;
+use domain::format::Format;
 
-/// The format version. All versions must end with a CRC-32 of the bytes before it; otherwise a damaged first byte would
-/// look like a newer version.
-pub const FORMAT: u8 = 1;
-
+/// All formats must end with a CRC-32 of the bytes before it; otherwise a damaged first byte would look like a newer one.
 const CHECKSUM_BYTES: usize = 4;
 
 #[derive(Debug, thiserror::Error)]
@@ -28,8 +27,9 @@ pub enum DecodeError {
     #[error("{location} is damaged: it has {length} bytes")]
     Short { location: String, length: usize },
     #[error(
-        "{location} was written by a newer version: its format is {found}, and this version knows {FORMAT}; run the newer \
-             version again, or empty raftDir, and this replica joins as a new member"
+        "{location} was written by a newer version: its format is {found}, and this version knows {}; run the newer \
+         version again, or empty raftDir, and this replica joins as a new member",
+        Format::NEWEST
     )]
     Newer { location: String, found: u8 },
     /// The checksum is correct, but the type does not match.
@@ -45,10 +45,20 @@ pub enum DecodeError {
 
 /// Fails only for types that postcard cannot encode, such as a sequence of unknown length.
 pub fn encode<T: Serialize + ?Sized>(value: &T) -> Result<Vec<u8>, EncodeError> {
-    let mut bytes = postcard::to_extend(value, vec![FORMAT]).map_err(EncodeError)?;
+    encode_as(Format::V1, value)
+}
+
+/// Like [`encode`], for a value that older formats do not have.
+pub fn encode_as<T: Serialize + ?Sized>(format: Format, value: &T) -> Result<Vec<u8>, EncodeError> {
+    let mut bytes = postcard::to_extend(value, vec![format.0]).map_err(EncodeError)?;
     let checksum = crc32fast::hash(&bytes);
     bytes.extend_from_slice(&checksum.to_le_bytes());
     Ok(bytes)
+}
+
+/// The format that a record names. [`decode`] checks it.
+pub fn format_of(bytes: &[u8]) -> Format {
+    bytes.first().copied().map_or(Format::V1, Format)
 }
 
 /// Decodes the record `bytes` at `key` of `family`. Errors name the record.
@@ -74,7 +84,7 @@ pub fn decode_start<'a, T: DeserializeOwned>(
         return Err(DecodeError::Damaged { location: location(), stored, computed });
     }
     // Zero was never written, so it is as unknown as a newer version.
-    if *format != FORMAT {
+    if !Format(*format).is_known() {
         return Err(DecodeError::Newer { location: location(), found: *format });
     }
     postcard::take_from_bytes(value).map_err(|cause| DecodeError::Content { location: location(), cause })
@@ -123,18 +133,18 @@ mod tests {
 
     #[test]
     fn newer_format_is_not_reported_as_damage() {
-        let error = read(&with_checksum(vec![FORMAT + 1, 1, 2, 3])).unwrap_err();
+        let error = read(&with_checksum(vec![3, 1, 2, 3])).unwrap_err();
         assert_eq!(
             error.to_string(),
-            "log record 17 was written by a newer version: its format is 2, and this version knows 1; run the newer \
+            "log record 17 was written by a newer version: its format is 3, and this version knows 2; run the newer \
              version again, or empty raftDir, and this replica joins as a new member"
         );
     }
 
     #[test]
     fn record_of_another_type_is_rejected() {
-        assert!(matches!(read(&with_checksum(vec![FORMAT, 1])), Err(DecodeError::Content { .. })));
-        assert!(matches!(read(&with_checksum(vec![FORMAT, 1, 0, 0, 9])), Err(DecodeError::Extra { extra: 1, .. })));
+        assert!(matches!(read(&with_checksum(vec![1, 1])), Err(DecodeError::Content { .. })));
+        assert!(matches!(read(&with_checksum(vec![1, 1, 0, 0, 9])), Err(DecodeError::Extra { extra: 1, .. })));
         assert!(matches!(read(&[]), Err(DecodeError::Short { length: 0, .. })));
     }
 }

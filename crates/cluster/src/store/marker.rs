@@ -11,12 +11,9 @@ use super::engine::{Batch, Family};
 use super::handle::Store;
 use super::keys;
 use super::writer::StoreError;
+use domain::format::Format;
 use domain::ids::{ClusterId, Epoch, NodeId, PodUid, Timestamp};
 use domain::seeded::{self, Bug};
-
-/// The format of the whole storage: its families, its keys and their meaning. Raise it for a change that older versions
-/// must not touch.
-pub const FORMAT: u32 = 1;
 
 /// The process that wants to use the storage.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -34,6 +31,7 @@ pub struct Claimant {
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Marker {
+    /// The newest format of any record. Versions that do not know it leave the storage alone.
     format: u32,
     pub node: NodeId,
     /// The last pod that used it.
@@ -60,10 +58,13 @@ pub enum MarkerError {
     )]
     OtherCluster { stored: String, own: String },
     #[error(
-        "the storage in raftDir has the format {found} and this version knows {known} at most: run the newer version \
-         again, or empty the folder, and it joins as a new member"
+        "the storage in raftDir has the format {found} and this version knows {} at most: run the newer version \
+         again, or empty the folder, and it joins as a new member",
+        Format::NEWEST
     )]
-    Newer { found: u32, known: u32 },
+    Newer { found: u32 },
+    #[error("the cluster has the format {0}, which this version does not know: run the version of the other replicas")]
+    NewerCluster(Format),
     #[error(
         "the storage in raftDir has records but no marker: it belongs to another program, or it is damaged; set \
          another raftDir, or empty this one, and it joins as a new member"
@@ -82,9 +83,9 @@ fn read(store: &Store) -> Result<Option<Marker>, MarkerError> {
     let Some(bytes) = store.get(Family::Meta, keys::MARKER)? else { return Ok(None) };
     // The first field is the format. A newer version may have changed all others.
     match codec::decode_start::<u32>(Family::Meta, keys::MARKER, &bytes) {
-        Ok((format, _)) if format > FORMAT => return Err(MarkerError::Newer { found: format, known: FORMAT }),
+        Ok((format, _)) if format > Format::NEWEST.0.into() => return Err(MarkerError::Newer { found: format }),
         Err(DecodeError::Newer { found, .. }) => {
-            return Err(MarkerError::Newer { found: found.into(), known: codec::FORMAT.into() });
+            return Err(MarkerError::Newer { found: found.into() });
         }
         _ => {}
     }
@@ -120,7 +121,24 @@ pub async fn join_with(
     cluster: ClusterId,
     epoch: Epoch,
 ) -> Result<Marker, MarkerError> {
-    save(store, changes, Marker { cluster: Some((cluster, epoch)), ..marker }).await
+    // The format may have been raised since the caller got its marker.
+    let format = read(store)?.map_or(marker.format, |stored| stored.format);
+    save(store, changes, Marker { format, cluster: Some((cluster, epoch)), ..marker }).await
+}
+
+/// Raises the storage's format in the `batch` that writes a record of `format`. This is the whole migration: a crash or
+/// a full disk leaves both changes or neither.
+pub fn raise_format(store: &Store, batch: &mut Batch, format: Format) -> Result<(), MarkerError> {
+    if format == Format::V1 {
+        return Ok(());
+    }
+    if !format.is_known() {
+        return Err(MarkerError::NewerCluster(format));
+    }
+    let stored = read(store)?.ok_or(MarkerError::Unmarked)?;
+    let raised = Marker { format: stored.format.max(format.0.into()), ..stored };
+    batch.put(Family::Meta, keys::MARKER, codec::encode(&raised)?);
+    Ok(())
 }
 
 /// Deletes everything and creates a new member id, in one atomic batch.
@@ -150,7 +168,7 @@ fn new_marker(claimant: Claimant) -> Marker {
     // SEEDED BUG: an id derived from the pod is used again after the storage was lost.
     let reused = pod.as_ref().filter(|_| seeded::on(Bug::NodeIdReused));
     let fresh = reused.map_or(fresh, |pod| NodeId(crc32fast::hash(pod.as_str().as_bytes()).into()));
-    Marker { format: FORMAT, node: fresh, pod, bound_to_pod, owner, cluster: None, made: now }
+    Marker { format: Format::V1.0.into(), node: fresh, pod, bound_to_pod, owner, cluster: None, made: now }
 }
 
 async fn save(store: &Store, mut batch: Batch, marker: Marker) -> Result<Marker, MarkerError> {
@@ -234,16 +252,16 @@ mod tests {
     #[tokio::test]
     async fn newer_storage_format_is_rejected() {
         let (engine, store) = used(false).await;
-        let newer = Marker { format: FORMAT + 1, ..read(&store).unwrap().unwrap() };
+        let newer = Marker { format: 3, ..read(&store).unwrap().unwrap() };
         save(&store, Batch::default(), newer).await.unwrap();
         let line = rejection(&engine, &store, pod("a", false)).await;
-        assert!(line.contains("has the format 2 and this version knows 1 at most: run the newer version"), "{line}");
+        assert!(line.contains("has the format 3 and this version knows 2 at most: run the newer version"), "{line}");
         // Other fields.
         let mut batch = Batch::default();
-        batch.put(Family::Meta, keys::MARKER, codec::encode(&(FORMAT + 1, "new")).unwrap());
+        batch.put(Family::Meta, keys::MARKER, codec::encode(&(3_u32, "new")).unwrap());
         store.commit(batch).await.unwrap();
         let line = rejection(&engine, &store, pod("a", false)).await;
-        assert!(line.contains("has the format 2"), "{line}");
+        assert!(line.contains("has the format 3"), "{line}");
     }
 
     #[tokio::test]

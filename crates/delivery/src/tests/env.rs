@@ -308,6 +308,7 @@ impl LedgerPort for TestEnv {
             Command::Claim(_) => Call::Claim,
             Command::Issued(_) => Call::Issued,
             Command::Outcome(_) => Call::Outcome,
+            Command::Upgrade(_) => unreachable!("only Raft proposes it"),
         };
         if matches!(command, Command::Outcome(_))
             && self.with(|state| state.outcomes_lost.checked_sub(1).map(|left| state.outcomes_lost = left).is_some())

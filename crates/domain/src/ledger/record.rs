@@ -7,6 +7,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::{MAX_ATTEMPTS, MAX_ENTRIES};
+use crate::format::Format;
 use crate::ids::{AttemptId, BootId, InstanceKey, PodRef, RoleName, Term, Timestamp};
 
 /// Never change a variant after a release: add one.
@@ -18,6 +19,18 @@ pub enum Command {
     Issued(Issued),
     /// How attempts ended. Accepted in any term and from any member; the first outcome of an attempt counts.
     Outcome(Outcome),
+    /// All later commands follow the rules of this format. Proposed only once all members know it.
+    Upgrade(Format),
+}
+
+impl Command {
+    /// The oldest format that has this command.
+    pub fn format(&self) -> Format {
+        match self {
+            Self::Claim(_) | Self::Issued(_) | Self::Outcome(_) => Format::V1,
+            Self::Upgrade(format) => Format::V2.max(*format),
+        }
+    }
 }
 
 impl fmt::Display for Command {
@@ -26,6 +39,7 @@ impl fmt::Display for Command {
             Self::Claim(claim) => write!(f, "claim of {} by attempt {}", claim.pod, claim.attempt),
             Self::Issued(issued) => write!(f, "issued for attempt {}", issued.attempt),
             Self::Outcome(outcome) => write!(f, "outcome of {} attempts", outcome.verdicts.len()),
+            Self::Upgrade(format) => write!(f, "upgrade to format {format}"),
         }
     }
 }

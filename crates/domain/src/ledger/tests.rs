@@ -130,6 +130,71 @@ fn a_fast_clock_does_not_shorten_later_tombstones() {
     assert!(ledger.get(&key(2)).is_none());
 }
 
+const MINUTE: u64 = 60_000;
+/// An hour, a month and a year.
+const AHEAD: [u64; 3] = [60 * MINUTE, 43_200 * MINUTE, 525_600 * MINUTE];
+const UPGRADE: Command = Command::Upgrade(Format::V2);
+
+fn settle(ledger: &mut Ledger, n: u8, term: u64, at: u64) {
+    assert_eq!(ledger.apply(&claim(n, "a", term, at), Term(term)), DONE);
+    assert_eq!(ledger.apply(&outcome(n, "a", Verdict::Accepted, true, at), Term(term)), DONE);
+}
+
+/// The number of tombstones after a claim at this time.
+fn tombstones_at(ledger: &mut Ledger, term: u64, at: u64) -> usize {
+    ledger.apply(&claim(u8::MAX, "a", term, at), Term(term));
+    ledger.tombstones()
+}
+
+#[test]
+fn format_2_expires_tombstones_after_a_fast_clock() {
+    // In term 1 the clock is corrected, in term 2 another replica leads.
+    for (ahead, term) in AHEAD.into_iter().flat_map(|ahead| [(ahead, 1), (ahead, 2)]) {
+        let mut ledger = Ledger::default();
+        (0..20).for_each(|n| settle(&mut ledger, n, 1, ahead));
+        let mut format_1 = ledger.clone();
+        ledger.apply(&UPGRADE, Term(1));
+        let expiry = |ledger: &mut Ledger| {
+            settle(ledger, 20, 1, ahead);
+            (21..23).for_each(|n| settle(ledger, n, term, 0));
+            [10 * MINUTE - 1, 10 * MINUTE].map(|at| tombstones_at(ledger, term, at))
+        };
+        assert_eq!((expiry(&mut ledger), expiry(&mut format_1)), ([23, 0], [23, 23]));
+    }
+}
+
+#[test]
+fn format_2_keeps_tombstones_for_a_new_leader() {
+    for ahead in AHEAD {
+        let mut ledger = Ledger::default();
+        ledger.apply(&UPGRADE, Term(1));
+        settle(&mut ledger, 1, 1, 0);
+        assert_eq!([0, MINUTE - 1, MINUTE].map(|later| tombstones_at(&mut ledger, 2, ahead + later)), [1, 1, 0]);
+    }
+}
+
+#[test]
+fn format_2_ignores_the_clock_of_a_former_leader() {
+    let mut ledger = Ledger::default();
+    ledger.apply(&UPGRADE, Term(1));
+    settle(&mut ledger, 1, 2, 0);
+    let before = ledger.clone();
+    ledger.apply(&claim(2, "a", 1, AHEAD[0]), Term(2));
+    ledger.apply(&outcome(2, "a", Verdict::Lost, true, AHEAD[0]), Term(2));
+    assert_eq!(ledger, before);
+}
+
+#[test]
+fn upgrade_is_idempotent_and_never_goes_back() {
+    let mut ledger = Ledger::default();
+    ledger.apply(&UPGRADE, Term(1));
+    settle(&mut ledger, 1, 1, 0);
+    let before = ledger.clone();
+    ledger.apply(&UPGRADE, Term(1));
+    ledger.apply(&Command::Upgrade(Format::V1), Term(1));
+    assert_eq!((ledger.format(), ledger), (Format::V2, before));
+}
+
 #[test]
 fn a_tombstone_keeps_verdicts_but_no_accessors() {
     let mut ledger = Ledger::default();

@@ -144,7 +144,7 @@ async fn connect_to_accepting_server(client: &ClusterIdentity, paths: &PeerFiles
         .with_no_client_auth()
         .with_single_cert(read.chain, read.key)
         .unwrap();
-    config.alpn_protocols = vec![Channel::Raft.alpn().to_vec()];
+    config.alpn_protocols = Channel::Raft.alpn();
     let (near, far) = duplex(PIPE_BYTES);
     let acceptor = tokio_rustls::TlsAcceptor::from(Arc::new(config));
     let (called, served) = tokio::join!(call(client.connect(Channel::Raft, near)), async {

@@ -1,5 +1,6 @@
 //! Clients and servers without a valid identity: no application data passes in either direction.
 
+use domain::format::Format;
 use rustls::HandshakeKind;
 use rustls::version::{TLS12, TLS13};
 
@@ -32,6 +33,22 @@ async fn another_alpn_protocol_is_rejected() {
     let (called, served) = tokio::join!(call(client.connect(Channel::Gossip, near)), serve(&server, far));
     assert_eq!(explain(&served.unwrap_err()), PeerTlsError::AnotherProtocol);
     assert_eq!(explain(&called.unwrap_err()), PeerTlsError::AnotherProtocol);
+}
+
+#[tokio::test]
+async fn replicas_agree_on_the_newest_common_format() {
+    let own = identity();
+    for (known, format) in [(&[1][..], Format::V1), (&[2, 1], Format::V2), (&[99, 2, 1], Format::NEWEST)] {
+        let (mut client, mut server) = ((*own.client(Channel::Raft)).clone(), (*own.server(Channel::Raft)).clone());
+        client.alpn_protocols = known.iter().map(|number| format!("kv-raft/{number}").into()).collect();
+        server.alpn_protocols.clone_from(&client.alpn_protocols);
+        let (near, far) = duplex(PIPE_BYTES);
+        let peer = TlsConnector::from(Arc::new(client)).connect(ClusterIdentity::server_name(), near);
+        assert_eq!(tokio::join!(own.accept(Channel::Raft, far), peer).0.unwrap().format, format);
+        let (near, far) = duplex(PIPE_BYTES);
+        let peer = tokio_rustls::TlsAcceptor::from(Arc::new(server)).accept(far);
+        assert_eq!(tokio::join!(own.connect(Channel::Raft, near), peer).0.unwrap().format, format);
+    }
 }
 
 /// TLS itself accepts a peer that names no protocol.

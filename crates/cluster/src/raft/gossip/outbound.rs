@@ -138,7 +138,7 @@ impl Peer {
                 biased;
                 request = self.requests.recv() => return request,
                 // The peer sends nothing on this connection, so a result means that it was closed.
-                _ = connection.read_u8() => {}
+                _ = connection.stream.read_u8() => {}
             }
             self.connection = None;
         }

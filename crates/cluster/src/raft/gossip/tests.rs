@@ -264,7 +264,7 @@ fn packet(payload: Payload) -> Packet {
 /// Whether the other end has closed the connection without sending more.
 async fn closed(connection: &mut Connection) -> bool {
     let mut rest = Vec::new();
-    let read = timeout(Duration::from_secs(1), connection.read_to_end(&mut rest)).await;
+    let read = timeout(Duration::from_secs(1), connection.stream.read_to_end(&mut rest)).await;
     matches!(read, Ok(Ok(0) | Err(_)))
 }
 
@@ -276,7 +276,7 @@ async fn misdirected_or_invalid_frames_are_counted() {
     let stranger = Socket(mesh.clone(), ip(9));
     for bytes in [&b"GET / HTTP/1.1\r\n\r\n"[..], b"\x00\x00\x00\x01\x01\xff", b"\x00\x01\x00\x00\x01"] {
         let mut connection = stranger.connect(at(1)).await.unwrap();
-        connection.write_all(bytes).await.unwrap();
+        connection.stream.write_all(bytes).await.unwrap();
         assert!(closed(&mut connection).await, "{bytes:?}");
     }
     let mut wrong = hello(CLUSTER);

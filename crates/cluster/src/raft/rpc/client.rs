@@ -22,6 +22,7 @@ use super::frame::{self, FrameError};
 use super::message::{Address, RaftRequest, RaftResponse, Request, Response};
 use super::network::{Connection, Network};
 use crate::raft::types::{Snapshot, TypeConfig, Vote};
+use crate::store::codec;
 use domain::ids::{ClusterId, Epoch, NodeId};
 use domain::membership::Member;
 
@@ -124,6 +125,10 @@ impl Link {
 }
 
 async fn ask(connection: &mut Connection, request: &Request, pieces: &[u8]) -> Result<Response, FrameError> {
+    let needed = request.format().max(codec::format_of(pieces));
+    if needed > connection.format {
+        return Err(FrameError::Format { found: needed, agreed: connection.format });
+    }
     frame::write(connection, request).await?;
     for piece in pieces.chunks(PIECE_BYTES) {
         frame::write_bytes(connection, piece).await?;

@@ -1,8 +1,7 @@
 //! The messages in frames.
 //!
 //! Postcard encodes variants and fields by their order, so it must not change. A change that an older version cannot
-//! read raises [`super::frame::VERSION`], unless both sides work without it ([`MemberRequest::Stops`],
-//! [`MemberResponse::Later`]). Only [`Request::Raft`] reaches openraft.
+//! read needs a new [`Format`], and a line in [`Request::format`]. Only [`Request::Raft`] reaches openraft.
 
 use std::net::IpAddr;
 
@@ -11,7 +10,8 @@ use openraft::raft::{
 };
 use serde::{Deserialize, Serialize};
 
-use crate::raft::types::{SnapshotMeta, TypeConfig, Vote};
+use crate::raft::types::{SnapshotMeta, TypeConfig, Vote, format_of};
+use domain::format::Format;
 use domain::ids::{ClusterId, Epoch, NodeId};
 use domain::ledger::{Command, Reply};
 use domain::membership::Member;
@@ -35,6 +35,18 @@ pub enum Request {
     Member(Address, MemberRequest),
     /// Asks a node for its identity and its cluster. Allowed to every node with the identity for peers.
     Probe(Probe),
+}
+
+impl Request {
+    /// The oldest format that has this request.
+    pub fn format(&self) -> Format {
+        match self {
+            Self::Raft(_, RaftRequest::Append(append)) => {
+                append.entries.iter().map(format_of).fold(Format::V1, Ord::max)
+            }
+            _ => Format::V1,
+        }
+    }
 }
 
 #[derive(Debug, Serialize, Deserialize)]

@@ -7,14 +7,25 @@ use async_trait::async_trait;
 use futures::future::BoxFuture;
 use tokio::io::{AsyncRead, AsyncWrite};
 
+use domain::format::Format;
 use domain::peers::ProbeError;
 
-/// A connection whose peer has authenticated itself.
 pub trait Stream: AsyncRead + AsyncWrite + Unpin + Send + Sync {}
 
 impl<T: AsyncRead + AsyncWrite + Unpin + Send + Sync> Stream for T {}
 
-pub type Connection = Box<dyn Stream>;
+/// A connection whose peer has authenticated itself.
+pub struct Connection {
+    pub stream: Box<dyn Stream>,
+    /// The newest format that both ends know. All frames have it.
+    pub format: Format,
+}
+
+impl Connection {
+    pub fn new(stream: impl Stream + 'static, format: Format) -> Self {
+        Self { stream: Box::new(stream), format }
+    }
+}
 
 /// A new connection whose handshake is still to be made.
 pub struct Incoming {

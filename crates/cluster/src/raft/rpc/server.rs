@@ -18,6 +18,7 @@ use super::peer_listener::{AdmissionError, PeerListener};
 use crate::raft::peer_labels::PeerLabels;
 use crate::raft::snapshot;
 use crate::raft::types::{SnapshotMeta, Vote};
+use domain::format::Format;
 use domain::ids::NodeId;
 use util::connection_limit::Slot;
 
@@ -36,7 +37,8 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(200);
 
 #[async_trait]
 pub trait Handler: Send + Sync + 'static {
-    async fn answer(&self, from: IpAddr, request: Request) -> Response;
+    /// `format`: the newest that the sender and this node know.
+    async fn answer(&self, format: Format, request: Request) -> Response;
 
     async fn install(&self, address: Address, vote: Vote, meta: SnapshotMeta, data: Vec<u8>) -> Response;
 
@@ -179,7 +181,7 @@ impl Server {
                     let data = read_pieces(connection, bytes).await?;
                     self.handler.install(address, vote, meta, data).await
                 }
-                request => self.handler.answer(from, request).await,
+                request => self.handler.answer(connection.format, request).await,
             };
             frame::write(connection, &response).await?;
             match response {

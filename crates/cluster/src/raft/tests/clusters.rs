@@ -18,7 +18,7 @@ pub(super) async fn three() -> Simulation {
     cluster_of(3).await
 }
 
-async fn form(mut sim: Simulation, replicas: u8) -> Simulation {
+pub(super) async fn form(mut sim: Simulation, replicas: u8) -> Simulation {
     let all: Vec<u8> = (1..=replicas).collect();
     sim.list(&all);
     for n in &all {

@@ -18,12 +18,13 @@ use super::{blank, log_id};
 use crate::raft::log_store::LogStore;
 use crate::raft::rpc::message::{Address, MemberRequest, MemberResponse, RaftRequest, RaftResponse, Request, Response};
 use crate::raft::running::{seeded, was_voter};
-use crate::raft::snapshot::SnapshotStore;
+use crate::raft::snapshot::{self, SnapshotStore};
 use crate::raft::state_machine::Machine;
 use crate::raft::types::{Entry, SnapshotMeta, StoredMembership, Vote};
 use crate::store::marker::{self, Claimant, Marker};
 use crate::store::mem::MemEngine;
-use crate::store::{Batch, Family, Store, codec, keys};
+use crate::store::{Batch, Family, Store, keys};
+use domain::format::Format;
 use domain::ids::{
     AttemptId, BootId, ClusterId, ContainerId, Epoch, InstanceKey, NodeId, PodRef, PodUid, RoleName, Term, Timestamp,
 };
@@ -40,6 +41,10 @@ Released versions write and read these formats, during an update also at the sam
 - A line that has changed: undo the change of the type. Never edit the line. Add new variants at the end of an enum;
   fields cannot be added.
 - A new kind of record or message: add its line to crates/cluster/src/raft/tests/formats/released.txt.";
+
+const RULES_ADVICE: &str = "\
+`Ledger::apply` gives another result than released versions. Replicas of both versions would disagree during an update:
+undo the change, or make it under a new format (\"Formats\" in docs/architecture.md).";
 
 /// Compares values with the released formats.
 #[derive(Default)]
@@ -180,7 +185,7 @@ async fn write_storage(store: &Store) -> Marker {
     log.blocking_append([blank(0)].into_iter().chain(entries())).await.unwrap();
     log.save_committed(Some(log_id(4))).await.unwrap();
     log.purge(log_id(0)).await.unwrap();
-    SnapshotStore::new(store.clone()).put(&snapshot_meta(), &codec::encode(&ledger()).unwrap()).await.unwrap();
+    SnapshotStore::new(store.clone()).put(&snapshot_meta(), &snapshot::encode(&ledger()).unwrap()).await.unwrap();
     let mut voter = Batch::default();
     voter.put(Family::Meta, b"voter", Vec::new());
     store.commit(voter).await.unwrap();
@@ -223,6 +228,24 @@ async fn stored_records_keep_their_format() {
         assert_eq!(applied.ledger, ledger());
         assert_eq!((applied.log_id, &applied.membership), (Some(log_id(2)), &snapshot_meta().last_membership));
     });
+}
+
+#[tokio::test]
+async fn records_of_format_2_keep_their_format() {
+    let (store, mut ledger, upgrade) = (Store::inline(MemEngine::new()), ledger(), Command::Upgrade(Format::V2));
+    seeded(1, write_storage(&store)).await;
+    ledger.apply(&upgrade, Term(3));
+    ledger.apply(&claim(12, "a", Proposer { term: Term(4), boot: BootId(1) }, Timestamp(3_000)), Term(4));
+    let (mut log, entry) =
+        (LogStore::new(store.clone()), Entry { log_id: log_id(6), payload: EntryPayload::Normal(upgrade) });
+    seeded(1, log.blocking_append([entry.clone()])).await.unwrap();
+    let mut formats = Formats::default();
+    formats.check("format2.marker", &store.get(Family::Meta, keys::MARKER).unwrap().unwrap());
+    formats.check("format2.upgrade", &store.get(Family::Log, &keys::log(6)).unwrap().unwrap());
+    formats.check("format2.snapshot", &snapshot::encode(&ledger).unwrap());
+    formats.finish();
+    assert_eq!(log.try_get_log_entries(6..).await.unwrap(), [entry]);
+    assert_eq!(snapshot::decode(&snapshot_meta(), &released()["format2.snapshot"]).unwrap().ledger, ledger);
 }
 
 fn requests() -> Vec<(&'static str, Request)> {
@@ -320,7 +343,7 @@ fn messages_between_replicas_keep_their_format() {
 }
 
 /// Commands of three leaders for a few instances, with many conflicts. The same on every machine.
-fn thousand_commands() -> Vec<(Command, Term)> {
+fn thousand_commands(clock_error: impl Fn(Term) -> u64) -> Vec<(Command, Term)> {
     let mut state = 1_u64;
     let mut below = |limit: u64| {
         // Knuth's MMIX generator.
@@ -332,7 +355,7 @@ fn thousand_commands() -> Vec<(Command, Term)> {
         // Some commands are committed after their leader's term.
         let by = Proposer { term: Term(term.0.saturating_sub(u64::from(below(8) == 0))), boot: BootId(term.0) };
         // Old entries expire after ten minutes.
-        let at = Timestamp(step * 3_000 + below(2_000));
+        let at = Timestamp(step * 3_000 + below(2_000) + clock_error(by.term));
         let instance = u32::try_from(below(12) + step / 100).unwrap();
         let attempt = ["a", "b", "c"][usize::try_from(below(3)).unwrap()];
         let command = match below(5) {
@@ -349,16 +372,24 @@ fn thousand_commands() -> Vec<(Command, Term)> {
 #[test]
 fn thousand_commands_give_the_released_ledger() {
     let mut ledger = Ledger::default();
-    let replies: Vec<Reply> = thousand_commands().iter().map(|(command, term)| ledger.apply(command, *term)).collect();
+    let replies: Vec<Reply> =
+        thousand_commands(|_| 0).iter().map(|(command, term)| ledger.apply(command, *term)).collect();
     for reply in [Refused::Fenced, Refused::Closed, Refused::Busy, Refused::NotOpen].map(Reply::Refused) {
         assert!(replies.contains(&reply), "no {reply:?}");
     }
     assert!(replies.iter().filter(|reply| **reply == Reply::Done).count() > 200);
     assert!(ledger.tombstones() > 0 && ledger.open().count() > 0);
     let digest = crc32fast::hash(&postcard::to_allocvec(&(&ledger, &replies)).unwrap());
-    assert_eq!(
-        digest, 1_261_509_314,
-        "`Ledger::apply` gives another result than released versions. Replicas of both versions would disagree during \
-         an update: change it only for new variants of `Command`"
-    );
+    assert_eq!(digest, 1_261_509_314, "{RULES_ADVICE}");
+}
+
+#[test]
+fn thousand_commands_give_the_ledger_of_format_2() {
+    let (mut ledger, mut digest) = (Ledger::default(), crc32fast::Hasher::new());
+    ledger.apply(&Command::Upgrade(Format::V2), Term(1));
+    for (command, term) in thousand_commands(|term| if term == Term(2) { 3_600_000 } else { 0 }) {
+        let reply = ledger.apply(&command, term);
+        digest.update(&postcard::to_allocvec(&(&ledger, ledger.rules, reply)).unwrap());
+    }
+    assert_eq!(digest.finalize(), 3_296_893_983, "{RULES_ADVICE}");
 }

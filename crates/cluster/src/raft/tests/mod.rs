@@ -9,6 +9,7 @@ mod returns;
 mod simulation;
 mod stopping;
 mod suite;
+mod upgrades;
 
 use openraft::EntryPayload;
 use openraft::impls::leader_id_std::LeaderId;

@@ -23,7 +23,7 @@ use domain::peers::{NodeState, PodState};
 /// Everything that the other end sends until it closes the connection.
 async fn read_until_closed(mut connection: Connection) -> Vec<u8> {
     let mut bytes = Vec::new();
-    timeout(Duration::from_secs(15), connection.read_to_end(&mut bytes)).await.unwrap().unwrap();
+    timeout(Duration::from_secs(15), connection.stream.read_to_end(&mut bytes)).await.unwrap().unwrap();
     bytes
 }
 
@@ -34,17 +34,17 @@ async fn invalid_frames_close_the_connection() {
     sim.list(&[1]);
     sim.start(1).await;
     sim.until("a leader", |sim| sim.leader() == Some(1)).await;
-    for bytes in [&b"\x7f\xff\xff\xff\x01"[..], b"\0\0\0\x01\x09\0", b"\0\0\0\x01\x01\xff"] {
+    for bytes in [&b"\x7f\xff\xff\xff\x01"[..], b"\0\0\0\x01\x09\0", b"\0\0\0\x01\x02\xff"] {
         let mut peer = sim.dial(9, 1).await;
-        peer.write_all(bytes).await.unwrap();
+        peer.stream.write_all(bytes).await.unwrap();
         assert!(read_until_closed(peer).await.is_empty(), "{bytes:?}");
     }
     let since = Instant::now();
     for ends in [true, false] {
         let mut peer = sim.dial(9, 1).await;
-        peer.write_all(b"\0\0").await.unwrap();
+        peer.stream.write_all(b"\0\0").await.unwrap();
         if ends {
-            peer.shutdown().await.unwrap();
+            peer.stream.shutdown().await.unwrap();
         }
         assert!(read_until_closed(peer).await.is_empty());
         assert_eq!(since.elapsed().as_secs(), if ends { 0 } else { 10 }, "an incomplete frame has ten seconds");
@@ -56,7 +56,8 @@ async fn invalid_frames_close_the_connection() {
         let request = Request::Raft(Address { cluster, epoch, source, target }, RaftRequest::Vote(vote));
         let mut peer = sim.dial(9, 1).await;
         frame::write(&mut peer, &request).await.unwrap();
-        let answer: Response = frame::read(&mut &*read_until_closed(peer).await).await.unwrap();
+        let answer: Response = frame::read(&mut peer).await.unwrap();
+        assert!(read_until_closed(peer).await.is_empty());
         let is_expected = match answer {
             Response::NotMember { cluster: of, .. } => cluster == mine.cluster && of == cluster,
             Response::Misdirected { node, .. } => cluster != mine.cluster && node == mine.node,

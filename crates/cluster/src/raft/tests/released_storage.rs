@@ -2,6 +2,7 @@
 
 use std::path::Path;
 use std::process::Command;
+use std::time::Duration;
 
 use tempfile::TempDir;
 
@@ -9,8 +10,9 @@ use super::clusters::claim_at_leader;
 use super::simulation::Simulation;
 use crate::store::rocks::RocksEngine;
 use crate::store::{Family, Store, keys};
+use domain::format::Format;
 use domain::ids::{AttemptId, ContainerId, InstanceKey};
-use domain::ledger::{AttemptState, Ledger, Reply, Verdict};
+use domain::ledger::{AttemptState, Ledger, LedgerRules, Reply, Verdict};
 
 const OWNER: &str = "upgrade-system/kubernetes-vault/";
 const DELIVERIES: u64 = 2_300;
@@ -33,12 +35,13 @@ fn states(ledger: &Ledger, number: u64) -> Option<Vec<AttemptState>> {
 }
 
 #[tokio::test(start_paused = true)]
-async fn released_storage_opens_and_grows() {
+async fn released_storage_opens_grows_and_upgrades() {
     let folder = unpack();
     let store = Store::inline(RocksEngine::open(folder.path()).unwrap());
     assert!(store.last(Family::Snapshot).unwrap().is_some());
     let mut sim = Simulation::new();
     sim.lasting = true;
+    sim.rollback_window = Duration::from_secs(10);
     sim.list(&[1]);
     sim.start_on(1, store.clone(), OWNER).await;
     sim.until("a leader", |sim| sim.leader() == Some(1)).await;
@@ -66,4 +69,9 @@ async fn released_storage_opens_and_grows() {
         sim.voters() == 3 && [2, 3].iter().all(|n| ledger(sim, *n) == ledger(sim, 1))
     })
     .await;
+
+    let mut expected = ledger(&sim, 1);
+    assert_eq!(expected.format(), Format::V1);
+    expected.rules = LedgerRules::V2 { leader: None };
+    sim.until("the same entries in format 2", |sim| (1..=3).all(|n| ledger(sim, n) == expected)).await;
 }

@@ -9,21 +9,21 @@ use super::simulation::Simulation;
 use domain::ledger::{Ledger, Reply};
 
 /// More than a snapshot's interval and the entries that stay behind it.
-const MANY: usize = 10_000;
+pub(super) const MANY: usize = 10_000;
 
-fn ledger(sim: &Simulation, n: u8) -> Option<Ledger> {
+pub(super) fn ledger(sim: &Simulation, n: u8) -> Option<Ledger> {
     Some(sim.replicas.get(&n)?.running()?.ledger.read(|applied| applied.ledger.clone()))
 }
 
 /// Commits claims with these numbers.
-async fn commit(sim: &Simulation, numbers: impl Iterator<Item = u32>) {
+pub(super) async fn commit(sim: &Simulation, numbers: impl Iterator<Item = u32>) {
     let leader = sim.leader().unwrap();
     let term = sim.replicas[&leader].running().unwrap().leads_in().unwrap();
     let replies = join_all(numbers.map(|n| sim.ledger(leader).propose(claim(n, term)))).await;
     assert!(replies.into_iter().all(|reply| reply.unwrap() == Reply::Done));
 }
 
-async fn has_all(sim: &Simulation, n: u8) {
+pub(super) async fn has_all(sim: &Simulation, n: u8) {
     sim.until("all replicas have one ledger", |sim| {
         let leader = sim.leader().and_then(|leader| ledger(sim, leader));
         leader.is_some() && ledger(sim, n) == leader

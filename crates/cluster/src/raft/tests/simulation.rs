@@ -22,6 +22,7 @@ use crate::store::Store;
 use crate::store::marker::{self, Claimant};
 use crate::store::mem::MemEngine;
 use delivery::ports::{Leadership, LedgerPort};
+use domain::format::Format;
 use domain::ids::{BootId, NodeId, PodUid, Timestamp};
 use domain::peers::{Listed, PodState, ProbeError};
 use util::clock::RandomSource;
@@ -37,6 +38,8 @@ struct NetworkState {
     cut: BTreeSet<(IpAddr, IpAddr)>,
     /// Replicas with the new secret. They can connect only to each other.
     new_secret: BTreeSet<IpAddr>,
+    /// Replicas that offer only format 1.
+    old_version: BTreeSet<IpAddr>,
     links: Vec<((IpAddr, IpAddr), AbortHandle)>,
 }
 
@@ -82,10 +85,12 @@ impl Network for SimNetwork {
         if other_secret {
             return Err(io::ErrorKind::PermissionDenied.into());
         }
-        dialled.send((self.from, Box::new(theirs))).await.map_err(|_| refused)?;
+        let is_old = !self.network.lock().unwrap().old_version.is_disjoint(&[self.from, address.ip()].into());
+        let format = if is_old { Format::V1 } else { Format::NEWEST };
+        dialled.send((self.from, Connection::new(theirs, format))).await.map_err(|_| refused)?;
         let link = tokio::spawn(async move { drop(copy_bidirectional(&mut near, &mut far).await) });
         self.network.lock().unwrap().links.push(((self.from, address.ip()), link.abort_handle()));
-        Ok(Box::new(ours))
+        Ok(Connection::new(ours, format))
     }
 
     async fn diagnose(&self, _address: SocketAddr, error: &io::Error) -> ProbeError {
@@ -158,6 +163,7 @@ pub(super) struct Simulation {
     pub(super) replicas: BTreeMap<u8, Replica>,
     /// Whether storage outlives its pod.
     pub(super) lasting: bool,
+    pub(super) rollback_window: Duration,
     /// How many times the pod of each replica was replaced.
     pods: BTreeMap<u8, u8>,
     counter: Arc<std::sync::atomic::AtomicU64>,
@@ -177,6 +183,7 @@ impl Simulation {
             engines: BTreeMap::new(),
             replicas: BTreeMap::new(),
             lasting: false,
+            rollback_window: Duration::MAX,
             pods: BTreeMap::new(),
             counter: Arc::new(1.into()),
         }
@@ -234,6 +241,11 @@ impl Simulation {
         self.peer_list.pods.lock().unwrap().insert(self.address_and_uid(n).1, state);
     }
 
+    /// Replica `n` offers only format 1, until its pod is replaced.
+    pub(super) fn give_old_version(&self, n: u8) {
+        self.network.lock().unwrap().old_version.insert(self.address_and_uid(n).0);
+    }
+
     pub(super) fn give_new_secret(&self, n: u8) {
         let (ip, _) = self.address_and_uid(n);
         self.network.lock().unwrap().new_secret.insert(ip);
@@ -280,6 +292,7 @@ impl Simulation {
                 election_max: Duration::from_millis(300),
             },
             grace: Duration::from_secs(600),
+            rollback_window: self.rollback_window,
             random,
         };
         let (service, handle, leaderships) = Service::new(options);

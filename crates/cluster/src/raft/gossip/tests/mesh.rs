@@ -10,6 +10,7 @@ use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 
 use crate::raft::rpc::network::{Acceptor, Connection, Incoming, Network};
+use domain::format::Format;
 use domain::peers::ProbeError;
 
 /// Who listens where, and who is cut off.
@@ -71,9 +72,9 @@ impl Network for Socket {
                 () = other.cancelled() => {}
             }
         });
-        let handshake = Box::pin(async { Ok(Box::new(theirs) as Connection) });
+        let handshake = Box::pin(async { Ok(Connection::new(theirs, Format::V1)) });
         port.send(Incoming { from: self.1, handshake }).await.map_err(|_| refused())?;
-        Ok(Box::new(ours))
+        Ok(Connection::new(ours, Format::V1))
     }
 
     async fn diagnose(&self, _address: SocketAddr, _error: &io::Error) -> ProbeError {
