@@ -117,21 +117,30 @@ async fn one_of_three(rig: &Rig, sizes: &Sizes, round: u16, report: &mut Report)
     Ok(rate / bare)
 }
 
-/// One burst in `section`, for a comparison: pushes per second, and the controller's CPU time per delivery.
+/// One burst in `section`, for a comparison: pushes per second, and the cores in use meanwhile.
 pub(crate) async fn with_settings(
     rig: &Rig,
     sizes: &Sizes,
     section: &str,
     round: u16,
     settings: Settings,
-) -> Result<(f64, f64)> {
+) -> Result<(f64, String)> {
     let mut pods = Waiting::all(rig, sizes, section, ADDRESSES, round).await?;
     let controller = Controller::start_with(rig, format!("bench-{section}-{round}"), section, settings).await?;
-    let arrived = pods.receivers.collect(sizes.burst.into(), LIMIT).await?;
-    let cpu = controller.cpu_ms()? / f64::from(sizes.burst);
+    let mut arrived = pods.receivers.collect(1, LIMIT).await?;
+    let (cores, first) = (Cpu::now()?, Instant::now());
+    arrived.extend(pods.receivers.collect(pods.pods.len() - 1, LIMIT).await?);
+    let cores = Cpu::now()?.cores_since(&cores, first.elapsed().as_secs_f64() * 1_000.0);
     controller.stop().await?;
     pods.run(rig).await?;
-    Ok((rate(&arrived)?.0, cpu))
+    Ok((rate(&arrived)?.0, cores))
+}
+
+/// One burst for controllers that run already.
+pub(crate) async fn serve(rig: &Rig, sizes: &Sizes, section: &str, round: u16) -> Result<()> {
+    let mut pods = Waiting::all(rig, sizes, section, ADDRESSES, round).await?;
+    pods.receivers.collect(sizes.burst.into(), LIMIT).await?;
+    pods.run(rig).await
 }
 
 /// Pushes per second between the first and the last, and the time of the last.

@@ -20,7 +20,7 @@ static PORT: AtomicU16 = AtomicU16::new(9_100);
 /// A start takes a fraction of a second, but both cores may be busy.
 const START_LIMIT: Duration = Duration::from_secs(60);
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct Settings {
     /// The folder of its ledger; a new one unless set.
     pub(crate) raft_dir: Option<PathBuf>,
@@ -28,6 +28,8 @@ pub(crate) struct Settings {
     pub(crate) peers: Vec<String>,
     /// TLS for the metrics; unencrypted unless set.
     pub(crate) metrics_tls: Option<MetricsTls>,
+    /// `raft.electionMax`. The other times keep their ratio to it.
+    pub(crate) lease_ms: Option<u16>,
     /// The file with its bindings.
     pub(crate) bindings: Option<PathBuf>,
 }
@@ -74,8 +76,11 @@ impl Controller {
         };
         // JSON is valid YAML.
         let raft_dir = settings.raft_dir.unwrap_or_else(|| rig.bed.directory().join(format!("{user}.raft")));
+        let part = |divisor: u16| settings.lease_ms.map(|lease| format!("{}ms", lease / divisor));
+        let raft =
+            json!({"peers": settings.peers, "heartbeat": part(5), "electionMin": part(2), "electionMax": part(1)});
         let config = json!({
-            "raftDir": raft_dir, "raft": {"peers": settings.peers}, "bindings": {"path": settings.bindings},
+            "raftDir": raft_dir, "raft": raft, "bindings": {"path": settings.bindings},
             "vault": {"addr": rig.bed.vault()?.address(), "token": rig.token},
             "kubernetes": {"watchNamespace": namespaces, "serviceNamespace": "default", "service": "kubernetes"},
             "prometheus": {"address": metrics, "tls": tls}, "health": {"address": health},

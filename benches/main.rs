@@ -1,9 +1,6 @@
 //! `make bench`: speed and memory of the release binaries with a real API server and a real Vault.
 //!
-//! Prints a table and writes `target/bench.json`. All sections of a run share one testbed. Options: `--small` uses a
-//! tenth of the pods, `--full` includes ten idle minutes, `--million` adds a million deliveries to the ledger. To run a
-//! single section: `--burst`, `--ledger`, `--replicas`, `--trust`, `--memory` (with many pods) or `--operators`
-//! (metrics pages and rejected clients).
+//! Prints a table and writes `target/bench.json`. docs/benchmarks.md has the options and the methods.
 
 mod burst;
 mod certificates;
@@ -13,6 +10,7 @@ mod delivery;
 mod etcd;
 mod init_container;
 mod kind;
+mod lease;
 mod ledger;
 mod memory;
 mod operators;
@@ -29,7 +27,7 @@ use anyhow::Result;
 use crate::controller::Controller;
 use crate::report::Report;
 use crate::rig::Rig;
-use crate::sizes::Sizes;
+use crate::sizes::{Section, Sizes};
 
 /// The namespaces that the shared controller serves, out of a watch on the whole cluster.
 const SERVED: &str = "~^(tokens|random)$";
@@ -51,25 +49,22 @@ async fn run() -> Result<()> {
 }
 
 async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Result<()> {
-    if sizes.burst_alone {
-        burst::measure(rig, sizes, report).await?;
-        return burst::measure_three(rig, sizes, report).await;
+    match sizes.only {
+        Some(Section::Burst) => {
+            burst::measure(rig, sizes, report).await?;
+            burst::measure_three(rig, sizes, report).await
+        }
+        Some(Section::Lease) => lease::measure(rig, sizes, report).await,
+        Some(Section::Ledger) => ledger::measure(rig, sizes, report).await,
+        Some(Section::Memory) => memory::measure(rig, sizes, report).await,
+        Some(Section::Operators) => operators::measure(rig, sizes, report).await,
+        Some(Section::Replicas) => replicas::measure(rig, sizes, report).await,
+        Some(Section::Trust) => trust::measure(rig, sizes, report).await,
+        None => measure_all(rig, sizes, report).await,
     }
-    if sizes.replicas_alone {
-        return replicas::measure(rig, sizes, report).await;
-    }
-    if sizes.operators_alone {
-        return operators::measure(rig, sizes, report).await;
-    }
-    if sizes.trust_alone {
-        return trust::measure(rig, sizes, report).await;
-    }
-    if sizes.memory_alone {
-        return memory::measure(rig, sizes, report).await;
-    }
-    if sizes.ledger_alone {
-        return ledger::measure(rig, sizes, report).await;
-    }
+}
+
+async fn measure_all(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Result<()> {
     let mut quiet = memory::Quiet::start(rig).await?;
     init_container::at_rest(rig, sizes, report).await?;
     let mut controller = Controller::start(rig, "bench-main", SERVED).await?;

@@ -10,7 +10,7 @@ use testbed::fake_pods::{self, FakePod, simulated_ip};
 use tokio_util::sync::CancellationToken;
 
 use crate::certificates::Certificates;
-use crate::controller::{Controller, MetricsTls};
+use crate::controller::{Controller, MetricsTls, Settings};
 use crate::cpu::Cpu;
 use crate::receivers::Receivers;
 use crate::rejected_clients::{self, Handshakes, RejectedClients};
@@ -48,7 +48,13 @@ pub(crate) async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Re
     report.say("three replicas with metrics over mutual TLS: starting");
     let own = Certificates::new("the CA of scrapers")?;
     let tls = MetricsTls { section: own.write(rig.bed.directory())?, scraper: own.scraper()? };
-    let mut replicas = Replicas::start_with(rig, "bench-operators", SECTION, Some(&tls)).await?;
+    let mut replicas = Replicas::start_with(
+        rig,
+        "bench-operators",
+        SECTION,
+        &Settings { metrics_tls: Some(tls.clone()), ..Settings::default() },
+    )
+    .await?;
     replicas.settled().await?;
     slowdown(rig, &mut replicas, sizes, report).await?;
     half_open(rig, &own, &mut replicas, sizes, report).await?;

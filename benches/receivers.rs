@@ -120,6 +120,8 @@ fn acceptor(controller_cas: Option<&str>) -> Result<TlsAcceptor> {
 
 /// Handles one connection. Returns when its POST was complete.
 async fn serve(tls: TlsAcceptor, token: Option<Arc<str>>, stream: TcpStream) -> Result<Instant> {
+    // As in our init container.
+    stream.set_nodelay(true)?;
     let mut stream = tls.accept(stream).await?;
     let mut request = Vec::with_capacity(1_024);
     if let Some(token) = token {

@@ -12,14 +12,14 @@ use testbed::fake_pods::{self, FakePod, simulated_ip};
 use testbed::{network, poll_until};
 use tokio::net::TcpStream;
 
-use crate::controller::{Controller, MetricsTls, Settings, Signal};
+use crate::controller::{Controller, Settings, Signal};
 use crate::receivers::Receivers;
 use crate::report::{Report, Target, quantile};
 use crate::rig::Rig;
 use crate::sizes::Sizes;
 use crate::{burst, delivery, ledger};
 
-const SECTION: &str = "failover";
+pub(crate) const SECTION: &str = "failover";
 /// The first of the replicas' addresses.
 const REPLICAS: u16 = 51_201;
 const COUNT: u16 = 3;
@@ -40,19 +40,17 @@ pub(crate) struct Replicas {
 impl Replicas {
     /// Starts them one after another: each takes the first free address.
     pub(crate) async fn start(rig: &Rig, user: &str, namespaces: &str) -> Result<Self> {
-        Self::start_with(rig, user, namespaces, None).await
+        Self::start_with(rig, user, namespaces, &Settings::default()).await
     }
 
-    /// The same, with this TLS for the metrics.
-    pub(crate) async fn start_with(rig: &Rig, user: &str, namespaces: &str, tls: Option<&MetricsTls>) -> Result<Self> {
+    pub(crate) async fn start_with(rig: &Rig, user: &str, namespaces: &str, settings: &Settings) -> Result<Self> {
         let peers: Vec<String> = addresses().map(|ip| ip.to_string()).collect();
         let mut controllers = Vec::new();
         for (n, ip) in addresses().enumerate() {
             let settings = Settings {
-                bindings: None,
                 raft_dir: Some(rig.bed.directory().join(format!("{user}-{n}.raft"))),
                 peers: peers.clone(),
-                metrics_tls: tls.cloned(),
+                ..settings.clone()
             };
             controllers.push(Controller::start_with(rig, format!("{user}-{n}"), namespaces, settings).await?);
             let listens = || async { Ok(TcpStream::connect((ip, ledger::PORT)).await.ok().map(drop)) };
@@ -143,7 +141,7 @@ async fn at_rest(replicas: &Replicas, report: &mut Report) -> Result<()> {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Failure {
+pub(crate) enum Failure {
     Kill,
     Terminate,
     Cut,
@@ -159,7 +157,7 @@ async fn fail_over(rig: &Rig, replicas: &mut Replicas, sizes: &Sizes, report: &m
     for (failure, range) in [gaps(Failure::Kill), gaps(Failure::Terminate), gaps(Failure::Cut)] {
         let mut took = Vec::new();
         for number in range {
-            let gap = one(rig, replicas, failure, number).await;
+            let gap = gap_ms(rig, replicas, failure, number).await;
             took.push(gap.with_context(|| replicas.logs())?);
         }
         let (p50, most) = (quantile(&mut took, 0.5)?, quantile(&mut took, 1.0)?);
@@ -188,7 +186,7 @@ impl Failure {
 }
 
 /// From the failure to the push at an init container that listens from that moment on.
-async fn one(rig: &Rig, replicas: &mut Replicas, failure: Failure, number: u16) -> Result<f64> {
+pub(crate) async fn gap_ms(rig: &Rig, replicas: &mut Replicas, failure: Failure, number: u16) -> Result<f64> {
     let leader = replicas.settled().await?;
     let (pod, ip) = (FakePod::asking_for(SECTION, &format!("pod-{number}"), SECTION), simulated_ip(ADDRESSES + number));
     let id = format!("containerd://{}", pod.name);

@@ -14,18 +14,20 @@ pub(crate) struct Sizes {
     pub(crate) fail_overs: u16,
     /// How long the idle controller is observed at least.
     pub(crate) idle: Duration,
-    /// Only bursts, for profiling.
-    pub(crate) burst_alone: bool,
-    pub(crate) ledger_alone: bool,
     /// Also a million deliveries through the ledger, which takes some minutes.
     pub(crate) million: bool,
-    /// Only the section about three replicas.
-    pub(crate) replicas_alone: bool,
-    /// Only memory with many pods.
-    pub(crate) memory_alone: bool,
-    /// Only metrics pages and rejected clients.
-    pub(crate) operators_alone: bool,
-    pub(crate) trust_alone: bool,
+    pub(crate) only: Option<Section>,
+}
+
+#[derive(Clone, Copy)]
+pub(crate) enum Section {
+    Burst,
+    Lease,
+    Ledger,
+    Memory,
+    Operators,
+    Replicas,
+    Trust,
 }
 
 const TEN_MINUTES: Duration = Duration::from_secs(600);
@@ -40,12 +42,7 @@ impl Sizes {
             init_starts: 30,
             fail_overs: 20,
             idle: Duration::from_secs(120),
-            burst_alone: false,
-            replicas_alone: false,
-            memory_alone: false,
-            operators_alone: false,
-            trust_alone: false,
-            ledger_alone: false,
+            only: None,
             million: false,
         };
         for argument in std::env::args().skip(1) {
@@ -56,13 +53,14 @@ impl Sizes {
                     sizes.idle = TEN_MINUTES;
                     sizes.million = true;
                 }
-                "--ledger" => sizes.ledger_alone = true,
+                "--ledger" => sizes.only = Some(Section::Ledger),
                 "--million" => sizes.million = true,
-                "--burst" => sizes.burst_alone = true,
-                "--replicas" => sizes.replicas_alone = true,
-                "--memory" => sizes.memory_alone = true,
-                "--operators" => sizes.operators_alone = true,
-                "--trust" => sizes.trust_alone = true,
+                "--burst" => sizes.only = Some(Section::Burst),
+                "--replicas" => sizes.only = Some(Section::Replicas),
+                "--memory" => sizes.only = Some(Section::Memory),
+                "--operators" => sizes.only = Some(Section::Operators),
+                "--trust" => sizes.only = Some(Section::Trust),
+                "--lease" => sizes.only = Some(Section::Lease),
                 "--small" => {
                     sizes.deliveries /= 10;
                     sizes.burst /= 10;
@@ -74,7 +72,7 @@ impl Sizes {
                 }
                 other => bail!(
                     "unknown argument {other}; known are --full, --small, --burst, --ledger, --million, --replicas, \
-                     --memory, --trust and --operators"
+                     --lease, --memory, --trust and --operators"
                 ),
             }
         }

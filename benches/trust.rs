@@ -18,7 +18,7 @@ use crate::{burst, delivery};
 /// The namespace of pods that authenticate.
 pub(crate) const SECTION: &str = "proven";
 const PLAIN: &str = "burst";
-const ROUNDS: u16 = 3;
+const ROUNDS: u16 = 4;
 const PODS: u32 = 5_000;
 /// How long `keep` is observed.
 const REST: Duration = Duration::from_secs(5);
@@ -50,12 +50,19 @@ pub(crate) async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Re
 
     let mut shares = Vec::new();
     for round in 1..=ROUNDS {
-        let (plain, plain_cpu) = burst::with_settings(rig, sizes, PLAIN, round, settings(PLAIN)).await?;
-        let (proven, cpu) = burst::with_settings(rig, sizes, SECTION, round, settings(SECTION)).await?;
+        let mut rate = async |section| -> Result<f64> {
+            let (rate, cores) = burst::with_settings(rig, sizes, section, round, settings(section)).await?;
+            report.note(format!("{section}: {rate:.0} pushes/s; cores in use: {cores}"));
+            Ok(rate)
+        };
+        // Pods and secret_ids accumulate, and the speed of the machine drifts. So each kind goes first in turn.
+        let (plain, proven) = if round % 2 == 0 {
+            (rate(PLAIN).await?, rate(SECTION).await?)
+        } else {
+            let proven = rate(SECTION).await?;
+            (rate(PLAIN).await?, proven)
+        };
         shares.push(proven / plain);
-        report.note(format!(
-            "proofs: {proven:.0} pushes/s and {cpu:.2} ms of CPU each; without: {plain:.0} and {plain_cpu:.2} ms"
-        ));
     }
     report.row("burst_proven_share", quantile(&mut shares, 0.5)?, "", Target::AtLeast(0.9), "-");
     keep_at_rest(rig, report).await
