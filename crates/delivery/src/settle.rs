@@ -108,7 +108,10 @@ pub(super) async fn by_fate(
         StartOutcome::Exited { message: Some(message), .. } => wire::parse_attempt(message).map(AttemptId::from),
         _ => None,
     };
-    let Some(settlement) = settle_by_start_outcome(&entry, start_outcome, named.as_ref()) else { return };
+    let Some(settlement) = settle_by_start_outcome(&entry, ctx.leadership.author.term, start_outcome, named.as_ref())
+    else {
+        return;
+    };
     if entry.closed.is_some() && settlement.verdicts.is_empty() {
         return;
     }

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use crate::seeded::{self, Bug};
 
-use super::ids::{AttemptId, Timestamp};
+use super::ids::{AttemptId, Term, Timestamp};
 use super::ledger::{Attempt, AttemptState, Entry, Verdict};
 use super::pod::StartOutcome;
 use super::problem::Problem;
@@ -317,7 +317,13 @@ pub fn settle_by_answer(entry: &Entry, current: &AttemptId, answer: &Answer) -> 
 }
 
 /// What the end of an instance settles; `None` while it may still run. `named`: the attempt in its termination message.
-pub fn settle_by_start_outcome(entry: &Entry, outcome: &StartOutcome, named: Option<&AttemptId>) -> Option<Settlement> {
+/// `term`: that of the leader who settles.
+pub fn settle_by_start_outcome(
+    entry: &Entry,
+    term: Term,
+    outcome: &StartOutcome,
+    named: Option<&AttemptId>,
+) -> Option<Settlement> {
     let unsettled: Vec<&Attempt> = entry.unsettled().collect();
     let each = |verdict: &dyn Fn(&Attempt) -> Verdict| -> Vec<_> {
         unsettled.iter().map(|a| (a.id.clone(), verdict(a))).collect()
@@ -335,7 +341,8 @@ pub fn settle_by_start_outcome(entry: &Entry, outcome: &StartOutcome, named: Opt
         }
         StartOutcome::Lost => each(&|_| Verdict::Lost),
     };
-    let claimed = entry.attempts.iter().filter(|a| a.state == AttemptState::Claimed);
+    // FENCING: a former leader's ledger lags, so its successor may already have sent what is only claimed there.
+    let claimed = entry.attempts.iter().filter(|a| a.state == AttemptState::Claimed && a.by.term <= term);
     verdicts.extend(claimed.map(|a| (a.id.clone(), Verdict::NeverSent)));
     Some(Settlement { verdicts, close: true })
 }

@@ -32,6 +32,14 @@ const ISSUED: AttemptState = AttemptState::Issued;
 const UNKNOWN: AttemptState = AttemptState::Unknown;
 
 #[test]
+fn former_leader_leaves_later_claims_alone() {
+    let claimed = entry(&[("a", AttemptState::Claimed)]);
+    let verdicts = |term| settle_by_start_outcome(&claimed, Term(term), &exited(0), None).unwrap().verdicts;
+    assert_eq!(verdicts(0), []);
+    assert_eq!(verdicts(1), [(id("a"), Verdict::NeverSent)]);
+}
+
+#[test]
 fn each_status_has_its_meaning() {
     let rows = [
         (200, Meaning::Accepted),
@@ -87,11 +95,12 @@ fn a_410_without_attempt_destroys_no_earlier_one() {
 #[test]
 fn exit_0_accepts_a_single_unknown_attempt() {
     let exit = exited(0);
-    let one = settle_by_start_outcome(&entry(&[("a", UNKNOWN)]), &exit, None).unwrap();
+    let one = settle_by_start_outcome(&entry(&[("a", UNKNOWN)]), Term(1), &exit, None).unwrap();
     assert_eq!(one.verdicts, vec![(id("a"), Verdict::Accepted)]);
-    let two = settle_by_start_outcome(&entry(&[("a", UNKNOWN), ("b", UNKNOWN)]), &exit, None).unwrap();
+    let two = settle_by_start_outcome(&entry(&[("a", UNKNOWN), ("b", UNKNOWN)]), Term(1), &exit, None).unwrap();
     assert_eq!(two.kept(), 2);
-    let named = settle_by_start_outcome(&entry(&[("a", UNKNOWN), ("b", UNKNOWN)]), &exit, Some(&id("b"))).unwrap();
+    let named =
+        settle_by_start_outcome(&entry(&[("a", UNKNOWN), ("b", UNKNOWN)]), Term(1), &exit, Some(&id("b"))).unwrap();
     assert_eq!(named.verdicts, vec![(id("a"), Verdict::Refused), (id("b"), Verdict::Accepted)]);
 }
 
@@ -99,14 +108,15 @@ fn exit_0_accepts_a_single_unknown_attempt() {
 #[test]
 fn exit_0_with_an_attempt_of_another_start_refuses_all() {
     let exit = exited(0);
-    let settled = settle_by_start_outcome(&entry(&[("a", AttemptState::Unknown)]), &exit, Some(&id("z"))).unwrap();
+    let settled =
+        settle_by_start_outcome(&entry(&[("a", AttemptState::Unknown)]), Term(1), &exit, Some(&id("z"))).unwrap();
     assert_eq!(settled.verdicts, [(id("a"), Verdict::Refused)]);
 }
 
 #[test]
 fn a_failed_exit_refuses_unknown_attempts() {
     let exit = exited(1);
-    let settled = settle_by_start_outcome(&entry(&[("a", UNKNOWN), ("b", ISSUED)]), &exit, None).unwrap();
+    let settled = settle_by_start_outcome(&entry(&[("a", UNKNOWN), ("b", ISSUED)]), Term(1), &exit, None).unwrap();
     assert_eq!(settled.refused().count(), 2);
 }
 
@@ -118,7 +128,7 @@ fn a_failed_exit_keeps_what_the_next_start_may_use() {
         let seconds = |seconds: u64| Timestamp(seconds * 1_000);
         entry.attempts[0].pushed_until = until.map(seconds);
         let exit = StartOutcome::Exited { code: 137, message: None, at: at.map(seconds), next: next.map(seconds) };
-        settle_by_start_outcome(&entry, &exit, None).unwrap().verdicts[0].1
+        settle_by_start_outcome(&entry, Term(1), &exit, None).unwrap().verdicts[0].1
     };
     // The push ended long before the next start.
     assert_eq!(verdict(Some(100), Some(100), Some(110)), Verdict::Refused);
@@ -136,10 +146,10 @@ fn a_failed_exit_keeps_what_the_next_start_may_use() {
 
 #[test]
 fn a_lost_instance_keeps_its_secret_ids() {
-    let settled = settle_by_start_outcome(&entry(&[("a", UNKNOWN)]), &StartOutcome::Lost, None).unwrap();
+    let settled = settle_by_start_outcome(&entry(&[("a", UNKNOWN)]), Term(1), &StartOutcome::Lost, None).unwrap();
     assert_eq!(settled.kept(), 1);
     assert_eq!(settled.refused().count(), 0);
-    assert_eq!(settle_by_start_outcome(&entry(&[("a", UNKNOWN)]), &StartOutcome::Open, None), None);
+    assert_eq!(settle_by_start_outcome(&entry(&[("a", UNKNOWN)]), Term(1), &StartOutcome::Open, None), None);
 }
 
 #[test]
@@ -175,7 +185,7 @@ proptest! {
         let current = id(names[states.len() - 1]);
         let name = named.map(|n| id(names[n]));
         let by_answer = settle_by_answer(&entry, &current, &answered(status, named.map(|n| names[n])));
-        let by_fate = settle_by_start_outcome(&entry, &exited(code), name.as_ref()).unwrap();
+        let by_fate = settle_by_start_outcome(&entry, Term(1), &exited(code), name.as_ref()).unwrap();
         for settlement in [&by_answer, &by_fate] {
             let accepted = settlement.verdicts.iter().filter(|(_, v)| *v == Verdict::Accepted).count();
             prop_assert!(accepted <= 1);
