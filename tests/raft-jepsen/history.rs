@@ -195,16 +195,16 @@ impl History {
         self.events.push(Event { at, what });
     }
 
-    /// Whether a cluster was formed while the only member of an earlier one was down. Such a member counts as gone.
-    pub(crate) fn only_member_was_down(&self) -> bool {
+    /// Whether a cluster was formed while all members of an earlier one were down. They count as gone.
+    pub(crate) fn all_members_were_down(&self) -> bool {
         let (mut up, mut members) = (BTreeSet::new(), BTreeMap::<ClusterId, BTreeSet<u8>>::new());
         for event in &self.events {
             match event.what {
                 EventKind::Started { n, .. } => drop(up.insert(n)),
                 EventKind::Ended { n, .. } => drop(up.remove(&n)),
                 EventKind::Belongs { n, cluster, .. } => {
-                    let alone_and_down = |of: &BTreeSet<u8>| of.len() == 1 && of.is_disjoint(&up);
-                    if !members.contains_key(&cluster) && members.values().any(alone_and_down) {
+                    let all_down = |of: &BTreeSet<u8>| of.is_disjoint(&up);
+                    if !members.contains_key(&cluster) && members.values().any(all_down) {
                         return true;
                     }
                     members.entry(cluster).or_default().insert(n);

@@ -133,15 +133,15 @@ impl Sim {
         Some(self.replicas[&n].process.as_ref()?.handle.status()?.cluster)
     }
 
-    /// Two clusters can exist after the loss of all storages, or if the first cluster's founder crashed before others
-    /// joined. They report each other and do not merge: an operator decides.
+    /// Two clusters can exist after the loss of all storages, or if all members were down while another replica
+    /// started. They report each other and do not merge: an operator decides.
     pub(crate) fn has_two_clusters(&mut self) -> bool {
         let clusters: BTreeSet<ClusterId> = self.replicas.keys().filter_map(|n| self.cluster_of(*n)).collect();
         if clusters.len() < 2 {
             return false;
         }
         let mut env = self.env.lock();
-        let excused = env.history.losses_allowed_before > 0 || env.history.only_member_was_down();
+        let excused = env.history.losses_allowed_before > 0 || env.history.all_members_were_down();
         if excused {
             env.fault("two clusters", "that an operator has to decide about");
             // No single log can have all entries.
