@@ -23,6 +23,9 @@ use domain::peers::{Listed, PodState, Probe, ProbeError, ProbeResult};
 /// A live peer answers in milliseconds.
 const PROBE_LIMIT: Duration = Duration::from_secs(1);
 
+/// While a cluster forms again, peers may name two clusters for a round or two. The remedy would do harm then.
+const REPORT_CONFLICT_AFTER: Duration = Duration::from_secs(5);
+
 pub(super) struct Rounds {
     pub(super) responder: Arc<Responder>,
     pub(super) directory: Arc<dyn Directory>,
@@ -31,6 +34,18 @@ pub(super) struct Rounds {
     /// Whether this node has an identity for peers.
     pub(super) identity: bool,
     waiting: PeriodicLog,
+    conflict: ConflictTimer,
+}
+
+/// Since when all rounds have found several clusters.
+#[derive(Default)]
+struct ConflictTimer(Option<Instant>);
+
+impl ConflictTimer {
+    fn has_lasted(&mut self, decision: &Decision) -> bool {
+        self.0 = matches!(decision, Decision::Conflict { .. }).then(|| self.0.unwrap_or_else(Instant::now));
+        self.0.is_some_and(|since| since.elapsed() >= REPORT_CONFLICT_AFTER)
+    }
 }
 
 /// Logs lines when they change, and otherwise every ten seconds.
@@ -71,7 +86,15 @@ impl Rounds {
         port: u16,
         identity: bool,
     ) -> Self {
-        Self { responder, directory, network, port, identity, waiting: PeriodicLog::default() }
+        Self {
+            responder,
+            directory,
+            network,
+            port,
+            identity,
+            waiting: PeriodicLog::default(),
+            conflict: ConflictTimer::default(),
+        }
     }
 
     /// Runs one round. Returns `None` if the peers could not be listed.
@@ -136,7 +159,9 @@ impl Rounds {
 
     fn log_ruling(&mut self, ruling: &RoundDecision, round: &Round) {
         let mut lines: Vec<String> = ruling.reasons.iter().map(ToString::to_string).collect();
+        let has_lasted = self.conflict.has_lasted(&ruling.decision);
         match &ruling.decision {
+            Decision::Conflict { .. } if !has_lasted => lines.push("they do not agree on a cluster yet".to_owned()),
             Decision::Conflict { clusters } => {
                 let each: Vec<String> = clusters.iter().map(|cluster| with_members(*cluster, round)).collect();
                 let each = each.join("; ");
@@ -186,6 +211,16 @@ mod tests {
         assert!(!log.is_due(&other));
         tokio::time::advance(LOG_EVERY / 2).await;
         assert!(log.is_due(&other));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn only_a_lasting_conflict_is_reported() {
+        let (mut timer, conflict) =
+            (ConflictTimer::default(), Decision::Conflict { clusters: [ClusterId(1), ClusterId(2)].into() });
+        assert!(!timer.has_lasted(&conflict));
+        tokio::time::advance(REPORT_CONFLICT_AFTER).await;
+        assert!(timer.has_lasted(&conflict));
+        assert!(!timer.has_lasted(&Decision::Wait) && !timer.has_lasted(&conflict));
     }
 
     #[test]
