@@ -31,7 +31,7 @@ pub(crate) fn stateful_set(cluster: &Cluster) -> Result<Value> {
             Command::new("cc").args(["-O2", "-shared", "-fPIC", source, "-ldl", "-o"]).arg(library).status()?;
         ensure!(compiled.success(), "cannot compile {source}");
     }
-    (0..3).try_for_each(|n| set(cluster, &format!("{NAME}-{n}"), Fault::None))?;
+    (0..5).try_for_each(|n| set(cluster, &format!("{NAME}-{n}"), Fault::None))?;
     let mut object = crate::controller::stateful_set()?;
     for (list, item) in [
         ("volumes", json!({"name": "faults", "hostPath": {"path": FOLDER}})),

@@ -9,12 +9,13 @@ use serde_json::json;
 use testbed::{Direction, Signal};
 use tokio::time::{Instant, sleep};
 
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, LIMIT, eventually};
+use crate::controller::NAME;
 use crate::machine::{self, Fault};
 use crate::pods::Served;
 use crate::replicas::Replicas;
 
-const KINDS: [&str; 12] = [
+const KINDS: [&str; 15] = [
     "kill the leader",
     "kill another",
     "pause",
@@ -25,6 +26,9 @@ const KINDS: [&str; 12] = [
     "rolling restart",
     "slow disks",
     "clock jump",
+    "lose two pods in turn",
+    "five voters",
+    "403",
     "seal Vault",
     "crash the control plane",
 ];
@@ -135,7 +139,7 @@ impl<'a> Nemesis<'a> {
             "lose storage" => {
                 let was = self.replicas.nodes().await?;
                 let script = "rm -rf /var/lib/kubernetes-vault/*";
-                self.cluster.shell(self.replicas.namespace(), &any, crate::controller::NAME, script).await?;
+                self.cluster.shell(self.replicas.namespace(), &any, NAME, script).await?;
                 self.replicas.signal(&any, Signal::KILL)?;
                 self.replicas.restarted(&[&any], &was).await?;
             }
@@ -144,7 +148,7 @@ impl<'a> Nemesis<'a> {
                 let template =
                     json!({"metadata": {"annotations": {"proc/rolled": self.faults.trace.len().to_string()}}});
                 self.replicas.patch("StatefulSet", &json!({"spec": {"template": template}})).await?;
-                crate::cluster::eventually("three new replicas", crate::cluster::LIMIT, || async {
+                eventually("three new replicas", LIMIT, || async {
                     let new = self.replicas.uids().await?;
                     Ok((new.len() == 3 && new.is_disjoint(&old)).then_some(()))
                 })
@@ -163,6 +167,15 @@ impl<'a> Nemesis<'a> {
                 sleep(hold).await;
                 machine::set(self.cluster, &leader, Fault::None)?;
             }
+            "lose two pods in turn" => self.lose_in_turn([&other, &leader]).await?,
+            "five voters" => return self.five_voters(kind).await,
+            // The killed leader lists its peers and pods again, and the next one writes Events.
+            "403" => {
+                self.bind_roles_to("another").await?;
+                self.replicas.signal(&leader, Signal::KILL)?;
+                sleep(hold).await;
+                self.bind_roles_to(NAME).await?;
+            }
             "seal Vault" => {
                 bed.vault()?.seal().await?;
                 sleep(hold).await;
@@ -174,6 +187,51 @@ impl<'a> Nemesis<'a> {
             }
         }
         self.service_goes_on(kind, at).await
+    }
+
+    /// Neither pod leaves in order. The successor of the first must vote long before `raft.deadServerGrace`.
+    async fn lose_in_turn(&self, pods: [&str; 2]) -> Result<()> {
+        for pod in pods {
+            self.replicas.settled(3).await?;
+            self.replicas.signal(pod, Signal::STOP)?;
+            self.cluster.delete_pod(self.replicas.namespace(), pod).await?;
+        }
+        Ok(())
+    }
+
+    /// One of five voters stops, and the leader reaches only one of the others. Pods are served while that lasts.
+    async fn five_voters(&mut self, kind: &'static str) -> Result<()> {
+        let (replicas, bed) = (self.replicas, self.cluster.bed()?);
+        let network = |pod: &str| bed.node_of(replicas.namespace(), pod)?.network(replicas.namespace(), pod);
+        replicas.scale(5).await?;
+        let leader = replicas.settled(5).await?;
+        let followers: Vec<String> = replicas.pods().await?.into_iter().filter(|pod| *pod != leader).collect();
+        let [stopped, _reached, cut @ ..] = followers.as_slice() else { bail!("too few followers") };
+        let at = Instant::now();
+        replicas.signal(stopped, Signal::STOP)?;
+        for pod in cut {
+            for direction in [Direction::In, Direction::Out] {
+                network(&leader)?.drop_packets(direction, Some(network(pod)?.ip.into())).await?;
+            }
+        }
+        self.service_goes_on(kind, at).await?;
+        replicas.heal(&leader).await?;
+        replicas.signal(stopped, Signal::CONT)?;
+        replicas.settled(5).await?;
+        replicas.scale(3).await?;
+        eventually("three pods", LIMIT, || async { Ok((replicas.uids().await?.len() == 3).then_some(())) }).await
+    }
+
+    /// Gives the controller's rights to this service account.
+    async fn bind_roles_to(&self, account: &str) -> Result<()> {
+        let (bed, namespace) = (self.cluster.bed()?, self.replicas.namespace());
+        let patch = json!([{"op": "replace", "path": "/subjects/0/name", "value": account}]).to_string();
+        let local = bed.kubectl(&["get", "rolebindings", "-n", namespace, "-o", "name"]).await?;
+        let global = format!("clusterrolebinding/{NAME}-{namespace}");
+        for binding in local.lines().chain([global.as_str()]) {
+            bed.kubectl(&["patch", binding, "-n", namespace, "--type=json", "-p", &patch]).await?;
+        }
+        Ok(())
     }
 
     /// Waits for a push to a pod that started after the fault: an earlier pod's push may have been under way.
