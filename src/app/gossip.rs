@@ -143,6 +143,7 @@ mod tests {
     use super::*;
     use cluster::raft::rpc::network::{Connection, Incoming};
     use cluster::raft::rpc::peer_listener::{AdmissionError, PeerListener};
+    use domain::format::Format;
     use tls::Scope;
 
     const HERE: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
@@ -162,10 +163,7 @@ mod tests {
         for is_replica in [true, false] {
             let (near, far) = duplex(1 << 16);
             let own = own.clone();
-            let handshake =
-                Box::pin(
-                    async move { Ok(Connection::new(own.accept(channel, far).await?, domain::format::Format::V1)) },
-                );
+            let handshake = Box::pin(async move { Ok(Connection::new(own.accept(channel, far).await?, Format::V1)) });
             let dials = async {
                 // A port scanner connects and closes the connection.
                 if is_replica {

@@ -13,7 +13,7 @@ use super::engine::Family;
 use super::keys;
 use domain::format::Format;
 
-/// All formats must end with a CRC-32 of the bytes before it; otherwise a damaged first byte would look like a newer one.
+/// All formats end with a CRC-32 of the bytes before it; otherwise a damaged first byte would look like a newer one.
 const CHECKSUM_BYTES: usize = 4;
 
 #[derive(Debug, thiserror::Error)]

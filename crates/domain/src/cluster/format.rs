@@ -39,7 +39,7 @@ impl RollbackWindow {
         Self { length, common: None }
     }
 
-    /// The format that all replicas have known for the whole window. `replicas` has the newest format of each, or `None`
+    /// The format that all replicas have known for the whole window. `replicas` has the newest one of each, or `None`
     /// for one that is down: it may come back with an older version. `now` is from a monotonic clock.
     pub fn observe(&mut self, replicas: &[Option<Format>], now: Duration) -> Option<Format> {
         let oldest = *replicas.iter().flatten().min()?;

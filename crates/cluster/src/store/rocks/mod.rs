@@ -102,6 +102,7 @@ impl RocksEngine {
 
     /// RocksDB stalls writes while it flushes, and would wait forever if that flush finds the disk full. So the wait is
     /// here, where the next try gets the error.
+    #[expect(clippy::disallowed_methods, reason = "writes block, on the store's own thread")]
     fn write_within(&self, batch: &Batch, limit: Duration) -> Result<(), EngineError> {
         let (mut options, began) = (WriteOptions::default(), Instant::now());
         options.set_no_slowdown(true);
@@ -128,7 +129,7 @@ impl RocksEngine {
                 // RocksDB rejects a range that ends before it starts.
                 Change::DeleteRange(_, range) if range.is_empty() => {}
                 Change::DeleteRange(family, range) => {
-                    writes.delete_range_cf(self.family(*family)?, &range.start, &range.end)
+                    writes.delete_range_cf(self.family(*family)?, &range.start, &range.end);
                 }
             }
         }
