@@ -48,13 +48,8 @@ pub(crate) async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Re
     report.say("three replicas with metrics over mutual TLS: starting");
     let own = Certificates::new("the CA of scrapers")?;
     let tls = MetricsTls { section: own.write(rig.bed.directory())?, scraper: own.scraper()? };
-    let mut replicas = Replicas::start_with(
-        rig,
-        "bench-operators",
-        SECTION,
-        &Settings { metrics_tls: Some(tls.clone()), ..Settings::default() },
-    )
-    .await?;
+    let settings = Settings { metrics_tls: Some(tls), ..Settings::default() };
+    let mut replicas = Replicas::start_with(rig, "bench-operators", SECTION, &settings).await?;
     replicas.settled().await?;
     slowdown(rig, &mut replicas, sizes, report).await?;
     half_open(rig, &own, &mut replicas, sizes, report).await?;

@@ -204,10 +204,15 @@ impl Replicas {
 
     /// Cuts a replica off from all others, but from nothing else.
     pub(crate) async fn isolate(&self, pod: &str) -> Result<()> {
+        self.cut(pod, &self.pods().await?).await
+    }
+
+    /// Drops the packets between `pod` and `others`, until `pod` is healed.
+    pub(crate) async fn cut(&self, pod: &str, others: &[String]) -> Result<()> {
         let bed = self.cluster().bed()?;
         let network = |pod: &str| bed.node_of(self.namespace(), pod)?.network(self.namespace(), pod);
         let own = network(pod)?;
-        for other in self.pods().await?.iter().filter(|other| *other != pod) {
+        for other in others.iter().filter(|other| *other != pod) {
             let peer = Some(network(other)?.ip.into());
             own.drop_packets(Direction::In, peer).await?;
             own.drop_packets(Direction::Out, peer).await?;

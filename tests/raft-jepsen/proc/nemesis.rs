@@ -130,10 +130,9 @@ impl<'a> Nemesis<'a> {
             // The two others cannot reach each other, but the third reaches both.
             "bridge" => {
                 let [one, two] = others.as_slice() else { bail!("no two others") };
-                network(one)?.drop_packets(Direction::In, Some(network(two)?.ip.into())).await?;
-                network(one)?.drop_packets(Direction::Out, Some(network(two)?.ip.into())).await?;
+                self.replicas.cut(one, std::slice::from_ref(*two)).await?;
                 sleep(hold).await;
-                network(one)?.let_packets_through().await?;
+                self.replicas.heal(one).await?;
             }
             // In the same pod, so that the old node is known to be gone and its successor joins at once.
             "lose storage" => {
@@ -201,19 +200,14 @@ impl<'a> Nemesis<'a> {
 
     /// One of five voters stops, and the leader reaches only one of the others. Pods are served while that lasts.
     async fn five_voters(&mut self, kind: &'static str) -> Result<()> {
-        let (replicas, bed) = (self.replicas, self.cluster.bed()?);
-        let network = |pod: &str| bed.node_of(replicas.namespace(), pod)?.network(replicas.namespace(), pod);
+        let replicas = self.replicas;
         replicas.scale(5).await?;
         let leader = replicas.settled(5).await?;
         let followers: Vec<String> = replicas.pods().await?.into_iter().filter(|pod| *pod != leader).collect();
         let [stopped, _reached, cut @ ..] = followers.as_slice() else { bail!("too few followers") };
         let at = Instant::now();
         replicas.signal(stopped, Signal::STOP)?;
-        for pod in cut {
-            for direction in [Direction::In, Direction::Out] {
-                network(&leader)?.drop_packets(direction, Some(network(pod)?.ip.into())).await?;
-            }
-        }
+        replicas.cut(&leader, cut).await?;
         self.service_goes_on(kind, at).await?;
         replicas.heal(&leader).await?;
         replicas.signal(stopped, Signal::CONT)?;
