@@ -67,10 +67,6 @@ rustPlatform.buildRustPackage (
   // {
     pname = name;
     src = source crates;
-    # Our crates instantiate most of the generic code. With several units, each would get its own copies.
-    cargoBuildFlags =
-      common.cargoBuildFlags
-      ++ map (crate: "--config=profile.${profile}.package.${crate}.codegen-units=1") workspace.packages;
     # With their times, by which cargo decides what is up to date. nixpkgs copies the crates, and cargo would compile
     # the newer copies again. Files in the store all have the same time. (The stand-in links to the crates, so it is not
     # affected.)
