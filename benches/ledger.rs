@@ -54,12 +54,12 @@ const LIMIT: Duration = Duration::from_secs(60);
 const ELECTION: Duration = Duration::from_millis(500);
 const MIB: f64 = 1_048_576.0;
 
-struct List(watch::Sender<u64>, std::sync::Mutex<Vec<Listed>>);
+struct List(watch::Sender<u64>, parking_lot::Mutex<Vec<Listed>>);
 
 #[async_trait]
 impl Directory for List {
     async fn listed(&self) -> Result<Vec<Listed>, String> {
-        self.1.lock().map(|listed| listed.clone()).map_err(|error| error.to_string())
+        Ok(self.1.lock().clone())
     }
 
     async fn pods(&self, _peers: &[Listed]) -> BTreeMap<PodUid, PodState> {
@@ -150,7 +150,7 @@ pub(crate) async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Re
     let secret = SecretString::from("a secret of a benchmark that runs on one machine alone");
     let scope = Scope { namespace: "bench".to_owned(), service: "ledger".to_owned(), cluster: String::new() };
     let identity = ClusterIdentity::derive(&scope, &secret, None)?;
-    let list = Arc::new(List(watch::Sender::new(0), std::sync::Mutex::new((0..3).map(listed).collect())));
+    let list = Arc::new(List(watch::Sender::new(0), parking_lot::Mutex::new((0..3).map(listed).collect())));
     let leaders = Leaders::new(None);
     let nodes = try_join_all((0..3).map(|n| start(rig, &list, &identity, &leaders, n))).await?;
     poll_until("three voters", LIMIT, || async {
@@ -187,9 +187,7 @@ pub(crate) async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Re
     let entries = leader.handle.status().and_then(|seen| seen.last).context("no log")?;
     ensure!(entries >= 100_000, "only {entries} entries");
     let since = Instant::now();
-    if let Ok(mut listed_now) = list.1.lock() {
-        listed_now.push(listed(3));
-    }
+    list.1.lock().push(listed(3));
     list.0.send_modify(|count| *count += 1);
     let newcomer = start(rig, &list, &identity, &leaders, 3).await?;
     poll_until("a newcomer that has all entries", LIMIT, || async {

@@ -37,7 +37,9 @@ fn directives(level: Level) -> String {
 #[cfg(test)]
 mod tests {
     use std::io;
-    use std::sync::{Arc, Mutex};
+    use std::sync::Arc;
+
+    use parking_lot::Mutex;
 
     use super::*;
 
@@ -46,7 +48,7 @@ mod tests {
 
     impl io::Write for Written {
         fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-            self.0.lock().unwrap().write(bytes)
+            self.0.lock().write(bytes)
         }
 
         fn flush(&mut self) -> io::Result<()> {
@@ -72,7 +74,7 @@ mod tests {
                 tracing::error!(target: "openraft::raft::raft_inner", "an end");
                 tracing::error!("own");
             });
-            let text = String::from_utf8(written.0.lock().unwrap().clone()).unwrap();
+            let text = String::from_utf8(written.0.lock().clone()).unwrap();
             assert!(!text.contains("a heartbeat") && !text.contains("an end"), "{text}");
             assert!(text.contains("a failure") && text.contains("own"), "{text}");
         }

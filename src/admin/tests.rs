@@ -1,9 +1,9 @@
 //! Tests of the listeners with real sockets.
 
 use std::net::{Ipv4Addr, SocketAddr};
-use std::sync::Mutex;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use rustls::pki_types::PrivateKeyDer;
 use rustls::{ClientConfig, ServerConfig};
 use tls::crypto::AnyCertificate;
@@ -48,7 +48,7 @@ impl RejectionObserver for Rejections {
     }
 
     fn refused(&self, cause: &'static str) {
-        self.0.lock().unwrap().push(cause);
+        self.0.lock().push(cause);
     }
 }
 
@@ -169,7 +169,7 @@ async fn unfinished_handshakes_do_not_block_scrapers() {
     for _ in 0..3 {
         assert!(ask(connect_tls(address).await, request).await.ends_with("a_metric 1\n"));
     }
-    let refused = observer.0.lock().unwrap();
+    let refused = observer.0.lock();
     assert!(refused.iter().filter(|cause| **cause == "too_many").count() >= 200, "{refused:?}");
 }
 

@@ -2,9 +2,10 @@
 //! Events. It forwards every announcement and never waits.
 
 use std::collections::{HashMap, VecDeque};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use delivery::ports::Announcer;
@@ -42,7 +43,7 @@ struct Entries {
 
 impl AnnouncementLog {
     fn record(&self, pod: &PodUid, what: &Announcement) {
-        let mut memory = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut memory = self.0.lock();
         if !memory.by_pod.contains_key(pod) {
             if memory.order.len() >= MAX_PODS
                 && let Some(oldest) = memory.order.pop_front()
@@ -62,7 +63,7 @@ impl AnnouncementLog {
 
     /// The latest announcement of each reason for a pod, oldest first.
     pub(super) fn of(&self, pod: &PodUid) -> Vec<PastAnnouncement> {
-        let memory = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let memory = self.0.lock();
         memory.by_pod.get(pod).cloned().unwrap_or_default()
     }
 }
@@ -106,7 +107,7 @@ mod tests {
         for n in 0..3 * MAX_PODS {
             memory.record(&PodUid::from(format!("{n}").as_str()), &sealed());
         }
-        let remembered = memory.0.lock().unwrap();
+        let remembered = memory.0.lock();
         assert_eq!((remembered.by_pod.len(), remembered.order.len()), (MAX_PODS, MAX_PODS));
         assert!(remembered.by_pod.contains_key(&PodUid::from(format!("{}", 3 * MAX_PODS - 1).as_str())));
         assert!(!remembered.by_pod.contains_key(&PodUid::from("0")));

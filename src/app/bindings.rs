@@ -50,7 +50,8 @@ pub(super) fn start(
 mod tests {
     use std::fs;
     use std::path::Path;
-    use std::sync::Mutex;
+
+    use parking_lot::Mutex;
 
     use super::*;
     use crate::metrics::Sample;

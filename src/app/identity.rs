@@ -6,9 +6,10 @@
 use std::io::{self, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
@@ -128,7 +129,7 @@ struct IssuedIdentity {
 impl IssuedIdentity {
     /// Changes the certificate or the CAs, and rebuilds the identity.
     fn change(&self, change: impl FnOnce(&IssuedPeer) -> IssuedPeer) -> Result<(), String> {
-        let mut issued = self.issued.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut issued = self.issued.lock();
         let changed = change(&issued);
         let new = ClusterIdentity::from_vault(&self.scope, &changed, self.clock.now());
         self.metrics.tls_reloaded(TlsUse::Peers, new.is_err());
@@ -143,7 +144,7 @@ impl IssuedIdentity {
     }
 
     fn trust_cas(&self, cas: &str) -> Result<(), String> {
-        if self.issued.lock().unwrap_or_else(PoisonError::into_inner).cas == cas {
+        if self.issued.lock().cas == cas {
             return Ok(());
         }
         self.change(|former| former.with_cas(cas, self.clock.now()))?;

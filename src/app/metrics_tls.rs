@@ -6,9 +6,10 @@
 use std::io;
 use std::net::{IpAddr, SocketAddr, UdpSocket};
 use std::path::Path;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use futures::future::BoxFuture;
+use parking_lot::Mutex;
 use rustls::ServerConfig;
 use tokio::sync::{Notify, watch};
 use tokio_util::sync::CancellationToken;
@@ -170,7 +171,7 @@ impl ScraperTls {
 
     /// Changes one part, and rebuilds the TLS configuration. Each part was checked separately.
     fn change(&self, change: impl FnOnce(&mut Parts)) -> Result<(), tls::Error> {
-        let mut parts = self.parts.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut parts = self.parts.lock();
         change(&mut parts);
         let (Some(shown), clients) = (&parts.shown, &parts.clients) else { return Ok(()) };
         let clients = match clients {

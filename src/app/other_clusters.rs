@@ -1,8 +1,9 @@
 //! Remembers when gossip last met a peer of another cluster behind the same service, for `status`.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 /// Members of another cluster send a greeting every few seconds while the service lists both. After a minute without
@@ -14,12 +15,12 @@ pub(super) struct OtherClusters(Arc<Mutex<Option<Instant>>>);
 
 impl OtherClusters {
     pub(super) fn record(&self) {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some(Instant::now());
+        *self.0.lock() = Some(Instant::now());
     }
 
     /// The time since the last greeting, if it is recent.
     pub(super) fn recent(&self) -> Option<Duration> {
-        let met = *self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let met = *self.0.lock();
         met.map(|at| at.elapsed()).filter(|ago| *ago < RECENT)
     }
 }

@@ -3,9 +3,10 @@
 
 use std::io;
 use std::net::{IpAddr, Ipv6Addr, SocketAddr};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::net::TcpListener;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -175,11 +176,11 @@ pub(crate) struct StartWaits(Mutex<Option<String>>);
 
 impl StartWaits {
     pub(super) fn tell(&self, what: &str) {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some(what.to_owned());
+        *self.0.lock() = Some(what.to_owned());
     }
 
     fn what(&self) -> Option<String> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.0.lock().clone()
     }
 }
 
@@ -207,7 +208,7 @@ impl ReplicaPages {
 
 impl Pages for ReplicaPages {
     fn metrics(&self) -> Vec<u8> {
-        let mut last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut last = self.last.lock();
         if let Some((_, page)) = last.as_ref().filter(|(made, _)| made.elapsed() < PAGE_AGE) {
             return page.clone();
         }

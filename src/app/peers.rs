@@ -6,10 +6,10 @@ use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use async_trait::async_trait;
+use parking_lot::Mutex;
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::runtime::Handle as Runtime;
 use tokio::sync::watch;
@@ -163,7 +163,7 @@ impl ServicePeers {
     }
 
     fn has_no_endpoints(&self, is_empty: bool) -> bool {
-        let mut since = self.empty_since.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut since = self.empty_since.lock();
         if !is_empty {
             *since = None;
             return false;
@@ -180,12 +180,12 @@ impl Directory for ServicePeers {
             Some(Listed { uid: peer.uid.clone(), name: peer.pod.clone(), address: *peer.addresses.first()? })
         });
         let listed = listed.collect();
-        *self.last.lock().unwrap_or_else(PoisonError::into_inner) = peers;
+        *self.last.lock() = peers;
         Ok(listed)
     }
 
     async fn pods(&self, asked: &[Listed]) -> BTreeMap<PodUid, PodState> {
-        let known = self.last.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let known = self.last.lock().clone();
         let evicted: Vec<Peer> =
             known.into_iter().filter(|peer| asked.iter().any(|listed| listed.uid == peer.uid)).collect();
         self.directory.pod_states(&evicted).await.unwrap_or_else(|error| {

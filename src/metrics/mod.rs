@@ -17,9 +17,10 @@ mod tls;
 mod vault;
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use prometheus::{Encoder, IntCounter, Registry, TextEncoder};
 
 use self::bindings::BindingMetrics;
@@ -104,7 +105,7 @@ impl Metrics {
 
     /// The content of `/metrics`.
     pub fn page(&self, sampled: &Sample) -> Vec<u8> {
-        let _one_at_a_time = self.page.lock().unwrap_or_else(PoisonError::into_inner);
+        let _one_at_a_time = self.page.lock();
         self.delivery.observe(&sampled.waiting);
         self.cluster.observe(sampled);
         self.kubernetes.observe(&sampled.watch, &sampled.events);

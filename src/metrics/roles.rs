@@ -4,9 +4,9 @@
 //! for it, and the total size is limited.
 
 use std::collections::BTreeSet;
-use std::sync::{Mutex, PoisonError};
 
 use domain::ids::RoleName;
+use parking_lot::Mutex;
 
 /// The label for other roles.
 pub(super) const UNKNOWN_ROLE: &str = "unknown";
@@ -35,7 +35,7 @@ struct Known {
 impl Roles {
     /// `issued`: Vault has just issued a `secret_id` for this role.
     pub(super) fn label<'a>(&self, role: &'a RoleName, issued: bool) -> &'a str {
-        let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.known.lock();
         if known.names.contains(role) {
             return role.as_str();
         }

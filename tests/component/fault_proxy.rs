@@ -3,9 +3,10 @@
 //! Accepts plain HTTP, or TLS with a given certificate. One request per connection.
 
 use std::net::{IpAddr, SocketAddr};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use anyhow::{Context as _, Result};
+use parking_lot::Mutex;
 use reqwest::{Certificate, Client, Method};
 use tokio::io::{AsyncBufReadExt as _, AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _, BufReader};
 use tokio::net::{TcpListener, TcpStream};
@@ -98,24 +99,20 @@ impl FaultProxy {
 
     /// The next `times` requests whose path contains `part` get `fault`.
     pub(crate) fn inject(&self, part: &'static str, fault: Fault, times: usize) {
-        self.script().faults.push((part, fault, times));
+        self.script.lock().faults.push((part, fault, times));
     }
 
     pub(crate) fn heal(&self) {
-        self.script().faults.clear();
+        self.script.lock().faults.clear();
     }
 
     /// The requests whose path contains `part`, in order.
     pub(crate) fn seen(&self, part: &str) -> Vec<Seen> {
-        self.script().seen.iter().filter(|seen| seen.path.contains(part)).cloned().collect()
+        self.script.lock().seen.iter().filter(|seen| seen.path.contains(part)).cloned().collect()
     }
 
     pub(crate) async fn wait_for(&self, part: &str) -> Result<Seen> {
         testbed::poll_until(part, LIMIT, || async { Ok(self.seen(part).pop()) }).await
-    }
-
-    fn script(&self) -> std::sync::MutexGuard<'_, Script> {
-        self.script.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -153,7 +150,7 @@ async fn serve(stream: impl Connection, script: Arc<Mutex<Script>>, http: Client
     let mut stream = BufReader::new(stream);
     let request = read(&mut stream).await?;
     let fault = {
-        let mut script = script.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut script = script.lock();
         let body = String::from_utf8_lossy(&request.body).into_owned();
         script.seen.push(Seen { path: request.path.clone(), body });
         script.take(&request.path)

@@ -1,10 +1,11 @@
 //! Simulated init containers: TLS servers that answer pushes according to a script.
 
 use std::net::{IpAddr, SocketAddr};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
+use parking_lot::Mutex;
 use rcgen::{CertificateParams, KeyPair};
 use rustls::pki_types::PrivateKeyDer;
 use serde_json::Value;
@@ -103,7 +104,7 @@ impl Receiver {
     }
 
     pub(crate) fn pushes(&self) -> Vec<Push> {
-        self.pushes.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.pushes.lock().clone()
     }
 
     /// Waits until this many pushes have arrived.
@@ -145,7 +146,7 @@ async fn serve(
     let echo = format!("{} is no token: {message}", message["token"].as_str().unwrap_or_default());
     let attempt = message["attempt"].as_str().unwrap_or_default().to_owned();
     let index = {
-        let mut pushes = pushes.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut pushes = pushes.lock();
         pushes.push(Push { message, at: Instant::now() });
         pushes.len() - 1
     };

@@ -1,9 +1,10 @@
 //! The clusters that cases share. The first case that needs one starts it.
 
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 
 use anyhow::{Result, anyhow};
 use futures::future::LocalBoxFuture;
+use parking_lot::Mutex;
 use tokio::runtime::Runtime;
 
 use super::cluster::{Cluster, Place};
@@ -61,8 +62,7 @@ impl Clusters {
     /// Runs a case on the cluster that it needs.
     pub(crate) fn run(&self, on: On, case: Case) -> Result<()> {
         let breaks = on == On::Breakable;
-        // A failed case leaves no inconsistent state here, so a poisoned lock is fine.
-        let _alone = breaks.then(|| self.one_at_a_time.lock().unwrap_or_else(PoisonError::into_inner));
+        let _alone = breaks.then(|| self.one_at_a_time.lock());
         let runtime = self.runtime();
         let slot = if breaks { &self.breakable } else { &self.shared };
         let started = slot.get_or_init(|| {

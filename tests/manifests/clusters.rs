@@ -2,11 +2,12 @@
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
-use std::sync::{Mutex, OnceLock, PoisonError};
+use std::sync::OnceLock;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, anyhow, ensure};
 use futures::future::LocalBoxFuture;
+use parking_lot::Mutex;
 use serde::Deserialize as _;
 use serde_json::Value;
 use testbed::{Image, Testbed, VaultOptions, static_program};
@@ -46,8 +47,7 @@ pub(crate) struct Clusters {
 
 impl Clusters {
     pub(crate) fn run(&self, case: Case) -> Result<()> {
-        // A failed case leaves no inconsistent state here, so a poisoned lock is fine.
-        let _alone = self.one_at_a_time.lock().unwrap_or_else(PoisonError::into_inner);
+        let _alone = self.one_at_a_time.lock();
         self.runtime().block_on(case(self))
     }
 

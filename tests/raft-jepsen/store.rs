@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -21,6 +21,7 @@ use domain::ids::{AttemptId, BootId, ContainerId, InstanceKey, NodeId, PodRef, P
 use domain::ledger::{Claim, Command, Proposer, Reply};
 use domain::peers::{Listed, PodState};
 use libtest_mimic::{Failed, Trial};
+use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use util::clock::RandomSource;
@@ -36,7 +37,7 @@ static ALONE: Mutex<()> = Mutex::new(());
 pub(crate) fn trials() -> Vec<Trial> {
     let case = |name: &str, run: fn() -> Result<(), String>| {
         Trial::test(format!("store::{name}"), move || {
-            let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
+            let _alone = ALONE.lock();
             run().map_err(Failed::from)
         })
     };
@@ -50,7 +51,7 @@ pub(crate) fn trials() -> Vec<Trial> {
 #[cfg(feature = "seeded-bugs")]
 pub(crate) fn finds_a_missing_sync() -> Result<(), String> {
     use domain::seeded::{Bug, in_process};
-    let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
+    let _alone = ALONE.lock();
     in_process(Some(Bug::NoSyncInRocks));
     let found = each_command_is_synced();
     in_process(None);

@@ -1,9 +1,10 @@
 //! What the workers of one leadership share: the ports and the limits on concurrent work.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{Notify, Semaphore};
 use tokio::time::Instant;
 
@@ -79,7 +80,7 @@ impl Context {
 
     /// Do not hold the lock across an await.
     pub(super) fn breakers(&self) -> MutexGuard<'_, CircuitBreakers> {
-        self.breakers.lock().unwrap_or_else(PoisonError::into_inner)
+        self.breakers.lock()
     }
 
     /// FENCING: only a leader with a valid lease may start work that costs Vault or the pods something.

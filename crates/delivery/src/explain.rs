@@ -3,9 +3,10 @@
 //! A query is sent to the service's loop, which answers from memory and is never blocked by it.
 
 use std::future::pending;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, timeout};
 
@@ -35,13 +36,13 @@ impl Queries {
     /// Directs all further queries to the returned receiver.
     pub fn open(&self) -> QueryReceiver {
         let (queries, taken) = mpsc::channel(MAX_QUERIES);
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some(queries);
+        *self.0.lock() = Some(queries);
         QueryReceiver(taken)
     }
 
     /// What this replica's leadership knows of a pod. `None` if it knows nothing, or if another replica leads.
     pub async fn ask(&self, pod: &PodUid) -> Option<Work> {
-        let queries = self.0.lock().unwrap_or_else(PoisonError::into_inner).clone()?;
+        let queries = self.0.lock().clone()?;
         let (answer, answered) = oneshot::channel();
         let query = Query { pod: pod.clone(), answer };
         let asked = async {

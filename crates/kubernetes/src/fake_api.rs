@@ -6,7 +6,7 @@
 
 use std::collections::VecDeque;
 use std::future::pending;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Router;
@@ -14,6 +14,7 @@ use axum::body::{Body, to_bytes};
 use axum::extract::Request;
 use axum::response::Response;
 use futures::{StreamExt, stream};
+use parking_lot::Mutex;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
@@ -72,28 +73,28 @@ impl FakeApi {
     }
 
     pub(super) fn requests(&self) -> Vec<RecordedRequest> {
-        self.asked.lock().unwrap().clone()
+        self.asked.lock().clone()
     }
 
     pub(super) fn set_running(&self, pods: &[(&'static str, &'static str)]) {
-        *self.running.lock().unwrap() = pods.to_vec();
+        *self.running.lock() = pods.to_vec();
     }
 
     async fn answer(&self, request: Request) -> Response {
         let (head, body) = request.into_parts();
         if head.headers.get("accept").is_some_and(|kind| kind.to_str().unwrap().contains("as=Table")) {
-            let rows = self.running.lock().unwrap().iter().map(|(status, node)| row(status, node)).collect::<Value>();
+            let rows = self.running.lock().iter().map(|(status, node)| row(status, node)).collect::<Value>();
             return Response::new(Body::from(json!({"kind": "Table", "rows": rows}).to_string()));
         }
         let body = to_bytes(body, 1 << 20).await.unwrap();
-        self.asked.lock().unwrap().push(RecordedRequest {
+        self.asked.lock().push(RecordedRequest {
             at: Instant::now(),
             method: head.method.to_string(),
             path: head.uri.path().to_owned(),
             query: head.uri.query().unwrap_or_default().to_owned(),
             body: serde_json::from_slice(&body).unwrap_or_default(),
         });
-        let answer = self.script.lock().unwrap().pop_front().unwrap_or_else(|| self.afterwards.clone());
+        let answer = self.script.lock().pop_front().unwrap_or_else(|| self.afterwards.clone());
         match answer {
             Answer::Never => pending().await,
             Answer::Json(code, value) => Response::builder().status(code).body(Body::from(value.to_string())).unwrap(),
@@ -104,10 +105,7 @@ impl FakeApi {
                     end.filter(|end| lists && (lines.len() > end + 1 || !matches!(then, StreamEnd::Hang)))
                 {
                     let rest = lines.split_off(end + 1);
-                    self.script
-                        .lock()
-                        .unwrap()
-                        .push_front(Answer::Lines(rest, std::mem::replace(&mut then, StreamEnd::Hang)));
+                    self.script.lock().push_front(Answer::Lines(rest, std::mem::replace(&mut then, StreamEnd::Hang)));
                 }
                 let lines = stream::iter(lines.into_iter().map(|line| Ok(line + "\n")));
                 let end = stream::once(async move {

@@ -1,9 +1,10 @@
 //! The state of the watch, for readiness and metrics.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 /// An API server that restarts, or a load balancer that moves, must not make replicas unready.
@@ -66,7 +67,7 @@ impl WatchHealth {
 
     /// `None`: it never failed, or it has recovered.
     pub fn last_error(&self) -> Option<Arc<str>> {
-        self.last_error.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.last_error.lock().clone()
     }
 
     pub fn counts(&self) -> WatchCounts {
@@ -103,11 +104,11 @@ impl WatchHealth {
 
     pub(super) fn failed(&self, why: &str) {
         self.errors.fetch_add(1, Relaxed);
-        *self.last_error.lock().unwrap_or_else(PoisonError::into_inner) = Some(why.into());
+        *self.last_error.lock() = Some(why.into());
     }
 
     pub(super) fn recovered(&self) {
-        *self.last_error.lock().unwrap_or_else(PoisonError::into_inner) = None;
+        *self.last_error.lock() = None;
     }
 
     pub(super) fn count_undecodable(&self) {

@@ -15,14 +15,15 @@ mod tests;
 mod watcher;
 
 use std::net::IpAddr;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use k8s_openapi::api::core::v1::Endpoints;
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 use kube::Api;
 use kube::api::ListParams;
+use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 
@@ -145,7 +146,7 @@ impl PeerDirectory {
             match self.slices().await {
                 Err(error) if matches!(error.code, Some(403 | 404)) => self.without_slices(&error),
                 Ok(listed) => {
-                    *self.slice_access() = SliceAccess::Allowed;
+                    *self.shared.slice_access.lock() = SliceAccess::Allowed;
                     return Ok(listed);
                 }
                 failed => return failed,
@@ -154,17 +155,13 @@ impl PeerDirectory {
         self.endpoints().await
     }
 
-    fn slice_access(&self) -> MutexGuard<'_, SliceAccess> {
-        self.shared.slice_access.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn may_list_slices(&self) -> bool {
-        !matches!(*self.slice_access(), SliceAccess::NoneUntil(until) if Instant::now() < until)
+        !matches!(*self.shared.slice_access.lock(), SliceAccess::NoneUntil(until) if Instant::now() < until)
     }
 
     fn without_slices(&self, error: &PeersError) {
         let now = Instant::now();
-        let mut access = self.slice_access();
+        let mut access = self.shared.slice_access.lock();
         let refused_since = match *access {
             SliceAccess::RefusedSince(since) => since,
             _ => now,

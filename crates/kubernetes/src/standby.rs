@@ -5,12 +5,13 @@
 //! only sent for a complete list.
 
 use std::collections::{HashMap, VecDeque};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
 use futures::StreamExt;
 use futures::stream::{self, BoxStream};
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::{Instant, interval, sleep, sleep_until};
 use tokio_util::sync::CancellationToken;
@@ -150,7 +151,7 @@ impl StandbyFeed {
     /// Counts the waiting pods, on any replica. Cheap: called for each metrics request.
     pub fn waiting_counts(&self) -> WaitingCounts {
         let mut counts = WaitingCounts::default();
-        for cached in self.shared.cache().pods.values() {
+        for cached in self.shared.cache.lock().pods.values() {
             match cached.state {
                 DeliveryState::Idle => {}
                 DeliveryState::Waiting(since) => {
@@ -204,10 +205,10 @@ impl StandbyWatch {
                     }
                 },
                 _ = sidecar_sweep.tick() => {
-                    let finished = self.shared.cache().finished_sidecars();
+                    let finished = self.shared.cache.lock().finished_sidecars();
                     finished.into_iter().for_each(|pod| self.shared.publish(&PodEvent::Removed(pod), self.max_pods));
                 }
-                Ok(()) = rules.changed() => self.shared.cache().evaluate(&rules.borrow_and_update()),
+                Ok(()) = rules.changed() => self.shared.cache.lock().evaluate(&rules.borrow_and_update()),
                 () = self.shared.relist.notified(), if due.is_none() => {
                     let now = Instant::now();
                     due = Some(last_relist.map_or(now, |last| now.max(last + LIST_PAUSE)));
@@ -223,15 +224,10 @@ impl StandbyWatch {
 }
 
 impl Shared {
-    fn cache(&self) -> MutexGuard<'_, PodCache> {
-        // After a panic, the next list corrects the cache.
-        self.cache.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Updates the cache and passes the event to all subscribers. Never blocks.
     fn publish(&self, event: &PodEvent, max_pods: usize) {
         let rules = self.rules.borrow().clone();
-        let mut cache = self.cache();
+        let mut cache = self.cache.lock();
         cache.apply(event, max_pods, &rules);
         for subscriber in cache.subscribers.values_mut().filter(|subscriber| !subscriber.needs_replay) {
             if subscriber.queue.len() >= MAX_QUEUED {
@@ -245,7 +241,7 @@ impl Shared {
     }
 
     fn next(&self, id: u64) -> NextEvents {
-        let cache = &mut *self.cache();
+        let cache = &mut *self.cache.lock();
         let Some(subscriber) = cache.subscribers.get_mut(&id) else { return NextEvents::None };
         if !subscriber.needs_replay {
             return subscriber.queue.pop_front().map_or(NextEvents::None, NextEvents::One);
@@ -354,7 +350,7 @@ impl Subscription {
         let notify = Arc::new(Notify::new());
         let subscriber = Subscriber { queue: VecDeque::new(), needs_replay: true, notify: Arc::clone(&notify) };
         let id = {
-            let mut cache = shared.cache();
+            let mut cache = shared.cache.lock();
             cache.subscriptions += 1;
             let id = cache.subscriptions;
             cache.subscribers.insert(id, subscriber);
@@ -379,7 +375,7 @@ impl Subscription {
 
 impl Drop for Subscription {
     fn drop(&mut self) {
-        self.shared.cache().subscribers.remove(&self.id);
+        self.shared.cache.lock().subscribers.remove(&self.id);
     }
 }
 

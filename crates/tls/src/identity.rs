@@ -7,8 +7,9 @@
 //! other.
 
 use std::io;
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::Arc;
 
+use parking_lot::RwLock;
 use rustls::client::Resumption;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 use rustls::server::danger::ClientCertVerifier;
@@ -141,7 +142,7 @@ impl ClusterIdentity {
     /// returns their number.
     pub fn replace(&self, other: &Self) -> usize {
         let new = other.state();
-        *self.current.write().unwrap_or_else(PoisonError::into_inner) = Arc::clone(&new);
+        *self.current.write() = Arc::clone(&new);
         self.connections.recheck(|chain, at| new.verifier.trusts(chain, at))
     }
 
@@ -184,7 +185,7 @@ impl ClusterIdentity {
     }
 
     fn state(&self) -> Arc<TlsState> {
-        Arc::clone(&self.current.read().unwrap_or_else(PoisonError::into_inner))
+        Arc::clone(&self.current.read())
     }
 
     fn build(

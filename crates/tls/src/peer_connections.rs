@@ -4,10 +4,11 @@
 
 use std::io;
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::task::{Context, Poll};
 
 use domain::format::Format;
+use parking_lot::Mutex;
 use rustls::pki_types::{CertificateDer, UnixTime};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
@@ -37,7 +38,7 @@ impl PeerConnections {
         let chain = chain.iter().map(|certificate| certificate.clone().into_owned()).collect();
         // The TLS library used the same clock.
         let peer = Arc::new(Peer { chain, checked_at: UnixTime::now(), rejected: CancellationToken::new() });
-        let mut peers = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut peers = self.0.lock();
         peers.retain(|peer| peer.strong_count() > 0);
         peers.push(Arc::downgrade(&peer));
         PeerStream { stream, format, rejected: Box::pin(peer.rejected.clone().cancelled_owned()), _peer: peer }
@@ -45,7 +46,7 @@ impl PeerConnections {
 
     /// Closes the connections whose peer is not `trusted`, and returns their number.
     pub(super) fn recheck(&self, trusted: impl Fn(&[CertificateDer<'_>], UnixTime) -> bool) -> usize {
-        let peers = self.0.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let peers = self.0.lock().clone();
         let rejected = peers.iter().filter_map(Weak::upgrade).filter(|peer| !trusted(&peer.chain, peer.checked_at));
         rejected.inspect(|peer| peer.rejected.cancel()).count()
     }

@@ -2,8 +2,9 @@
 
 use std::collections::HashMap;
 use std::net::IpAddr;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 
 /// The open connections, oldest first.
@@ -34,7 +35,7 @@ impl ConnectionLimit {
     /// Adds a connection from `from`. At the limit this evicts one connection, which may be the new one.
     pub fn enter(self: &Arc<Self>, from: IpAddr) -> Slot {
         let evict = Arc::<CancellationToken>::default();
-        let mut all = self.all.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut all = self.all.lock();
         all.push(Entry { from, evict: evict.clone() });
         if all.len() > self.most {
             let mut held: HashMap<IpAddr, usize> = HashMap::new();
@@ -58,7 +59,7 @@ impl Slot {
 
 impl Drop for Slot {
     fn drop(&mut self) {
-        let mut all = self.limit.all.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut all = self.limit.all.lock();
         all.retain(|entry| !Arc::ptr_eq(&entry.evict, &self.evict));
     }
 }

@@ -4,9 +4,9 @@
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
 use std::hash::Hash;
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 const LOG_EVERY: Duration = Duration::from_secs(60);
@@ -30,7 +30,7 @@ impl<K: Eq + Hash> LogLimit<K> {
     /// If a line about `cause` is due, returns how many were omitted since the last one.
     pub fn admit(&self, cause: impl Into<K>) -> Option<u64> {
         let (cause, now) = (cause.into(), Instant::now());
-        let mut logged = self.logged.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut logged = self.logged.lock();
         if logged.len() >= MAX_REMEMBERED && !logged.contains_key(&cause) {
             logged.clear();
         }
@@ -75,6 +75,6 @@ mod tests {
             assert_eq!(limit.admit(n.to_string()), Some(0));
             assert_eq!(limit.admit(n.to_string()), None);
         }
-        assert_eq!(limit.logged.lock().unwrap().len(), MAX_REMEMBERED);
+        assert_eq!(limit.logged.lock().len(), MAX_REMEMBERED);
     }
 }

@@ -3,9 +3,9 @@
 
 use std::collections::HashMap;
 use std::hash::Hash;
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 /// More roles than one controller serves in practice. An entry takes a few hundred bytes.
@@ -22,13 +22,13 @@ impl<K: Eq + Hash + Clone, V: Clone> ExpiringCache<K, V> {
     }
 
     pub(super) fn get(&self, key: &K) -> Option<V> {
-        let entries = self.entries.lock().unwrap_or_else(PoisonError::into_inner);
+        let entries = self.entries.lock();
         entries.get(key).filter(|(at, _)| at.elapsed() < self.max_age).map(|(_, value)| value.clone())
     }
 
     /// A full cache drops its expired entries, or else the oldest one.
     pub(super) fn insert(&self, key: K, value: V) {
-        let mut entries = self.entries.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut entries = self.entries.lock();
         if entries.len() >= MAX_ENTRIES && !entries.contains_key(&key) {
             entries.retain(|_, (at, _)| at.elapsed() < self.max_age);
             if entries.len() >= MAX_ENTRIES
@@ -41,7 +41,7 @@ impl<K: Eq + Hash + Clone, V: Clone> ExpiringCache<K, V> {
     }
 
     pub(super) fn remove(&self, key: &K) {
-        self.entries.lock().unwrap_or_else(PoisonError::into_inner).remove(key);
+        self.entries.lock().remove(key);
     }
 }
 
@@ -56,7 +56,7 @@ mod tests {
             tokio::time::advance(Duration::from_millis(1)).await;
             cache.insert(key, key);
         }
-        assert_eq!(cache.entries.lock().unwrap().len(), MAX_ENTRIES);
+        assert_eq!(cache.entries.lock().len(), MAX_ENTRIES);
         assert_eq!(cache.get(&0), None);
         assert_eq!(cache.get(&(3 * MAX_ENTRIES - 1)), Some(3 * MAX_ENTRIES - 1));
         tokio::time::advance(Duration::from_secs(10)).await;

@@ -1,9 +1,10 @@
 //! A scripted Vault for tests. It can break connections, and records the requests.
 
 use std::fmt::Write as _;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use rustls::ServerConfig;
 use secrecy::SecretString;
 use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, BufReader};
@@ -98,7 +99,7 @@ impl FakeVault {
     }
 
     pub(super) fn seen(&self) -> Vec<ReceivedRequest> {
-        self.seen.lock().unwrap().clone()
+        self.seen.lock().clone()
     }
 
     /// The requested paths, in order.
@@ -118,7 +119,7 @@ async fn serve_connection(
 ) {
     let mut stream = BufReader::new(stream);
     while let Some(request) = read_request(&mut stream).await {
-        seen.lock().unwrap().push(request.clone());
+        seen.lock().push(request.clone());
         let (status, headers, body) = match script(&request) {
             Reply::Body(status, body) => (status, Vec::new(), body),
             Reply::WithHeaders(status, headers, body) => (status, headers, body),
@@ -188,31 +189,31 @@ pub(super) struct RecordedMetrics {
 
 impl Meter for RecordedMetrics {
     fn renewal(&self, failed: bool) {
-        self.renewals.lock().unwrap().push(failed);
+        self.renewals.lock().push(failed);
     }
 
     fn token_granted(&self, ttl_seconds: u64, longest_seconds: u64) {
-        self.ttls.lock().unwrap().push(Some((ttl_seconds, longest_seconds)));
+        self.ttls.lock().push(Some((ttl_seconds, longest_seconds)));
     }
 
     fn token_gone(&self) {
-        self.ttls.lock().unwrap().push(None);
+        self.ttls.lock().push(None);
     }
 
     fn vault_state(&self, state: &State) {
-        self.states.lock().unwrap().push(state.clone());
+        self.states.lock().push(state.clone());
     }
 
     fn certificate(&self, failed: bool) {
-        self.certificates.lock().unwrap().push(failed);
+        self.certificates.lock().push(failed);
     }
 
     fn ca_changed(&self) {
-        *self.ca_changes.lock().unwrap() += 1;
+        *self.ca_changes.lock() += 1;
     }
 
     fn reloaded(&self, failed: bool) {
-        self.reloads.lock().unwrap().push(failed);
+        self.reloads.lock().push(failed);
     }
 
     fn trusts(&self, _: Option<&str>, _: Option<&str>) {}

@@ -1,10 +1,11 @@
 //! The state that all tasks share: the HTTP client, the current token, and whether Vault is usable. A token is removed
 //! as soon as it is known to be invalid. State changes are logged, at most once a minute for each cause.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Duration;
 
+use parking_lot::RwLock;
 use tokio::sync::{Mutex, Notify, watch};
 use tokio::time::Instant;
 
@@ -80,18 +81,18 @@ impl Session {
 
     /// Replaces the client. Init containers receive `ca_bundle`, which verifies the same Vault.
     pub(super) fn set_client(&self, client: Arc<Client>, ca_bundle: Option<String>) {
-        let mut address = self.address.write().unwrap_or_else(PoisonError::into_inner);
+        let mut address = self.address.write();
         *address = Arc::new(VaultAddress { ca_bundle, ..VaultAddress::clone(&address) });
         drop(address);
-        *self.client.write().unwrap_or_else(PoisonError::into_inner) = Some(client);
+        *self.client.write() = Some(client);
     }
 
     pub(super) fn address(&self) -> Arc<VaultAddress> {
-        Arc::clone(&self.address.read().unwrap_or_else(PoisonError::into_inner))
+        Arc::clone(&self.address.read())
     }
 
     pub(super) fn client(&self) -> Option<Arc<Client>> {
-        self.client.read().unwrap_or_else(PoisonError::into_inner).clone()
+        self.client.read().clone()
     }
 
     pub(super) fn ready(&self) -> Result<(Arc<Client>, Token), VaultError> {

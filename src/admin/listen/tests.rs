@@ -32,7 +32,7 @@ async fn unfinished_handshakes_time_out() {
     let (_silent, pipe) = duplex(PIPE_BYTES);
     let lasted = served_for(pipe, Options { tls: Some(config), observer: Some(observer.clone()) }).await;
     assert!((HANDSHAKE_TIMEOUT..2 * HANDSHAKE_TIMEOUT).contains(&lasted), "{lasted:?}");
-    assert_eq!(*observer.0.lock().unwrap(), ["handshake_timeout"]);
+    assert_eq!(*observer.0.lock(), ["handshake_timeout"]);
 }
 
 // A scraper whose CA was removed must authenticate again.

@@ -3,11 +3,11 @@
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, UdpSocket};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use async_trait::async_trait;
 use futures::future::join_all;
+use parking_lot::Mutex;
 use tokio::net::lookup_host;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
@@ -42,10 +42,6 @@ impl StaticPeers {
         Self { peers, last: Mutex::new(Last { places, announced: Vec::new() }), changes: watch::Sender::new(0) }
     }
 
-    fn last(&self) -> MutexGuard<'_, Last> {
-        self.last.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Finds this replica in the list. Names of stopped replicas may not resolve. They delay the start only if one of
     /// them could be this replica.
     pub(in crate::app) async fn own(&self) -> Result<(PodUid, IpAddr), String> {
@@ -73,7 +69,7 @@ impl StaticPeers {
                 Err(why) => unknown.push(why),
             }
         }
-        self.last().places.extend(listed.iter().map(|peer| (peer.uid.clone(), peer.clone())));
+        self.last.lock().places.extend(listed.iter().map(|peer| (peer.uid.clone(), peer.clone())));
         (listed, unknown)
     }
 }
@@ -122,7 +118,7 @@ impl Directory for StaticPeers {
     /// not keep the others from forming a cluster.
     async fn listed(&self) -> Result<Vec<Listed>, String> {
         let (_, unknown) = self.resolve().await;
-        let mut last = self.last();
+        let mut last = self.last.lock();
         if !unknown.is_empty() && unknown != last.announced {
             tracing::warn!("some of raft.peers cannot be resolved and count as unreachable: {}", unknown.join("; "));
         }
@@ -178,7 +174,7 @@ mod tests {
         assert_eq!(directory.pods(&seen).await, BTreeMap::new(), "nothing shows that it is absent");
         // If the resolver fails, the last address is used.
         let known = Listed { address: HERE, ..listed(&peer(name), NO_ADDRESS) };
-        directory.last().places.insert(known.uid.clone(), known);
+        directory.last.lock().places.insert(known.uid.clone(), known);
         assert_eq!(address(&directory.listed().await.unwrap()), Some(HERE));
     }
 

@@ -1,7 +1,7 @@
 //! Creates pods one after another, each with a simulated init container that waits for a push.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Result;
@@ -9,6 +9,7 @@ use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use k8s_openapi::api::core::v1::Pod;
 use kube::{Api, Client};
+use parking_lot::Mutex;
 use testbed::fake_pods::{self, FakePod, simulated_ip};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
@@ -58,22 +59,22 @@ pub(crate) struct Served {
 impl Served {
     /// The latest start among the init containers that got a push.
     pub(crate) fn latest_start(&self) -> Option<Instant> {
-        *self.latest_start.lock().unwrap_or_else(PoisonError::into_inner)
+        *self.latest_start.lock()
     }
 
     fn pushed_to(&self, start: Instant) {
-        let mut latest = self.latest_start.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut latest = self.latest_start.lock();
         *latest = (*latest).max(Some(start));
     }
 
     /// Pods that are not finished, and what each waits for.
     pub(crate) fn waiting(&self) -> String {
-        let waiting = self.waiting.lock().unwrap_or_else(PoisonError::into_inner);
+        let waiting = self.waiting.lock();
         waiting.iter().map(|(pod, step)| format!("{pod}: {step}\n")).collect()
     }
 
     fn step(&self, pod: &str, step: &str) {
-        self.waiting.lock().unwrap_or_else(PoisonError::into_inner).insert(pod.to_owned(), step.to_owned());
+        self.waiting.lock().insert(pod.to_owned(), step.to_owned());
     }
 
     /// Retries, because the control plane crashes now and then.
@@ -178,7 +179,7 @@ impl Pods {
         served.patiently(&name, "to exit", exit).await;
         served.patiently(&name, "its application", || fake_pods::set_running(&self.client, &pod, ip, &id)).await;
         served.patiently(&name, "to be deleted", || fake_pods::delete(&self.client, &pod)).await;
-        served.waiting.lock().unwrap_or_else(PoisonError::into_inner).remove(&name);
+        served.waiting.lock().remove(&name);
         Ok(Instance { kind, name, uid, pushes: receiver.pushes() })
     }
 }

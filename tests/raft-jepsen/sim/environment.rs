@@ -6,10 +6,11 @@
 use std::any::Any;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use domain::binding::{Binding, Bindings, Pattern, RolePattern, Rules};
 use domain::ids::RoleName;
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{oneshot, watch};
 
 use super::api::Api;
@@ -84,7 +85,7 @@ impl Shared {
 
     /// Locks the state. Must not be held across an `await`.
     pub(crate) fn lock(&self) -> MutexGuard<'_, Environment> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

@@ -2,7 +2,7 @@
 //! clock continues (SIGSTOP), and killed between any two steps of its tasks (SIGKILL or power loss).
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -16,6 +16,7 @@ use delivery::ports::Leadership;
 use domain::ids::{BootId, NodeId, PodUid, Timestamp};
 use domain::limits::Limits;
 use domain::peers::{Listed, PodState};
+use parking_lot::Mutex;
 use tokio::runtime::{Builder, RngSeed, Runtime};
 use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, sleep_until, timeout};
@@ -102,7 +103,7 @@ impl Directory for ServiceDirectory {
 
 fn random(rng: Rng) -> RandomSource {
     let rng = Mutex::new(rng);
-    RandomSource::from_fn(move || rng.lock().unwrap_or_else(PoisonError::into_inner).next_u64())
+    RandomSource::from_fn(move || rng.lock().next_u64())
 }
 
 impl Process {

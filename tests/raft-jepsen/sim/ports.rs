@@ -2,7 +2,7 @@
 //! each named point, and record every step.
 
 use std::net::IpAddr;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
 
@@ -21,6 +21,7 @@ use domain::problem::Problem;
 use domain::proof::Proof;
 use futures::StreamExt;
 use futures::stream::{self, BoxStream};
+use parking_lot::Mutex;
 use secrecy::{ExposeSecret, SecretString};
 use tokio::sync::Notify;
 use tokio::time::timeout;
@@ -77,7 +78,7 @@ pub(crate) fn ports(controller: &Controller, by: Proposer, rng: Rng) -> Ports {
         announcer: port.clone(),
         meter: port.clone(),
         clock: port,
-        random: RandomSource::from_fn(move || rng.lock().unwrap_or_else(PoisonError::into_inner).next_u64()),
+        random: RandomSource::from_fn(move || rng.lock().next_u64()),
     }
 }
 

@@ -1,9 +1,10 @@
 //! Servers that the cases of a test suite share. They start with the first case and stop after the last one.
 
-use std::sync::{OnceLock, PoisonError, RwLock};
+use std::sync::OnceLock;
 
 use anyhow::{Result, anyhow};
 use futures::future::LocalBoxFuture;
+use parking_lot::RwLock;
 use tokio::runtime::Runtime;
 
 use crate::Testbed;
@@ -26,12 +27,11 @@ impl<W> Shared<W> {
     pub fn run<'a>(&'a self, case: impl FnOnce(&'a W) -> LocalBoxFuture<'a, Result<()>>, alone: bool) -> Result<()> {
         let started = self.started.get_or_init(|| self.begin().map_err(|error| format!("{error:#}")));
         let (runtime, world) = started.as_ref().map_err(|error| anyhow!("the servers did not start: {error}"))?;
-        // A failed case does not damage the servers, so poisoning is ignored.
         let (_beside, _sole);
         if alone {
-            _sole = self.disturbance.write().unwrap_or_else(PoisonError::into_inner);
+            _sole = self.disturbance.write();
         } else {
-            _beside = self.disturbance.read().unwrap_or_else(PoisonError::into_inner);
+            _beside = self.disturbance.read();
         }
         runtime.block_on(case(world))
     }

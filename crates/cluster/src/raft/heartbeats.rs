@@ -4,7 +4,6 @@
 //! cost the leader its lease. An early answer must promise nothing that is not durable.
 
 use std::future::pending;
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use openraft::Raft;
@@ -12,6 +11,7 @@ use openraft::error::RaftError;
 use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse};
 use openraft::type_config::TypeConfigExt;
 use openraft::type_config::alias::InstantOf;
+use parking_lot::Mutex;
 use tokio::time::sleep;
 
 use super::state_machine::Machine;
@@ -51,12 +51,12 @@ impl Acknowledged {
     }
 
     fn covers(&self, vote: Vote, last: Option<LogId>) -> bool {
-        let acknowledged = *self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let acknowledged = *self.0.lock();
         acknowledged.is_some_and(|(of, synced)| of == vote && last <= synced)
     }
 
     fn record(&self, vote: Vote, last: Option<LogId>) {
-        let mut acknowledged = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut acknowledged = self.0.lock();
         let synced = acknowledged.filter(|(of, _)| *of == vote).and_then(|(_, synced)| synced);
         *acknowledged = Some((vote, synced.max(last)));
     }

@@ -3,11 +3,12 @@
 //! Only the leader proposes claims and `Issued` commands. An outcome is a fact, so a follower forwards it to the
 //! leader. A command counts as committed only once it is applied on this node.
 
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
 use openraft::ReadPolicy;
+use parking_lot::RwLock;
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
@@ -41,11 +42,11 @@ impl RaftLedger {
     }
 
     pub(super) fn set(&self, running: Option<Arc<Running>>) {
-        *self.running.write().unwrap_or_else(PoisonError::into_inner) = running;
+        *self.running.write() = running;
     }
 
     pub(super) fn running(&self) -> Option<Arc<Running>> {
-        self.running.read().unwrap_or_else(PoisonError::into_inner).clone()
+        self.running.read().clone()
     }
 }
 

@@ -6,13 +6,13 @@
 
 use std::convert::Infallible;
 use std::mem;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use openraft::Raft;
 use openraft::errors::ClientWriteError;
+use parking_lot::Mutex;
 use tokio::sync::{Notify, oneshot};
 use tokio::time::{Instant, timeout};
 
@@ -57,7 +57,7 @@ impl Proposals {
     /// Has `command` committed. Returns the reply once the command is applied on this node.
     pub(super) async fn propose(&self, command: Command) -> Answer {
         let (answer, answered) = oneshot::channel();
-        match self.waiting().as_mut() {
+        match self.waiting.lock().as_mut() {
             Some(waiting) => waiting.push(Proposal { command, answer }),
             None => return Err(STOPPED.into()),
         }
@@ -83,7 +83,7 @@ impl Proposals {
     }
 
     async fn wait_for_full_group(&self) {
-        while self.waiting().as_ref().is_some_and(|waiting| waiting.len() < FULL_GROUP) {
+        while self.waiting.lock().as_ref().is_some_and(|waiting| waiting.len() < FULL_GROUP) {
             self.wake.notified().await;
         }
     }
@@ -91,7 +91,7 @@ impl Proposals {
     /// Waits for at least one proposal whose caller still waits.
     async fn next_group(&self) -> Vec<Proposal> {
         loop {
-            let mut group = self.waiting().as_mut().map(mem::take).unwrap_or_default();
+            let mut group = self.waiting.lock().as_mut().map(mem::take).unwrap_or_default();
             group.retain(|proposal| !proposal.answer.is_closed());
             if !group.is_empty() {
                 return group;
@@ -102,11 +102,7 @@ impl Proposals {
 
     /// Rejects all waiting and later proposals.
     pub(super) fn close(&self) {
-        *self.waiting() = None;
-    }
-
-    fn waiting(&self) -> MutexGuard<'_, Option<Vec<Proposal>>> {
-        self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
+        *self.waiting.lock() = None;
     }
 }
 

@@ -3,7 +3,7 @@
 //! [`domain::membership`] decides. No member is removed if the list of peers could not be read.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use openraft::async_runtime::WatchReceiver;
@@ -115,7 +115,7 @@ impl View {
     fn of(running: &Running) -> Self {
         let format = running.format();
         let mut shown: Vec<_> = {
-            let mut all = running.presented.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut all = running.presented.lock();
             all.retain(|_, presented| presented.at.elapsed() < PRESENTED_FOR);
             // An older version may have presented itself just before an upgrade.
             all.retain(|_, presented| presented.format.is_none_or(|newest| newest >= format));

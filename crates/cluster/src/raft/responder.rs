@@ -3,12 +3,13 @@
 //! A Raft message for another cluster, epoch or node never reaches openraft, and neither does any message before this
 //! node is in a cluster: an openraft node without a cluster votes for every candidate.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
 use openraft::async_runtime::WatchReceiver as _;
 use openraft::raft::{SnapshotResponse, VoteRequest, VoteResponse};
+use parking_lot::Mutex;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
@@ -57,21 +58,17 @@ impl Responder {
 
     /// Starts over as `me`.
     pub(super) fn reset(&self, me: LocalNode, standing: NodeState) {
-        *self.lock() = (me.node, Bootstrap::new(me, standing, None));
+        *self.state.lock() = (me.node, Bootstrap::new(me, standing, None));
     }
 
     /// Updates this node's standing, then calls `f` with it.
     pub(super) fn with<R>(&self, f: impl FnOnce(&mut Bootstrap) -> R) -> R {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         if let Some(running) = self.ledger.running() {
             let (standing, log) = running.standing();
             state.1.set_node_state(standing, log);
         }
         f(&mut state.1)
-    }
-
-    fn lock(&self) -> MutexGuard<'_, (NodeId, Bootstrap)> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// The running node, if `address` names it; otherwise this node's identity.
@@ -83,7 +80,7 @@ impl Responder {
                 Err(Misdirected { node, cluster: Some((cluster, epoch)) })
             }
             None => {
-                let (node, bootstrap) = &*self.lock();
+                let (node, bootstrap) = &*self.state.lock();
                 Err(Misdirected { node: *node, cluster: bootstrap.node_state().cluster() })
             }
         }
@@ -242,7 +239,7 @@ impl Running {
     pub(super) fn add_presented(&self, node: NodeId, member: Member, format: Format) {
         // Update the address at once: the majority that commits it may need this node.
         self.links.addresses.set_current(node, member.address);
-        let mut presented = self.presented.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut presented = self.presented.lock();
         if presented.len() >= MAX_PRESENTED && !presented.contains_key(&node) {
             let oldest = presented.iter().min_by_key(|(_, presented)| presented.at).map(|(node, _)| *node);
             oldest.map(|node| presented.remove(&node));
@@ -255,7 +252,7 @@ impl Running {
     /// Records what `node` is about to do. Returns its previous intent, or `None` for an unknown node.
     pub(super) fn note_intent(&self, node: NodeId, intent: Intent) -> Option<Intent> {
         let member = self.metrics().membership_config.membership().get_node(&node).cloned();
-        let mut presented = self.presented.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut presented = self.presented.lock();
         let at = Instant::now();
         if let Some(member) = member {
             presented.entry(node).or_insert(RunningNode { member, at, intent: Intent::Stays, format: None });

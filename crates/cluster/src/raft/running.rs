@@ -4,13 +4,14 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::convert::Infallible;
 use std::io;
 use std::net::IpAddr;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use openraft::async_runtime::{Instant as _, WatchReceiver};
 use openraft::storage::RaftLogStorage;
 use openraft::{Config, Raft, ServerState, SnapshotPolicy};
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -220,7 +221,7 @@ impl Running {
 
     /// Records that `source` sent a message that only a leader sends.
     pub(super) fn note_leader_contact(&self, source: NodeId) {
-        *self.leader_contact.lock().unwrap_or_else(PoisonError::into_inner) = Some((source, Instant::now()));
+        *self.leader_contact.lock() = Some((source, Instant::now()));
     }
 
     /// When the leader that openraft names last sent a message.
@@ -231,7 +232,7 @@ impl Running {
 
     /// When `leader` last sent a message, if no other leader has since.
     fn last_contact_with(&self, leader: NodeId) -> Option<Instant> {
-        let contact = *self.leader_contact.lock().unwrap_or_else(PoisonError::into_inner);
+        let contact = *self.leader_contact.lock();
         contact.filter(|(node, _)| *node == leader).map(|(_, at)| at)
     }
 
@@ -323,7 +324,7 @@ impl Running {
 
     /// How long this node has led in `term`. Counted from the first call, which the reconciliation makes at once.
     fn leading_for(&self, term: u64) -> Duration {
-        let mut since = self.leads_since.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut since = self.leads_since.lock();
         let (_, began) = since.filter(|(then, _)| *then == term).unwrap_or_else(|| (term, Instant::now()));
         *since = Some((term, began));
         began.elapsed()
@@ -350,7 +351,7 @@ impl Running {
 
     /// The nodes that have this intent, or a later one in the order of [`Intent`].
     pub(super) fn nodes_with_intent(&self, intent: Intent) -> BTreeSet<NodeId> {
-        let presented = self.presented.lock().unwrap_or_else(PoisonError::into_inner);
+        let presented = self.presented.lock();
         presented.iter().filter(|(_, presented)| presented.intent >= intent).map(|(node, _)| *node).collect()
     }
 

@@ -4,11 +4,12 @@
 //! only on the log, so all replicas have the same ledger.
 
 use std::io;
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::Arc;
 
 use futures::{Stream, TryStreamExt};
 use openraft::storage::{EntryResponder, RaftStateMachine};
 use openraft::{EntryPayload, OptionalSend};
+use parking_lot::RwLock;
 
 use super::snapshot::{self, Builder, SnapshotStore};
 use super::types::{LogId, Snapshot, SnapshotMeta, StoredMembership, TypeConfig, term_of};
@@ -30,12 +31,11 @@ pub(super) struct SharedLedger(Arc<RwLock<Applied>>);
 impl SharedLedger {
     /// `read` must be short: it blocks the application of entries.
     pub(super) fn read<R>(&self, read: impl FnOnce(&Applied) -> R) -> R {
-        // A panic in a writer stops the node, so data from a poisoned lock decides nothing.
-        read(&self.0.read().unwrap_or_else(PoisonError::into_inner))
+        read(&self.0.read())
     }
 
     fn write<R>(&self, write: impl FnOnce(&mut Applied) -> R) -> R {
-        write(&mut self.0.write().unwrap_or_else(PoisonError::into_inner))
+        write(&mut self.0.write())
     }
 }
 

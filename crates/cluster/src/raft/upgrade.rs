@@ -1,7 +1,6 @@
 //! The leader raises the cluster's format. Replicas tell it their newest one when they present themselves, and
 //! [`domain::format`] decides.
 
-use std::sync::PoisonError;
 use std::time::Duration;
 
 use tokio::time::{Instant, timeout};
@@ -43,7 +42,7 @@ impl Upgrade {
 /// The newest format of each member. `None` for one that is silent or stopping.
 fn formats(running: &Running) -> Vec<Option<Format>> {
     let (members, progress) = (running.configuration().members, running.progress());
-    let presented = running.presented.lock().unwrap_or_else(PoisonError::into_inner);
+    let presented = running.presented.lock();
     let is_up = |node: &NodeId, shown: &RunningNode| match *node == running.identity.node {
         true => !running.stops.is_cancelled(),
         false => {

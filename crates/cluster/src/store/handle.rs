@@ -3,8 +3,9 @@
 //! A store either has its own threads, or runs inline for simulations, which threads would make non-deterministic.
 
 use std::ops::Range;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
 
 use super::engine::{Batch, Engine, Family, Record};
@@ -84,7 +85,7 @@ impl Store {
             }
             return written;
         };
-        let queue = lock(threads).as_ref().map(|(queue, _)| queue.clone());
+        let queue = threads.lock().as_ref().map(|(queue, _)| queue.clone());
         let (readable, answer) = oneshot::channel();
         let unsent = match queue {
             Some(queue) => queue.send(Job { batch, readable, durable }).await.err().map(|unsent| unsent.0.durable),
@@ -124,7 +125,7 @@ impl Store {
         match &self.0.mode {
             Mode::Inline => self.0.core.close(),
             Mode::Threads(threads) => {
-                let threads = lock(threads).take();
+                let threads = threads.lock().take();
                 if let Some((queue, threads)) = threads {
                     drop(queue);
                     self.0.core.closed().await;
@@ -141,14 +142,10 @@ impl Store {
 impl Drop for Inner {
     fn drop(&mut self) {
         let Mode::Threads(threads) = &self.mode else { return };
-        let threads = lock(threads).take();
+        let threads = threads.lock().take();
         if let Some((queue, threads)) = threads {
             drop(queue);
             threads.join();
         }
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> std::sync::MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

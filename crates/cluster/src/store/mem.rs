@@ -5,7 +5,9 @@
 
 use std::collections::BTreeMap;
 use std::ops::Range;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
+
+use parking_lot::{Mutex, MutexGuard};
 
 use super::engine::{Batch, Change, Engine, EngineError, Family, Record};
 
@@ -53,7 +55,7 @@ impl MemEngine {
     /// Simulates a power failure during writeback: of `n` unsynced writes the first `next_u64 % (n + 1)` survive.
     /// Returns how many.
     pub fn crash_torn(&self, next_u64: u64) -> usize {
-        let mut guard = self.lock();
+        let mut guard = self.disk.lock();
         let disk = &mut *guard;
         let unsynced = std::mem::take(&mut disk.unsynced);
         let kept = usize::try_from(next_u64 % (unsynced.len() as u64 + 1)).unwrap_or(0);
@@ -68,43 +70,43 @@ impl MemEngine {
     /// The handle of a process that starts now. Without a crash all writes are still there, as after a killed process.
     #[must_use]
     pub fn reopen(&self) -> Self {
-        Self { disk: Arc::clone(&self.disk), boot: self.lock().boots }
+        Self { disk: Arc::clone(&self.disk), boot: self.disk.lock().boots }
     }
 
     /// A disk with a copy of all durable data, as from a backup.
     #[must_use]
     pub fn copy(&self) -> Self {
-        let durable = self.lock().durable.clone();
+        let durable = self.disk.lock().durable.clone();
         let disk = Disk { readable: durable.clone(), durable, ..Disk::default() };
         Self { disk: Arc::new(Mutex::new(disk)), boot: 0 }
     }
 
     /// Makes the next write fail without an effect.
     pub fn fail_next_write(&self) {
-        self.lock().fail_write = true;
+        self.disk.lock().fail_write = true;
     }
 
     /// Makes the next sync fail without an effect.
     pub fn fail_next_sync(&self) {
-        self.lock().fail_sync = true;
+        self.disk.lock().fail_sync = true;
     }
 
     pub fn writes(&self) -> u64 {
-        self.lock().writes
+        self.disk.lock().writes
     }
 
     pub fn syncs(&self) -> u64 {
-        self.lock().syncs
+        self.disk.lock().syncs
     }
 
     /// The number of batches that a crash would drop.
     pub fn unsynced(&self) -> usize {
-        self.lock().unsynced.len()
+        self.disk.lock().unsynced.len()
     }
 
     /// Changes the bytes of a record in both images. Returns whether the record exists.
     pub fn damage(&self, family: Family, key: &[u8], with: impl Fn(&mut Vec<u8>)) -> bool {
-        let mut guard = self.lock();
+        let mut guard = self.disk.lock();
         let disk = &mut *guard;
         let mut found = false;
         for image in [&mut disk.readable, &mut disk.durable] {
@@ -116,14 +118,9 @@ impl MemEngine {
         found
     }
 
-    fn lock(&self) -> MutexGuard<'_, Disk> {
-        // Each change is complete before a test can panic, so a poisoned lock still holds consistent data.
-        self.disk.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// The disk, if this handle's process has not crashed.
     fn running(&self, operation: &'static str) -> Result<MutexGuard<'_, Disk>, EngineError> {
-        let disk = self.lock();
+        let disk = self.disk.lock();
         if disk.boots == self.boot { Ok(disk) } else { Err(failure(operation, MemFailure::Crashed)) }
     }
 }

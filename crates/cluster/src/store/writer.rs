@@ -6,11 +6,12 @@
 //! Nothing is written after the first failure: the state on disk is unknown then, and a later sync may succeed although
 //! data was lost.
 
+use std::sync::Arc;
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
-use std::sync::{Arc, PoisonError, RwLock};
 use std::thread::{Builder, JoinHandle};
 use std::time::Instant;
 
+use parking_lot::RwLock;
 use tokio::sync::{mpsc, oneshot, watch};
 
 use super::engine::{Batch, Engine, EngineError};
@@ -82,7 +83,7 @@ impl Core {
         if let Some(cause) = &*self.failure.borrow() {
             return Err(StoreError::Poisoned(Arc::clone(cause)));
         }
-        let engine = self.engine.read().unwrap_or_else(PoisonError::into_inner);
+        let engine = self.engine.read();
         engine.as_deref().map(work).ok_or(StoreError::Closed)
     }
 
@@ -115,7 +116,7 @@ impl Core {
 
     /// Drops the engine once no reader uses it.
     pub(super) fn close(&self) {
-        drop(self.engine.write().unwrap_or_else(PoisonError::into_inner).take());
+        drop(self.engine.write().take());
         self.closed.send_replace(true);
     }
 

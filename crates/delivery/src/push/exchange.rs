@@ -1,7 +1,7 @@
 //! The requests on a connection to a pod: its proof, and one push. Answers are read within limits.
 
 use std::net::{IpAddr, SocketAddr};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -13,6 +13,7 @@ use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::{Buf, Bytes};
 use hyper::client::conn::http1::{self, SendRequest};
 use hyper::rt::{Read, Write};
+use parking_lot::Mutex;
 use secrecy::ExposeSecret;
 use tokio::time::timeout;
 use wire::answer::{TOKEN_REFUSED, TokenFault, parse_remedy};
@@ -36,7 +37,7 @@ pub(super) struct CaBundle(Mutex<Option<(Arc<VaultAddress>, Bytes)>>);
 
 impl CaBundle {
     pub(super) fn encoded(&self, vault: &Arc<VaultAddress>) -> Bytes {
-        let mut last = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut last = self.0.lock();
         if let Some((known, cas)) = &*last
             && Arc::ptr_eq(known, vault)
         {

@@ -16,7 +16,7 @@ struct Script {
 #[async_trait]
 impl PodFeed for Script {
     fn events(&self) -> BoxStream<'static, PodEvent> {
-        let Some(events) = self.streams.lock().unwrap().pop_front() else { return stream::pending().boxed() };
+        let Some(events) = self.streams.lock().pop_front() else { return stream::pending().boxed() };
         stream::unfold(events, |mut events| async move { events.recv().await.map(|event| (event, events)) }).boxed()
     }
 
@@ -107,9 +107,9 @@ async fn each_leadership_gets_a_full_replay() {
     for _ in 0..3 {
         let mut events = standby.feed.events();
         assert_eq!(hear(&mut events).await, ["restarted", "seen a", "synced"]);
-        assert_eq!(standby.feed.shared.cache().subscribers.len(), 1);
+        assert_eq!(standby.feed.shared.cache.lock().subscribers.len(), 1);
     }
-    assert!(standby.feed.shared.cache().subscribers.is_empty(), "ended subscriptions are removed");
+    assert!(standby.feed.shared.cache.lock().subscribers.is_empty(), "ended subscriptions are removed");
 }
 
 #[tokio::test(start_paused = true)]
@@ -167,8 +167,8 @@ async fn only_starting_pods_are_cached() {
     assert_eq!(hear(&mut events).await, ["restarted", "seen a", "seen here", "synced"]);
     standby.says([PodEvent::Applied(Pod { deleting: true, ..stranger("here") }.into())]).await;
     standby.says([PodEvent::Removed(pod("a").into())]).await;
-    assert!(standby.feed.shared.cache().pods.is_empty());
-    assert_eq!(standby.feed.shared.cache().unannotated, 0);
+    assert!(standby.feed.shared.cache.lock().pods.is_empty());
+    assert_eq!(standby.feed.shared.cache.lock().unannotated, 0);
 }
 
 #[tokio::test(start_paused = true)]
@@ -185,7 +185,7 @@ async fn a_running_sidecar_is_removed_after_a_while() {
     assert_eq!(hear(&mut events).await, ["seen beside"]);
     sleep(SIDECAR_WAITS + SIDECAR_SWEEP_INTERVAL).await;
     assert_eq!(hear(&mut events).await, ["left beside"]);
-    assert_eq!(standby.feed.shared.cache().pods.len(), 1);
+    assert_eq!(standby.feed.shared.cache.lock().pods.len(), 1);
 }
 
 #[tokio::test(start_paused = true)]
@@ -193,7 +193,7 @@ async fn pods_that_did_not_fit_are_listed_again() {
     let standby = Standby::start(2);
     standby.lists(&["a", "b", "c", "d"]).await;
     standby.says((0..9).map(|n| PodEvent::Applied(stranger(&format!("other-{n}")).into()))).await;
-    assert_eq!(standby.feed.shared.cache().pods.len(), 4, "other pods crowd out no annotated pod");
+    assert_eq!(standby.feed.shared.cache.lock().pods.len(), 4, "other pods crowd out no annotated pod");
     let mut events = standby.feed.events();
     let heard = hear(&mut events).await;
     assert!(!heard.contains(&"synced".to_owned()), "{heard:?}");
@@ -277,5 +277,5 @@ async fn health_does_not_depend_on_a_leader() {
     tokio::spawn(watch.run(CancellationToken::new()));
     sleep(Duration::from_secs(1)).await;
     assert!(feed.health().fresh());
-    assert_eq!(feed.shared.cache().pods.len(), 1);
+    assert_eq!(feed.shared.cache.lock().pods.len(), 1);
 }

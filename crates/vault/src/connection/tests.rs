@@ -1,8 +1,7 @@
 //! Changes of the TLS settings while the controller runs. The tests call the steps of [`Connector::run`] without its
 //! waits.
 
-use std::sync::Mutex;
-
+use parking_lot::Mutex;
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair};
 use rustls::ServerConfig;
 use rustls::pki_types::PrivateKeyDer;
@@ -53,7 +52,7 @@ async fn vault(shows: &Ca, named: &Arc<Mutex<String>>) -> FakeVault {
 /// The same, but with `clients` it requires a client certificate from that CA.
 async fn strict_vault(shows: &Ca, named: &Arc<Mutex<String>>, clients: Option<&Ca>) -> FakeVault {
     let named = Arc::clone(named);
-    FakeVault::serve(Some(served_by(shows, clients)), move |seen| match (seen.path.as_str(), &*named.lock().unwrap()) {
+    FakeVault::serve(Some(served_by(shows, clients)), move |seen| match (seen.path.as_str(), &*named.lock()) {
         ("/v1/pki/ca/pem", pem) if !pem.is_empty() => Reply::new(200, pem),
         // A sealed Vault has a valid certificate, too.
         _ => Reply::new(503, r#"{"errors":["Vault is sealed"]}"#),
@@ -160,7 +159,7 @@ impl Rig {
 
     /// Whether each reload failed.
     fn reloads(&self) -> Vec<bool> {
-        self.metrics.reloads.lock().unwrap().clone()
+        self.metrics.reloads.lock().clone()
     }
 
     /// The number of CAs that init containers receive.
@@ -183,15 +182,15 @@ async fn both_roots_are_trusted_during_a_rotation() {
     let rig = Rig::new(&relay.url, pki(Vec::new()));
     rig.connect().await;
     assert!(matches!(rig.reload().await, Reload::Unchanged));
-    *named.lock().unwrap() = new.pem();
+    *named.lock() = new.pem();
     assert!(matches!(rig.reload().await, Reload::BothTrusted));
-    assert_eq!((rig.trusted_cas(), *rig.metrics.ca_changes.lock().unwrap()), (2, 1));
+    assert_eq!((rig.trusted_cas(), *rig.metrics.ca_changes.lock()), (2, 1));
     assert!(matches!(rig.reload().await, Reload::BothTrusted), "it is still needed");
     relay.now(&after);
     assert!(matches!(rig.reload_during_overlap().await, Reload::Unchanged), "another node may show the old one");
     assert_eq!(rig.trusted_cas(), 2);
     assert!(matches!(rig.reload().await, Reload::Replaced));
-    assert_eq!((rig.trusted_cas(), *rig.metrics.ca_changes.lock().unwrap()), (1, 2));
+    assert_eq!((rig.trusted_cas(), *rig.metrics.ca_changes.lock()), (1, 2));
     assert!(matches!(rig.reload().await, Reload::Unchanged));
 }
 
@@ -207,7 +206,7 @@ async fn unverified_cas_are_trusted_only_at_startup() {
     relay.now(&impostor);
     assert!(matches!(rig.reload().await, Reload::NoResponse));
     assert_eq!(rig.session.address().ca_bundle.as_deref(), Some(&*vault_ca.pem()));
-    assert_eq!(*rig.metrics.ca_changes.lock().unwrap(), 0);
+    assert_eq!(*rig.metrics.ca_changes.lock(), 0);
 }
 
 #[tokio::test]
@@ -218,10 +217,10 @@ async fn changed_ca_that_is_not_pinned_is_rejected() {
     let pin = Fingerprint::parse(&ca::fingerprints(&old.pem())).unwrap();
     let rig = Rig::new(&fake.url, pki(vec![pin]));
     rig.connect().await;
-    *named.lock().unwrap() = new.pem();
+    *named.lock() = new.pem();
     let Reload::Rejected(cause) = rig.reload().await else { panic!("it was taken") };
     assert!(cause.contains("vault.tls.caFingerprint"), "{cause}");
-    assert_eq!((rig.trusted_cas(), *rig.metrics.ca_changes.lock().unwrap()), (1, 0));
+    assert_eq!((rig.trusted_cas(), *rig.metrics.ca_changes.lock()), (1, 0));
 }
 
 // A man in the middle at startup may add to the genuine response.
@@ -297,10 +296,10 @@ async fn new_client_certificate_waits_for_a_sealed_vault() {
     rig.with(async |connector| {
         let mut state = ReloadState::new(connector.watched());
         rig.renew(&ca);
-        named.lock().unwrap().clear();
+        named.lock().clear();
         connector.reload_if_due(&mut state).await;
         assert!(rig.reloads().is_empty(), "a sealed Vault is no failure of the files");
-        *named.lock().unwrap() = ca.pem();
+        *named.lock() = ca.pem();
         connector.reload_if_due(&mut state).await;
         assert_eq!(rig.reloads(), [false]);
         connector.reload_if_due(&mut state).await;
@@ -333,7 +332,7 @@ async fn client_certificate_is_renewed_during_a_rotation() {
     let fake = vault(&old, &named).await;
     let rig = Rig::new(&fake.url, pki(Vec::new())).showing(&old);
     rig.connect().await;
-    *named.lock().unwrap() = new.pem();
+    *named.lock() = new.pem();
     assert!(matches!(rig.reload().await, Reload::BothTrusted));
     let used = rig.session.client().unwrap();
     assert!(matches!(rig.reload().await, Reload::BothTrusted));
@@ -352,7 +351,7 @@ async fn client_certificate_is_renewed_during_the_overlap() {
     let relay = Relay::to(&before).await;
     let rig = Rig::new(&relay.url, pki(Vec::new())).showing(&old);
     rig.connect().await;
-    *named.lock().unwrap() = new.pem();
+    *named.lock() = new.pem();
     assert!(matches!(rig.reload().await, Reload::BothTrusted));
     relay.now(&after);
     assert!(matches!(rig.reload_during_overlap().await, Reload::Unchanged));
@@ -375,7 +374,7 @@ async fn failure_ends_when_the_old_ca_returns() {
     rig.with(async |connector| {
         let mut state = ReloadState::new(connector.watched());
         for (names, reloads) in [(&new, &[true][..]), (&new, &[true]), (&old, &[true, false])] {
-            *named.lock().unwrap() = names.pem();
+            *named.lock() = names.pem();
             state.polled -= MOUNT_POLL_INTERVAL;
             connector.reload_if_due(&mut state).await;
             assert_eq!(rig.reloads(), reloads);

@@ -1,7 +1,8 @@
 //! These tests run in real time, since a paused clock does not work with sockets.
 
-use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
+
+use parking_lot::Mutex;
 
 use super::*;
 use crate::fake_vault::{ReceivedRequest, Reply, Rig, errors};
@@ -81,7 +82,7 @@ async fn request_omits_empty_fields() {
     let seen = rig.fake.seen().into_iter().find(|seen| seen.path == ISSUE).unwrap();
     assert_eq!(seen.body, r#"{"common_name":"kubernetes-vault","ip_sans":"10.0.0.1"}"#);
     assert!(seen.token().is_some());
-    rig.until(|rig| *rig.metrics.certificates.lock().unwrap() == [false]).await;
+    rig.until(|rig| *rig.metrics.certificates.lock() == [false]).await;
     assert_eq!(rig.fake.count(ISSUE), 1, "the next one is due in half an hour");
 }
 
@@ -107,7 +108,7 @@ async fn retries_count_as_one_request() {
     })
     .await;
     renew_until(&rig, 1, |_| Ok(())).await;
-    rig.until(|rig| *rig.metrics.certificates.lock().unwrap() == [false]).await;
+    rig.until(|rig| *rig.metrics.certificates.lock() == [false]).await;
     assert_eq!(rig.fake.count(ISSUE), 3);
 }
 
@@ -117,7 +118,7 @@ async fn unusable_certificate_is_reported_and_replaced() {
     let rig = rig(|seen| (seen.path == ISSUE).then(|| issued(3600))).await;
     let refused = |n: usize| if n == 0 { Err("it lacks the URI".to_owned()) } else { Ok(()) };
     renew_until_from(&rig, life(10, 10), 2, refused).await;
-    rig.until(|rig| *rig.metrics.certificates.lock().unwrap() == [true, false]).await;
+    rig.until(|rig| *rig.metrics.certificates.lock() == [true, false]).await;
 }
 
 // Retrying as for a sealed Vault would report the refusal too late to fix it.
@@ -139,7 +140,7 @@ async fn refusal_is_reported_at_once() {
         );
         tokio::select! {
             () = keep => unreachable!("it runs forever"),
-            () = rig.until(|rig| *rig.metrics.certificates.lock().unwrap() == [true]) => {}
+            () = rig.until(|rig| *rig.metrics.certificates.lock() == [true]) => {}
         }
         assert_eq!(rig.fake.count(ISSUE), 1, "the next try is a minute later");
     }
@@ -161,7 +162,7 @@ async fn failed_request_is_counted_and_repeated() {
         rig.handle.run_certificate_renewal(mk_request(), None, &never, || NOW, |_| unreachable!("nothing is issued"));
     tokio::select! {
         () = keep => unreachable!("it runs forever"),
-        () = rig.until(|rig| *rig.metrics.certificates.lock().unwrap() == [true]) => {}
+        () = rig.until(|rig| *rig.metrics.certificates.lock() == [true]) => {}
     }
     assert!((2..10).contains(&rig.fake.count(ISSUE)), "tried again, and not without a pause");
 }
@@ -210,16 +211,16 @@ async fn changed_cas_are_passed_on() {
         KEY,
         &mounts,
         |bundle| {
-            bundles.lock().unwrap().push(bundle.to_owned());
+            bundles.lock().push(bundle.to_owned());
             Ok(())
         },
         |_| unreachable!("nothing failed"),
     );
     tokio::select! {
         () = follow => unreachable!("it runs forever"),
-        () = rig.until(|_| !bundles.lock().unwrap().is_empty()) => {}
+        () = rig.until(|_| !bundles.lock().is_empty()) => {}
     }
-    assert_eq!(*bundles.lock().unwrap(), [format!("{pem}{pem}")]);
+    assert_eq!(*bundles.lock(), [format!("{pem}{pem}")]);
 }
 
 #[tokio::test]
@@ -227,13 +228,13 @@ async fn refused_cas_are_reported_once_and_polled_again() {
     let rig = rig(|_| None).await;
     let refusals = Mutex::new(Vec::new());
     let mounts = ["gone".to_owned()];
-    let failed = |refused| refusals.lock().unwrap().push(refused);
+    let failed = |refused| refusals.lock().push(refused);
     let follow = rig.handle.run_ca_polling(KEY, &mounts, |_| unreachable!("there is none"), failed);
     tokio::select! {
         () = follow => unreachable!("it runs forever"),
         () = rig.until(|rig| rig.fake.count("/v1/gone/ca/pem") >= 2) => {}
     }
-    assert_eq!(*refusals.lock().unwrap(), [true]);
+    assert_eq!(*refusals.lock(), [true]);
 }
 
 #[tokio::test]

@@ -145,7 +145,7 @@ async fn configured_token_is_trimmed() {
     .await;
     assert!(rig.fake.seen().iter().all(|seen| seen.token() == Some(CANARY)));
     assert_eq!(*rig.handle.state().borrow(), State::Usable);
-    assert_eq!(*rig.metrics.ttls.lock().unwrap(), [Some((3600, 3600))]);
+    assert_eq!(*rig.metrics.ttls.lock(), [Some((3600, 3600))]);
     rig.cancel.cancel();
     rig.run.await.unwrap().unwrap();
     assert_eq!(rig.fake.count("/v1/auth/token/revoke-self"), 0, "the controller did not create it");
@@ -166,7 +166,7 @@ async fn temporary_errors_delay_the_start() {
     .usable()
     .await;
     assert_eq!(rig.fake.count(LOOKUP), 6);
-    let states = rig.metrics.states.lock().unwrap().clone();
+    let states = rig.metrics.states.lock().clone();
     assert!(states[1..6].iter().all(|state| matches!(state, State::Starting(_))), "{states:?}");
     assert_eq!(states.last(), Some(&State::Usable));
 }
@@ -216,11 +216,11 @@ async fn missing_token_file_is_waited_for() {
     let path = directory.path().join("token");
     let file = path.clone();
     let rig = Rig::with(|url| Options { login: Login::File(file), ..mk_options(url) }, |_| None).await;
-    rig.until(|rig| rig.metrics.states.lock().unwrap().len() > 1).await;
+    rig.until(|rig| rig.metrics.states.lock().len() > 1).await;
     let cause = rig.handle.wrap(&crate::fake_vault::mk_request("web")).await.err().unwrap().to_string();
     assert!(cause.contains("vault.tokenFile"), "{cause}");
     std::fs::write(&path, "hvs.a\nb\n").unwrap();
-    rig.until(|rig| format!("{:?}", rig.metrics.states.lock().unwrap().last()).contains("line break inside")).await;
+    rig.until(|rig| format!("{:?}", rig.metrics.states.lock().last()).contains("line break inside")).await;
     std::fs::write(&path, format!("{CANARY}\n")).unwrap();
     let rig = rig.usable().await;
     assert!(rig.fake.seen().iter().all(|seen| seen.token() == Some(CANARY)));

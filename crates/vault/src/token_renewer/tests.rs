@@ -1,7 +1,8 @@
 //! These tests run in real time with short TTLs, since a paused clock does not work with sockets.
 
-use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+
+use parking_lot::Mutex;
 
 use super::*;
 use crate::fake_vault::{CANARY, ReceivedRequest, Reply, Rig, errors, granted, lookup, mk_options, mk_request};
@@ -15,7 +16,7 @@ const REVOKE: &str = "/v1/auth/token/revoke-self";
 const LOGIN: &str = "/v1/auth/kubernetes/login";
 
 fn renewals(rig: &Rig) -> Vec<bool> {
-    rig.metrics.renewals.lock().unwrap().clone()
+    rig.metrics.renewals.lock().clone()
 }
 
 fn mk_kubernetes(token_path: &std::path::Path) -> impl FnOnce(&str) -> Options {
@@ -49,7 +50,7 @@ async fn token_with_a_short_period_is_renewed() {
     .await;
     rig.until(|rig| renewals(rig).len() >= 3).await;
     assert!(renewals(&rig).iter().all(|failed| !failed));
-    assert!(rig.metrics.ttls.lock().unwrap().iter().all(|ttl| *ttl == Some((2, 2))));
+    assert!(rig.metrics.ttls.lock().iter().all(|ttl| *ttl == Some((2, 2))));
 }
 
 #[tokio::test]
@@ -62,8 +63,8 @@ async fn metrics_show_the_current_and_the_longest_ttl() {
     .await
     .usable()
     .await;
-    rig.until(|rig| rig.metrics.ttls.lock().unwrap().len() >= 2).await;
-    assert_eq!(rig.metrics.ttls.lock().unwrap()[..2], [Some((4, 4)), Some((1, 4))]);
+    rig.until(|rig| rig.metrics.ttls.lock().len() >= 2).await;
+    assert_eq!(rig.metrics.ttls.lock()[..2], [Some((4, 4)), Some((1, 4))]);
 }
 
 #[tokio::test]
@@ -96,7 +97,7 @@ async fn retries_count_as_one_renewal() {
     rig.until(|rig| !renewals(rig).is_empty()).await;
     assert_eq!((renewals(&rig), rig.fake.count(RENEW)), (vec![false], 3));
     assert_eq!(*rig.handle.state().borrow(), State::Usable);
-    let states = rig.metrics.states.lock().unwrap();
+    let states = rig.metrics.states.lock();
     assert!(states.iter().any(|state| matches!(state, State::Unavailable(_))), "the outage shows meanwhile");
 }
 
@@ -124,7 +125,7 @@ async fn replaced_token_is_revoked_after_its_requests() {
         _ => None,
     });
     let rig = Rig::with(mk_kubernetes(jwt.path()), script).await.usable().await;
-    rig.until(|rig| rig.fake.count(LOGIN) == 2 && rig.metrics.ttls.lock().unwrap().len() == 2).await;
+    rig.until(|rig| rig.fake.count(LOGIN) == 2 && rig.metrics.ttls.lock().len() == 2).await;
     let replaced = Instant::now();
     assert_eq!(rig.fake.count(REVOKE), 0, "requests may still be under way with it");
     rig.until(|rig| rig.fake.count(REVOKE) == 1).await;
@@ -194,7 +195,7 @@ async fn changed_token_file_is_checked_before_use() {
     let known = std::sync::Arc::clone(&good);
     let options = |url: &str| Options { login: Login::File(path), ..mk_options(url) };
     let rig = Rig::with(options, move |seen| match seen.path.as_str() {
-        LOOKUP if seen.token() != Some(*known.lock().unwrap()) => Some(errors(403, "bad token")),
+        LOOKUP if seen.token() != Some(*known.lock()) => Some(errors(403, "bad token")),
         _ => None,
     })
     .await
@@ -213,7 +214,7 @@ async fn changed_token_file_is_checked_before_use() {
         ("\thvs.two\n", "hvs.two", "hvs.two"),
     ] {
         std::fs::write(file.path(), content).unwrap();
-        *good.lock().unwrap() = now_good;
+        *good.lock() = now_good;
         renewer.check_token_file().await;
         assert!(used().is(&Token::parse(expected).unwrap()), "{content:?}");
     }

@@ -259,7 +259,7 @@ async fn invalid_token_is_not_used_again() {
     assert!(error.to_string().contains("revoked or has expired"), "{error}");
     assert_eq!(rig.fake.count(PATH), asked, "no request uses it again");
     assert!(futures::FutureExt::now_or_never(rig.handle.usable()).is_none());
-    assert_eq!(rig.metrics.ttls.lock().unwrap().last(), Some(&None));
+    assert_eq!(rig.metrics.ttls.lock().last(), Some(&None));
 }
 
 #[tokio::test]

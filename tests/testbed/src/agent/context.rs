@@ -6,13 +6,13 @@ use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
 use k8s_openapi::api::core::v1::Pod;
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 use kube::Client;
+use parking_lot::Mutex;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
@@ -83,11 +83,6 @@ impl Entry {
     }
 }
 
-/// Ignores poisoning, because no panic can leave the data inconsistent.
-fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 impl Context {
     pub(super) fn new(options: AgentOptions) -> Self {
         let names = Names::new(options.names);
@@ -109,11 +104,11 @@ impl Context {
     }
 
     pub(super) fn image(&self, reference: &str) -> Option<Image> {
-        locked(&self.images).find(reference).cloned()
+        self.images.lock().find(reference).cloned()
     }
 
     pub(super) fn add_image(&self, name: &str, image: Image) -> Result<()> {
-        locked(&self.images).add(name, image)
+        self.images.lock().add(name, image)
     }
 
     /// The variables for access to the API server. They have its address on the bridge, because there is no
@@ -126,50 +121,50 @@ impl Context {
     }
 
     pub(super) fn enter(&self, uid: String, mut entry: Entry) {
-        let mut entries = locked(&self.entries);
+        let mut entries = self.entries.lock();
         entry.order = entries.len();
         entries.insert(uid, entry);
     }
 
     pub(super) fn note(&self, uid: &str, change: impl FnOnce(&mut Entry)) {
-        if let Some(entry) = locked(&self.entries).get_mut(uid) {
+        if let Some(entry) = self.entries.lock().get_mut(uid) {
             change(entry);
         }
     }
 
     /// Reads a pod's entry. If several pods had the name, a running one comes first, then the latest.
     pub(super) fn find<T>(&self, namespace: &str, pod: &str, get: impl FnOnce(&Entry) -> T) -> Result<T> {
-        let entries = locked(&self.entries);
+        let entries = self.entries.lock();
         let named = entries.values().filter(|entry| entry.namespace == namespace && entry.name == pod);
         let entry = named.max_by_key(|entry| (!entry.gone, entry.order));
         entry.map(get).with_context(|| format!("node {} has no pod {namespace}/{pod}", self.node))
     }
 
     pub(super) fn all_log_files(&self) -> Vec<PathBuf> {
-        let entries = locked(&self.entries);
+        let entries = self.entries.lock();
         entries.values().flat_map(|entry| entry.containers.values()).flat_map(|entry| entry.logs.clone()).collect()
     }
 
     pub(super) fn namespace_log_files(&self, namespace: &str, container: &str) -> Vec<PathBuf> {
-        let entries = locked(&self.entries);
+        let entries = self.entries.lock();
         let there = entries.values().filter(|entry| entry.namespace == namespace);
         there.filter_map(|entry| entry.containers.get(container)).flat_map(|entry| entry.logs.clone()).collect()
     }
 
     pub(super) fn hosts_for(&self, pod: &Pod, ips: &[String], hostname: &str) -> String {
-        locked(&self.names).file_for(pod, ips, hostname)
+        self.names.lock().file_for(pod, ips, hostname)
     }
 
     pub(super) fn name_slice(&self, slice: &EndpointSlice) -> bool {
-        locked(&self.names).apply(slice)
+        self.names.lock().apply(slice)
     }
 
     pub(super) fn forget_slice(&self, slice: &EndpointSlice) -> bool {
-        locked(&self.names).remove(slice)
+        self.names.lock().remove(slice)
     }
 
     pub(super) fn write_all_hosts(&self) {
-        for entry in locked(&self.entries).values() {
+        for entry in self.entries.lock().values() {
             let Some(path) = &entry.hosts else { continue };
             let text = self.hosts_for(&entry.pod, &entry.ips, &entry.hostname);
             if let Err(error) = hosts::write(path, &text) {
@@ -188,7 +183,7 @@ impl Context {
 
     /// Prints a warning, unless another one was printed shortly before.
     pub(super) fn warn(&self, message: &str) {
-        let mut last_warning = locked(&self.last_warning);
+        let mut last_warning = self.last_warning.lock();
         if last_warning.is_none_or(|last| last.elapsed() >= WARNING_INTERVAL) {
             *last_warning = Some(Instant::now());
             eprintln!("testbed: {}: {message}", self.node);

@@ -4,9 +4,10 @@ mod mesh;
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::sync::{Notify, watch};
 use tokio::task::JoinHandle;
@@ -35,7 +36,7 @@ struct TestMeter {
 impl GossipMeter for TestMeter {
     fn changed(&self, change: Change, node: &str) {
         let after = self.first.get_or_init(Instant::now).elapsed();
-        self.entries.lock().unwrap().push((after, change, node.to_owned()));
+        self.entries.lock().push((after, change, node.to_owned()));
     }
 
     fn met_another_cluster(&self) {
@@ -81,7 +82,7 @@ impl Node {
     }
 
     fn history(&self) -> Vec<(Duration, Change, String)> {
-        self.meter.entries.lock().unwrap().clone()
+        self.meter.entries.lock().clone()
     }
 }
 

@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, HashMap};
 use std::io;
 use std::net::{IpAddr, SocketAddr};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Timeout, Unreachable};
@@ -15,6 +15,7 @@ use openraft::raft::{
     VoteRequest, VoteResponse,
 };
 use openraft::{AnyError, OptionalSend};
+use parking_lot::Mutex;
 use tokio::time::{Instant, timeout};
 use tokio_util::task::AbortOnDropHandle;
 
@@ -169,7 +170,7 @@ struct MemberAddress {
 impl MemberAddresses {
     /// Sets the address of `node` in the configuration.
     pub fn set_configured(&self, node: NodeId, address: IpAddr) {
-        let mut addresses = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut addresses = self.0.lock();
         if addresses.get(&node).is_none_or(|entry| entry.configured != address) {
             addresses.insert(node, MemberAddress { configured: address, current: address });
         }
@@ -177,19 +178,19 @@ impl MemberAddresses {
 
     /// Sets the address where `node` has answered, or that it has sent.
     pub fn set_current(&self, node: NodeId, address: IpAddr) {
-        if let Some(entry) = self.0.lock().unwrap_or_else(PoisonError::into_inner).get_mut(&node) {
+        if let Some(entry) = self.0.lock().get_mut(&node) {
             entry.current = address;
         }
     }
 
     /// Removes nodes that are no longer members.
     pub fn keep(&self, is_member: impl Fn(NodeId) -> bool) {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).retain(|node, _| is_member(*node));
+        self.0.lock().retain(|node, _| is_member(*node));
     }
 
     /// The current address of `node`, if it is a member.
     pub fn of(&self, node: NodeId) -> Option<IpAddr> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).get(&node).map(|entry| entry.current)
+        self.0.lock().get(&node).map(|entry| entry.current)
     }
 }
 
@@ -202,14 +203,14 @@ type SharedLink = Arc<tokio::sync::Mutex<Link>>;
 
 impl ElectionLinks {
     fn link(&self, network: &Arc<dyn Network>, address: SocketAddr) -> SharedLink {
-        let mut links = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut links = self.0.lock();
         let new = || Arc::new(tokio::sync::Mutex::new(Link::new(network.clone(), address)));
         links.entry(address).or_insert_with(new).clone()
     }
 
     /// Keeps only the links to `addresses`, and connects them.
     pub async fn keep(&self, network: &Arc<dyn Network>, addresses: &[SocketAddr]) {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).retain(|address, _| addresses.contains(address));
+        self.0.lock().retain(|address, _| addresses.contains(address));
         let links = addresses.iter().map(|address| self.link(network, *address));
         let dialled = links.map(|link| async move {
             // A locked link is in use, so it is connected or connecting.

@@ -2,11 +2,12 @@
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use async_trait::async_trait;
+use parking_lot::Mutex;
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
@@ -72,7 +73,7 @@ impl Counts {
         };
         counter.fetch_add(1, Ordering::Relaxed);
         if matches!(refused, AdmissionError::AnotherSecret) {
-            let (labels, counted) = &mut *self.by_peer.lock().unwrap_or_else(PoisonError::into_inner);
+            let (labels, counted) = &mut *self.by_peer.lock();
             *counted.entry(labels.of(from)).or_default() += 1;
         }
     }
@@ -91,7 +92,7 @@ impl Counts {
     }
 
     pub fn other_secrets_by_peer(&self) -> BTreeMap<String, u64> {
-        self.by_peer.lock().unwrap_or_else(PoisonError::into_inner).1.clone()
+        self.by_peer.lock().1.clone()
     }
 }
 

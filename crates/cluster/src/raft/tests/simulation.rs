@@ -3,11 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use async_trait::async_trait;
+use parking_lot::Mutex;
 use tokio::io::{copy_bidirectional, duplex};
 use tokio::sync::{mpsc, watch};
 use tokio::task::{AbortHandle, JoinHandle};
@@ -62,13 +63,13 @@ impl Acceptor for SimAcceptor {
 impl Network for SimNetwork {
     async fn bind(&self, _address: SocketAddr) -> io::Result<Box<dyn Acceptor>> {
         let (dialled, listening) = mpsc::channel(64);
-        self.network.lock().unwrap().listening.insert(self.from, dialled);
+        self.network.lock().listening.insert(self.from, dialled);
         Ok(Box::new(SimAcceptor(listening)))
     }
 
     async fn connect(&self, address: SocketAddr) -> io::Result<Connection> {
         let (cut, other_secret, dialled) = {
-            let network = self.network.lock().unwrap();
+            let network = self.network.lock();
             let other_secret = network.new_secret.contains(&self.from) != network.new_secret.contains(&address.ip());
             (
                 network.cut.contains(&(self.from, address.ip())),
@@ -85,11 +86,11 @@ impl Network for SimNetwork {
         if other_secret {
             return Err(io::ErrorKind::PermissionDenied.into());
         }
-        let is_old = !self.network.lock().unwrap().old_version.is_disjoint(&[self.from, address.ip()].into());
+        let is_old = !self.network.lock().old_version.is_disjoint(&[self.from, address.ip()].into());
         let format = if is_old { Format::V1 } else { Format::NEWEST };
         dialled.send((self.from, Connection::new(theirs, format))).await.map_err(|_| refused)?;
         let link = tokio::spawn(async move { drop(copy_bidirectional(&mut near, &mut far).await) });
-        self.network.lock().unwrap().links.push(((self.from, address.ip()), link.abort_handle()));
+        self.network.lock().links.push(((self.from, address.ip()), link.abort_handle()));
         Ok(Connection::new(ours, format))
     }
 
@@ -124,11 +125,11 @@ struct SimDirectory {
 impl Directory for SimDirectory {
     async fn listed(&self) -> Result<Vec<Listed>, String> {
         assert!(!self.peer_list.broken.load(Ordering::Relaxed), "the test breaks the list of peers");
-        Ok(self.peer_list.listed.lock().unwrap().clone())
+        Ok(self.peer_list.listed.lock().clone())
     }
 
     async fn pods(&self, peers: &[Listed]) -> BTreeMap<PodUid, PodState> {
-        let pods = self.peer_list.pods.lock().unwrap();
+        let pods = self.peer_list.pods.lock();
         peers.iter().map(|peer| (peer.uid.clone(), pods.get(&peer.uid).copied().unwrap_or(PodState::Gone))).collect()
     }
 
@@ -208,7 +209,7 @@ impl Simulation {
             let (address, uid) = self.address_and_uid(*n);
             Listed { uid, name: format!("controller-{n}").into(), address }
         });
-        *self.peer_list.listed.lock().unwrap() = listed.collect();
+        *self.peer_list.listed.lock() = listed.collect();
         self.peer_list.changes.send_modify(|count| *count += 1);
     }
 
@@ -238,17 +239,17 @@ impl Simulation {
     }
 
     pub(super) fn pod(&self, n: u8, state: PodState) {
-        self.peer_list.pods.lock().unwrap().insert(self.address_and_uid(n).1, state);
+        self.peer_list.pods.lock().insert(self.address_and_uid(n).1, state);
     }
 
     /// Replica `n` offers only format 1, until its pod is replaced.
     pub(super) fn give_old_version(&self, n: u8) {
-        self.network.lock().unwrap().old_version.insert(self.address_and_uid(n).0);
+        self.network.lock().old_version.insert(self.address_and_uid(n).0);
     }
 
     pub(super) fn give_new_secret(&self, n: u8) {
         let (ip, _) = self.address_and_uid(n);
-        self.network.lock().unwrap().new_secret.insert(ip);
+        self.network.lock().new_secret.insert(ip);
     }
 
     /// Connects to replica `to` from the address of replica `from`.
@@ -311,7 +312,7 @@ impl Simulation {
         engine.crash();
         self.engines.insert(n, engine.reopen());
         let (ip, _) = self.address_and_uid(n);
-        let mut network = self.network.lock().unwrap();
+        let mut network = self.network.lock();
         network.listening.remove(&ip);
         network.links.iter().filter(|((from, to), _)| [*from, *to].contains(&ip)).for_each(|(_, link)| link.abort());
         drop(network);
@@ -343,7 +344,7 @@ impl Simulation {
     /// Disconnects `n` from `others` in both directions, or connects it again. Existing connections break.
     pub(super) fn cut(&self, n: u8, others: &[u8], cut: bool) {
         let (own, _) = self.address_and_uid(n);
-        let mut network = self.network.lock().unwrap();
+        let mut network = self.network.lock();
         for other in others {
             let (other, _) = self.address_and_uid(*other);
             for pair in [(own, other), (other, own)] {

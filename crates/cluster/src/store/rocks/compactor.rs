@@ -5,10 +5,11 @@
 //! takes as long as reading the range. `delete_files_in_range` would be faster, but could delete newer records.
 
 use std::ops::Range;
+use std::sync::Arc;
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::JoinHandle;
 
+use parking_lot::Mutex;
 use rocksdb::{CompactOptions, DB};
 
 use crate::store::engine::Family;
@@ -34,7 +35,7 @@ impl SnapshotCompactor {
 
     /// Requests the compaction of `range`, from which snapshots were deleted.
     pub(super) fn compact(&self, range: Range<Vec<u8>>) {
-        let mut deleted = lock(&self.deleted);
+        let mut deleted = self.deleted.lock();
         *deleted = Some(match deleted.take() {
             Some(earlier) => earlier.start.min(range.start)..earlier.end.max(range.end),
             None => range,
@@ -54,16 +55,12 @@ impl Drop for SnapshotCompactor {
     }
 }
 
-fn lock(deleted: &Mutex<Option<Range<Vec<u8>>>>) -> MutexGuard<'_, Option<Range<Vec<u8>>>> {
-    deleted.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 fn run(db: &DB, deleted: &Mutex<Option<Range<Vec<u8>>>>, woken: &Receiver<()>) {
     let mut options = CompactOptions::default();
     // Allows RocksDB's own compactions at the same time.
     options.set_exclusive_manual_compaction(false);
     while woken.recv().is_ok() {
-        let range = lock(deleted).take();
+        let range = deleted.lock().take();
         if let (Some(range), Some(family)) = (range, db.cf_handle(Family::Snapshot.name())) {
             db.compact_range_cf_opt(family, Some(range.start), Some(range.end), &options);
         }

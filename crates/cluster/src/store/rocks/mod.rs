@@ -13,9 +13,10 @@ use std::io;
 use std::ops::Range;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
 use rocksdb::statistics::Ticker;
 use rocksdb::{
     ColumnFamily, ColumnFamilyDescriptor, DB, Direction, ErrorKind, IteratorMode, Options, ReadOptions, WriteBatch,
@@ -85,14 +86,14 @@ impl RocksEngine {
         let options = options::database(statistics, move |line| {
             tracing::debug!(rocksdb = line, "warning from RocksDB");
             if line.contains("dropping") {
-                *keep.lock().unwrap_or_else(PoisonError::into_inner) = Some(line.to_owned());
+                *keep.lock() = Some(line.to_owned());
             }
         });
         let cache = options::cache();
         let families =
             Family::ALL.map(|family| ColumnFamilyDescriptor::new(family.name(), options::family(family, &cache)));
         let db = DB::open_cf_descriptors(&options, folder, families).map_err(|error| {
-            let context = warning.lock().unwrap_or_else(PoisonError::into_inner);
+            let context = warning.lock();
             open_error(RocksError::parse(error.as_ref(), context.as_deref()))
         })?;
         let db = Arc::new(db);

@@ -1,7 +1,9 @@
 //! An engine whose syncs wait for the test.
 
 use std::ops::Range;
-use std::sync::{Arc, Condvar, Mutex};
+use std::sync::Arc;
+
+use parking_lot::{Condvar, Mutex};
 
 use crate::store::engine::{Batch, Engine, EngineError, Family, Record};
 use crate::store::mem::MemEngine;
@@ -22,14 +24,13 @@ struct Gate {
 impl Gated {
     /// Lets all syncs complete from now on.
     pub(super) fn open(&self) {
-        self.gate.0.lock().unwrap().open = true;
+        self.gate.0.lock().open = true;
         self.gate.1.notify_all();
     }
 
     /// Blocks until a sync waits.
     pub(super) fn wait_for_a_sync(&self) {
-        let guard = self.gate.0.lock().unwrap();
-        drop(self.gate.1.wait_while(guard, |gate| gate.waiting == 0).unwrap());
+        self.gate.1.wait_while(&mut self.gate.0.lock(), |gate| gate.waiting == 0);
     }
 }
 
@@ -39,10 +40,11 @@ impl Engine for Gated {
     }
 
     fn sync(&self) -> Result<(), EngineError> {
-        let mut guard = self.gate.0.lock().unwrap();
+        let mut guard = self.gate.0.lock();
         guard.waiting += 1;
         self.gate.1.notify_all();
-        drop(self.gate.1.wait_while(guard, |gate| !gate.open).unwrap());
+        self.gate.1.wait_while(&mut guard, |gate| !gate.open);
+        drop(guard);
         self.memory.sync()
     }
 

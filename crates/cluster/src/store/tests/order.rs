@@ -1,9 +1,10 @@
 //! Tests of the writer: order, shared syncs, and no writes after a failure or a close.
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use futures::FutureExt;
 use futures::future::join_all;
+use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
 use super::engines::Gated;
@@ -42,12 +43,12 @@ async fn callbacks_run_in_the_order_of_appends() {
             let (called, seen) = (Arc::clone(&called), engine.clone());
             let on_durable = move |outcome: Result<(), StoreError>| {
                 outcome.unwrap();
-                called.lock().unwrap().push((index, seen.syncs()));
+                called.lock().push((index, seen.syncs()));
             };
             store.append(put(index), on_durable).await.unwrap();
         }
         store.close().await;
-        let called = called.lock().unwrap();
+        let called = called.lock();
         assert_eq!(called.iter().map(|(index, _)| *index).collect::<Vec<_>>(), (0..300).collect::<Vec<_>>());
         assert!(called.iter().all(|(_, syncs)| *syncs > 0), "a callback came before any sync");
         assert_eq!(indexes(&engine), (0..300).collect::<Vec<_>>());
@@ -169,11 +170,11 @@ async fn close_finishes_queued_writes_and_frees_the_folder() {
     let durable = Arc::new(Mutex::new(0));
     for index in 0..50 {
         let durable = Arc::clone(&durable);
-        store.append(put(index), move |outcome| *durable.lock().unwrap() += u32::from(outcome.is_ok())).await.unwrap();
+        store.append(put(index), move |outcome| *durable.lock() += u32::from(outcome.is_ok())).await.unwrap();
     }
     let other = store.clone();
     tokio::join!(store.close(), other.close());
-    assert_eq!(*durable.lock().unwrap(), 50);
+    assert_eq!(*durable.lock(), 50);
     assert!(matches!(other.commit(put(50)).await, Err(StoreError::Closed)));
     assert!(matches!(other.get(Family::Log, b""), Err(StoreError::Closed)));
     assert_eq!(indexes(&RocksEngine::open(folder.path()).unwrap()).len(), 50);

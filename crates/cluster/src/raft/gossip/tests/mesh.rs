@@ -3,9 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::{IpAddr, SocketAddr};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use async_trait::async_trait;
+use parking_lot::Mutex;
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 
@@ -28,17 +29,17 @@ struct Port(mpsc::Receiver<Incoming>);
 
 impl Mesh {
     fn link(&self, ip: IpAddr) -> CancellationToken {
-        self.links.lock().unwrap().entry(ip).or_default().clone()
+        self.links.lock().entry(ip).or_default().clone()
     }
 
     /// Resets all connections of `ip`, and lets none begin until it is healed.
     pub(super) fn cut(&self, ip: IpAddr) {
-        self.cut.lock().unwrap().insert(ip);
-        self.links.lock().unwrap().remove(&ip).unwrap().cancel();
+        self.cut.lock().insert(ip);
+        self.links.lock().remove(&ip).unwrap().cancel();
     }
 
     pub(super) fn heal(&self, ip: IpAddr) {
-        self.cut.lock().unwrap().remove(&ip);
+        self.cut.lock().remove(&ip);
     }
 }
 
@@ -46,7 +47,7 @@ impl Mesh {
 impl Network for Socket {
     async fn bind(&self, address: SocketAddr) -> io::Result<Box<dyn Acceptor>> {
         let (dials, port) = mpsc::channel(64);
-        let mut ports = self.0.ports.lock().unwrap();
+        let mut ports = self.0.ports.lock();
         if ports.get(&address).is_some_and(|port| !port.is_closed()) {
             return Err(io::ErrorKind::AddrInUse.into());
         }
@@ -56,11 +57,11 @@ impl Network for Socket {
 
     async fn connect(&self, address: SocketAddr) -> io::Result<Connection> {
         let refused = || io::Error::from(io::ErrorKind::ConnectionRefused);
-        let cut = |ip: IpAddr| self.0.cut.lock().unwrap().contains(&ip);
+        let cut = |ip: IpAddr| self.0.cut.lock().contains(&ip);
         if cut(self.1) || cut(address.ip()) {
             return Err(refused());
         }
-        let port = self.0.ports.lock().unwrap().get(&address).cloned().ok_or_else(refused)?;
+        let port = self.0.ports.lock().get(&address).cloned().ok_or_else(refused)?;
         let (ours, mut near) = tokio::io::duplex(1 << 16);
         let (mut far, theirs) = tokio::io::duplex(1 << 16);
         let (one, other) = (self.0.link(self.1), self.0.link(address.ip()));
