@@ -207,9 +207,11 @@ impl Reading {
             let wrong = match verdict {
                 // Only our init container gives evidence here. The Go version answers 200 before its work and to pushes
                 // that it drops, and it names no attempt, so the ledger has to guess. The receiver that got the push
-                // counts: at a reused address, a Go init container may answer 200 to a push for one of ours (seed
-                // 4205). That one is served again if it still waits.
-                Verdict::Accepted => taken.is_none() && self.reached_our_receiver(attempt),
+                // counts: at a reused address, a Go init container may answer 200 to a push for another pod, which is
+                // served again if it still waits.
+                Verdict::Accepted => {
+                    taken.is_none() && self.reached_our_receiver(attempt) && !self.is_ambiguous(attempt)
+                }
                 Verdict::Refused | Verdict::RefusedForGood | Verdict::NeverSent => of_use.is_some(),
                 Verdict::Unknown | Verdict::Lost => false,
             };
@@ -230,6 +232,13 @@ impl Reading {
         let meant = |instance: &&Instance| Some(&instance.pod) == attempt.pod.as_ref();
         let reached = attempt.reached.and_then(|instance| self.instances.get(&instance));
         reached.or_else(|| self.instances.values().find(meant)).is_some_and(|instance| instance.kind == Kind::Ours)
+    }
+
+    /// Whether the attempt's pod has succeeded with another push, and does not say which. A ledger that has lost that
+    /// delivery takes the exit code 0 for this attempt's, and keeps the secret_id, as it would after `Lost`.
+    fn is_ambiguous(&self, attempt: &Attempt) -> bool {
+        let mut meant = self.instances.values().filter(|instance| Some(&instance.pod) == attempt.pod.as_ref());
+        meant.any(|instance| instance.kind != Kind::Ours && instance.code == Some(0) && !instance.accepted.is_empty())
     }
 
     /// The secret_ids that Vault still has at the end.

@@ -1,7 +1,8 @@
 //! Runs many seeds of the simulation, and checks that together they cover each class of faults.
 
 use std::collections::BTreeMap;
-use std::panic::catch_unwind;
+use std::sync::mpsc::{RecvTimeoutError, channel};
+use std::time::Duration;
 
 use libtest_mimic::{Failed, Trial};
 
@@ -9,6 +10,9 @@ use crate::sim::{self, Report};
 
 /// Seeds of a normal run. `KV_SEEDS` sets another number, `KV_FIRST_SEED` the first seed.
 const SEEDS: u64 = 200;
+
+/// A seed takes half a second. A task that never waits stops the simulated clock, and the seed would run forever.
+const SEED_LIMIT: Duration = Duration::from_secs(120);
 
 fn number(variable: &str) -> Option<u64> {
     std::env::var(variable).ok()?.parse().ok()
@@ -49,7 +53,12 @@ fn verdict(report: &Report) -> Result<(), String> {
 }
 
 fn run(seed: u64) -> Result<Report, String> {
-    catch_unwind(|| sim::run(seed)).map_err(|_| format!("seed {seed} panicked; --seed {seed} shows where"))
+    let (done, report) = channel();
+    std::thread::spawn(move || done.send(sim::run(seed)).is_ok());
+    report.recv_timeout(SEED_LIMIT).map_err(|error| match error {
+        RecvTimeoutError::Disconnected => format!("seed {seed} panicked; --seed {seed} shows where"),
+        RecvTimeoutError::Timeout => format!("seed {seed} does not end; KV_LOG=debug and --seed {seed} show why"),
+    })
 }
 
 pub(crate) fn sim_trials() -> Vec<Trial> {
