@@ -77,6 +77,8 @@ async fn upgrade(replicas: &Replicas, pod: u16, refusal: &str) -> Result<()> {
         Ok(replicas.statuses().await?.iter().all(|seen| seen.status["ledger"]["format"] == 2).then_some(()))
     });
     replicas.with_logs(upgraded.await).await?;
+    let metrics = replicas.setup.controller.metrics_of(&replicas.setup.cluster, &format!("{NAME}-0")).await?;
+    ensure!(metrics.contains("\nkubernetesvault_ledger_format 2\n"), "the metric does not show the format");
     set_version(replicas, RELEASED, "").await?;
     let refused = eventually("refusal of the released version", LIMIT, || async {
         let log = replicas.setup.cluster.logs(replicas.namespace(), &format!("{NAME}-2"), NAME).await?;

@@ -11,7 +11,8 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
-use super::running::{Running, Timings};
+use super::running::Running;
+use super::settings::Timings;
 use domain::handover::campaign_after;
 use domain::ids::NodeId;
 

@@ -20,7 +20,7 @@ use domain::seeded::{self, Bug};
 
 /// A majority answers in milliseconds, and an election takes half a second. After this time the outcome is unknown, and
 /// the caller has to find it out in another way.
-const PROPOSE_LIMIT: Duration = Duration::from_secs(2);
+pub(super) const PROPOSE_LIMIT: Duration = Duration::from_secs(2);
 
 /// To confirm the leader takes one round trip to a majority.
 const CONFIRM_LIMIT: Duration = Duration::from_secs(1);

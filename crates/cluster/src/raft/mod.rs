@@ -21,6 +21,7 @@ mod rounds;
 pub mod rpc;
 mod running;
 pub mod service;
+mod settings;
 mod snapshot;
 mod state_machine;
 pub mod status;
@@ -33,4 +34,4 @@ mod types;
 mod upgrade;
 
 pub use ledger::RaftLedger;
-pub use running::Timings;
+pub use settings::Timings;

@@ -13,22 +13,19 @@ use openraft::storage::RaftLogReader;
 use openraft::{EntryPayload, Membership};
 
 use super::log_store::LogStore;
+use super::running::Identity;
 use super::snapshot::{self, SnapshotStore};
 use super::state_machine::Machine;
 use super::types::{SnapshotMeta, StoredMembership, term_of};
 use crate::store::marker::{self, Marker};
 use crate::store::{Family, Store, keys};
-use domain::ids::{Epoch, NodeId};
+use domain::ids::Epoch;
 use domain::membership::Member;
 
-/// Makes `node` the only voter of its cluster, in a new epoch, with the ledger in `store`. After an error nothing has
+/// Makes this node the only voter of its cluster, in a new epoch, with the ledger in `store`. After an error nothing has
 /// changed.
-pub(super) async fn with_single_voter(
-    store: &Store,
-    marker: Marker,
-    node: NodeId,
-    member: Member,
-) -> io::Result<Marker> {
+pub(super) async fn with_single_voter(store: &Store, identity: Identity, member: Member) -> io::Result<Marker> {
+    let Identity { node, cluster, epoch: Epoch(epoch) } = identity;
     let (_, shared) = Machine::load(store.clone())?;
     let mut log = LogStore::new(store.clone());
     let mut applied = shared.read(Clone::clone);
@@ -48,8 +45,5 @@ pub(super) async fn with_single_voter(
     let mut batch = SnapshotStore::new(store.clone()).replacement(&meta, &ledger).await?;
     batch.delete_range(Family::Log, keys::all());
     log.begin_after(&mut batch, &last)?;
-    let Some((cluster, Epoch(epoch))) = marker.cluster else {
-        return Err(io::Error::other("this node is in no cluster"));
-    };
-    marker::join_with(store, batch, marker, cluster, Epoch(epoch + 1)).await.map_err(io::Error::other)
+    marker::join_with(store, batch, cluster, Epoch(epoch + 1)).await.map_err(io::Error::other)
 }

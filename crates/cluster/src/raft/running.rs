@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use openraft::async_runtime::{Instant as _, WatchReceiver};
 use openraft::storage::RaftLogStorage;
-use openraft::{Config, Raft, ServerState, SnapshotPolicy};
+use openraft::{Raft, ServerState};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::Instant;
@@ -21,10 +21,10 @@ use super::log_store::LogStore;
 use super::proposals::{self, Proposals};
 use super::rpc::client::Links;
 use super::rpc::message::{MemberRequest, MemberResponse};
+use super::settings::{Timings, config};
 use super::snapshot::SnapshotStore;
 use super::state_machine::{Machine, SharedLedger};
 use super::status::CAUGHT_UP;
-use super::ticks;
 use super::types::{LogId, RaftMetrics, Runtime, StoredMembership, TypeConfig, term_of};
 use crate::store::{Batch, Family, Store, StoreError};
 use domain::format::Format;
@@ -32,23 +32,6 @@ use domain::ids::{ClusterId, Epoch, NodeId, Term};
 use domain::ledger::{Command, Reply};
 use domain::membership::{Configuration, Member, Progress, alive_within};
 use domain::peers::{self, LogState, NodeState};
-use domain::seeded::{self, Bug};
-
-/// The minimum number of entries between two snapshots. An entry has about 250 bytes, so this is 2 MiB of log, replayed
-/// in milliseconds. A large ledger waits for more ([`super::state_machine`]).
-const SNAPSHOT_EVERY: u64 = 8_192;
-
-/// Entries that are kept after a snapshot, for members that were away for a moment.
-const KEEP_BEHIND: u64 = 1_024;
-
-/// The minimum number of entries that a purge removes.
-const PURGE_BATCH: u64 = 256;
-
-/// The maximum number of entries in one message.
-const MAX_PAYLOAD: u64 = 512;
-
-/// Sending a snapshot of a full ledger takes seconds.
-const SNAPSHOT_LIMIT: Duration = Duration::from_secs(60);
 
 /// The key of the record that this node is or was a voter.
 const VOTER: &[u8] = b"voter";
@@ -59,15 +42,6 @@ const SILENT_LEASES: u32 = 4;
 
 /// After this time without a leader, a replica that was a voter reports ready. An election takes less than a second.
 const READY_WITHOUT_A_LEADER_AFTER: Duration = Duration::from_secs(60);
-
-/// Raft's timing. `election_max` is also the leader's lease.
-#[derive(Clone, Copy, Debug)]
-pub struct Timings {
-    pub heartbeat: Duration,
-    /// A follower that hears no leader waits for the lease and a random time between these two.
-    pub election_min: Duration,
-    pub election_max: Duration,
-}
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Identity {
@@ -130,7 +104,7 @@ impl Running {
     pub(super) async fn start(store: Store, links: Links, timings: Timings, marked: bool) -> io::Result<Arc<Self>> {
         let ever_voter = was_voter(&store).map_err(io::Error::other)?;
         let identity = Identity { node: links.node, cluster: links.cluster, epoch: links.epoch };
-        let config = config(identity, timings).validate().map_err(io::Error::other)?;
+        let config = config(identity.cluster, timings).validate().map_err(io::Error::other)?;
         let (machine, ledger) = Machine::load(store.clone())?;
         let snapshots = machine.snapshots.clone();
         let mut log = LogStore::new(store);
@@ -390,29 +364,4 @@ pub(super) fn acknowledged(metrics: &RaftMetrics, node: NodeId) -> Option<Durati
 /// openraft tasks has to run inside.
 pub(super) fn seeded<F: Future>(seed: u64, task: F) -> impl Future<Output = F::Output> {
     Runtime::scope(seed, task)
-}
-
-fn config(identity: Identity, timings: Timings) -> Config {
-    let millis = |duration: Duration| u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
-    Config {
-        cluster_name: identity.cluster.to_string(),
-        heartbeat_interval: ticks::openraft_heartbeat_interval(millis(timings.election_min)),
-        election_timeout_min: millis(timings.election_min),
-        election_timeout_max: millis(timings.election_max),
-        install_snapshot_timeout: millis(SNAPSHOT_LIMIT),
-        max_payload_entries: MAX_PAYLOAD,
-        snapshot_policy: SnapshotPolicy::LogsSinceLast(SNAPSHOT_EVERY),
-        max_in_snapshot_log_to_keep: KEEP_BEHIND,
-        // One range is removed at a time: many small ones slow down reads.
-        purge_batch_size: PURGE_BATCH,
-        // A node that was disconnected does not disturb the others when it comes back.
-        enable_pre_vote: Some(true),
-        // A follower whose storage was restored from a copy gets the missing entries again. Otherwise the leader would
-        // panic.
-        allow_log_reversion: Some(true),
-        // A restarted leader has to be elected again: only then is it known what is committed.
-        // SEEDED BUG if it is on.
-        enable_leader_restore: Some(seeded::on(Bug::LeaderRestored)),
-        ..Config::default()
-    }
 }

@@ -22,7 +22,8 @@ use super::rounds::{PeriodicLog, Rounds};
 use super::rpc::client::{ElectionLinks, Links, MemberAddresses};
 use super::rpc::network::{Network, NoNetwork};
 use super::rpc::server::Server;
-use super::running::{Running, Timings, seeded};
+use super::running::{Running, seeded};
+use super::settings::Timings;
 use super::{early_election, leader, open_links, reconcile, reform, ticks};
 use crate::store::marker::{self, Claimant, Marker, MarkerError};
 use crate::store::{Family, Store, StoreError};
@@ -282,8 +283,7 @@ impl Service {
     }
 
     async fn mark(&mut self, cluster: ClusterId, epoch: Epoch) -> Result<(), Error> {
-        let marker = self.options.marker.clone();
-        self.options.marker = marker::join(&self.options.store, marker, cluster, epoch).await?;
+        self.options.marker = marker::join(&self.options.store, cluster, epoch).await?;
         Ok(())
     }
 
@@ -298,14 +298,13 @@ impl Service {
     /// Forms the cluster again with this node as its only voter. The operator gets an answer once that is on disk. If
     /// the operator has stopped waiting, nothing is changed: they may already do something else.
     async fn reform(&mut self, running: &Running, pending: Option<PendingRecovery>) -> Result<(), Error> {
-        let node = running.identity.node;
-        let known = running.configuration().members.remove(&node);
+        let known = running.configuration().members.remove(&running.identity.node);
         let Some(member) = known else { return Ok(()) };
         if pending.as_ref().is_some_and(|pending| pending.answer.is_closed()) {
             return Ok(());
         }
-        let marker = self.options.marker.clone();
-        let formed = reform::with_single_voter(&self.options.store, marker, node, member).await.map_err(Error::Storage);
+        let formed =
+            reform::with_single_voter(&self.options.store, running.identity, member).await.map_err(Error::Storage);
         if let Some(PendingRecovery { answer, recovery }) = pending {
             tracing::warn!(done = formed.is_ok(), "an operator requested a recovery of the cluster");
             let _ = answer.send(formed.as_ref().map(|_| recovery).map_err(|error| with_causes(error)));

@@ -16,20 +16,8 @@ use openraft::ServerState;
 use openraft::async_runtime::WatchReceiver;
 use tokio::time::{Instant, sleep_until};
 
-use super::running::{Running, Timings};
-
-/// openraft ticks this many times ...
-const TICKS: u64 = 13;
-
-/// ... in this many of its heartbeat intervals.
-const INTERVALS: u64 = 64;
-
-/// The heartbeat interval in openraft's configuration, in milliseconds. It only sets the tick: the longest that
-/// openraft accepts, since the election timeout must be longer than an interval and a tick. That gives six ticks in the
-/// timeout.
-pub(super) fn openraft_heartbeat_interval(election_min: u64) -> u64 {
-    (election_min.saturating_sub(1) * INTERVALS / (INTERVALS + TICKS)).max(1)
-}
+use super::running::Running;
+use super::settings::Timings;
 
 /// A follower that is stopping starts an election later than others, by this many of the longest timeouts: it would
 /// have to hand over at once. If no other node has won by then, none can.
@@ -172,21 +160,5 @@ mod tests {
         assert!(!paused(0) && !paused(1_199), "a slow disk");
         assert!(paused(1_200) && paused(2_399));
         assert!(!paused(2_400) && paused(3_600), "the others may be back");
-    }
-
-    #[test]
-    fn openraft_accepts_the_interval_and_ticks_often() {
-        for election_min in 10..5_000 {
-            let interval = openraft_heartbeat_interval(election_min);
-            let tick = (interval * TICKS / INTERVALS).max(1);
-            assert!(tick * 5 <= election_min, "{election_min}: {tick}");
-            let config = openraft::Config {
-                heartbeat_interval: interval,
-                election_timeout_min: election_min,
-                election_timeout_max: election_min * 2,
-                ..openraft::Config::default()
-            };
-            config.validate().unwrap();
-        }
     }
 }

@@ -5,13 +5,11 @@ use std::time::Duration;
 
 use tokio::time::{Instant, timeout};
 
+use super::ledger::PROPOSE_LIMIT;
 use super::running::{Intent, Running, RunningNode};
 use domain::format::{Format, RollbackWindow};
 use domain::ids::NodeId;
 use domain::ledger::Command;
-
-/// Without a majority, a commit would wait forever. The next check proposes it again.
-const COMMIT_LIMIT: Duration = Duration::from_secs(2);
 
 /// The state of one leadership.
 pub(super) struct Upgrade {
@@ -31,8 +29,8 @@ impl Upgrade {
         }
         let common = self.window.observe(&formats(running), self.began.elapsed());
         let Some(format) = common.filter(|common| *common > running.format()) else { return };
-        match timeout(COMMIT_LIMIT, running.propose(Command::Upgrade(format))).await {
-            Ok(Ok(_)) => tracing::info!(%format, "upgraded the cluster's format; older versions can no longer join"),
+        match timeout(PROPOSE_LIMIT, running.propose(Command::Upgrade(format))).await {
+            Ok(Ok(_)) => tracing::info!(%format, "upgraded the cluster's format; older versions cannot join it"),
             Ok(Err(cause)) => tracing::info!(cause, "cannot upgrade the cluster's format"),
             Err(_) => tracing::info!("cannot upgrade the cluster's format: a majority does not answer in time"),
         }

@@ -59,7 +59,7 @@ pub enum MarkerError {
     OtherCluster { stored: String, own: String },
     #[error(
         "the storage in raftDir has the format {found} and this version knows {} at most: run the newer version \
-         again, or empty the folder, and it joins as a new member",
+         again; to stay with this version, stop all replicas and empty the raftDir of each",
         Format::NEWEST
     )]
     Newer { found: u32 },
@@ -109,21 +109,14 @@ pub async fn claim(store: &Store, claimant: Claimant) -> Result<Marker, MarkerEr
 }
 
 /// Stores the cluster and its epoch in the marker.
-pub async fn join(store: &Store, marker: Marker, cluster: ClusterId, epoch: Epoch) -> Result<Marker, MarkerError> {
-    join_with(store, Batch::default(), marker, cluster, epoch).await
+pub async fn join(store: &Store, cluster: ClusterId, epoch: Epoch) -> Result<Marker, MarkerError> {
+    join_with(store, Batch::default(), cluster, epoch).await
 }
 
 /// Like [`join`], in one atomic batch with other changes.
-pub async fn join_with(
-    store: &Store,
-    changes: Batch,
-    marker: Marker,
-    cluster: ClusterId,
-    epoch: Epoch,
-) -> Result<Marker, MarkerError> {
-    // The format may have been raised since the caller got its marker.
-    let format = read(store)?.map_or(marker.format, |stored| stored.format);
-    save(store, changes, Marker { format, cluster: Some((cluster, epoch)), ..marker }).await
+pub async fn join_with(store: &Store, changes: Batch, cluster: ClusterId, epoch: Epoch) -> Result<Marker, MarkerError> {
+    let stored = read(store)?.ok_or(MarkerError::Unmarked)?;
+    save(store, changes, Marker { cluster: Some((cluster, epoch)), ..stored }).await
 }
 
 /// Raises the storage's format in the `batch` that writes a record of `format`. This is the whole migration: a crash or
@@ -198,8 +191,8 @@ mod tests {
     async fn used(bound_to_pod: bool) -> (MemEngine, Store) {
         let engine = MemEngine::new();
         let store = Store::inline(engine.clone());
-        let marker = claim(&store, pod("a", bound_to_pod)).await.unwrap();
-        join(&store, marker, CLUSTER.0, CLUSTER.1).await.unwrap();
+        claim(&store, pod("a", bound_to_pod)).await.unwrap();
+        join(&store, CLUSTER.0, CLUSTER.1).await.unwrap();
         let mut batch = Batch::default();
         store.commit(batch.put(Family::Log, keys::log(1), "x").clone()).await.unwrap();
         (engine, store)

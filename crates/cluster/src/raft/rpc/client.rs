@@ -22,6 +22,7 @@ use tokio_util::task::AbortOnDropHandle;
 use super::frame::{self, FrameError};
 use super::message::{Address, RaftRequest, RaftResponse, Request, Response};
 use super::network::{Connection, Network};
+use crate::raft::settings::SNAPSHOT_LIMIT;
 use crate::raft::types::{Snapshot, TypeConfig, Vote};
 use crate::store::codec;
 use domain::ids::{ClusterId, Epoch, NodeId};
@@ -29,10 +30,6 @@ use domain::membership::Member;
 
 /// The size of a snapshot piece in a frame.
 pub(super) const PIECE_BYTES: usize = 1 << 20;
-
-/// Sending a snapshot of [`crate::raft::snapshot::MAX_BYTES`] takes seconds on a slow link. The peer can do nothing
-/// else meanwhile.
-const SNAPSHOT_LIMIT: Duration = Duration::from_secs(60);
 
 /// For a connection and its handshake, which take milliseconds on an idle network.
 const DIAL_LIMIT: Duration = Duration::from_secs(1);

@@ -178,8 +178,8 @@ fn snapshot_meta() -> SnapshotMeta {
 
 /// Writes one record of each kind.
 async fn write_storage(store: &Store) -> Marker {
-    let marker = marker::claim(store, claimant()).await.unwrap();
-    let marker = marker::join(store, marker, CLUSTER, Epoch(2)).await.unwrap();
+    marker::claim(store, claimant()).await.unwrap();
+    let marker = marker::join(store, CLUSTER, Epoch(2)).await.unwrap();
     let mut log = LogStore::new(store.clone());
     log.save_vote(&Vote::new(7, NodeId(0xabcd))).await.unwrap();
     log.blocking_append([blank(0)].into_iter().chain(entries())).await.unwrap();

@@ -17,8 +17,9 @@ use tokio_util::sync::CancellationToken;
 
 use crate::raft::ports::Directory;
 use crate::raft::rpc::network::{Acceptor, Connection, Incoming, Network};
-use crate::raft::running::{Running, Timings};
+use crate::raft::running::Running;
 use crate::raft::service::{Error, Handle, Options, Service};
+use crate::raft::settings::Timings;
 use crate::store::Store;
 use crate::store::marker::{self, Claimant};
 use crate::store::mem::MemEngine;

@@ -1,0 +1,92 @@
+//! The configuration of openraft.
+
+use std::time::Duration;
+
+use openraft::{Config, SnapshotPolicy};
+
+use domain::ids::ClusterId;
+use domain::seeded::{self, Bug};
+
+/// The minimum number of entries between two snapshots. An entry has about 250 bytes, so this is 2 MiB of log, replayed
+/// in milliseconds. A large ledger waits for more ([`super::state_machine`]).
+const SNAPSHOT_EVERY: u64 = 8_192;
+
+/// Entries that are kept after a snapshot, for members that were away for a moment.
+const KEEP_BEHIND: u64 = 1_024;
+
+/// The minimum number of entries that a purge removes.
+const PURGE_BATCH: u64 = 256;
+
+/// The maximum number of entries in one message.
+const MAX_PAYLOAD: u64 = 512;
+
+/// Sending a snapshot of a full ledger takes seconds on a slow link. The peer can do nothing else meanwhile.
+pub(super) const SNAPSHOT_LIMIT: Duration = Duration::from_secs(60);
+
+/// Raft's timing. `election_max` is also the leader's lease.
+#[derive(Clone, Copy, Debug)]
+pub struct Timings {
+    pub heartbeat: Duration,
+    /// A follower that hears no leader waits for the lease and a random time between these two.
+    pub election_min: Duration,
+    pub election_max: Duration,
+}
+
+pub(super) fn config(cluster: ClusterId, timings: Timings) -> Config {
+    let millis = |duration: Duration| u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
+    Config {
+        cluster_name: cluster.to_string(),
+        heartbeat_interval: openraft_heartbeat_interval(millis(timings.election_min)),
+        election_timeout_min: millis(timings.election_min),
+        election_timeout_max: millis(timings.election_max),
+        install_snapshot_timeout: millis(SNAPSHOT_LIMIT),
+        max_payload_entries: MAX_PAYLOAD,
+        snapshot_policy: SnapshotPolicy::LogsSinceLast(SNAPSHOT_EVERY),
+        max_in_snapshot_log_to_keep: KEEP_BEHIND,
+        // One range is removed at a time: many small ones slow down reads.
+        purge_batch_size: PURGE_BATCH,
+        // A node that was disconnected does not disturb the others when it comes back.
+        enable_pre_vote: Some(true),
+        // A follower whose storage was restored from a copy gets the missing entries again. Otherwise the leader would
+        // panic.
+        allow_log_reversion: Some(true),
+        // A restarted leader has to be elected again: only then is it known what is committed.
+        // SEEDED BUG if it is on.
+        enable_leader_restore: Some(seeded::on(Bug::LeaderRestored)),
+        ..Config::default()
+    }
+}
+
+/// openraft ticks this many times ...
+const TICKS: u64 = 13;
+
+/// ... in this many of its heartbeat intervals.
+const INTERVALS: u64 = 64;
+
+/// The heartbeat interval in openraft's configuration, in milliseconds. It only sets the tick: the longest that
+/// openraft accepts, since the election timeout must be longer than an interval and a tick. That gives six ticks in the
+/// timeout.
+fn openraft_heartbeat_interval(election_min: u64) -> u64 {
+    (election_min.saturating_sub(1) * INTERVALS / (INTERVALS + TICKS)).max(1)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn openraft_accepts_the_interval_and_ticks_often() {
+        for election_min in 10..5_000 {
+            let interval = openraft_heartbeat_interval(election_min);
+            let tick = (interval * TICKS / INTERVALS).max(1);
+            assert!(tick * 5 <= election_min, "{election_min}: {tick}");
+            let config = openraft::Config {
+                heartbeat_interval: interval,
+                election_timeout_min: election_min,
+                election_timeout_max: election_min * 2,
+                ..openraft::Config::default()
+            };
+            config.validate().unwrap();
+        }
+    }
+}
