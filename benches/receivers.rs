@@ -1,6 +1,6 @@
 //! Simulated init containers: TLS servers in one process, each on its pod's address.
 //!
-//! Each accepts one push as ours does, reports when the POST had arrived, and then closes its port.
+//! Each accepts one push, reports when the POST had arrived, and then closes its port.
 
 use std::collections::HashMap;
 use std::net::IpAddr;

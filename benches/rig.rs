@@ -34,7 +34,7 @@ impl Rig {
             vault.set_up_app(section).await?;
             fake_pods::create_namespace(&client, section).await?;
         }
-        let token = vault.create_controller_token(ControllerPolicy::Ours, &TokenRole::default()).await?;
+        let token = vault.create_controller_token(ControllerPolicy::Full, &TokenRole::default()).await?;
         Ok(Self { client, token, controller, init, bed })
     }
 

@@ -63,7 +63,7 @@ CONTAINER_LABEL=kubernetes-vault.suite
 # made by hand or kept. It is in the engine, like the cluster, so that runs with another cache see it too.
 OF_A_RUN=$CLUSTER_PREFIX-of-a-run
 
-# Checks that an engine answers: DOCKER_HOST's, or ours if it runs, or the user's.
+# Checks that an engine answers: DOCKER_HOST's, or kind/engine's if it runs, or the user's.
 reach_engine() {
     [[ -n ${DOCKER_HOST:-} ]] || eval "$("$KIND_DIR/engine" env)"
     command -v docker >/dev/null && timeout 10 docker version >/dev/null 2>&1

@@ -88,7 +88,7 @@ impl Push {
             ("ttl", Value::Number(self.ttl_secs)),
             ("vaultAddr", Value::String(&self.vault_addr)),
         ]);
-        let ours = [
+        let added = [
             ("attempt", &self.attempt),
             ("podName", &self.pod_name),
             ("podNamespace", &self.pod_namespace),
@@ -97,12 +97,12 @@ impl Push {
             ("vaultServerName", &self.vault_server_name),
             ("vaultIndex", &self.vault_index),
         ];
-        let ours = ours.into_iter().filter_map(|(key, value)| Some((key, Value::String(value.as_deref()?))));
-        let ours: Vec<_> = ours.collect();
-        let mut tail = gojson::object(&ours);
+        let added = added.into_iter().filter_map(|(key, value)| Some((key, Value::String(value.as_deref()?))));
+        let added: Vec<_> = added.collect();
+        let mut tail = gojson::object(&added);
         // Joins both parts to one object.
         head.pop();
-        if ours.is_empty() {
+        if added.is_empty() {
             tail.remove(0);
         } else {
             tail[0] = b',';

@@ -41,8 +41,8 @@ pub(super) fn start(
             metrics.bindings_failing();
         }
     };
-    let follow = reload::follow(watched, move || files.load(), report);
-    tasks.spawn(async move { stop.run_until_cancelled(follow).await });
+    let reloads = reload::on_change(watched, move || files.load(), report);
+    tasks.spawn(async move { stop.run_until_cancelled(reloads).await });
     Ok(receiver)
 }
 
@@ -50,8 +50,6 @@ pub(super) fn start(
 mod tests {
     use std::fs;
     use std::path::Path;
-
-    use parking_lot::Mutex;
 
     use super::*;
     use crate::metrics::Sample;
@@ -72,7 +70,7 @@ mod tests {
     impl Running {
         fn start() -> Self {
             let log = tempfile::NamedTempFile::new().unwrap();
-            let writer = Mutex::new(log.reopen().unwrap());
+            let writer = log.reopen().unwrap();
             let subscriber = tracing_subscriber::fmt().with_writer(writer).with_ansi(false).finish();
             let logs = tracing::subscriber::set_default(subscriber);
             let folder = tempfile::tempdir().unwrap();

@@ -185,7 +185,7 @@ fn recovery(found: &quorum::Recovery, confirmed: bool) -> Recovery {
         node: Some(one.node.to_string()),
         epoch: one.epoch.map(|epoch| epoch.0),
         last_log: one.last.map(|last| LogPosition { term: last.term.0, index: last.index }),
-        trouble: None,
+        error: None,
     });
     let silent = found.missing.iter().filter_map(|missing| match missing {
         Missing::NoAnswer { peer, error, .. } => Some(Peer {
@@ -194,7 +194,7 @@ fn recovery(found: &quorum::Recovery, confirmed: bool) -> Recovery {
             node: None,
             epoch: None,
             last_log: None,
-            trouble: Some(error.to_string()),
+            error: Some(error.to_string()),
         }),
         _ => None,
     });

@@ -68,7 +68,7 @@ impl ScraperTls {
         let clients = if tls.clients.is_some() { Clients::Pending } else { Clients::Any };
         let parts = Mutex::new(Parts { shown: None, clients });
         let this = Arc::new(Self { parts, config: watch::Sender::new(None), metrics, clock });
-        let follow = |work: BoxFuture<'static, ()>| {
+        let spawn = |work: BoxFuture<'static, ()>| {
             let stop = stop.clone();
             tasks.spawn(async move { stop.run_until_cancelled(work).await });
         };
@@ -80,11 +80,11 @@ impl ScraperTls {
                 let (own, file) = (Arc::clone(&this), path.clone());
                 let load = move || own.trust_cas_from_file(&file).map_err(|error| with_causes(&error));
                 let metrics = Arc::clone(&this.metrics);
-                follow(Box::pin(reload::run(watched, TlsUse::MetricsClients, metrics, load)));
+                spawn(Box::pin(reload::run(watched, TlsUse::MetricsClients, metrics, load)));
             }
             Some(ClientCas::VaultPki(mounts)) => {
                 let (own, vault, mounts) = (Arc::clone(&this), vault.clone(), mounts.clone());
-                follow(Box::pin(async move {
+                spawn(Box::pin(async move {
                     let failing = |failing| own.metrics.tls_reloaded(TlsUse::MetricsClients, failing);
                     vault
                         .run_ca_polling(CA_BACKENDS, &mounts, |bundle| own.trust_cas_from_vault(bundle), failing)
@@ -99,7 +99,7 @@ impl ScraperTls {
                 let (own, files) = (Arc::clone(&this), (cert.clone(), key.clone()));
                 let load = move || own.load_certificate_files(&files.0, &files.1).map_err(|error| with_causes(&error));
                 let metrics = Arc::clone(&this.metrics);
-                follow(Box::pin(reload::run(watched, TlsUse::Metrics, metrics, load)));
+                spawn(Box::pin(reload::run(watched, TlsUse::Metrics, metrics, load)));
             }
             ServingCertificate::VaultPki { mount, role } => {
                 let request = CertificateRequest {
@@ -112,7 +112,7 @@ impl ScraperTls {
                 };
                 let (own, vault) = (Arc::clone(&this), vault.clone());
                 let clock = own.clock.clone();
-                follow(Box::pin(async move {
+                spawn(Box::pin(async move {
                     let (now, never) = (move || clock.now().0 / 1000, Notify::new());
                     vault
                         .run_certificate_renewal(request, None, &never, now, |issued| {

@@ -11,7 +11,7 @@ use util::files::{POLL_INTERVAL, WatchedFiles};
 /// tried again, because a certificate may become valid later; the same error is reported once.
 ///
 /// Create `watched` before the first read of the files, so that no change is missed.
-pub(super) async fn follow<T, E>(
+pub(super) async fn on_change<T, E>(
     mut watched: WatchedFiles,
     mut load: impl FnMut() -> Result<T, E>,
     mut report: impl FnMut(Result<T, E>),
@@ -31,7 +31,7 @@ pub(super) async fn follow<T, E>(
     }
 }
 
-/// [`follow`] for certificate files. After an error the old content stays in use. Results are logged and counted.
+/// [`on_change`] for certificate files. After an error the old content stays in use. Results are logged and counted.
 pub(super) async fn run(
     watched: WatchedFiles,
     used: TlsUse,
@@ -49,7 +49,7 @@ pub(super) async fn run(
             ),
         }
     };
-    follow(watched, load, report).await;
+    on_change(watched, load, report).await;
 }
 
 #[cfg(test)]
@@ -70,8 +70,8 @@ mod tests {
             loads.fetch_add(1, Ordering::Relaxed);
             Ok(())
         };
-        let follow = run(watched, TlsUse::Metrics, metrics, load);
-        assert!(tokio::time::timeout(3 * POLL_INTERVAL, follow).await.is_err(), "it runs forever");
+        let on_change = run(watched, TlsUse::Metrics, metrics, load);
+        assert!(tokio::time::timeout(3 * POLL_INTERVAL, on_change).await.is_err(), "it runs forever");
         assert_eq!(loads.into_inner(), 1);
     }
 }

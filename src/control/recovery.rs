@@ -22,7 +22,8 @@ pub struct Peer {
     pub epoch: Option<u64>,
     pub last_log: Option<LogPosition>,
     /// Why it did not answer.
-    pub trouble: Option<String>,
+    #[serde(rename = "trouble")]
+    pub error: Option<String>,
 }
 
 /// The end of a log. A log with a greater term is newer, regardless of the index.

@@ -131,8 +131,8 @@ fn member_row(member: &Member) -> Vec<String> {
 fn recovery(of: &Recovery, paint: Paint) -> String {
     let mut text = table(&["NODE", ">EPOCH", ">LAST LOG", "ADDRESS", "POD"], of.peers.iter().map(peer_row));
     for peer in &of.peers {
-        if let Some(trouble) = &peer.trouble {
-            text += &paint.wrap(Color::Yellow, "! ", &format!("{}: {trouble}", host(&peer.address)));
+        if let Some(error) = &peer.error {
+            text += &paint.wrap(Color::Yellow, "! ", &format!("{}: {error}", host(&peer.address)));
         }
     }
     text.push('\n');
@@ -185,7 +185,7 @@ fn peer_row(peer: &Peer) -> Vec<String> {
         peer.epoch.map_or_else(nothing, |epoch| epoch.to_string()),
         match peer.last_log {
             Some(LogPosition { term, index }) => format!("{term}/{index}"),
-            None if peer.trouble.is_some() => "no answer".to_owned(),
+            None if peer.error.is_some() => "no answer".to_owned(),
             None => "empty".to_owned(),
         },
         host(&peer.address),

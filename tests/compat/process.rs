@@ -43,8 +43,8 @@ impl Running {
     pub(crate) fn start(mut command: Command) -> Result<Self> {
         command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).kill_on_drop(true);
         let mut child = command.spawn().with_context(|| format!("cannot start {command:?}"))?;
-        let out = follow(child.stdout.take().context("no standard output")?);
-        let err = follow(child.stderr.take().context("no standard error")?);
+        let out = read_output(child.stdout.take().context("no standard output")?);
+        let err = read_output(child.stderr.take().context("no standard error")?);
         Ok(Self { child, out, err })
     }
 
@@ -99,7 +99,7 @@ impl Exited {
     }
 }
 
-fn follow(mut pipe: impl AsyncRead + Unpin + Send + 'static) -> watch::Receiver<String> {
+fn read_output(mut pipe: impl AsyncRead + Unpin + Send + 'static) -> watch::Receiver<String> {
     let (sender, receiver) = watch::channel(String::new());
     tokio::spawn(async move {
         let mut buffer = vec![0; 8 << 10];

@@ -53,7 +53,7 @@ impl World {
         let bed = Testbed::builder().nodes(0).start().await?;
         let vault = bed.vault()?;
         let role_id = vault.set_up_app(ROLE).await?;
-        let token = vault.create_controller_token(ControllerPolicy::Reference, &TokenRole::default()).await?;
+        let token = vault.create_controller_token(ControllerPolicy::Minimal, &TokenRole::default()).await?;
         let address = vault.address().to_owned();
         let listener = address.strip_prefix("http://").context("Vault serves TLS itself")?.parse()?;
         let front = front(vault, listener).await?;

@@ -65,8 +65,7 @@ async fn an_unbound_pod_waits_for_a_binding(suite: &Suite) -> Result<()> {
     let files = Files::new(&[("*", "elsewhere")])?;
     let controller = Controller::start_with(suite, &namespace, files.settings()).await?;
     let pod = Pod::pending(suite, &namespace, "waits").await?;
-    let receiver = Receiver::start(pod.ip, &[Reaction::Accepts]).await?;
-    pod.run(suite).await?;
+    let receiver = pod.run_with(suite, &[Reaction::Accepts]).await?;
     let checks = async {
         let note = pod.event(suite, "AppRoleNotAllowed").await?;
         ensure!(note.contains(&format!("in the namespace {namespace} to have the AppRole {}", pod.role)), "{note}");
@@ -181,8 +180,7 @@ async fn a_namespace_grants_and_withdraws_its_approles(suite: &Suite) -> Result<
     )?;
     let controller = Controller::start_with(suite, &namespace, files.settings()).await?;
     let pod = Pod::pending(suite, &namespace, "web").await?;
-    let receiver = Receiver::start(pod.ip, &[Reaction::Accepts]).await?;
-    pod.run(suite).await?;
+    let receiver = pod.run_with(suite, &[Reaction::Accepts]).await?;
     let change = async |verb, what: &str| suite.bed.kubectl(&[verb, "namespace", &namespace, what]).await;
     let lacks = async |what| {
         let explains = || async {
@@ -239,7 +237,7 @@ async fn check_lists_running_pods_without_a_binding(suite: &Suite) -> Result<()>
         (Pod::pending(suite, &namespace, "bound").await?, Pod::pending(suite, &namespace, "runs").await?);
     fake_pods::set_running(&suite.bed.client(), &runs.fake, runs.ip, &runs.id).await?;
     let files = Files::new(&[(&bound.role, &namespace)])?;
-    let checked = Checked::new(suite, &namespace, &suite.token(ControllerPolicy::Ours).await?)?;
+    let checked = Checked::new(suite, &namespace, &suite.token(ControllerPolicy::Full).await?)?;
     let configuration = std::fs::read_to_string(&checked.config)? + &files.section(false);
     std::fs::write(&checked.config, configuration)?;
     let printed = checked.run_with(&["--all-pods"]).await?;

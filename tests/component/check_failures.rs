@@ -77,7 +77,7 @@ async fn check_explains_each_unsuitable_token(suite: &Suite) -> Result<()> {
     let fixed = json!({"policies": ["default"], "renewable": false, "ttl": "1h"});
     let roleless = json!({"policies": ["default"], "period": "1h"});
     let capped = json!({"period": "1h", "explicit_max_ttl": "2h", "renewable": true});
-    let revoked = suite.token(ControllerPolicy::Ours).await?;
+    let revoked = suite.token(ControllerPolicy::Full).await?;
     vault.write("auth/token/revoke", &json!({"token": revoked})).await?;
     let hidden = suite.name("hidden");
     vault.write(&format!("auth/token/roles/{hidden}"), &json!({"period": "1h", "renewable": true})).await?;
@@ -98,7 +98,7 @@ async fn check_explains_each_unsuitable_token(suite: &Suite) -> Result<()> {
 }
 
 async fn check_distinguishes_each_vault_error(suite: &Suite) -> Result<()> {
-    let token = suite.token(ControllerPolicy::Ours).await?;
+    let token = suite.token(ControllerPolicy::Full).await?;
     let other = FaultProxy::start(suite).await?;
     let to = |path: &str| vec![("Location", format!("{}/v1/{path}", other.url()))];
     let host = format!("redirects to another host ({})", other.url());
@@ -162,7 +162,7 @@ fn trusting(suite: &Suite, pem: &str) -> Result<String> {
 }
 
 async fn check_explains_each_rejected_certificate(suite: &Suite) -> Result<()> {
-    let token = suite.token(ControllerPolicy::Ours).await?;
+    let token = suite.token(ControllerPolicy::Full).await?;
     let (expired, trusts_expired) = serving_from(suite, 2020..2021).await?;
     let (early, trusts_early) = serving_from(suite, 4000..4001).await?;
     let clear = FaultProxy::start(suite).await?;
@@ -190,7 +190,7 @@ async fn check_explains_each_rejected_certificate(suite: &Suite) -> Result<()> {
 async fn check_finds_invalid_certificates_of_the_controller(suite: &Suite) -> Result<()> {
     // No pods of other cases are in this namespace.
     let namespace = namespace(suite, "certified").await?;
-    let token = suite.token(ControllerPolicy::Ours).await?;
+    let token = suite.token(ControllerPolicy::Full).await?;
     let key = KeyPair::generate()?;
     let certificate = CertificateParams::new(vec!["metrics".to_owned()])?.self_signed(&key)?.pem();
     let write = |name: &str, text: &str| {

@@ -33,7 +33,7 @@ async fn check_finds_a_missing_service_and_annotation(suite: &Suite) -> Result<(
         "state": {"running": {"startedAt": "2026-01-01T00:00:00Z"}},
     }]});
     custom_pod(suite, &namespace, "bare", &change, &status).await?;
-    let checked = Checked::new(suite, &namespace, &suite.token(ControllerPolicy::Ours).await?)?;
+    let checked = Checked::new(suite, &namespace, &suite.token(ControllerPolicy::Full).await?)?;
     let config = std::fs::read_to_string(&checked.config)?;
     std::fs::write(&checked.config, config.replace("service: kubernetes", "service: kubernets"))?;
     let printed = checked.run().await?;
@@ -91,10 +91,9 @@ fn ended() -> Value {
 }
 
 async fn check_and_explain_name_each_wrong_annotation(suite: &Suite) -> Result<()> {
-    let namespace = namespace(suite, "wrong").await?;
-    let controller = Controller::start(suite, &namespace).await?;
+    let (namespace, controller) = Controller::in_new_namespace(suite, "wrong").await?;
     let wrong = wrong_pods(suite, &namespace).await?;
-    let token = suite.token(ControllerPolicy::Ours).await?;
+    let token = suite.token(ControllerPolicy::Full).await?;
     let printed = Checked::new(suite, &namespace, &token)?.run().await?;
     for (name, words) in &wrong {
         // Exit code 0: the controller serves all other pods.
@@ -110,7 +109,7 @@ async fn check_and_explain_name_each_wrong_annotation(suite: &Suite) -> Result<(
 }
 
 async fn check_explains_each_api_server_error(suite: &Suite) -> Result<()> {
-    let (token, real) = (suite.token(ControllerPolicy::Ours).await?, suite.bed.control_plane().url());
+    let (token, real) = (suite.token(ControllerPolicy::Full).await?, suite.bed.control_plane().url());
     for (server, words) in [
         ("https://127.0.0.1:1", ["the API server cannot be reached", "is its address right"]),
         (real.as_str(), ["does not accept the credentials", "is the service account's token mounted"]),
@@ -131,7 +130,7 @@ async fn check_and_explain_name_an_undecodable_pod(suite: &Suite) -> Result<()> 
     let proxy = ApiProxy::start(suite, Some((r#""hostNetwork":true"#, r#""hostNetwork":"no""#))).await?;
     undecodable_pod(suite, &namespace, "garbled").await?;
     let name = format!("{namespace}/garbled");
-    let mut checked = Checked::new(suite, &namespace, &suite.token(ControllerPolicy::Ours).await?)?;
+    let mut checked = Checked::new(suite, &namespace, &suite.token(ControllerPolicy::Full).await?)?;
     checked.kubeconfig = proxy.kubeconfig();
     found(&checked.run().await?, 0, "warning", &["cannot be decoded are not served", &name, "explain pod tells why"])?;
     let settings = Settings { kubeconfig: Some(proxy.kubeconfig()), ..Settings::default() };

@@ -110,7 +110,7 @@ impl Checked {
 async fn check_without_findings_exits_0_and_changes_nothing(suite: &Suite) -> Result<()> {
     let namespace = namespace(suite, "checked").await?;
     let pod = Pod::pending(suite, &namespace, "waits").await?;
-    let token = suite.token(ControllerPolicy::Ours).await?;
+    let token = suite.token(ControllerPolicy::Full).await?;
     let checked = Checked::new(suite, &namespace, &token)?;
     let printed = checked.run().await?;
     ensure!(printed.code == Some(0) && printed.findings("error")?.is_empty(), "{}", printed.text);
@@ -133,7 +133,7 @@ async fn check_without_findings_exits_0_and_changes_nothing(suite: &Suite) -> Re
 
 async fn check_names_each_missing_right_and_its_consequence(suite: &Suite) -> Result<()> {
     let namespace = namespace(suite, "rights").await?;
-    let token = suite.token(ControllerPolicy::Reference).await?;
+    let token = suite.token(ControllerPolicy::Minimal).await?;
     let mut checked = Checked::new(suite, &namespace, &token)?;
     checked.kubeconfig = watcher_kubeconfig(suite, &namespace).await?;
     let printed = checked.run().await?;
@@ -166,7 +166,7 @@ async fn check_explains_an_invalid_token(suite: &Suite) -> Result<()> {
 }
 
 async fn check_distinguishes_vault_states_and_certificates(suite: &Suite) -> Result<()> {
-    let token = suite.token(ControllerPolicy::Ours).await?;
+    let token = suite.token(ControllerPolicy::Full).await?;
     let proxy = FaultProxy::start(suite).await?;
     let behind = Checked::with(suite, "default", &token, &proxy.url(), "")?;
     for (status, words) in [(503, "it is sealed -> unseal it"), (501, "not initialised"), (472, "disaster recovery")] {
@@ -194,14 +194,14 @@ async fn check_names_the_roles_that_pods_cannot_get(suite: &Suite) -> Result<()>
     for (name, role) in [("gone", "no-such-role"), ("bad", "../../token/create")] {
         create(suite, &FakePod::asking_for(&namespace, name, role)).await?;
     }
-    let ours = Checked::new(suite, &namespace, &suite.token(ControllerPolicy::Ours).await?)?.run().await?;
+    let ours = Checked::new(suite, &namespace, &suite.token(ControllerPolicy::Full).await?)?.run().await?;
     let (errors, warnings) = (ours.findings("error")?, ours.findings("warning")?.join("\n"));
     ensure!(ours.code == Some(1) && errors.len() == 1, "{}", ours.text);
     let gone = format!("AppRole \"no-such-role\" ({namespace}/gone) does not exist");
     ensure!(errors[0].contains(&gone), "{errors:?}");
     ensure!(warnings.contains(&format!("{namespace}/bad gets no token")), "{warnings}");
     // The Go version's policy cannot read roles, and `check` says so.
-    let minimal = Checked::new(suite, &namespace, &suite.token(ControllerPolicy::Reference).await?)?.run().await?;
+    let minimal = Checked::new(suite, &namespace, &suite.token(ControllerPolicy::Minimal).await?)?.run().await?;
     let warnings = minimal.findings("warning")?.join("\n");
     ensure!(minimal.code == Some(0) && warnings.contains("may not be destroyed"), "{}", minimal.text);
     let untold = format!("the policy allows AppRole \"{}\" ({namespace}/there); only", there.role);
@@ -256,8 +256,7 @@ pub(crate) async fn explained(controller: &Controller, pod: &str, kind: &str, co
 }
 
 async fn explain_names_the_cause_for_each_pod(suite: &Suite) -> Result<()> {
-    let namespace = namespace(suite, "explained").await?;
-    let controller = Controller::start(suite, &namespace).await?;
+    let (namespace, controller) = Controller::in_new_namespace(suite, "explained").await?;
     let name = |pod: &str| format!("{namespace}/{pod}");
     let served = Pod::pending(suite, &namespace, "served").await?;
     let takes = Receiver::start(served.ip, &[Reaction::Accepts]).await?;
@@ -333,8 +332,7 @@ async fn explain_names_missing_objects_in_vault(suite: &Suite) -> Result<()> {
     answers(503, SEALED);
     let waiting = async |name: &str| {
         let pod = Pod::pending(suite, &namespace, name).await?;
-        let receiver = Receiver::start(pod.ip, &[Reaction::Accepts]).await?;
-        pod.run(suite).await?;
+        let receiver = pod.run_with(suite, &[Reaction::Accepts]).await?;
         anyhow::Ok(receiver)
     };
     let receiver = waiting("first").await?;

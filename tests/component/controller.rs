@@ -15,6 +15,7 @@ use testbed::fake_pods::{self, FakePod};
 use testbed::{ControllerPolicy, poll_until};
 use tokio::process::{Child, Command};
 
+use crate::receivers::{Reaction, Receiver};
 use crate::suite::{LIMIT, Suite};
 
 /// Killed when dropped.
@@ -47,7 +48,7 @@ pub(crate) struct Settings {
 impl Default for Settings {
     fn default() -> Self {
         Self {
-            policy: ControllerPolicy::Ours,
+            policy: ControllerPolicy::Full,
             vault: None,
             kubeconfig: None,
             token: None,
@@ -63,6 +64,12 @@ impl Controller {
     /// Starts a controller that watches `namespaces`, with our policy.
     pub(crate) async fn start(suite: &Suite, namespaces: &str) -> Result<Self> {
         Self::start_with(suite, namespaces, Settings::default()).await
+    }
+
+    /// Creates a namespace, and starts a controller that watches it.
+    pub(crate) async fn in_new_namespace(suite: &Suite, stem: &str) -> Result<(String, Self)> {
+        let namespace = namespace(suite, stem).await?;
+        Self::start(suite, &namespace).await.map(|controller| (namespace, controller))
     }
 
     /// Returns once the controller is ready.
@@ -262,6 +269,12 @@ impl Pod {
     /// Reports the init container as running.
     pub(crate) async fn run(&self, suite: &Suite) -> Result<()> {
         fake_pods::set_init_running(&suite.bed.client(), &self.fake, self.ip, &self.id, 0).await
+    }
+
+    /// Starts a receiver at the pod's address, and then reports the init container as running.
+    pub(crate) async fn run_with(&self, suite: &Suite, script: &[Reaction]) -> Result<Receiver> {
+        let receiver = Receiver::start(self.ip, script).await?;
+        self.run(suite).await.map(|()| receiver)
     }
 
     /// Reports the init container as ended.

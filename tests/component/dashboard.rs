@@ -7,8 +7,8 @@ use testbed::poll_until;
 use tokio::process::Command;
 use url::Url;
 
-use crate::controller::{Controller, Pod, namespace};
-use crate::receivers::{Reaction, Receiver};
+use crate::controller::{Controller, Pod};
+use crate::receivers::Reaction;
 use crate::suite::{LIMIT, Suite, cases};
 
 cases! { ALL:
@@ -29,8 +29,7 @@ const ABSENT: [&str; 9] = [
 ];
 
 async fn each_panel_of_the_dashboard_has_data(suite: &Suite) -> Result<()> {
-    let namespace = namespace(suite, "dashboard").await?;
-    let controller = Controller::start(suite, &namespace).await?;
+    let (namespace, controller) = Controller::in_new_namespace(suite, "dashboard").await?;
     let folder = tempfile::tempdir()?;
     let config = format!(
         "global: {{scrape_interval: 500ms}}\nscrape_configs:\n- job_name: kubernetes-vault\n  static_configs:\n  \
@@ -49,8 +48,7 @@ async fn each_panel_of_the_dashboard_has_data(suite: &Suite) -> Result<()> {
         .spawn()
         .context("cannot start prometheus; scripts/prerequisites installs it")?;
     let pod = Pod::pending(suite, &namespace, "served").await?;
-    let receiver = Receiver::start(pod.ip, &[Reaction::Accepts]).await?;
-    pod.run(suite).await?;
+    let receiver = pod.run_with(suite, &[Reaction::Accepts]).await?;
     receiver.wait_for(1).await?;
 
     let queries = queries()?;

@@ -78,14 +78,12 @@ async fn explain_covers_init_containers_without_an_answer(suite: &Suite) -> Resu
 }
 
 async fn explain_covers_each_end_of_an_init_container(suite: &Suite) -> Result<()> {
-    let namespace = namespace(suite, "ends").await?;
-    let controller = Controller::start(suite, &namespace).await?;
+    let (namespace, controller) = Controller::in_new_namespace(suite, "ends").await?;
     let role = suite.approle("ends").await?;
     let pod = async |name: &str| Pod::of(suite, FakePod::asking_for(&namespace, name, &role), &role).await;
     let checks = async {
         let answering = pod("answering").await?;
-        let receiver = Receiver::start(answering.ip, &[Reaction::Closes]).await?;
-        answering.run(suite).await?;
+        let receiver = answering.run_with(suite, &[Reaction::Closes]).await?;
         receiver.wait_for(1).await?;
         answering.exit(suite, 1, "").await?;
         let name = format!("{namespace}/answering");

@@ -42,8 +42,7 @@ async fn explain_covers_each_vault_error(suite: &Suite) -> Result<()> {
         for (index, (name, fault, kind, words)) in rows.into_iter().enumerate() {
             proxy.inject("/secret-id", fault, usize::MAX);
             let pod = Pod::pending(suite, &namespace, name).await?;
-            let receiver = Receiver::start(pod.ip, &[Reaction::Accepts]).await?;
-            pod.run(suite).await?;
+            let receiver = pod.run_with(suite, &[Reaction::Accepts]).await?;
             let name = format!("{namespace}/{name}");
             explained(&controller, &name, kind, 1, &[words]).await?;
             proxy.heal();
@@ -72,8 +71,7 @@ async fn explain_covers_an_unreachable_vault(suite: &Suite) -> Result<()> {
         let settings = Settings { vault: Some(vault), vault_lines, ..Settings::default() };
         let controller = Controller::spawn(suite, &namespace, settings).await?;
         let pod = Pod::pending(suite, &namespace, stem).await?;
-        let _receiver = Receiver::start(pod.ip, &[Reaction::Accepts]).await?;
-        pod.run(suite).await?;
+        let _receiver = pod.run_with(suite, &[Reaction::Accepts]).await?;
         let name = format!("{namespace}/{stem}");
         controller.explain(explained(&controller, &name, "vaultUnavailable", 1, &words)).await?;
     }
@@ -88,8 +86,7 @@ async fn explain_distinguishes_pods_with_the_same_name(suite: &Suite) -> Result<
     }
     let controller = Controller::start(suite, &format!("~^{stem}-")).await?;
     let served = Pod::pending(suite, &one, "twin").await?;
-    let receiver = Receiver::start(served.ip, &[Reaction::Accepts]).await?;
-    served.run(suite).await?;
+    let receiver = served.run_with(suite, &[Reaction::Accepts]).await?;
     let silent = Pod::pending(suite, &two, "twin").await?;
     silent.run(suite).await?;
     let (one, two) = (format!("{one}/twin"), format!("{two}/twin"));

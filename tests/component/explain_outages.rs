@@ -7,7 +7,7 @@ use testbed::poll_until;
 use crate::api_proxy::ApiProxy;
 use crate::commands::{Printed, explained, program};
 use crate::controller::{Controller, Pod, Settings, create, namespace};
-use crate::receivers::{Reaction, Receiver};
+use crate::receivers::Reaction;
 use crate::suite::{LIMIT, Suite, cases};
 
 cases! { PARALLEL:
@@ -41,8 +41,7 @@ async fn explain_reports_watches_that_keep_ending(suite: &Suite) -> Result<()> {
             Ok(vault_error(&controller, &name).await?.filter(|text| text.starts_with("not up to date: ")))
         })
         .await?;
-        let _receiver = Receiver::start(pod.ip, &[Reaction::Accepts]).await?;
-        pod.run(suite).await?;
+        let _receiver = pod.run_with(suite, &[Reaction::Accepts]).await?;
         proxy.end_watches(false);
         explained(&controller, &name, "deliveredStillRuns", 0, &["has its secret_id"]).await?;
         poll_until("a watch that is up to date", LIMIT, || async {
@@ -54,11 +53,9 @@ async fn explain_reports_watches_that_keep_ending(suite: &Suite) -> Result<()> {
 }
 
 async fn explain_reports_an_api_server_outage_and_recovers(suite: &Suite) -> Result<()> {
-    let namespace = namespace(suite, "away").await?;
-    let controller = Controller::start(suite, &namespace).await?;
+    let (namespace, controller) = Controller::in_new_namespace(suite, "away").await?;
     let before = Pod::pending(suite, &namespace, "before").await?;
-    let first = Receiver::start(before.ip, &[Reaction::Accepts]).await?;
-    before.run(suite).await?;
+    let first = before.run_with(suite, &[Reaction::Accepts]).await?;
     first.wait_for(1).await?;
     let [before, after] = ["before", "after"].map(|pod| format!("{namespace}/{pod}"));
     explained(&controller, &before, "deliveredStillRuns", 0, &[]).await?;
@@ -73,8 +70,7 @@ async fn explain_reports_an_api_server_outage_and_recovers(suite: &Suite) -> Res
     unreadable?;
     let checks = async {
         let pod = Pod::pending(suite, &namespace, "after").await?;
-        let _second = Receiver::start(pod.ip, &[Reaction::Accepts]).await?;
-        pod.run(suite).await?;
+        let _second = pod.run_with(suite, &[Reaction::Accepts]).await?;
         explained(&controller, &after, "deliveredStillRuns", 0, &["has its secret_id"]).await?;
         explained(&controller, &before, "deliveredStillRuns", 0, &["has its secret_id"]).await
     };

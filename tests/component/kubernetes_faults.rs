@@ -55,8 +55,7 @@ async fn an_undecodable_pod_hides_no_other_pod(suite: &Suite) -> Result<()> {
     let controller = Controller::start_with(suite, &namespace, settings).await?;
     undecodable_pod(suite, &namespace, "watched").await?;
     let pod = Pod::pending(suite, &namespace, "sound").await?;
-    let receiver = Receiver::start(pod.ip, &[Reaction::Accepts]).await?;
-    pod.run(suite).await?;
+    let receiver = pod.run_with(suite, &[Reaction::Accepts]).await?;
     let checks = async {
         receiver.wait_for(1).await?;
         pod.event(suite, "SecretIdDelivered").await?;
@@ -76,13 +75,12 @@ async fn an_undecodable_pod_hides_no_other_pod(suite: &Suite) -> Result<()> {
 async fn the_go_versions_rights_suffice_with_one_warning(suite: &Suite) -> Result<()> {
     let namespace = namespace(suite, "denied").await?;
     let kubeconfig = Some(watcher_kubeconfig(suite, &namespace).await?);
-    let settings = Settings { kubeconfig, policy: ControllerPolicy::Reference, ..Settings::default() };
+    let settings = Settings { kubeconfig, policy: ControllerPolicy::Minimal, ..Settings::default() };
     let controller = Controller::start_with(suite, &namespace, settings).await?;
     let mut served = Vec::new();
     for index in 0..3 {
         let pod = Pod::pending(suite, &namespace, &format!("denied-{index}")).await?;
-        let receiver = Receiver::start(pod.ip, &[Reaction::Closes, Reaction::Accepts]).await?;
-        pod.run(suite).await?;
+        let receiver = pod.run_with(suite, &[Reaction::Closes, Reaction::Accepts]).await?;
         served.push((pod, receiver));
     }
     let checks = async {

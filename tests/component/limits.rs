@@ -21,8 +21,7 @@ async fn crowd(suite: &Suite, namespace: &str, role: &str, pods: usize) -> Resul
     let mut crowd = Vec::new();
     for n in 0..pods {
         let pod = Pod::of(suite, FakePod::asking_for(namespace, &format!("crowd-{n}"), role), role).await?;
-        let receiver = Receiver::start(pod.ip, &[Reaction::Accepts]).await?;
-        pod.run(suite).await?;
+        let receiver = pod.run_with(suite, &[Reaction::Accepts]).await?;
         crowd.push((pod, receiver));
     }
     Ok(crowd)
@@ -102,13 +101,11 @@ async fn no_more_claims_at_the_in_flight_limit(suite: &Suite) -> Result<()> {
     let namespace = namespace(suite, "flights").await?;
     let controller = Controller::start_with(suite, &namespace, with_limits("inFlight: 1")).await?;
     let slow = Pod::pending(suite, &namespace, "slow").await?;
-    let hangs = Receiver::start(slow.ip, &[Reaction::AcceptsAfter(Duration::from_secs(12))]).await?;
-    slow.run(suite).await?;
+    let hangs = slow.run_with(suite, &[Reaction::AcceptsAfter(Duration::from_secs(12))]).await?;
     let checks = async {
         hangs.wait_for(1).await?;
         let next = Pod::pending(suite, &namespace, "next").await?;
-        let receiver = Receiver::start(next.ip, &[Reaction::Accepts]).await?;
-        next.run(suite).await?;
+        let receiver = next.run_with(suite, &[Reaction::Accepts]).await?;
         let note = next.event(suite, "SecretIdDelayed").await?;
         ensure!(note.contains("limits.inFlight"), "{note}");
         ensure!(controller.metric("kubernetesvault_limited_total{limit=\"in_flight\"}").await? == 1.0);

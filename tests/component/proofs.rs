@@ -68,8 +68,7 @@ async fn a_binding_can_require_a_proof(suite: &Suite) -> Result<()> {
 
 // All pods have the same service account, and no binding requires a proof.
 async fn token_of_another_pod_is_rejected(suite: &Suite) -> Result<()> {
-    let namespace = namespace(suite, "impostor").await?;
-    let controller = Controller::start(suite, &namespace).await?;
+    let (namespace, controller) = Controller::in_new_namespace(suite, "impostor").await?;
     let other = token(suite, &Pod::pending(suite, &namespace, "other").await?).await?;
     let deleted = Pod::pending(suite, &namespace, "same-name").await?;
     let of_deleted = token(suite, &deleted).await?;
@@ -167,8 +166,7 @@ async fn passes_token_review(suite: &Suite, token: &str) -> Result<bool> {
 }
 
 async fn invalid_tokens_are_rejected(suite: &Suite) -> Result<()> {
-    let namespace = namespace(suite, "forged").await?;
-    let controller = Controller::start(suite, &namespace).await?;
+    let (namespace, controller) = Controller::in_new_namespace(suite, "forged").await?;
     let (time, signature, unreadable) =
         (Some("compare the clocks"), Some("not signed by"), Some("shows no service account token"));
     // The words of the Event, and whether TokenReview accepts the token. The controller accepts no more than that.

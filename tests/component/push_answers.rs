@@ -8,7 +8,7 @@ use serde_json::json;
 use testbed::ControllerPolicy;
 
 use crate::controller::{Controller, Pod, Settings, namespace};
-use crate::receivers::{Reaction, Receiver};
+use crate::receivers::Reaction;
 use crate::suite::{Suite, cases};
 
 cases! { ALL:
@@ -22,11 +22,9 @@ cases! { ALL:
 }
 
 async fn an_accepted_push_uses_one_secret_id(suite: &Suite) -> Result<()> {
-    let namespace = namespace(suite, "taken").await?;
-    let controller = Controller::start(suite, &namespace).await?;
+    let (namespace, controller) = Controller::in_new_namespace(suite, "taken").await?;
     let pod = Pod::pending(suite, &namespace, "taken").await?;
-    let receiver = Receiver::start(pod.ip, &[Reaction::Accepts]).await?;
-    pod.run(suite).await?;
+    let receiver = pod.run_with(suite, &[Reaction::Accepts]).await?;
     controller
         .explain(async {
             let push = &receiver.wait_for(1).await?[0];
@@ -44,16 +42,14 @@ async fn an_accepted_push_uses_one_secret_id(suite: &Suite) -> Result<()> {
 }
 
 async fn final_refusals_leave_no_secret_id(suite: &Suite) -> Result<()> {
-    let namespace = namespace(suite, "final").await?;
-    let controller = Controller::start(suite, &namespace).await?;
+    let (namespace, controller) = Controller::in_new_namespace(suite, "final").await?;
     let statuses = [201, 204, 299, 302, 400, 404, 405, 412, 418];
     let mut served = Vec::new();
     for status in statuses {
         let pod = Pod::pending(suite, &namespace, &format!("final-{status}")).await?;
         let head = if status == 302 { "location: https://10.99.0.1/\r\n" } else { "" };
         let body = if status == 204 { "" } else { "no" };
-        let receiver = Receiver::start(pod.ip, &[Reaction::Answers(status, head, body)]).await?;
-        pod.run(suite).await?;
+        let receiver = pod.run_with(suite, &[Reaction::Answers(status, head, body)]).await?;
         served.push((status, pod, receiver));
     }
     controller
@@ -70,11 +66,9 @@ async fn final_refusals_leave_no_secret_id(suite: &Suite) -> Result<()> {
 }
 
 async fn a_410_settles_the_pod_as_served(suite: &Suite) -> Result<()> {
-    let namespace = namespace(suite, "done").await?;
-    let controller = Controller::start(suite, &namespace).await?;
+    let (namespace, controller) = Controller::in_new_namespace(suite, "done").await?;
     let pod = Pod::pending(suite, &namespace, "done").await?;
-    let receiver = Receiver::start(pod.ip, &[Reaction::Answers(410, "", "")]).await?;
-    pod.run(suite).await?;
+    let receiver = pod.run_with(suite, &[Reaction::Answers(410, "", "")]).await?;
     controller
         .explain(async {
             pod.event(suite, "SecretIdDeliveredEarlier").await?;
@@ -86,14 +80,12 @@ async fn a_410_settles_the_pod_as_served(suite: &Suite) -> Result<()> {
 }
 
 async fn a_retry_gets_a_new_secret_id(suite: &Suite) -> Result<()> {
-    let namespace = namespace(suite, "again").await?;
-    let controller = Controller::start(suite, &namespace).await?;
+    let (namespace, controller) = Controller::in_new_namespace(suite, "again").await?;
     let mut served = Vec::new();
     for (status, head) in [(500, ""), (503, "retry-after: 3\r\n"), (599, ""), (422, ""), (421, "")] {
         let pod = Pod::pending(suite, &namespace, &format!("again-{status}")).await?;
         let script = [Reaction::Answers(status, head, "expired: or so"), Reaction::Accepts];
-        let receiver = Receiver::start(pod.ip, &script).await?;
-        pod.run(suite).await?;
+        let receiver = pod.run_with(suite, &script).await?;
         served.push((status, pod, receiver));
     }
     controller
@@ -120,12 +112,10 @@ async fn a_retry_gets_a_new_secret_id(suite: &Suite) -> Result<()> {
 }
 
 async fn a_busy_receiver_gets_the_same_attempt_again(suite: &Suite) -> Result<()> {
-    let namespace = namespace(suite, "busy").await?;
-    let controller = Controller::start(suite, &namespace).await?;
+    let (namespace, controller) = Controller::in_new_namespace(suite, "busy").await?;
     let pod = Pod::pending(suite, &namespace, "busy").await?;
     let busy = Reaction::Answers(409, "", "");
-    let receiver = Receiver::start(pod.ip, &[busy.clone(), busy, Reaction::Accepts]).await?;
-    pod.run(suite).await?;
+    let receiver = pod.run_with(suite, &[busy.clone(), busy, Reaction::Accepts]).await?;
     controller
         .explain(async {
             let pushes = receiver.wait_for(3).await?;
@@ -139,12 +129,10 @@ async fn a_busy_receiver_gets_the_same_attempt_again(suite: &Suite) -> Result<()
 
 // Another client may have unwrapped the token.
 async fn a_used_wrapping_token_is_a_security_event(suite: &Suite) -> Result<()> {
-    let namespace = namespace(suite, "used").await?;
-    let controller = Controller::start(suite, &namespace).await?;
+    let (namespace, controller) = Controller::in_new_namespace(suite, "used").await?;
     let pod = Pod::pending(suite, &namespace, "used").await?;
     let used = Reaction::Answers(422, "", "used: Vault does not know the wrapping token");
-    let receiver = Receiver::start(pod.ip, &[used, Reaction::Accepts]).await?;
-    pod.run(suite).await?;
+    let receiver = pod.run_with(suite, &[used, Reaction::Accepts]).await?;
     controller
         .explain(async {
             let note = pod.event(suite, "WrappingTokenUsedByAnother").await?;
@@ -159,11 +147,10 @@ async fn a_used_wrapping_token_is_a_security_event(suite: &Suite) -> Result<()> 
 
 async fn without_destroy_right_refused_ones_are_unwrapped(suite: &Suite) -> Result<()> {
     let namespace = namespace(suite, "reference").await?;
-    let settings = Settings { policy: ControllerPolicy::Reference, ..Settings::default() };
+    let settings = Settings { policy: ControllerPolicy::Minimal, ..Settings::default() };
     let controller = Controller::start_with(suite, &namespace, settings).await?;
     let pod = Pod::pending(suite, &namespace, "reference").await?;
-    let receiver = Receiver::start(pod.ip, &[Reaction::Answers(400, "", "no")]).await?;
-    pod.run(suite).await?;
+    let receiver = pod.run_with(suite, &[Reaction::Answers(400, "", "no")]).await?;
     controller
         .explain(async {
             pod.event(suite, "PushRefused").await?;

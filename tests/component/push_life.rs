@@ -25,8 +25,7 @@ async fn a_busy_init_container_gets_a_new_token_in_time(suite: &Suite) -> Result
     let settings = Settings { wrapping_ttl: "4s", ..Settings::default() };
     let controller = Controller::start_with(suite, &namespace, settings).await?;
     let pod = Pod::pending(suite, &namespace, "occupied").await?;
-    let receiver = Receiver::start(pod.ip, &[Reaction::Answers(409, "", "")]).await?;
-    pod.run(suite).await?;
+    let receiver = pod.run_with(suite, &[Reaction::Answers(409, "", "")]).await?;
     let checks = async {
         let another = || async {
             let pushes = receiver.pushes();
@@ -44,11 +43,9 @@ async fn a_busy_init_container_gets_a_new_token_in_time(suite: &Suite) -> Result
 }
 
 async fn the_controller_finishes_a_push_before_it_stops(suite: &Suite) -> Result<()> {
-    let namespace = namespace(suite, "stops").await?;
-    let mut controller = Controller::start(suite, &namespace).await?;
+    let (namespace, mut controller) = Controller::in_new_namespace(suite, "stops").await?;
     let pod = Pod::pending(suite, &namespace, "stops").await?;
-    let receiver = Receiver::start(pod.ip, &[Reaction::AcceptsAfter(Duration::from_secs(3))]).await?;
-    pod.run(suite).await?;
+    let receiver = pod.run_with(suite, &[Reaction::AcceptsAfter(Duration::from_secs(3))]).await?;
     receiver.wait_for(1).await?;
     controller.terminate().await?;
     let code = controller.exit_code().await?;
@@ -64,8 +61,7 @@ async fn the_controller_finishes_a_push_before_it_stops(suite: &Suite) -> Result
 }
 
 async fn the_second_address_is_tried_if_the_first_fails(suite: &Suite) -> Result<()> {
-    let namespace = namespace(suite, "dual").await?;
-    let controller = Controller::start(suite, &namespace).await?;
+    let (namespace, controller) = Controller::in_new_namespace(suite, "dual").await?;
     Pod::pending(suite, &namespace, "first").await?;
     let (role, ip) = (suite.approle("odd").await?, suite.address());
     let annotations = json!({
@@ -93,8 +89,7 @@ fn running(ip: &str, restarts: u32) -> serde_json::Value {
 }
 
 async fn a_pod_on_its_nodes_network_is_served_and_warned(suite: &Suite) -> Result<()> {
-    let namespace = namespace(suite, "host").await?;
-    let controller = Controller::start(suite, &namespace).await?;
+    let (namespace, controller) = Controller::in_new_namespace(suite, "host").await?;
     Pod::pending(suite, &namespace, "first").await?;
     let (role, ip) = (suite.approle("odd").await?, suite.address());
     let change = json!({
@@ -122,8 +117,7 @@ async fn a_pod_on_its_nodes_network_is_served_and_warned(suite: &Suite) -> Resul
 }
 
 async fn a_restarted_sidecar_gets_an_event(suite: &Suite) -> Result<()> {
-    let namespace = namespace(suite, "sidecar").await?;
-    let controller = Controller::start(suite, &namespace).await?;
+    let (namespace, controller) = Controller::in_new_namespace(suite, "sidecar").await?;
     Pod::pending(suite, &namespace, "first").await?;
     let ip = suite.address();
     let change = json!({"/spec": {

@@ -31,7 +31,7 @@ struct Setup {
 async fn setup(suite: &Suite, stem: &str) -> Result<Setup> {
     let namespace = namespace(suite, stem).await?;
     let proxy = FaultProxy::start(suite).await?;
-    let settings = Settings { vault: Some(proxy.url()), policy: ControllerPolicy::Ours, ..Settings::default() };
+    let settings = Settings { vault: Some(proxy.url()), policy: ControllerPolicy::Full, ..Settings::default() };
     let controller = Controller::start_with(suite, &namespace, settings).await?;
     let pod = Pod::pending(suite, &namespace, stem).await?;
     let receiver = Receiver::start(pod.ip, &[Reaction::Accepts]).await?;
@@ -91,8 +91,7 @@ async fn a_redirect_to_another_host_is_an_event(suite: &Suite) -> Result<()> {
 }
 
 async fn pods_wait_for_a_sealed_vault(suite: &Suite) -> Result<()> {
-    let namespace = namespace(suite, "sealed").await?;
-    let controller = Controller::start(suite, &namespace).await?;
+    let (namespace, controller) = Controller::in_new_namespace(suite, "sealed").await?;
     let mut pods = Vec::new();
     for index in 0..5 {
         let pod = Pod::pending(suite, &namespace, &format!("sealed-{index}")).await?;
@@ -126,8 +125,7 @@ async fn pods_wait_for_a_sealed_vault(suite: &Suite) -> Result<()> {
 }
 
 async fn pods_that_start_during_an_api_outage_are_served(suite: &Suite) -> Result<()> {
-    let namespace = namespace(suite, "restart").await?;
-    let controller = Controller::start(suite, &namespace).await?;
+    let (namespace, controller) = Controller::in_new_namespace(suite, "restart").await?;
     // An open attempt whose pod is deleted before the watch is back.
     let gone = Pod::pending(suite, &namespace, "gone").await?;
     let third = Receiver::start_for_one(gone.ip, Reaction::Closes).await?;
@@ -135,8 +133,7 @@ async fn pods_that_start_during_an_api_outage_are_served(suite: &Suite) -> Resul
     third.wait_for(1).await?;
     // The last attempt before the outage: its retry comes half a second later.
     let before = Pod::pending(suite, &namespace, "before").await?;
-    let first = Receiver::start(before.ip, &[Reaction::Closes, Reaction::Accepts]).await?;
-    before.run(suite).await?;
+    let first = before.run_with(suite, &[Reaction::Closes, Reaction::Accepts]).await?;
     first.wait_for(1).await?;
     let plane = suite.bed.control_plane();
     plane.kill_api_server().await;
@@ -148,8 +145,7 @@ async fn pods_that_start_during_an_api_outage_are_served(suite: &Suite) -> Resul
     controller
         .explain(async {
             let after = Pod::pending(suite, &namespace, "after").await?;
-            let second = Receiver::start(after.ip, &[Reaction::Accepts]).await?;
-            after.run(suite).await?;
+            let second = after.run_with(suite, &[Reaction::Accepts]).await?;
             second.wait_for(1).await?;
             after.event(suite, "SecretIdDelivered").await?;
             suite.wait_for_secret_ids(&before.role, 1).await?;

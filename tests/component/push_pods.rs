@@ -37,8 +37,7 @@ async fn same_named_pods_in_two_namespaces_are_served(suite: &Suite) -> Result<(
     let mut served = Vec::new();
     for name in [&one, &two] {
         let pod = Pod::pending(suite, name, "twin").await?;
-        let receiver = Receiver::start(pod.ip, &[Reaction::Accepts]).await?;
-        pod.run(suite).await?;
+        let receiver = pod.run_with(suite, &[Reaction::Accepts]).await?;
         served.push((pod, receiver));
     }
     controller
@@ -56,11 +55,9 @@ async fn same_named_pods_in_two_namespaces_are_served(suite: &Suite) -> Result<(
 }
 
 async fn a_recreated_pod_is_a_new_pod(suite: &Suite) -> Result<()> {
-    let namespace = namespace(suite, "reborn").await?;
-    let controller = Controller::start(suite, &namespace).await?;
+    let (namespace, controller) = Controller::in_new_namespace(suite, "reborn").await?;
     let first = Pod::pending(suite, &namespace, "reborn").await?;
-    let receiver = Receiver::start(first.ip, &[Reaction::Accepts]).await?;
-    first.run(suite).await?;
+    let receiver = first.run_with(suite, &[Reaction::Accepts]).await?;
     controller
         .explain(async {
             receiver.wait_for(1).await?;
@@ -78,15 +75,13 @@ async fn a_recreated_pod_is_a_new_pod(suite: &Suite) -> Result<()> {
 }
 
 async fn an_address_of_two_pods_gets_no_push(suite: &Suite) -> Result<()> {
-    let namespace = namespace(suite, "shared").await?;
-    let controller = Controller::start(suite, &namespace).await?;
+    let (namespace, controller) = Controller::in_new_namespace(suite, "shared").await?;
     // The other pod at this address has no annotations.
     let other = Pod::of(suite, FakePod::plain(&namespace, "stranger"), "none").await?;
     other.run(suite).await?;
     let mut pod = Pod::pending(suite, &namespace, "shared").await?;
     pod.ip = other.ip;
-    let receiver = Receiver::start(pod.ip, &[Reaction::Accepts]).await?;
-    pod.run(suite).await?;
+    let receiver = pod.run_with(suite, &[Reaction::Accepts]).await?;
     controller
         .explain(async {
             let note = pod.event(suite, "PodAddressShared").await?;
@@ -100,12 +95,10 @@ async fn an_address_of_two_pods_gets_no_push(suite: &Suite) -> Result<()> {
 }
 
 async fn a_reused_address_serves_the_new_pod(suite: &Suite) -> Result<()> {
-    let namespace = namespace(suite, "moved").await?;
-    let controller = Controller::start(suite, &namespace).await?;
+    let (namespace, controller) = Controller::in_new_namespace(suite, "moved").await?;
     let old = Pod::pending(suite, &namespace, "old").await?;
     let proof = Reaction::Answers(421, "", "this is another pod");
-    let receiver = Receiver::start(old.ip, &[proof, Reaction::Accepts]).await?;
-    old.run(suite).await?;
+    let receiver = old.run_with(suite, &[proof, Reaction::Accepts]).await?;
     controller
         .explain(async {
             receiver.wait_for(1).await?;
@@ -124,13 +117,11 @@ async fn a_reused_address_serves_the_new_pod(suite: &Suite) -> Result<()> {
 
 // The Go version issues surplus secret_ids here.
 async fn a_late_status_causes_no_surplus_secret_id(suite: &Suite) -> Result<()> {
-    let namespace = namespace(suite, "lags").await?;
-    let controller = Controller::start(suite, &namespace).await?;
+    let (namespace, controller) = Controller::in_new_namespace(suite, "lags").await?;
     let mut pods = Vec::new();
     for index in 0..5 {
         let pod = Pod::pending(suite, &namespace, &format!("lags-{index}")).await?;
-        let receiver = Receiver::start(pod.ip, &[Reaction::Accepts]).await?;
-        pod.run(suite).await?;
+        let receiver = pod.run_with(suite, &[Reaction::Accepts]).await?;
         pods.push((pod, receiver));
     }
     controller
@@ -150,8 +141,7 @@ async fn a_late_status_causes_no_surplus_secret_id(suite: &Suite) -> Result<()> 
             }
             // The watch delivers in order: once this pod is served, the updates before it were processed.
             let last = Pod::pending(suite, &namespace, "last").await?;
-            let _receiver = Receiver::start(last.ip, &[Reaction::Accepts]).await?;
-            last.run(suite).await?;
+            let _receiver = last.run_with(suite, &[Reaction::Accepts]).await?;
             last.event(suite, "SecretIdDelivered").await?;
             for pod in &pods {
                 ensure!(suite.secret_ids(&pod.role).await?.len() == 1, "a surplus secret_id");
@@ -162,11 +152,9 @@ async fn a_late_status_causes_no_surplus_secret_id(suite: &Suite) -> Result<()> 
 }
 
 async fn a_container_that_is_restarted_is_served_again(suite: &Suite) -> Result<()> {
-    let namespace = namespace(suite, "restarts").await?;
-    let controller = Controller::start(suite, &namespace).await?;
+    let (namespace, controller) = Controller::in_new_namespace(suite, "restarts").await?;
     let pod = Pod::pending(suite, &namespace, "restarts").await?;
-    let receiver = Receiver::start(pod.ip, &[Reaction::Accepts]).await?;
-    pod.run(suite).await?;
+    let receiver = pod.run_with(suite, &[Reaction::Accepts]).await?;
     controller
         .explain(async {
             receiver.wait_for(1).await?;
@@ -209,8 +197,7 @@ pub(crate) async fn custom_pod(
 }
 
 async fn wrong_annotations_get_an_event(suite: &Suite) -> Result<()> {
-    let namespace = namespace(suite, "odd").await?;
-    let controller = Controller::start(suite, &namespace).await?;
+    let (namespace, controller) = Controller::in_new_namespace(suite, "odd").await?;
     // The service account exists once a first pod could be created.
     Pod::pending(suite, &namespace, "first").await?;
     let names = |name: &str| {
@@ -247,19 +234,16 @@ async fn wrong_annotations_get_an_event(suite: &Suite) -> Result<()> {
 }
 
 async fn an_unknown_role_gets_an_event_and_few_retries(suite: &Suite) -> Result<()> {
-    let namespace = namespace(suite, "unknown").await?;
-    let controller = Controller::start(suite, &namespace).await?;
+    let (namespace, controller) = Controller::in_new_namespace(suite, "unknown").await?;
     let role = suite.name("never-made");
     let pod = Pod::of(suite, FakePod::asking_for(&namespace, "unknown", &role), &role).await?;
-    let receiver = Receiver::start(pod.ip, &[Reaction::Accepts]).await?;
-    pod.run(suite).await?;
+    let receiver = pod.run_with(suite, &[Reaction::Accepts]).await?;
     controller
         .explain(async {
             let note = pod.event(suite, "AppRoleRefused").await?;
             ensure!(note.contains("does not exist") && note.contains(&role), "{note}");
             let other = Pod::pending(suite, &namespace, "other").await?;
-            let _other = Receiver::start(other.ip, &[Reaction::Accepts]).await?;
-            other.run(suite).await?;
+            let _other = other.run_with(suite, &[Reaction::Accepts]).await?;
             other.event(suite, "SecretIdDelivered").await?;
             let metrics = controller.metrics().await?;
             ensure!(!metrics.contains(&role) && metrics.contains(&other.role), "labels:\n{metrics}");
@@ -283,8 +267,7 @@ async fn invalid_role_names_never_reach_vault(suite: &Suite) -> Result<()> {
     for (index, role) in ["../../sys/seal", "a/b", "a%2fb", "a\nb", &long, "rôle", "", ".."].into_iter().enumerate() {
         let fake = FakePod::asking_for(&namespace, &format!("names-{index}"), role);
         let pod = Pod::of(suite, fake, role).await?;
-        let receiver = Receiver::start(pod.ip, &[Reaction::Accepts]).await?;
-        pod.run(suite).await?;
+        let receiver = pod.run_with(suite, &[Reaction::Accepts]).await?;
         pods.push((pod, receiver));
     }
     let checks = async {

@@ -6,7 +6,7 @@ use tokio::net::TcpStream;
 
 use crate::controller::{Controller, Pod, Settings, namespace};
 use crate::fault_proxy::{Fault, FaultProxy};
-use crate::receivers::{Reaction, Receiver};
+use crate::receivers::Reaction;
 use crate::suite::{LIMIT, Suite, cases};
 
 const RAFT: u16 = 45_679;
@@ -37,8 +37,7 @@ async fn pods_wait_for_a_vault_that_is_down_at_the_start(suite: &Suite) -> Resul
     let settings = Settings { vault: Some(proxy.url()), ..Settings::default() };
     let controller = Controller::start_with(suite, &namespace, settings).await?;
     let pod = Pod::pending(suite, &namespace, "down").await?;
-    let receiver = Receiver::start(pod.ip, &[Reaction::Accepts]).await?;
-    pod.run(suite).await?;
+    let receiver = pod.run_with(suite, &[Reaction::Accepts]).await?;
     let checks = async {
         let note = pod.event(suite, "VaultUnavailable").await?;
         ensure!(note.contains("The controller tries again"), "{note}");
@@ -82,7 +81,7 @@ async fn replicas_from_a_fixed_list_survive_their_leader(suite: &Suite) -> Resul
     let namespace = namespace(suite, "listed").await?;
     let addresses = [suite.address(), suite.address(), suite.address()];
     let [first, second, third] = addresses;
-    let token = suite.token(ControllerPolicy::Ours).await?;
+    let token = suite.token(ControllerPolicy::Full).await?;
     let mut replicas = Vec::new();
     for address in addresses {
         let sections = format!("raft: {{peers: [\"{first}\", \"{second}\", \"{third}\"]}}\n");
@@ -107,7 +106,6 @@ async fn replicas_from_a_fixed_list_survive_their_leader(suite: &Suite) -> Resul
     let leader = leads.await?;
     drop(replicas.swap_remove(leader));
     let pod = Pod::pending(suite, &namespace, "listed").await?;
-    let receiver = Receiver::start(pod.ip, &[Reaction::Accepts]).await?;
-    pod.run(suite).await?;
+    let receiver = pod.run_with(suite, &[Reaction::Accepts]).await?;
     replicas[0].explain(receiver.wait_for(1)).await.map(drop)
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use tokio::time::Instant;
 
-use crate::controller::{Controller, Pod, namespace};
+use crate::controller::{Controller, Pod};
 use crate::receivers::{Reaction, Receiver};
 use crate::suite::{Suite, cases};
 
@@ -25,13 +25,11 @@ cases! { ALL:
 }
 
 async fn a_hanging_init_container_delays_no_other_pod(suite: &Suite) -> Result<()> {
-    let namespace = namespace(suite, "hangs").await?;
-    let controller = Controller::start(suite, &namespace).await?;
+    let (namespace, controller) = Controller::in_new_namespace(suite, "hangs").await?;
     let mut hanging = Vec::new();
     for index in 0..3 {
         let pod = Pod::pending(suite, &namespace, &format!("hangs-{index}")).await?;
-        let receiver = Receiver::start(pod.ip, &[Reaction::Hangs, Reaction::Accepts]).await?;
-        pod.run(suite).await?;
+        let receiver = pod.run_with(suite, &[Reaction::Hangs, Reaction::Accepts]).await?;
         hanging.push((pod, receiver));
     }
     controller
@@ -69,8 +67,7 @@ async fn unanswered(suite: &Suite, namespace: &str, name: &str, reaction: Reacti
 }
 
 async fn an_unanswered_push_is_revoked_after_a_failed_exit(suite: &Suite) -> Result<()> {
-    let namespace = namespace(suite, "closes").await?;
-    let controller = Controller::start(suite, &namespace).await?;
+    let (namespace, controller) = Controller::in_new_namespace(suite, "closes").await?;
     controller
         .explain(async {
             for (name, reaction) in [("closes", Reaction::Closes), ("cuts", Reaction::Truncates)] {
@@ -86,8 +83,7 @@ async fn an_unanswered_push_is_revoked_after_a_failed_exit(suite: &Suite) -> Res
 }
 
 async fn an_unanswered_push_is_kept_after_a_successful_exit(suite: &Suite) -> Result<()> {
-    let namespace = namespace(suite, "success").await?;
-    let controller = Controller::start(suite, &namespace).await?;
+    let (namespace, controller) = Controller::in_new_namespace(suite, "success").await?;
     controller
         .explain(async {
             let (pod, _) = unanswered(suite, &namespace, "success", Reaction::Closes).await?;
@@ -109,11 +105,9 @@ pub(crate) async fn settled(controller: &Controller, pod: &Pod) -> Result<()> {
 }
 
 async fn the_termination_message_names_the_used_attempt(suite: &Suite) -> Result<()> {
-    let namespace = namespace(suite, "named").await?;
-    let controller = Controller::start(suite, &namespace).await?;
+    let (namespace, controller) = Controller::in_new_namespace(suite, "named").await?;
     let pod = Pod::pending(suite, &namespace, "named").await?;
-    let receiver = Receiver::start(pod.ip, &[Reaction::Closes]).await?;
-    pod.run(suite).await?;
+    let receiver = pod.run_with(suite, &[Reaction::Closes]).await?;
     controller
         .explain(async {
             let pushes = receiver.wait_for(2).await?;
@@ -126,11 +120,9 @@ async fn the_termination_message_names_the_used_attempt(suite: &Suite) -> Result
 }
 
 async fn an_accepted_attempt_refuses_the_earlier_ones(suite: &Suite) -> Result<()> {
-    let namespace = namespace(suite, "later").await?;
-    let controller = Controller::start(suite, &namespace).await?;
+    let (namespace, controller) = Controller::in_new_namespace(suite, "later").await?;
     let pod = Pod::pending(suite, &namespace, "later").await?;
-    let receiver = Receiver::start(pod.ip, &[Reaction::Closes, Reaction::Truncates, Reaction::Accepts]).await?;
-    pod.run(suite).await?;
+    let receiver = pod.run_with(suite, &[Reaction::Closes, Reaction::Truncates, Reaction::Accepts]).await?;
     controller
         .explain(async {
             receiver.wait_for(3).await?;
@@ -141,11 +133,9 @@ async fn an_accepted_attempt_refuses_the_earlier_ones(suite: &Suite) -> Result<(
 }
 
 async fn an_unnamed_200_leaves_earlier_attempts_unknown(suite: &Suite) -> Result<()> {
-    let namespace = namespace(suite, "go").await?;
-    let controller = Controller::start(suite, &namespace).await?;
+    let (namespace, controller) = Controller::in_new_namespace(suite, "go").await?;
     let pod = Pod::pending(suite, &namespace, "go").await?;
-    let receiver = Receiver::start(pod.ip, &[Reaction::Closes, Reaction::Answers(200, "", "")]).await?;
-    pod.run(suite).await?;
+    let receiver = pod.run_with(suite, &[Reaction::Closes, Reaction::Answers(200, "", "")]).await?;
     controller
         .explain(async {
             receiver.wait_for(2).await?;
@@ -160,8 +150,7 @@ async fn an_unnamed_200_leaves_earlier_attempts_unknown(suite: &Suite) -> Result
 }
 
 async fn a_pod_that_vanishes_keeps_its_secret_id(suite: &Suite) -> Result<()> {
-    let namespace = namespace(suite, "vanishes").await?;
-    let controller = Controller::start(suite, &namespace).await?;
+    let (namespace, controller) = Controller::in_new_namespace(suite, "vanishes").await?;
     controller
         .explain(async {
             let (pod, _) = unanswered(suite, &namespace, "vanishes", Reaction::Closes).await?;
@@ -178,8 +167,7 @@ async fn a_pod_that_vanishes_keeps_its_secret_id(suite: &Suite) -> Result<()> {
 }
 
 async fn a_pod_that_left_pending_has_used_its_secret_id(suite: &Suite) -> Result<()> {
-    let namespace = namespace(suite, "passed").await?;
-    let controller = Controller::start(suite, &namespace).await?;
+    let (namespace, controller) = Controller::in_new_namespace(suite, "passed").await?;
     let checks = async {
         let (pod, _) = unanswered(suite, &namespace, "passed", Reaction::Closes).await?;
         pod.event(suite, "SecretIdRetrying").await?;
@@ -195,11 +183,9 @@ async fn a_pod_that_left_pending_has_used_its_secret_id(suite: &Suite) -> Result
 }
 
 async fn an_init_container_that_still_waits_is_served_again(suite: &Suite) -> Result<()> {
-    let namespace = namespace(suite, "reopened").await?;
-    let controller = Controller::start(suite, &namespace).await?;
+    let (namespace, controller) = Controller::in_new_namespace(suite, "reopened").await?;
     let pod = Pod::pending(suite, &namespace, "reopened").await?;
-    let receiver = Receiver::start(pod.ip, &[Reaction::Accepts]).await?;
-    pod.run(suite).await?;
+    let receiver = pod.run_with(suite, &[Reaction::Accepts]).await?;
     let checks = async {
         let pushes = receiver.wait_for(2).await?;
         ensure!(pushes[1].at - pushes[0].at >= Duration::from_secs(29), "it was not given the time to exit");
@@ -209,11 +195,9 @@ async fn an_init_container_that_still_waits_is_served_again(suite: &Suite) -> Re
 }
 
 async fn an_answer_of_1_gib_is_cut_off(suite: &Suite) -> Result<()> {
-    let namespace = namespace(suite, "floods").await?;
-    let controller = Controller::start(suite, &namespace).await?;
+    let (namespace, controller) = Controller::in_new_namespace(suite, "floods").await?;
     let pod = Pod::pending(suite, &namespace, "floods").await?;
-    let receiver = Receiver::start(pod.ip, &[Reaction::SendsOneGib, Reaction::Accepts]).await?;
-    pod.run(suite).await?;
+    let receiver = pod.run_with(suite, &[Reaction::SendsOneGib, Reaction::Accepts]).await?;
     controller
         .explain(async {
             let pushes = receiver.wait_for(2).await?;
@@ -229,8 +213,7 @@ async fn an_answer_of_1_gib_is_cut_off(suite: &Suite) -> Result<()> {
 }
 
 async fn a_failed_handshake_uses_no_secret_id(suite: &Suite) -> Result<()> {
-    let namespace = namespace(suite, "deaf").await?;
-    let controller = Controller::start(suite, &namespace).await?;
+    let (namespace, controller) = Controller::in_new_namespace(suite, "deaf").await?;
     let mut pods = Vec::new();
     for (name, reaction) in
         [("plain", Some(Reaction::PlainHttp)), ("mute", Some(Reaction::NoHandshake)), ("absent", None)]

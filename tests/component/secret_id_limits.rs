@@ -26,8 +26,7 @@ async fn secret_id_limits_reach_vault(suite: &Suite) -> Result<()> {
     let limits = "{ttl: 5m, numUses: 1, cidrs: [pod, 10.0.0.0/8], tokenCIDRs: [pod]}";
     let files = Files::with(&limited(&namespace, &pod.role, limits))?;
     let controller = Controller::start_with(suite, &namespace, files.settings()).await?;
-    let receiver = Receiver::start(pod.ip, &[Reaction::Accepts]).await?;
-    pod.run(suite).await?;
+    let receiver = pod.run_with(suite, &[Reaction::Accepts]).await?;
     let checks = async {
         receiver.wait_for(1).await?;
         let secret_id = first_secret_id(suite, &pod.role).await?;
@@ -87,8 +86,7 @@ async fn limits_are_never_left_out(suite: &Suite) -> Result<()> {
     let token = Some(vault.create_token(&name, &[&name]).await?);
     let files = Files::with(&limited(&namespace, &pod.role, "{ttl: 5m}"))?;
     let controller = Controller::start_with(suite, &namespace, Settings { token, ..files.settings() }).await?;
-    let receiver = Receiver::start(pod.ip, &[Reaction::Accepts]).await?;
-    pod.run(suite).await?;
+    let receiver = pod.run_with(suite, &[Reaction::Accepts]).await?;
     let checks = async {
         let note = pod.event(suite, "AppRoleRefused").await?;
         ensure!(note.contains("allowed_parameters"), "{note}");

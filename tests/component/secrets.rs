@@ -89,7 +89,7 @@ async fn settings(
     proxy: Option<&FaultProxy>,
     needles: &mut KnownSecrets,
 ) -> Result<Settings> {
-    let token = suite.token(ControllerPolicy::Ours).await?;
+    let token = suite.token(ControllerPolicy::Full).await?;
     let key = KeyPair::generate()?;
     let certificate = CertificateParams::new(vec!["controller".to_owned()])?.self_signed(&key)?;
     let (secret, pem) = (key.serialize_der(), key.serialize_pem());
@@ -141,8 +141,7 @@ impl PushedPods {
         ];
         for (name, script) in scripts {
             let pod = Pod::pending(suite, namespace, name).await?;
-            let receiver = Receiver::start(pod.ip, script).await?;
-            pod.run(suite).await?;
+            let receiver = pod.run_with(suite, script).await?;
             pods.insert(name, (pod, receiver));
         }
         Ok(Self { pods })

@@ -34,7 +34,7 @@ struct Setup {
 async fn setup(suite: &Suite, stem: &str) -> Result<Setup> {
     let role = suite.approle(stem).await?;
     let proxy = FaultProxy::start(suite).await?;
-    let token = suite.token(ControllerPolicy::Ours).await?;
+    let token = suite.token(ControllerPolicy::Full).await?;
     let adapter = Adapter::ready(plain(&proxy.url(), static_token(&token))).await?;
     Ok(Setup { proxy, adapter, role })
 }
@@ -151,7 +151,7 @@ async fn a_wrapping_token_for_another_path_is_refused(suite: &Suite) -> Result<(
 
 async fn the_start_waits_for_vault_and_honours_retry_after(suite: &Suite) -> Result<()> {
     let proxy = FaultProxy::start(suite).await?;
-    let token = suite.token(ControllerPolicy::Ours).await?;
+    let token = suite.token(ControllerPolicy::Full).await?;
     let role = suite.approle("later").await?;
     proxy.inject("/lookup-self", Fault::Reset, 1);
     proxy.inject("/lookup-self", Fault::Answer(503, vec![("Retry-After", "2".into())], ""), 1);

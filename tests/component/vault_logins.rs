@@ -45,7 +45,7 @@ async fn kubernetes_auth(suite: &Suite, namespace: &str, name: &str) -> Result<O
     });
     vault.write(&format!("auth/{mount}/config"), &config).await?;
     let policy = suite.name("kubernetes-policy");
-    vault.write_policy(&policy, &controller_rules(ControllerPolicy::Ours, "approle", "none")).await?;
+    vault.write_policy(&policy, &controller_rules(ControllerPolicy::Full, "approle", "none")).await?;
     let role = json!({
         "bound_service_account_names": ["kubernetes-vault"], "bound_service_account_namespaces": [namespace],
         "token_policies": [policy], "token_ttl": "1h",
@@ -106,7 +106,7 @@ fn token_file(suite: &Suite, content: &str) -> Result<PathBuf> {
 }
 
 async fn a_changed_token_file_is_used(suite: &Suite) -> Result<()> {
-    let (first, second) = (suite.token(ControllerPolicy::Ours).await?, suite.token(ControllerPolicy::Ours).await?);
+    let (first, second) = (suite.token(ControllerPolicy::Full).await?, suite.token(ControllerPolicy::Full).await?);
     let path = token_file(suite, &first)?;
     let mut options = options(suite, "unused")?;
     options.login = Login::File(path.clone());
@@ -125,7 +125,7 @@ async fn a_changed_token_file_is_used(suite: &Suite) -> Result<()> {
 
 /// On its own runtime, so that time can be moved: the file is read every 30 s.
 async fn a_token_file_is_read_before_its_old_token_fails(suite: &Suite) -> Result<()> {
-    let (first, second) = (suite.token(ControllerPolicy::Ours).await?, suite.token(ControllerPolicy::Ours).await?);
+    let (first, second) = (suite.token(ControllerPolicy::Full).await?, suite.token(ControllerPolicy::Full).await?);
     let path = token_file(suite, &first)?;
     let mut options = options(suite, "unused")?;
     options.login = Login::File(path.clone());
@@ -168,7 +168,7 @@ async fn rotated(options: Options, path: &Path, second: &str, role: &str) -> Res
 }
 
 async fn a_token_file_may_end_with_a_line_break(suite: &Suite) -> Result<()> {
-    let path = token_file(suite, &format!("  {}\n", suite.token(ControllerPolicy::Ours).await?))?;
+    let path = token_file(suite, &format!("  {}\n", suite.token(ControllerPolicy::Full).await?))?;
     let mut options = options(suite, "unused")?;
     options.login = Login::File(path);
     Adapter::ready(options).await?.stop().await

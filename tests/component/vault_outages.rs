@@ -19,7 +19,7 @@ cases! { ALONE:
 
 async fn a_sealed_vault_is_reported_until_it_is_unsealed(suite: &Suite) -> Result<()> {
     let role = suite.approle("sealed").await?;
-    let adapter = Adapter::ready(options(suite, &suite.token(ControllerPolicy::Ours).await?)?).await?;
+    let adapter = Adapter::ready(options(suite, &suite.token(ControllerPolicy::Full).await?)?).await?;
     suite.vault()?.seal().await?;
     let found = adapter.wrap(&role).await;
     let state = adapter.handle.state().borrow().clone();
@@ -34,7 +34,7 @@ async fn a_sealed_vault_is_reported_until_it_is_unsealed(suite: &Suite) -> Resul
 }
 
 async fn the_start_waits_for_a_sealed_vault(suite: &Suite) -> Result<()> {
-    let token = suite.token(ControllerPolicy::Ours).await?;
+    let token = suite.token(ControllerPolicy::Full).await?;
     suite.vault()?.seal().await?;
     let adapter = Adapter::start(options(suite, &token)?);
     let sealed = match &adapter {
@@ -52,7 +52,7 @@ async fn the_start_waits_for_a_sealed_vault(suite: &Suite) -> Result<()> {
 
 async fn a_paused_vault_is_a_timeout(suite: &Suite) -> Result<()> {
     let role = suite.approle("paused").await?;
-    let adapter = Adapter::ready(options(suite, &suite.token(ControllerPolicy::Ours).await?)?).await?;
+    let adapter = Adapter::ready(options(suite, &suite.token(ControllerPolicy::Full).await?)?).await?;
     suite.vault()?.pause().await?;
     let began = Instant::now();
     let found = adapter.wrap(&role).await;

@@ -22,7 +22,7 @@ cases! { ALL:
 
 async fn our_policy_allows_to_destroy_a_secret_id(suite: &Suite) -> Result<()> {
     let role = suite.approle("destroyed").await?;
-    let adapter = Adapter::ready(options(suite, &suite.token(ControllerPolicy::Ours).await?)?).await?;
+    let adapter = Adapter::ready(options(suite, &suite.token(ControllerPolicy::Full).await?)?).await?;
     let (gone, kept) = (adapter.wrap(&role).await??, adapter.wrap(&role).await??);
     let how = adapter.handle.revoke(&RoleName::parse(&role)?, &gone.accessors, Some(gone.token)).await;
     ensure!(how == Revocation::Destroyed, "{how:?}");
@@ -33,7 +33,7 @@ async fn our_policy_allows_to_destroy_a_secret_id(suite: &Suite) -> Result<()> {
 
 async fn a_missing_secret_id_counts_as_destroyed(suite: &Suite) -> Result<()> {
     let role = suite.approle("gone").await?;
-    let adapter = Adapter::ready(options(suite, &suite.token(ControllerPolicy::Ours).await?)?).await?;
+    let adapter = Adapter::ready(options(suite, &suite.token(ControllerPolicy::Full).await?)?).await?;
     let accessors = adapter.wrap(&role).await??.accessors;
     for _ in 0..2 {
         let how = adapter.handle.revoke(&RoleName::parse(&role)?, &accessors, None).await;
@@ -47,7 +47,7 @@ async fn a_missing_secret_id_counts_as_destroyed(suite: &Suite) -> Result<()> {
 
 async fn the_go_versions_policy_leads_to_unwrapping(suite: &Suite) -> Result<()> {
     let role = suite.approle("unwrapped").await?;
-    let adapter = Adapter::ready(options(suite, &suite.token(ControllerPolicy::Reference).await?)?).await?;
+    let adapter = Adapter::ready(options(suite, &suite.token(ControllerPolicy::Minimal).await?)?).await?;
     let secret = adapter.wrap(&role).await??;
     let copy = SecretString::from(secret.token.expose_secret());
     let how = adapter.handle.revoke(&RoleName::parse(&role)?, &secret.accessors, Some(secret.token)).await;
@@ -59,7 +59,7 @@ async fn the_go_versions_policy_leads_to_unwrapping(suite: &Suite) -> Result<()>
 
 async fn without_token_and_right_a_secret_id_expires(suite: &Suite) -> Result<()> {
     let role = suite.approle("left").await?;
-    let adapter = Adapter::ready(options(suite, &suite.token(ControllerPolicy::Reference).await?)?).await?;
+    let adapter = Adapter::ready(options(suite, &suite.token(ControllerPolicy::Minimal).await?)?).await?;
     let secret = adapter.wrap(&role).await??;
     // After a failover the new leader knows only the accessors.
     let how = adapter.handle.revoke(&RoleName::parse(&role)?, &secret.accessors, None).await;
@@ -71,7 +71,7 @@ async fn without_token_and_right_a_secret_id_expires(suite: &Suite) -> Result<()
 async fn a_failed_destroy_falls_back_to_unwrapping(suite: &Suite) -> Result<()> {
     let role = suite.approle("fallback").await?;
     let proxy = FaultProxy::start(suite).await?;
-    let token = suite.token(ControllerPolicy::Ours).await?;
+    let token = suite.token(ControllerPolicy::Full).await?;
     let adapter = Adapter::ready(plain(&proxy.url(), static_token(&token))).await?;
     let secret = adapter.wrap(&role).await??;
     proxy.inject("/destroy", Fault::Answer(500, Vec::new(), r#"{"errors":["storage is broken"]}"#), 100);

@@ -27,7 +27,7 @@ cases! { ALL:
 
 async fn a_secret_id_is_wrapped_once_and_names_its_pod(suite: &Suite) -> Result<()> {
     let (vault, role) = (suite.vault()?, suite.approle("wrapped").await?);
-    let mut options = options(suite, &suite.token(ControllerPolicy::Ours).await?)?;
+    let mut options = options(suite, &suite.token(ControllerPolicy::Full).await?)?;
     "90s".clone_into(&mut options.wrapping_ttl);
     let adapter = Adapter::ready(options).await?;
     let secret = adapter.wrap(&role).await??;
@@ -55,7 +55,7 @@ async fn a_secret_id_is_wrapped_once_and_names_its_pod(suite: &Suite) -> Result<
 
 async fn an_unknown_role_costs_one_request(suite: &Suite) -> Result<()> {
     let proxy = FaultProxy::start(suite).await?;
-    let token = suite.token(ControllerPolicy::Ours).await?;
+    let token = suite.token(ControllerPolicy::Full).await?;
     let adapter = Adapter::ready(plain(&proxy.url(), static_token(&token))).await?;
     let missing = suite.name("missing");
     let found = vault_error(adapter.wrap(&missing).await?)?;
@@ -68,7 +68,7 @@ async fn an_unknown_role_costs_one_request(suite: &Suite) -> Result<()> {
 }
 
 async fn every_valid_role_name_works(suite: &Suite) -> Result<()> {
-    let adapter = Adapter::ready(options(suite, &suite.token(ControllerPolicy::Ours).await?)?).await?;
+    let adapter = Adapter::ready(options(suite, &suite.token(ControllerPolicy::Full).await?)?).await?;
     let (number, vault) = (suite.number(), suite.vault()?);
     for role in [
         format!("Team.One_{number}"),
@@ -153,7 +153,7 @@ async fn a_wrapping_ttl_above_the_policys_limit_is_named(suite: &Suite) -> Resul
 async fn a_missing_mount_is_named(suite: &Suite) -> Result<()> {
     let name = suite.name("elsewhere");
     let vault = suite.vault()?;
-    let rules = testbed::controller_rules(ControllerPolicy::Ours, "nowhere", &name);
+    let rules = testbed::controller_rules(ControllerPolicy::Full, "nowhere", &name);
     vault.write_policy(&name, &rules).await?;
     let definition = json!({"allowed_policies": [name], "period": "1h", "renewable": true});
     vault.write(&format!("auth/token/roles/{name}"), &definition).await?;
@@ -171,7 +171,7 @@ async fn a_nested_mount_path_works(suite: &Suite) -> Result<()> {
     let mount = format!("teams/{name}/approle");
     vault.enable_auth(&mount, "approle").await?;
     vault.create_approle(&mount, "app", &["default"]).await?;
-    vault.write_policy(&name, &testbed::controller_rules(ControllerPolicy::Ours, &mount, &name)).await?;
+    vault.write_policy(&name, &testbed::controller_rules(ControllerPolicy::Full, &mount, &name)).await?;
     let definition = json!({"allowed_policies": [name], "period": "1h", "renewable": true});
     vault.write(&format!("auth/token/roles/{name}"), &definition).await?;
     let mut options = options(suite, &vault.create_token(&name, &[&name]).await?)?;

@@ -40,7 +40,7 @@ pub(crate) fn other_ca(name: &str) -> Result<String> {
 }
 
 async fn a_vault_of_another_ca_is_rejected_with_a_remedy(suite: &Suite) -> Result<()> {
-    let token = suite.token(ControllerPolicy::Ours).await?;
+    let token = suite.token(ControllerPolicy::Full).await?;
     // A CA of another name, and one of the same name with another key.
     for name in ["another-vault", "testbed-vault"] {
         let file = suite.bed.directory().join(suite.name("other-ca"));
@@ -53,13 +53,13 @@ async fn a_vault_of_another_ca_is_rejected_with_a_remedy(suite: &Suite) -> Resul
 }
 
 async fn the_public_roots_reject_a_private_ca(suite: &Suite) -> Result<()> {
-    let mut options = options(suite, &suite.token(ControllerPolicy::Ours).await?)?;
+    let mut options = options(suite, &suite.token(ControllerPolicy::Full).await?)?;
     options.tls = Tls::default();
     unreachable(options, &["vault.tls.caCert"]).await
 }
 
 async fn a_wrong_server_name_is_rejected(suite: &Suite) -> Result<()> {
-    let token = suite.token(ControllerPolicy::Ours).await?;
+    let token = suite.token(ControllerPolicy::Full).await?;
     let mut wrong = options(suite, &token)?;
     wrong.tls.server_name = Some("vault.example.com".to_owned());
     unreachable(wrong, &["vault.tls.serverName"]).await?;
@@ -69,7 +69,7 @@ async fn a_wrong_server_name_is_rejected(suite: &Suite) -> Result<()> {
 }
 
 async fn vault_gets_the_configured_client_certificate(suite: &Suite) -> Result<()> {
-    let token = suite.token(ControllerPolicy::Ours).await?;
+    let token = suite.token(ControllerPolicy::Full).await?;
     let vault = suite.vault()?;
     let strict = || Ok::<_, anyhow::Error>(Options { address: vault.strict_address(), ..options(suite, &token)? });
     unreachable(strict()?, &["vault.tls.clientCert", "vault.tls.clientKey"]).await?;
@@ -118,7 +118,7 @@ fn options_behind(proxy: &FaultProxy, token: &str, ca: Ca) -> Options {
 
 async fn a_ca_from_a_pki_mount_goes_to_init_containers(suite: &Suite) -> Result<()> {
     let (mount, proxy) = pki_mount(suite).await?;
-    let token = suite.token(ControllerPolicy::Ours).await?;
+    let token = suite.token(ControllerPolicy::Full).await?;
     let adapter = Adapter::ready(options_behind(&proxy, &token, pki(&mount, Vec::new()))).await?;
     let bundle = adapter.handle.address().ca_bundle.clone().context("no bundle for init containers")?;
     let issuer = suite.vault()?.read(&format!("{mount}/cert/ca")).await?;
@@ -130,7 +130,7 @@ async fn a_ca_from_a_pki_mount_goes_to_init_containers(suite: &Suite) -> Result<
 async fn pods_get_both_roots_during_a_rotation(suite: &Suite) -> Result<()> {
     let (mount, proxy) = pki_mount(suite).await?;
     let (vault, role) = (suite.vault()?, suite.approle("rotation").await?);
-    let token = suite.token(ControllerPolicy::Ours).await?;
+    let token = suite.token(ControllerPolicy::Full).await?;
     let adapter = Adapter::ready(options_behind(&proxy, &token, pki(&mount, Vec::new()))).await?;
     vault.write(&format!("{mount}/root/rotate/internal"), &json!({"common_name": "next-ca", "ttl": "1h"})).await?;
     vault.write(&format!("{mount}/root/replace"), &json!({"default": "next"})).await?;
@@ -152,7 +152,7 @@ async fn pods_get_both_roots_during_a_rotation(suite: &Suite) -> Result<()> {
 
 async fn a_pinned_ca_of_a_pki_mount_must_match(suite: &Suite) -> Result<()> {
     let (mount, proxy) = pki_mount(suite).await?;
-    let token = suite.token(ControllerPolicy::Ours).await?;
+    let token = suite.token(ControllerPolicy::Full).await?;
     let text = Adapter::fatal(options_behind(&proxy, &token, pki(&mount, vec![Fingerprint([7; 32])]))).await?;
     ensure!(text.contains(&mount) && text.contains("vault.tls.caFingerprint"), "{text}");
     ensure!(proxy.seen("lookup-self").is_empty(), "the token was sent to a host that is not the pinned one");
@@ -171,7 +171,7 @@ async fn a_pki_mount_without_a_ca_is_named(suite: &Suite) -> Result<()> {
     let imported = vault.write(&format!("{keyless}/issuers/import/cert"), &bundle).await?;
     let issuer = json!({"default": imported["data"]["imported_issuers"][0]});
     vault.write(&format!("{keyless}/config/issuers"), &issuer).await?;
-    let token = suite.token(ControllerPolicy::Ours).await?;
+    let token = suite.token(ControllerPolicy::Full).await?;
     for (mount, words) in
         [(empty, "no CA certificate"), (keyless, "without its key"), (suite.name("none"), "permission denied")]
     {

@@ -42,7 +42,7 @@ pub(crate) async fn created(suite: &Suite, path: &str, body: Value) -> Result<St
 /// A token of a token role with this definition.
 pub(crate) async fn of_role(suite: &Suite, definition: Value) -> Result<String> {
     let name = suite.name("odd");
-    let rules = testbed::controller_rules(ControllerPolicy::Ours, "approle", &name);
+    let rules = testbed::controller_rules(ControllerPolicy::Full, "approle", &name);
     suite.vault()?.write_policy(&name, &rules).await?;
     suite.vault()?.write(&format!("auth/token/roles/{name}"), &definition).await?;
     created(suite, &format!("auth/token/create/{name}"), json!({"policies": [name]})).await
@@ -91,7 +91,7 @@ async fn an_unknown_token_is_refused(suite: &Suite) -> Result<()> {
 
 async fn a_token_with_a_short_period_is_renewed(suite: &Suite) -> Result<()> {
     let role = TokenRole { name: suite.name("short"), period: "4s".into() };
-    let token = suite.vault()?.create_controller_token(ControllerPolicy::Ours, &role).await?;
+    let token = suite.vault()?.create_controller_token(ControllerPolicy::Full, &role).await?;
     let approle = suite.approle("renewed").await?;
     let adapter = Adapter::ready(options(suite, &token)?).await?;
     // Four renewals take two periods: without them the token would have expired.
@@ -104,7 +104,7 @@ async fn a_token_with_a_short_period_is_renewed(suite: &Suite) -> Result<()> {
 
 async fn a_revoked_token_does_not_refuse_the_role(suite: &Suite) -> Result<()> {
     let proxy = FaultProxy::start(suite).await?;
-    let (token, role) = (suite.token(ControllerPolicy::Ours).await?, suite.approle("revoked").await?);
+    let (token, role) = (suite.token(ControllerPolicy::Full).await?, suite.approle("revoked").await?);
     let adapter = Adapter::ready(plain(&proxy.url(), static_token(&token))).await?;
     suite.vault()?.write("auth/token/revoke", &json!({"token": token})).await?;
     let found = vault_error(adapter.wrap(&role).await?)?;

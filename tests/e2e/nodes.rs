@@ -15,7 +15,7 @@ use tokio::process::Command;
 use tokio::time::timeout;
 
 /// The kubeconfig contexts of the clusters that `kind/up` makes, one for each definition in `kind/`.
-const OURS: [&str; 3] =
+const TEST_CONTEXTS: [&str; 3] =
     ["kind-kubernetes-vault-one-node", "kind-kubernetes-vault-three-nodes", "kind-kubernetes-vault-dual-stack"];
 /// For a command on a node. Stopping a sandbox waits for its containers.
 const COMMAND_LIMIT: Duration = Duration::from_secs(60);
@@ -30,7 +30,7 @@ impl Nodes {
         let config = Kubeconfig::read_from(&file).with_context(|| format!("cannot read {file}"))?;
         let context = config.current_context.unwrap_or_default();
         ensure!(
-            OURS.contains(&context.as_str()),
+            TEST_CONTEXTS.contains(&context.as_str()),
             "KUBECONFIG names the cluster {context:?}, which kind/up did not make: nothing is touched there. \
              KV_E2E=attach runs on any cluster"
         );

@@ -14,13 +14,13 @@ use super::cluster::Cluster;
 use super::controller::{Controller, Rbac, Settings};
 use super::workload::Workload;
 
-const OURS: &str = include_str!("../../deploy/vault/kubernetes-vault.hcl");
+const FULL: &str = include_str!("../../deploy/vault/kubernetes-vault.hcl");
 const MINIMAL: &str = include_str!("../../deploy/vault/kubernetes-vault-minimal.hcl");
 
 /// The controller's policy, from `deploy/vault`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Policy {
-    Ours,
+    Full,
     /// The policy of the Go version's installation.
     Reference,
 }
@@ -59,7 +59,7 @@ impl Plan {
             name,
             watch: None,
             rbac: Rbac::Cluster,
-            policy: Policy::Ours,
+            policy: Policy::Full,
             period: "1h",
             mount: "approle",
             secret_id_uses: 1,
@@ -195,7 +195,7 @@ async fn prepare_vault(cluster: &Cluster, plan: &Plan) -> Result<String> {
         "token_policies": [name], "secret_id_num_uses": plan.secret_id_uses, "secret_id_ttl": "10m", "token_period": "6h",
     });
     vault.write(&format!("auth/{mount}/role/{name}"), &role).await?;
-    let rules = if plan.policy == Policy::Ours { OURS } else { MINIMAL };
+    let rules = if plan.policy == Policy::Full { FULL } else { MINIMAL };
     let controller = controller_policy(name);
     let rules = rules
         .replace("auth/approle/role/sample-app/", &format!("auth/{mount}/role/{name}/"))

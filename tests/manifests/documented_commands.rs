@@ -69,7 +69,7 @@ pub(crate) fn printed_commands(printed: &str) -> Vec<String> {
     commands(&printed.replace("\n  ", "\n    "))
 }
 
-/// Runs the uninstall for `manifest`, and checks that nothing of ours is left and that the reader's token still works.
+/// Runs the uninstall for `manifest`, and checks that nothing of it is left and that the reader's token still works.
 pub(crate) async fn uninstall(bed: &Testbed, shell: &Shell<'_>, namespace: &str, manifest: &str) -> Result<()> {
     let secret = format!("kubectl -n {namespace} get secret kubernetes-vault");
     let token = shell.one(&format!("{secret} -o jsonpath='{{.data.token}}' | base64 -d")).await?;

@@ -231,14 +231,14 @@ impl Reading {
     fn reached_our_receiver(&self, attempt: &Attempt) -> bool {
         let meant = |instance: &&Instance| Some(&instance.pod) == attempt.pod.as_ref();
         let reached = attempt.reached.and_then(|instance| self.instances.get(&instance));
-        reached.or_else(|| self.instances.values().find(meant)).is_some_and(|instance| instance.kind == Kind::Ours)
+        reached.or_else(|| self.instances.values().find(meant)).is_some_and(|instance| instance.kind == Kind::Rust)
     }
 
     /// Whether the attempt's pod has succeeded with another push, and does not say which. A ledger that has lost that
     /// delivery takes the exit code 0 for this attempt's, and keeps the secret_id, as it would after `Lost`.
     fn is_ambiguous(&self, attempt: &Attempt) -> bool {
         let mut meant = self.instances.values().filter(|instance| Some(&instance.pod) == attempt.pod.as_ref());
-        meant.any(|instance| instance.kind != Kind::Ours && instance.code == Some(0) && !instance.accepted.is_empty())
+        meant.any(|instance| instance.kind != Kind::Rust && instance.code == Some(0) && !instance.accepted.is_empty())
     }
 
     /// The secret_ids that Vault still has at the end.

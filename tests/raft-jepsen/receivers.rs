@@ -1,13 +1,14 @@
 //! The three receivers as state machines without time.
 //!
-//! Ours accepts one push and names it in the answer. The Go version's answers 200 before its work, and may exit before
+//! This project's accepts one push and names it in the answer.
+//! The Go version's answers 200 before its work, and may exit before
 //! the answer is read. The promiscuous one accepts every push, so that it hides no error of the ledger.
 
 use domain::ids::{AttemptId, PodUid};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Kind {
-    Ours,
+    Rust,
     Go,
     /// Accepts and records every push.
     Promiscuous,
@@ -73,10 +74,10 @@ impl Receiver {
     pub(crate) fn push(&mut self, attempt: &AttemptId, meant_for: &PodUid) -> Taken {
         match self.kind {
             // Checked first: a sender that looks for another pod must not learn anything about this one.
-            Kind::Ours if *meant_for != self.pod => Taken::Answer(Reply::bare(421)),
-            Kind::Ours if self.done.is_some() => Taken::Answer(Reply { named: self.done.clone(), ..Reply::bare(410) }),
-            Kind::Ours if self.busy => Taken::Answer(Reply::bare(409)),
-            Kind::Ours => {
+            Kind::Rust if *meant_for != self.pod => Taken::Answer(Reply::bare(421)),
+            Kind::Rust if self.done.is_some() => Taken::Answer(Reply { named: self.done.clone(), ..Reply::bare(410) }),
+            Kind::Rust if self.busy => Taken::Answer(Reply::bare(409)),
+            Kind::Rust => {
                 self.busy = true;
                 Taken::Work
             }
@@ -112,7 +113,7 @@ impl Receiver {
 
     /// The termination message with exit code 0.
     pub(crate) fn message(&self) -> Option<String> {
-        let named = self.done.as_ref().filter(|_| self.kind == Kind::Ours)?;
+        let named = self.done.as_ref().filter(|_| self.kind == Kind::Rust)?;
         Some(format!("attempt={named}"))
     }
 }

@@ -94,13 +94,13 @@ fn waiting_and_rejected_pods_are_counted() {
 }
 
 fn peers() -> Vec<Peer> {
-    let peer = |host: u8, node: Option<&str>, last_log: Option<LogPosition>, trouble: Option<&str>| Peer {
+    let peer = |host: u8, node: Option<&str>, last_log: Option<LogPosition>, error: Option<&str>| Peer {
         address: format!("10.88.0.{host}:45679"),
         pod: Some(format!("kubernetes-vault-{}", host - 10)),
         node: node.map(str::to_owned),
         epoch: node.map(|_| 0),
         last_log,
-        trouble: trouble.map(str::to_owned),
+        error: error.map(str::to_owned),
     };
     vec![
         peer(10, Some("a1b2c3d4e5f60718"), Some(LogPosition { term: 7, index: 812 }), None),

@@ -39,7 +39,7 @@ async fn restricted(cluster: Arc<Cluster>) -> Result<()> {
     replicas.served_once(1).await
 }
 
-/// A job's pod ends. A native sidecar is an init container that keeps running; it starts after ours.
+/// A job's pod ends. A native sidecar is an init container that keeps running; it starts after the annotated one.
 async fn job_and_sidecar(cluster: Arc<Cluster>) -> Result<()> {
     let setup = Setup::up(&cluster, Plan::new("shapes")).await?;
     let mut template = setup.pod("template").object()?;

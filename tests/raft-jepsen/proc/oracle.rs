@@ -126,14 +126,14 @@ pub(crate) fn check(
         if !accepted.iter().any(kept) {
             broken.push(format!("{name}: what it accepted ({}) is not in Vault as its own", first.attempt()));
         }
-        if instance.kind == Kind::Ours {
+        if instance.kind == Kind::Rust {
             left += secrets.iter().filter(|one| one.uid == instance.uid && one.attempt != first.attempt()).count();
         }
         twice += usize::from(instance.pushes.len() > 1);
     }
     let mut deliveries_per_pod: BTreeMap<&str, usize> = BTreeMap::new();
     deliveries.iter().for_each(|delivery| *deliveries_per_pod.entry(&delivery.uid).or_default() += 1);
-    for instance in instances.iter().filter(|instance| instance.kind == Kind::Ours) {
+    for instance in instances.iter().filter(|instance| instance.kind == Kind::Rust) {
         if deliveries_per_pod.get(instance.uid.as_str()).is_some_and(|count| *count > 1) {
             broken.push(format!("{} was delivered to twice, according to the controllers' logs", instance.name));
         }

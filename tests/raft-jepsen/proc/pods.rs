@@ -28,12 +28,12 @@ const LOOK: Duration = Duration::from_millis(10);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
     /// Accepts one push and refuses all others.
-    Ours,
+    Rust,
     /// Answers each push with 200 and names no attempt, like the Go version.
     Go,
     /// Accepts all pushes and names each attempt, so that it hides no error of the senders.
     Promiscuous,
-    /// Like `Ours`, but answers 503 to the first push.
+    /// Like `Rust`, but answers 503 to the first push.
     Refusing,
 }
 
@@ -123,7 +123,7 @@ impl Pods {
                 break;
             }
             next = Instant::now() + EVERY;
-            let kind = [Kind::Ours, Kind::Promiscuous, Kind::Go][usize::from(index % 3)];
+            let kind = [Kind::Rust, Kind::Promiscuous, Kind::Go][usize::from(index % 3)];
             waiting.push(self.one(index, kind));
         }
         while let Some(instance) = waiting.next().await {
@@ -151,7 +151,7 @@ impl Pods {
 
     async fn one(&self, index: u16, kind: Kind) -> Result<Instance> {
         let script: &[Reaction] = match kind {
-            Kind::Ours => &[Reaction::Accepts, Reaction::Answers(410, "", "")],
+            Kind::Rust => &[Reaction::Accepts, Reaction::Answers(410, "", "")],
             Kind::Refusing => &[Reaction::Answers(503, "", ""), Reaction::Accepts, Reaction::Answers(410, "", "")],
             Kind::Go => &[Reaction::Answers(200, "", "")],
             Kind::Promiscuous => &[Reaction::Accepts],

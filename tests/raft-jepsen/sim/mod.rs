@@ -129,7 +129,7 @@ impl Sim {
         }
         for _ in 0..self.rng.between(8, 14) {
             let at = self.rng.between(600, CHAOS.1);
-            let kind = self.rng.pick(&[Kind::Ours, Kind::Ours, Kind::Ours, Kind::Go, Kind::Promiscuous]);
+            let kind = self.rng.pick(&[Kind::Rust, Kind::Rust, Kind::Rust, Kind::Go, Kind::Promiscuous]);
             let reuse = self.rng.chance(40);
             self.after(at, move |sim| sim.env.lock().start_pod(kind, reuse));
         }

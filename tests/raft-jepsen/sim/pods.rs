@@ -124,7 +124,7 @@ impl Environment {
         };
         let ip = reused.unwrap_or_else(|| self.new_ip());
         let role =
-            if kind == Kind::Ours && number.is_multiple_of(2) { PROVEN_ROLE } else { ROLES[number % ROLES.len()] }
+            if kind == Kind::Rust && number.is_multiple_of(2) { PROVEN_ROLE } else { ROLES[number % ROLES.len()] }
                 .into();
         self.pods.pods.push(AppPod { reference, kind, ip, role, restarts: 0, last: None });
         self.start_instance(number);

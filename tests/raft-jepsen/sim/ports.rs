@@ -423,7 +423,7 @@ impl Announcer for Port {
 }
 
 impl Meter for Port {
-    fn secret_id_requested(&self, _role: &RoleName, _trouble: Option<&VaultError>) {}
+    fn secret_id_requested(&self, _role: &RoleName, _error: Option<&VaultError>) {}
     fn pushed(&self, _role: &RoleName, _answer: &Answer) {}
     fn delivered(&self, _after: Duration) {}
     fn record_incident(&self, what: Incident, times: u64) {

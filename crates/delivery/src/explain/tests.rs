@@ -36,8 +36,7 @@ async fn an_open_circuit_breaker_is_explained() {
         let env = TestEnv::new();
         env.with(|state| state.vault_errors.insert("sample-app".to_owned(), error.clone()));
         let queries = leader(&env);
-        env.answers("10.0.0.1", [status(200)]);
-        env.apply(&pod("a", "10.0.0.1")).await;
+        env.apply_accepting("a", "10.0.0.1").await;
         env.until("a refusal", |env| env.announced(reason) > 0).await;
         let (why, _) = queries.ask(&uid("a")).await.unwrap().gate.unwrap();
         assert_eq!(why.reason(), reason);
@@ -52,8 +51,7 @@ async fn an_expired_circuit_breaker_is_not_explained() {
     let env = TestEnv::new();
     env.with(|state| state.sealed = true);
     let queries = leader(&env);
-    env.answers("10.0.0.1", [status(200)]);
-    env.apply(&pod("a", "10.0.0.1")).await;
+    env.apply_accepting("a", "10.0.0.1").await;
     env.until("a refusal", |env| env.announced("VaultUnavailable") > 0).await;
     env.receiver("10.0.0.1", Receiver::Silent);
     env.advance(60).await;

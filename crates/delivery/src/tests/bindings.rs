@@ -1,7 +1,6 @@
 use std::sync::Arc;
 
-use super::env::{TestEnv, status};
-use crate::fixtures::pod;
+use super::env::TestEnv;
 use domain::binding::{Binding, Bindings, Pattern, RolePattern, Rules};
 
 /// One binding, which allows the AppRole of the fixtures in `namespace`.
@@ -20,8 +19,7 @@ async fn an_unbound_pod_is_served_once_a_binding_matches() {
     let env = TestEnv::new();
     env.rules.send_replace(Arc::new(Rules::Enforced(bindings("other"))));
     env.start();
-    env.answers("10.9.0.1", [status(200)]);
-    env.apply(&pod("web-0", "10.9.0.1")).await;
+    env.apply_accepting("web-0", "10.9.0.1").await;
     env.until("an Event", |w| w.announced("AppRoleNotAllowed") == 1).await;
     env.advance(60).await;
     assert_eq!((env.wraps(), env.pushes()), (0, 0));
@@ -35,8 +33,7 @@ async fn a_removed_binding_stops_a_waiting_pod() {
     env.rules.send_replace(Arc::new(Rules::Enforced(bindings("apps"))));
     env.with(|state| state.not_logged_in = Some("Vault is sealed"));
     env.start();
-    env.answers("10.9.0.1", [status(200)]);
-    env.apply(&pod("web-0", "10.9.0.1")).await;
+    env.apply_accepting("web-0", "10.9.0.1").await;
     env.advance(60).await;
     env.rules.send_replace(Arc::new(Rules::Enforced(bindings("other"))));
     env.until("an Event", |w| w.announced("AppRoleNotAllowed") == 1).await;
@@ -50,8 +47,7 @@ async fn bindings_that_are_not_enforced_refuse_no_pod() {
     let env = TestEnv::new();
     env.rules.send_replace(Arc::new(Rules::Tried(bindings("other"))));
     env.start();
-    env.answers("10.9.0.1", [status(200)]);
-    env.apply(&pod("web-0", "10.9.0.1")).await;
+    env.apply_accepting("web-0", "10.9.0.1").await;
     env.until("a delivery", |w| w.announced("SecretIdDelivered") == 1).await;
     assert_eq!(env.count(|call| *call == super::env::Call::Incident(crate::ports::Incident::NotBound)), 1);
 }

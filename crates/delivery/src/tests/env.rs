@@ -171,6 +171,12 @@ impl TestEnv {
         self.events.send(event).await.unwrap();
     }
 
+    /// Applies a pod whose init container accepts its push.
+    pub(crate) async fn apply_accepting(&self, name: &str, ip: &str) {
+        self.answers(ip, [status(200)]);
+        self.apply(&crate::fixtures::pod(name, ip)).await;
+    }
+
     pub(crate) async fn apply(&self, pod: &Pod) {
         self.send(PodEvent::Applied(pod.clone().into())).await;
     }
@@ -351,7 +357,7 @@ impl Announcer for TestEnv {
 }
 
 impl Meter for TestEnv {
-    fn secret_id_requested(&self, _role: &RoleName, _trouble: Option<&VaultError>) {}
+    fn secret_id_requested(&self, _role: &RoleName, _error: Option<&VaultError>) {}
     fn pushed(&self, _role: &RoleName, _answer: &Answer) {
         self.with(|state| state.pushes_counted += 1);
     }

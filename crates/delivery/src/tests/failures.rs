@@ -59,8 +59,7 @@ async fn deleted_pods_do_not_delay_the_recovery() {
     let env = TestEnv::new();
     env.with(|state| state.sealed = true);
     env.start();
-    env.answers("10.9.0.1", [status(200)]);
-    env.apply(&pod("first", "10.9.0.1")).await;
+    env.apply_accepting("first", "10.9.0.1").await;
     env.until("Vault is known to be sealed", |w| w.announced("VaultUnavailable") == 1).await;
     env.send(crate::ports::PodEvent::Removed(pod("first", "10.9.0.1").into())).await;
     env.with(|state| state.sealed = false);
@@ -69,8 +68,7 @@ async fn deleted_pods_do_not_delay_the_recovery() {
         env.apply(&pod(&format!("gone-{n}"), &address(n))).await;
     }
     env.advance(60).await;
-    env.answers("10.9.0.2", [status(200)]);
-    env.apply(&pod("new", "10.9.0.2")).await;
+    env.apply_accepting("new", "10.9.0.2").await;
     let seen = Instant::now();
     env.until("served", |w| w.announced("SecretIdDelivered") == 1).await;
     assert!(seen.elapsed() < Duration::from_secs(1), "{:?}", seen.elapsed());
@@ -118,8 +116,7 @@ async fn an_unknown_role_is_announced_and_delays_no_other() {
         env.answers(&address(n), [status(200)]);
         env.apply(&lost).await;
     }
-    env.answers("10.9.0.1", [status(200)]);
-    env.apply(&pod("web-0", "10.9.0.1")).await;
+    env.apply_accepting("web-0", "10.9.0.1").await;
     env.until("the other one is served", |w| w.announced("SecretIdDelivered") == 1).await;
     env.advance(300).await;
     let asked = env.count(|call| *call == Call::Wrap("missing".into()));
@@ -139,8 +136,7 @@ async fn one_pods_refused_request_delays_no_other_pod() {
     let refused = VaultError::Rejected { status: 400, cause: "invalid metadata".into() };
     env.with(|state| state.vault_errors.insert("odd".into(), refused));
     env.start();
-    env.answers("10.9.0.1", [status(200)]);
-    env.apply(&pod("odd", "10.9.0.1")).await;
+    env.apply_accepting("odd", "10.9.0.1").await;
     env.until("refused", |w| w.announced("AppRoleRefused") == 1).await;
     let begun = tokio::time::Instant::now();
     for n in 0..50 {
@@ -172,8 +168,7 @@ async fn a_failed_outcome_is_recorded_again() {
     let env = TestEnv::new();
     env.with(|state| state.outcomes_lost = 3);
     env.start();
-    env.answers("10.9.0.1", [status(200)]);
-    env.apply(&pod("web-0", "10.9.0.1")).await;
+    env.apply_accepting("web-0", "10.9.0.1").await;
     env.until("it is settled", |w| w.with(|state| !state.ledger.is_empty() && state.ledger.open().next().is_none()))
         .await;
     assert_eq!((env.pushes(), env.wraps()), (1, 1));
@@ -189,8 +184,7 @@ async fn hanging_pods_delay_no_others() {
     }
     env.until("all hang", |w| w.pushes() == 500).await;
     let before = tokio::time::Instant::now();
-    env.answers("10.9.0.1", [status(200)]);
-    env.apply(&pod("web-0", "10.9.0.1")).await;
+    env.apply_accepting("web-0", "10.9.0.1").await;
     env.until("served", |w| w.announced("SecretIdDelivered") == 1).await;
     assert!(before.elapsed().as_millis() < 1_000);
 }
@@ -271,8 +265,7 @@ async fn a_dropped_pod_does_not_keep_its_address() {
     for left in [pod("beyond", "10.0.0.1"), waiting] {
         env.send(crate::ports::PodEvent::Removed(left.into())).await;
     }
-    env.answers("10.0.0.1", [status(200)]);
-    env.apply(&pod("next", "10.0.0.1")).await;
+    env.apply_accepting("next", "10.0.0.1").await;
     env.until("served", |w| w.announced("SecretIdDelivered") == 1).await;
 }
 
@@ -338,7 +331,6 @@ async fn a_worker_panic_affects_only_its_pod() {
     assert_eq!(env.announced("SecretIdNotDelivered"), 1, "its author gets an Event");
     // Another pod can use its address again.
     env.send(crate::ports::PodEvent::Removed(pod("bad", "10.0.0.1").into())).await;
-    env.answers("10.0.0.1", [status(200)]);
-    env.apply(&pod("next", "10.0.0.1")).await;
+    env.apply_accepting("next", "10.0.0.1").await;
     env.until("its successor too", |w| w.announced("SecretIdDelivered") == 2).await;
 }

@@ -332,7 +332,6 @@ async fn a_pod_that_returns_is_served_again() {
     env.send(PodEvent::Synced).await;
     env.until("read", |w| w.count(|call| *call == Call::Read("web-0".into())) == 1).await;
     env.advance(1).await;
-    env.answers(IP, [status(200)]);
-    env.apply(&pod("web-0", IP)).await;
+    env.apply_accepting("web-0", IP).await;
     env.until("delivered", |w| w.announced("SecretIdDelivered") == 1).await;
 }

@@ -24,7 +24,7 @@ pub(super) fn run(command: &mut Command, what: &str, progress: impl Fn(usize) ->
         .spawn()
         .with_context(|| format!("cannot start {name}"))?;
     let stderr = child.stderr.take().context("the command has no stderr")?;
-    let last_lines = follow(stderr, |lines| {
+    let last_lines = read_lines(stderr, |lines| {
         eprintln!("testbed: {what}: {} s, {}", start.elapsed().as_secs(), progress(lines));
     });
     let status = child.wait().with_context(|| format!("cannot wait for {name}"))?;
@@ -36,7 +36,7 @@ pub(super) fn run(command: &mut Command, what: &str, progress: impl Fn(usize) ->
 }
 
 /// Reads all lines, and calls `report` every few seconds. Returns the last lines.
-fn follow(text: impl Read + Send + 'static, report: impl Fn(usize)) -> Vec<String> {
+fn read_lines(text: impl Read + Send + 'static, report: impl Fn(usize)) -> Vec<String> {
     let (sender, receiver) = sync_channel(QUEUED_LINES);
     let reader = std::thread::spawn(move || {
         for line in BufReader::new(text).lines().map_while(Result::ok) {

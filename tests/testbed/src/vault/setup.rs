@@ -16,9 +16,9 @@ pub const KV_MOUNT: &str = "secret";
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ControllerPolicy {
     /// The permissions in the Go version: create secret_ids and read the token role.
-    Reference,
+    Minimal,
     /// In addition, destroy a secret_id by its accessor.
-    Ours,
+    Full,
 }
 
 /// A token role for the controller's token.
@@ -102,8 +102,8 @@ pub fn controller_rules(policy: ControllerPolicy, mount: &str, token_role: &str)
          path \"auth/token/roles/{token_role}\" {{ capabilities = [\"read\"] }}\n"
     );
     match policy {
-        ControllerPolicy::Reference => reference,
-        ControllerPolicy::Ours => format!(
+        ControllerPolicy::Minimal => reference,
+        ControllerPolicy::Full => format!(
             "{reference}path \"auth/{mount}/role/+/secret-id-accessor/destroy\" {{ capabilities = [\"update\"] }}\n"
         ),
     }
@@ -115,8 +115,8 @@ mod tests {
 
     #[test]
     fn only_our_policy_may_destroy() {
-        let ours = controller_rules(ControllerPolicy::Ours, "approle", "kv");
-        let reference = controller_rules(ControllerPolicy::Reference, "approle", "kv");
+        let ours = controller_rules(ControllerPolicy::Full, "approle", "kv");
+        let reference = controller_rules(ControllerPolicy::Minimal, "approle", "kv");
         assert!(ours.starts_with(&reference));
         assert!(ours.contains("secret-id-accessor/destroy"));
         assert!(!reference.contains("destroy"));

@@ -59,7 +59,7 @@ pub(super) async fn vault_sealed(bed: &Testbed) -> Result<()> {
     let vault = bed.vault()?;
     let role_id = vault.set_up_app("web").await?;
     ensure!(!role_id.is_empty(), "no role_id");
-    let token = vault.create_controller_token(testbed::ControllerPolicy::Ours, &testbed::TokenRole::default()).await?;
+    let token = vault.create_controller_token(testbed::ControllerPolicy::Full, &testbed::TokenRole::default()).await?;
     let path = "auth/approle/role/web/secret-id";
     let answer = vault.call(http::Method::POST, path, Some(&token), Some(&json!({}))).await?;
     ensure!(answer["data"]["secret_id"].is_string(), "no secret_id");
