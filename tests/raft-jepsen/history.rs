@@ -202,7 +202,8 @@ impl History {
             match event.what {
                 EventKind::Started { n, .. } => drop(up.insert(n)),
                 EventKind::Ended { n, .. } => drop(up.remove(&n)),
-                EventKind::Belongs { n, cluster, .. } => {
+                // `Belongs` is sampled, and misses a founder that crashes at once.
+                EventKind::Belongs { n, cluster, .. } | EventKind::Leads { n, cluster: Some(cluster), .. } => {
                     let all_down = |of: &BTreeSet<u8>| of.is_disjoint(&up);
                     if !members.contains_key(&cluster) && members.values().any(all_down) {
                         return true;
