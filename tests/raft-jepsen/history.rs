@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
-use domain::ids::{AttemptId, BootId, ClusterId, InstanceKey, NodeId, PodUid, RoleName, Term};
+use domain::ids::{AttemptId, BootId, ClusterId, Epoch, InstanceKey, NodeId, PodUid, RoleName, Term};
 use domain::ledger::{Command, Proposer, Reply};
 
 use crate::receivers::Kind;
@@ -52,12 +52,12 @@ pub(crate) enum EventKind {
     Leads {
         n: u8,
         by: Proposer,
-        cluster: Option<ClusterId>,
+        cluster: Option<(ClusterId, Epoch)>,
     },
     /// A controller checked whether it holds the lease of `term`.
     Lease {
         n: u8,
-        cluster: Option<ClusterId>,
+        cluster: Option<(ClusterId, Epoch)>,
         term: Term,
         held: bool,
     },
@@ -203,7 +203,7 @@ impl History {
                 EventKind::Started { n, .. } => drop(up.insert(n)),
                 EventKind::Ended { n, .. } => drop(up.remove(&n)),
                 // `Belongs` is sampled, and misses a founder that crashes at once.
-                EventKind::Belongs { n, cluster, .. } | EventKind::Leads { n, cluster: Some(cluster), .. } => {
+                EventKind::Belongs { n, cluster, .. } | EventKind::Leads { n, cluster: Some((cluster, _)), .. } => {
                     let all_down = |of: &BTreeSet<u8>| of.is_disjoint(&up);
                     if !members.contains_key(&cluster) && members.values().any(all_down) {
                         return true;

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use domain::ids::{BootId, ClusterId, NodeId, Term};
+use domain::ids::{BootId, ClusterId, Epoch, NodeId, Term};
 use domain::ledger::{Command, Reply};
 
 use crate::history::{Event, EventKind, History, LogEntry};
@@ -22,23 +22,9 @@ pub(crate) fn check(history: &History) -> Vec<String> {
     broken
 }
 
-/// The last known cluster of each controller.
-#[derive(Default)]
-struct Clusters(BTreeMap<u8, ClusterId>);
-
-impl Clusters {
-    fn see(&mut self, what: &EventKind) {
-        match what {
-            EventKind::Belongs { n, cluster, .. } | EventKind::Leads { n, cluster: Some(cluster), .. } => {
-                self.0.insert(*n, *cluster);
-            }
-            _ => {}
-        }
-    }
-}
-
+/// Terms count within an epoch: the survivor of a lost majority may not know their last term.
 fn one_leader_per_term(history: &History) -> Vec<String> {
-    let mut leaders: BTreeMap<(ClusterId, Term), BTreeSet<(u8, BootId)>> = BTreeMap::new();
+    let mut leaders: BTreeMap<_, BTreeSet<(u8, BootId)>> = BTreeMap::new();
     for Event { what, .. } in &history.events {
         if let EventKind::Leads { n, by, cluster: Some(cluster) } = what {
             leaders.entry((*cluster, by.term)).or_default().insert((*n, by.boot));
@@ -48,24 +34,23 @@ fn one_leader_per_term(history: &History) -> Vec<String> {
     several.map(|((_, term), leaders)| format!("term {} has several leaders: {leaders:?}", term.0)).collect()
 }
 
-/// Once a leader of a later term holds the lease, no leader of an earlier term does.
+/// Once a leader of a later epoch or term holds the lease, no earlier one does.
 fn no_other_replica_holds_the_lease(history: &History) -> Vec<String> {
-    let mut clusters = Clusters::default();
-    let mut latest: BTreeMap<ClusterId, (Term, u8)> = BTreeMap::new();
+    let mut led: BTreeMap<u8, (ClusterId, Epoch)> = BTreeMap::new();
+    let mut latest: BTreeMap<ClusterId, ((Epoch, Term), u8)> = BTreeMap::new();
     let mut broken = Vec::new();
     for Event { at, what } in &history.events {
-        clusters.see(what);
-        let EventKind::Lease { n, cluster, term, held: true } = what else { continue };
-        let Some(cluster) = cluster.or(clusters.0.get(n).copied()) else { continue };
-        let known = latest.entry(cluster).or_insert((*term, *n));
-        if *term < known.0 || (*term == known.0 && *n != known.1) {
-            broken.push(format!(
-                "at {at} ms {n} holds the lease of term {}, and {} that of {}",
-                term.0, known.1, known.0.0
-            ));
+        if let EventKind::Leads { n, cluster: Some(cluster), .. } = what {
+            led.insert(*n, *cluster);
         }
-        if *term > known.0 {
-            *known = (*term, *n);
+        let EventKind::Lease { n, cluster, term, held: true } = what else { continue };
+        let Some((cluster, epoch)) = cluster.or(led.get(n).copied()) else { continue };
+        let lease = (epoch, *term);
+        let known = latest.entry(cluster).or_insert((lease, *n));
+        if lease > known.0 {
+            *known = (lease, *n);
+        } else if (lease, *n) != *known {
+            broken.push(format!("at {at} ms {n} holds the lease of {lease:?}, and {} that of {:?}", known.1, known.0));
         }
     }
     broken

@@ -206,7 +206,7 @@ async fn begin(env: &Shared, start: Start, boot: BootId, rng: &mut Rng) -> Begun
 async fn lead(controller: Controller, handle: Handle, mut leaderships: mpsc::Receiver<Leadership>, mut rng: Rng) {
     while let Some(leadership) = leaderships.recv().await {
         let by = leadership.author;
-        let cluster = handle.status().map(|seen| seen.cluster);
+        let cluster = handle.status().map(|seen| (seen.cluster, seen.epoch));
         controller.env.lock().record(EventKind::Leads { n: controller.n, by, cluster });
         let ports = ports(&controller, by, rng.fork());
         let (calls, ended) = (delivery::calls::Calls::default(), leadership.ended.clone());

@@ -58,7 +58,7 @@ impl Sim {
                 let held = process.handle.ledger.holds_lease(seen.term);
                 let holder = (*n, process.boot, seen.term);
                 if held && self.seen.leases.insert(seen.cluster, holder) != Some(holder) {
-                    let (cluster, term) = (Some(seen.cluster), seen.term);
+                    let (cluster, term) = (Some((seen.cluster, seen.epoch)), seen.term);
                     self.env.lock().record(EventKind::Lease { n: *n, cluster, term, held });
                 }
             }
