@@ -61,7 +61,7 @@ check: prerequisites ## format, lints, documentation, one TLS provider, workflow
 	@cargo fmt --all --check
 	@scripts/cargo clippy --workspace --all-targets -- -D warnings
 	@# Those with `test = false` are not in --all-targets.
-	@scripts/cargo clippy --workspace --test e2e --test raft-jepsen-proc -- -D warnings
+	@scripts/cargo clippy --workspace --test e2e --test manifests --test raft-jepsen-proc -- -D warnings
 	@RUSTDOCFLAGS="-D warnings" scripts/cargo doc --workspace --no-deps
 	@scripts/one-tls-provider
 	@scripts/workflows
@@ -128,7 +128,7 @@ ready: prerequisites
 	@# All that the suites run, the testbed's command included. Always with --workspace: with fewer packages the features of
 	@# some dependencies are others, and all is compiled again.
 	@scripts/cargo test --workspace --no-run
-	@scripts/cargo test --workspace --no-run --test e2e --test raft-jepsen-proc
+	@scripts/cargo test --workspace --no-run --test e2e --test manifests --test raft-jepsen-proc
 	@"$(TARGET)/debug/testbed" build
 
 .PHONY: static

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep, timeout};
 
-use super::simulation::{Simulation, uid};
+use super::simulation::{GRACE, Simulation, uid};
 use crate::raft::service::Error;
 use domain::ids::{AttemptId, BootId, ContainerId, Epoch, InstanceKey, NodeId, PodRef, RoleName, Term, Timestamp};
 use domain::ledger::{AttemptState, Claim, Command, Outcome, Proposer, Refused, Reply, Verdict};
@@ -373,7 +373,7 @@ async fn gone_pod_keeps_its_vote_for_the_grace_period() {
     sim.until("another leader", |sim| sim.leader().is_some()).await;
     sleep(Duration::from_secs(30)).await;
     assert_eq!(sim.voters(), 3, "two voters could not lose one");
-    sleep(Duration::from_secs(600)).await;
+    sleep(GRACE).await;
     assert_eq!(sim.voters(), 2);
     sim.list(&[1, 2, 3]);
     sim.start(gone).await;

@@ -29,6 +29,9 @@ use domain::ids::{BootId, NodeId, PodUid, Timestamp};
 use domain::peers::{Listed, PodState, ProbeError};
 use util::clock::RandomSource;
 
+/// Longer than any outage in these tests. The default of ten minutes takes half a minute to simulate.
+pub(super) const GRACE: Duration = Duration::from_secs(150);
+
 const PORT: u16 = 45_679;
 
 type Pipe = (IpAddr, Connection);
@@ -293,7 +296,7 @@ impl Simulation {
                 election_min: Duration::from_millis(150),
                 election_max: Duration::from_millis(300),
             },
-            grace: Duration::from_secs(600),
+            grace: GRACE,
             rollback_window: self.rollback_window,
             random,
         };
