@@ -15,7 +15,7 @@ const UPDATE: &str = "KV_WRITE_DOCS";
 
 const HEAD: &str = "# Metrics
 
-Generated from the code. To update: `KV_WRITE_DOCS=1 scripts/cargo test --test monitoring`.
+Generated from the code. To update: `KV_WRITE_DOCS=1 scripts/cargo test --workspace --test monitoring`.
 
 Each replica serves its own `/metrics`. The leader counts the deliveries, so sum counters over all replicas, and take
 the maximum of gauges that describe the cluster. Scraping, dashboard and alerts:
@@ -56,15 +56,16 @@ fn render(descriptions: &[Description]) -> String {
             let go = if one.in_go_version { " **Go**" } else { "" };
             writeln!(page, "| `{}` | {} | {} | {}{go} |", one.name, one.kind, labels.join(", "), one.help).unwrap();
         }
+        page.push_str("\n| label | of | value | meaning |\n|---|---|---|---|\n");
         for (label, of) in labels(&metrics) {
-            let names: Vec<String> = of.iter().map(|name| format!("`{name}`")).collect();
-            write!(page, "\n`{}` of {}:", label.name, names.join(", ")).unwrap();
+            let names: Vec<String> = of.iter().map(|name| format!("`{}`", name.trim_start_matches("kubernetesvault_"))).collect();
+            let mut start = format!("| `{}` | {} |", label.name, names.join(", "));
             match label.values {
-                Values::Open(meaning) => writeln!(page, " {meaning}.").unwrap(),
+                Values::Open(meaning) => writeln!(page, "{start} | {meaning} |").unwrap(),
                 Values::Known(values) => {
-                    page.push_str("\n\n");
                     for (value, meaning) in values {
-                        writeln!(page, "- `{value}`: {meaning}").unwrap();
+                        writeln!(page, "{start} `{value}` | {meaning} |").unwrap();
+                        start = "| | |".to_owned();
                     }
                 }
             }

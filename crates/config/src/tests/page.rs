@@ -23,19 +23,10 @@ directory. The flags `--log-level` and `--log-format` override it. A file of the
 ```yaml
 "#;
 
-const AFTER_MINIMAL: &str = r#"```
+const RULES: &str = r#"```
 
 One replica needs no more. Nor do three replicas that share a `vault.token`: they authenticate each other with a key
 that is derived from it.
-
-## Everything
-
-Each key once. Lines that begin with `#` cannot be combined with others that are set here.
-
-```yaml
-"#;
-
-const RULES: &str = r#"```
 
 ## How it is read
 
@@ -59,28 +50,22 @@ const RULES: &str = r#"```
 † marks keys that the Go version does not know.
 "#;
 
-/// The introduction of each section.
+/// The introduction of each section. The first has all keys without a section of their own.
 const SECTIONS: &[(&str, &str)] = &[
-    ("", "At the top"),
-    ("vault", "Set exactly one of `vault.token`, `vault.tokenFile` and `vault.kubernetesAuth`: how to log in."),
-    ("vault.kubernetesAuth", "Each replica logs in again by itself before its token expires."),
+    ("", "See also [bindings](bindings.md), [calls](keep.md#calls) and [logs](operations.md#logs). `health.address` \
+         needs another port than the metrics."),
     (
-        "vault.tls",
-        "For an address that begins with `https://`. Without `caCert` and `vaultCABackends`, the public roots verify \
-         Vault: those that are compiled in, or those in the bundle that `SSL_CERT_FILE` names. `HTTP_PROXY`, \
-         `HTTPS_PROXY` and `NO_PROXY` apply to calls to Vault, never to pushes to pods or to the API server.",
+        "vault",
+        "Set exactly one of `token`, `tokenFile` and `kubernetesAuth`. With the last, each replica logs in again before \
+         its token expires. Without `tls.caCert` and `tls.vaultCABackends`, the public roots verify Vault: those that \
+         are compiled in, or those in `SSL_CERT_FILE`. `HTTP_PROXY`, `HTTPS_PROXY` and `NO_PROXY` apply to calls to \
+         Vault, never to pushes or to the API server.",
     ),
-    ("kubernetes", "What is watched, and where the controller itself runs."),
-    ("bindings", "Which pods may have which AppRoles: [bindings.md](bindings.md)."),
-    ("calls", "For [`keep`](keep.md) and `CALL_AFTER`."),
-    ("prometheus", "Metrics."),
     (
-        "prometheus.tls",
+        "prometheus",
         "With a certificate, metrics are served over https only. The certificate comes from Vault or from files, not \
          from both, and so do the CAs of scrapers.",
     ),
-    ("health", "For the kubelet's probes. Use another port than for metrics."),
-    ("log", "What is logged and what never is: [operations.md](operations.md#logs)."),
     (
         "limits",
         "How much the leader does at once, and per second. A cluster in which 5,000 pods start at once does not reach \
@@ -98,9 +83,9 @@ const SECTIONS: &[(&str, &str)] = &[
         "raft",
         "How replicas authenticate each other, and the times that they go by. A single replica needs none of it. \
          Durations are in whole milliseconds. The defaults suit a network within one region; more than two heartbeats \
-         must fit into `electionMin`, and three times `electionMax` into `deadServerGrace`.",
+         must fit into `electionMin`, and three times `electionMax` into `deadServerGrace`. `raft.tls` replaces \
+         `raft.secrets`.",
     ),
-    ("raft.tls", "Certificates of replicas, in place of `raft.secrets`: from files, or from Vault's PKI."),
 ];
 
 /// Keys that cannot be combined with others in the complete example.
@@ -140,17 +125,20 @@ const VARIANTS: &[(&[&str], &[&str])] = &[
 const FOLDERS: [&str; 2] = ["/etc/kubernetes-vault/", "/var/run/secrets/vault/"];
 
 fn page() -> String {
-    let mut page = format!("{HEAD}{}{AFTER_MINIMAL}{}{RULES}", minimal(), variant(&[], &[]));
+    let mut page = format!("{HEAD}{}{RULES}", minimal());
     for (section, about) in SECTIONS {
-        let title = if section.is_empty() { "## At the top".to_owned() } else { format!("## `{section}`") };
-        let about = if section.is_empty() { String::new() } else { format!("{about}\n\n") };
-        write!(page, "\n{title}\n\n{about}| key | type | default | example | meaning | new value |\n").unwrap();
+        let title = if section.is_empty() { "## General".to_owned() } else { format!("## `{section}`") };
+        write!(page, "\n{title}\n\n{about}\n\n| key | type | default | example | meaning | new value |\n").unwrap();
         page.push_str("|---|---|---|---|---|---|\n");
-        for key in KEYS.iter().filter(|key| split(key).0 == *section) {
+        for key in KEYS.iter().filter(|key| section_of(key) == *section) {
             page.push_str(&row(key));
         }
     }
     page
+}
+
+fn section_of(key: &Key) -> &'static str {
+    key.name.split('.').next().filter(|top| SECTIONS.iter().any(|(section, _)| section == top)).unwrap_or_default()
 }
 
 fn row(key: &Key) -> String {
@@ -185,32 +173,28 @@ fn split(key: &Key) -> (&'static str, &'static str) {
 
 fn minimal() -> String {
     let needed = |key: &Key| key.default == Fallback::Required || key.name == "vault.token";
-    yaml(KEYS.iter().filter(|key| needed(key)), needed)
+    yaml(needed)
 }
 
-/// All keys with their examples: those in `added` are set, those in `left_out` are commented out.
+/// All keys with their examples: of the alternatives only those in `added`, and none in `left_out`.
 fn variant(added: &[&str], left_out: &[&str]) -> String {
     let set =
         |key: &Key| added.contains(&key.name) || !(ALTERNATIVES.contains(&key.name) || left_out.contains(&key.name));
-    yaml(KEYS.iter(), set)
+    yaml(set)
 }
 
-/// `keys` with their examples; those for which `set` is false are comments. Keys of one section must be adjacent.
-fn yaml<'k>(keys: impl Iterator<Item = &'k Key>, set: impl Fn(&Key) -> bool) -> String {
+/// The keys that are `set`, with their examples. Keys of one section must be adjacent.
+fn yaml(set: impl Fn(&Key) -> bool) -> String {
     let mut text = String::new();
     let mut before: Vec<&str> = Vec::new();
-    for key in keys {
+    for key in KEYS.iter().filter(|key| set(key)) {
         let mut sections: Vec<&str> = key.name.split('.').collect();
         let last = sections.pop().unwrap();
         let common = before.iter().zip(&sections).take_while(|(one, other)| one == other).count();
-        for depth in common..sections.len() {
-            let within = format!("{}.", sections[..=depth].join("."));
-            // If none of its keys is set, the section itself is a comment.
-            let empty = !KEYS.iter().any(|other| other.name.starts_with(&within) && set(other));
-            writeln!(text, "{}{}{}:", "  ".repeat(depth), if empty { "# " } else { "" }, sections[depth]).unwrap();
+        for (depth, section) in sections.iter().enumerate().skip(common) {
+            writeln!(text, "{}{section}:", "  ".repeat(depth)).unwrap();
         }
-        let mark = if set(key) { "" } else { "# " };
-        writeln!(text, "{}{mark}{last}: {}", "  ".repeat(sections.len()), key.example).unwrap();
+        writeln!(text, "{}{last}: {}", "  ".repeat(sections.len()), key.example).unwrap();
         before = sections;
     }
     text
@@ -263,10 +247,8 @@ fn page_is_up_to_date() {
 
 #[test]
 fn examples_load_without_a_warning() {
-    let text = std::fs::read_to_string(path()).unwrap();
-    let blocks: Vec<&str> = text.split("```yaml\n").skip(1).filter_map(|rest| rest.split("```").next()).collect();
-    assert_eq!(blocks.len(), 2, "each of them is tried");
-    blocks.iter().for_each(|yaml| drop(load(yaml)));
+    load(&minimal());
+    load(&variant(&[], &[]));
 }
 
 #[test]
@@ -278,7 +260,6 @@ fn the_example_of_every_key_loads() {
     }
     for key in KEYS {
         assert!(tried.contains(&key.name), "{} is in no example", key.name);
-        assert!(SECTIONS.iter().any(|(section, _)| *section == split(key).0), "{} is in no section", key.name);
         assert!(!key.meaning.is_empty() && !key.meaning.contains(['|', '\n']), "{}", key.name);
     }
 }
