@@ -58,7 +58,8 @@ fn render(descriptions: &[Description]) -> String {
         }
         page.push_str("\n| label | of | value | meaning |\n|---|---|---|---|\n");
         for (label, of) in labels(&metrics) {
-            let names: Vec<String> = of.iter().map(|name| format!("`{}`", name.trim_start_matches("kubernetesvault_"))).collect();
+            let names: Vec<String> =
+                of.iter().map(|name| format!("`{}`", name.trim_start_matches("kubernetesvault_"))).collect();
             let mut start = format!("| `{}` | {} |", label.name, names.join(", "));
             match label.values {
                 Values::Open(meaning) => writeln!(page, "{start} | {meaning} |").unwrap(),

@@ -337,6 +337,8 @@ pub fn start_outcome(found: Option<&Pod>, reference: &PodRef, id: &ContainerId) 
 fn termination_of<'a>(status: &'a ContainerStatus, id: &ContainerId) -> Option<&'a Termination> {
     let current = match &status.state {
         ContainerState::Terminated(end) => Some(end),
+        // If `lastState` names the running container, `state` counts, as in `decide`.
+        ContainerState::Running { id: Some(now), .. } if now == id => return None,
         _ => None,
     };
     current.into_iter().chain(&status.last).find(|end| end.id.as_ref() == Some(id))

@@ -52,8 +52,11 @@ that is derived from it.
 
 /// The introduction of each section. The first has all keys without a section of their own.
 const SECTIONS: &[(&str, &str)] = &[
-    ("", "See also [bindings](bindings.md), [calls](keep.md#calls) and [logs](operations.md#logs). `health.address` \
-         needs another port than the metrics."),
+    (
+        "",
+        "See also [bindings](bindings.md), [calls](keep.md#calls) and [logs](operations.md#logs). `health.address` \
+         needs another port than the metrics.",
+    ),
     (
         "vault",
         "Set exactly one of `token`, `tokenFile` and `kubernetesAuth`. With the last, each replica logs in again before \

@@ -195,3 +195,16 @@ fn a_start_is_lost_once_its_pod_is_replaced() {
     assert_eq!(start_outcome(Some(&found), &reference, &ContainerId::from("a")), StartOutcome::Lost);
     assert_eq!(start_outcome(None, &reference, &ContainerId::from("a")), StartOutcome::Lost);
 }
+
+// Otherwise the leader would end the start and serve it again, without a pause.
+#[test]
+fn a_start_that_is_served_has_not_ended() {
+    for phase in [Phase::Pending, Phase::Running] {
+        for last in [None, Some(ended("a", 0)), Some(ended("a", 137)), Some(ended("b", 1))] {
+            let found = Pod { phase, ..pod(init(running("a"), last)) };
+            let Decision::Deliver(candidate) = decide(&found) else { panic!("{found:?}") };
+            let outcome = start_outcome(Some(&found), &found.reference, &candidate.container_id);
+            assert_eq!(outcome, StartOutcome::Open, "{found:?}");
+        }
+    }
+}
