@@ -53,14 +53,14 @@ pub(super) struct FakeApi {
     script: Mutex<VecDeque<Answer>>,
     afterwards: Answer,
     asked: Mutex<Vec<RecordedRequest>>,
-    /// STATUS and NODE of running pods, for requests for a table. These requests do not use the script.
-    running: Mutex<Vec<(&'static str, &'static str)>>,
+    /// The answers to requests for a table, which are not recorded. After them, no pod runs.
+    tables: Mutex<VecDeque<Answer>>,
 }
 
 impl FakeApi {
     pub(super) fn new(script: impl IntoIterator<Item = Answer>, afterwards: Answer) -> Arc<Self> {
         let script = Mutex::new(script.into_iter().collect());
-        Arc::new(Self { script, afterwards, asked: Mutex::default(), running: Mutex::default() })
+        Arc::new(Self { script, afterwards, asked: Mutex::default(), tables: Mutex::default() })
     }
 
     pub(super) fn client(self: &Arc<Self>) -> kube::Client {
@@ -76,25 +76,25 @@ impl FakeApi {
         self.asked.lock().clone()
     }
 
-    pub(super) fn set_running(&self, pods: &[(&'static str, &'static str)]) {
-        *self.running.lock() = pods.to_vec();
+    pub(super) fn set_tables(&self, answers: impl IntoIterator<Item = Answer>) {
+        *self.tables.lock() = answers.into_iter().collect();
     }
 
     async fn answer(&self, request: Request) -> Response {
         let (head, body) = request.into_parts();
-        if head.headers.get("accept").is_some_and(|kind| kind.to_str().unwrap().contains("as=Table")) {
-            let rows = self.running.lock().iter().map(|(status, node)| row(status, node)).collect::<Value>();
-            return Response::new(Body::from(json!({"kind": "Table", "rows": rows}).to_string()));
-        }
-        let body = to_bytes(body, 1 << 20).await.unwrap();
-        self.asked.lock().push(RecordedRequest {
-            at: Instant::now(),
-            method: head.method.to_string(),
-            path: head.uri.path().to_owned(),
-            query: head.uri.query().unwrap_or_default().to_owned(),
-            body: serde_json::from_slice(&body).unwrap_or_default(),
-        });
-        let answer = self.script.lock().pop_front().unwrap_or_else(|| self.afterwards.clone());
+        let answer = if head.headers.get("accept").is_some_and(|kind| kind.to_str().unwrap().contains("as=Table")) {
+            self.tables.lock().pop_front().unwrap_or_else(|| table(&[]))
+        } else {
+            let body = to_bytes(body, 1 << 20).await.unwrap();
+            self.asked.lock().push(RecordedRequest {
+                at: Instant::now(),
+                method: head.method.to_string(),
+                path: head.uri.path().to_owned(),
+                query: head.uri.query().unwrap_or_default().to_owned(),
+                body: serde_json::from_slice(&body).unwrap_or_default(),
+            });
+            self.script.lock().pop_front().unwrap_or_else(|| self.afterwards.clone())
+        };
         match answer {
             Answer::Never => pending().await,
             Answer::Json(code, value) => Response::builder().status(code).body(Body::from(value.to_string())).unwrap(),
@@ -126,8 +126,10 @@ impl FakeApi {
     }
 }
 
-fn row(status: &str, node: &str) -> Value {
-    json!({"cells": ["web", "1/1", status, 0, "5d", "10.0.0.1", node, "<none>", "<none>"]})
+/// A table of running pods, from their STATUS and NODE.
+pub(super) fn table(pods: &[(&str, &str)]) -> Answer {
+    let row = |(status, node): &(&str, &str)| json!({"cells": ["web", "1/1", status, 0, "5d", "10.0.0.1", node]});
+    Answer::Json(200, json!({"kind": "Table", "rows": pods.iter().map(row).collect::<Value>()}))
 }
 
 pub(super) fn line(kind: &str, object: &Value) -> String {

@@ -87,7 +87,7 @@ impl WatchError {
 
     /// Whether the server cannot return a table of pods, or only one that is too large.
     pub(super) fn means_no_table(&self) -> bool {
-        matches!(self, Self::TooLarge | Self::Status { code: 400 | 404 | 406 | 415 | 422, .. })
+        matches!(self, Self::TooLarge | Self::Invalid(_) | Self::Status { code: 400 | 404 | 406 | 415 | 422, .. })
     }
 
     /// Whether the resource version may be the cause, although the server does not say so. A server that was restored

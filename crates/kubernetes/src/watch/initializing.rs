@@ -9,7 +9,6 @@ use std::fmt;
 
 use http::header::ACCEPT;
 use http::{HeaderValue, Uri};
-use hyper::body::Bytes;
 use kube::core::params::ListParams;
 use serde::Deserialize;
 use serde::de::{Deserializer, SeqAccess, Visitor};
@@ -31,14 +30,11 @@ impl PodApi {
     /// A selector for the running pods that include those that initialise again, as of `version` or later. `None` if
     /// there are none.
     pub(super) async fn initializing_selector(&self, version: &str) -> Result<Option<String>, WatchError> {
-        let answer = match self.table(version).await {
-            Ok(answer) => answer,
+        let nodes = match self.table(version).await {
+            Ok(Table { rows: Nodes(nodes) }) => nodes,
             // Without a table, list all running pods.
             Err(error) if error.means_no_table() => return Ok(Some(RUNNING.to_owned())),
             Err(error) => return Err(error),
-        };
-        let Ok(Table { rows: Nodes(nodes) }) = serde_json::from_slice(&answer) else {
-            return Ok(Some(RUNNING.to_owned()));
         };
         Ok(match nodes.first() {
             None => None,
@@ -47,14 +43,14 @@ impl PodApi {
         })
     }
 
-    async fn table(&self, version: &str) -> Result<Bytes, WatchError> {
+    async fn table(&self, version: &str) -> Result<Table, WatchError> {
         // With a version and without a limit, the server answers from its cache.
         let params = ListParams::default().fields(RUNNING).at(version);
         let mut request = self.request.list(&params).map_err(|error| WatchError::Connection(with_causes(&error)))?;
         let uri = format!("{}&includeObject=None", request.uri()).parse::<Uri>();
         *request.uri_mut() = uri.map_err(|error| WatchError::Connection(with_causes(&error)))?;
         request.headers_mut().insert(ACCEPT, TABLE);
-        self.fetch(request).await
+        self.fetch_decoded(request).await
     }
 }
 

@@ -4,7 +4,7 @@ use futures::StreamExt;
 use serde_json::json;
 use tokio::time::Instant;
 
-use super::super::fake_api::{Answer, FakeApi, StreamEnd, bookmark, line, page, pod, status};
+use super::super::fake_api::{Answer, FakeApi, StreamEnd, bookmark, line, page, pod, status, table};
 use super::*;
 
 const A_DAY: Duration = Duration::from_secs(24 * 3600);
@@ -95,16 +95,25 @@ async fn a_running_pod_is_seen_while_it_initialises_again() {
 #[tokio::test(start_paused = true)]
 async fn running_pods_are_listed_only_if_one_initialises() {
     let listed = |pods: &[serde_json::Value]| Answer::Json(200, page("9", "", pods));
-    for (running, selector) in [
-        (&[("Running", "n1"), ("CrashLoopBackOff", "n2")][..], None),
-        (&[("Running", "n1"), ("Init:0/2", "n2")], Some("fieldSelector=spec.nodeName%3Dn2%2Cstatus.phase%3DRunning&")),
-        (&[("Init:Error", "n1"), ("Init:0/2", "n2")], Some("fieldSelector=status.phase%3DRunning&")),
+    let one_node = Some("fieldSelector=spec.nodeName%3Dn2%2Cstatus.phase%3DRunning&");
+    let all_nodes = Some("fieldSelector=status.phase%3DRunning&");
+    // Longer than the decoder's buffer.
+    let crowd = [vec![("Running", "n1"); 5_000], vec![("Init:0/2", "n2")]].concat();
+    let broken_off = Answer::Lines(vec![r#"{"rows": ["#.into()], StreamEnd::Break);
+    for (tables, selector) in [
+        (vec![table(&[("Running", "n1"), ("CrashLoopBackOff", "n2")])], None),
+        (vec![table(&[("Init:Error", "n1"), ("Init:0/2", "n2")])], all_nodes),
+        (vec![table(&crowd)], one_node),
+        (vec![broken_off, table(&[("Init:0/2", "n2")])], one_node),
+        // Servers and proxies without tables.
+        (vec![listed(&[])], all_nodes),
+        (vec![Answer::Lines(vec!["<html>".repeat(50_000)], StreamEnd::Hang)], all_nodes),
     ] {
         let pods = listed(&[served("done", "1"), restarted("again", "2")]);
         let script =
             [Answer::Lines(vec![bookmark("7", true)], StreamEnd::Hang)].into_iter().chain(selector.map(|_| pods));
         let api = FakeApi::new(script, hang());
-        api.set_running(running);
+        api.set_tables(tables);
         let heard = hear(&feed(&api), Duration::from_secs(1)).await;
         let asked = api.requests();
         match selector {

@@ -4,6 +4,8 @@
 //! others.
 
 use std::collections::BTreeMap;
+use std::error::Error;
+use std::io::BufReader;
 use std::time::Duration;
 
 use http_body_util::{BodyExt, LengthLimitError, Limited};
@@ -16,7 +18,10 @@ use kube::core::params::{ListParams, WatchParams};
 use serde::Deserialize;
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::Value;
+use tokio::io::{AsyncWriteExt, duplex};
+use tokio::task::spawn_blocking;
 use tokio::time::timeout;
+use tokio_util::io::SyncIoBridge;
 
 use super::super::slim_pod::SlimPod;
 use super::super::truncate;
@@ -113,13 +118,35 @@ impl PodApi {
     }
 
     /// Reads a complete response of at most [`PAGE_BYTES`].
-    pub(super) async fn fetch(&self, request: http::Request<Vec<u8>>) -> Result<Bytes, WatchError> {
+    async fn fetch(&self, request: http::Request<Vec<u8>>) -> Result<Bytes, WatchError> {
         let body = self.send(request).await?;
-        match timeout(PAGE_LIMIT, Limited::new(body, PAGE_BYTES).collect()).await.map_err(|_| WatchError::Timeout)? {
-            Ok(answer) => Ok(answer.to_bytes()),
-            Err(error) if error.is::<LengthLimitError>() => Err(WatchError::TooLarge),
-            Err(error) => Err(WatchError::Connection(with_causes(&*error))),
-        }
+        let answer = timeout(PAGE_LIMIT, Limited::new(body, PAGE_BYTES).collect()).await;
+        Ok(answer.map_err(|_| WatchError::Timeout)?.map_err(|error| body_error(&*error))?.to_bytes())
+    }
+
+    /// Like [`Self::fetch`], but decodes the response as it arrives: the heap would keep the memory of a large one.
+    pub(super) async fn fetch_decoded<T: DeserializeOwned + Send + 'static>(
+        &self,
+        request: http::Request<Vec<u8>>,
+    ) -> Result<T, WatchError> {
+        let mut body = Limited::new(self.send(request).await?, PAGE_BYTES);
+        let (mut writer, reader) = duplex(KEPT_BYTES);
+        let reader = BufReader::new(SyncIoBridge::new(reader));
+        // serde_json only reads from a blocking source. The thread ends when `writer` is dropped.
+        let decoder = spawn_blocking(move || serde_json::from_reader(reader));
+        let copy = async move {
+            while let Some(frame) = body.frame().await {
+                let data = frame.map_err(|error| body_error(&*error))?.into_data().unwrap_or_default();
+                if writer.write_all(&data).await.is_err() {
+                    // The decoder has stopped at an error.
+                    break;
+                }
+            }
+            Ok(())
+        };
+        timeout(PAGE_LIMIT, copy).await.map_err(|_| WatchError::Timeout)??;
+        let decoded = decoder.await.map_err(|error| WatchError::Connection(error.to_string()))?;
+        decoded.map_err(|error| WatchError::Invalid(error.to_string()))
     }
 
     /// Opens a watch from `version`. Without one, a streaming list: all pods, a bookmark, then the watch.
@@ -254,6 +281,10 @@ struct Status {
     code: Option<u16>,
     message: Option<String>,
     reason: Option<String>,
+}
+
+fn body_error(error: &(dyn Error + 'static)) -> WatchError {
+    if error.is::<LengthLimitError>() { WatchError::TooLarge } else { WatchError::Connection(with_causes(error)) }
 }
 
 /// Reads the identity, as far as there is one.
