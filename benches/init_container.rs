@@ -108,8 +108,8 @@ pub(crate) async fn vault_agent(rig: &Rig, sizes: &Sizes, report: &mut Report) -
         ensure!(status.success() && token.is_file(), "Vault Agent ended with {status}");
         std::fs::remove_file(&token)?;
     }
-    let ours = |name| report.value(name);
-    let (our_time, our_memory) = (ours("start_to_token_p50_ms")?, ours("init_rss_mib")?);
+    let row = |name| report.value(name);
+    let (our_time, our_memory) = (row("start_to_token_p50_ms")?, row("init_rss_mib")?);
     let time = quantile(&mut took, 0.5)?;
     report.row("vault_agent_token_p50_ms", time, "ms", Target::AtLeast(our_time), "-");
     report.row("vault_agent_rss_mib", quantile(&mut resident, 0.5)?, "MiB", Target::AtLeast(our_memory), "-");

@@ -58,7 +58,10 @@ async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Result<()> {
         Some(Section::Ledger) => ledger::measure(rig, sizes, report).await,
         Some(Section::Memory) => memory::measure(rig, sizes, report).await,
         Some(Section::Operators) => operators::measure(rig, sizes, report).await,
-        Some(Section::Replicas) => replicas::measure(rig, sizes, report).await,
+        Some(Section::Replicas) => {
+            replicas::measure(rig, sizes, report).await?;
+            burst::measure_three(rig, sizes, report).await
+        }
         Some(Section::Trust) => trust::measure(rig, sizes, report).await,
         None => measure_all(rig, sizes, report).await,
     }
@@ -76,6 +79,7 @@ async fn measure_all(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Result<()
     burst::measure(rig, sizes, report).await?;
     ledger::measure(rig, sizes, report).await?;
     replicas::measure(rig, sizes, report).await?;
+    burst::measure_three(rig, sizes, report).await?;
     operators::measure(rig, sizes, report).await?;
     quiet.finish(rig, sizes, report).await?;
     // Otherwise its servers would take CPU time from the next sections.

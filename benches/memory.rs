@@ -132,7 +132,7 @@ fn address(number: usize) -> IpAddr {
 /// How often the idle controller asked for all pods: by a list, or by a watch that starts with one.
 fn lists_in(log: &Path) -> Result<usize> {
     let text = std::fs::read_to_string(log).with_context(|| format!("cannot read {}", log.display()))?;
-    let is_ours = |line: &&str| {
+    let is_list = |line: &&str| {
         let Ok(line) = serde_json::from_str::<Value>(line) else { return false };
         let streamed = line["requestURI"].as_str().is_some_and(|uri| uri.contains("sendInitialEvents=true"));
         line["user"]["username"] == QUIET_USER
@@ -140,5 +140,5 @@ fn lists_in(log: &Path) -> Result<usize> {
             // A watch is logged when it starts and when it ends.
             && (line["verb"] == "list" || (streamed && line["stage"] == "ResponseStarted"))
     };
-    Ok(text.lines().filter(is_ours).count())
+    Ok(text.lines().filter(is_list).count())
 }

@@ -21,8 +21,7 @@ use tokio::time::timeout;
 use tokio_rustls::TlsAcceptor;
 use wire::limits;
 
-use crate::rig::Rig;
-use crate::trust;
+use crate::rig::{PROVEN, Rig};
 
 /// The size of the queue of results: more than any section has pods.
 const ARRIVALS: usize = 8_192;
@@ -49,7 +48,7 @@ impl Receivers {
     /// Receivers for `pods`, whose addresses follow `first`. In the section of proofs, they verify the controller and
     /// show their tokens.
     pub(crate) async fn of(rig: &Rig, pods: &[FakePod], first: u16) -> Result<Self> {
-        if pods.iter().all(|pod| pod.namespace != trust::SECTION) {
+        if pods.iter().all(|pod| pod.namespace != PROVEN) {
             return Self::new();
         }
         let scope = tls::Scope { namespace: "default".into(), service: "kubernetes".into(), cluster: String::new() };

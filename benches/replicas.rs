@@ -17,7 +17,7 @@ use crate::receivers::Receivers;
 use crate::report::{Report, Target, quantile};
 use crate::rig::Rig;
 use crate::sizes::Sizes;
-use crate::{burst, delivery, ledger};
+use crate::{delivery, ledger};
 
 pub(crate) const SECTION: &str = "failover";
 /// The first of the replicas' addresses.
@@ -123,8 +123,7 @@ pub(crate) async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Re
     let one = report.value("delivery_p50_ms").unwrap_or(15.0);
     report.row("delivery_p50_ms_3", latencies.p50, "ms", Target::AtMost(one + 10.0), "9500");
     fail_over(rig, &mut replicas, sizes, report).await?;
-    replicas.stop().await?;
-    burst::measure_three(rig, sizes, report).await
+    replicas.stop().await
 }
 
 async fn at_rest(replicas: &Replicas, report: &mut Report) -> Result<()> {

@@ -8,7 +8,10 @@ use testbed::{ControlPlaneOptions, ControllerPolicy, Testbed, TokenRole, fake_po
 
 /// Each section has its own namespace, and an AppRole of that name.
 pub(crate) const SECTIONS: [&str; 9] =
-    ["tokens", "random", "burst", "pending", "failover", "random3", "burst3", "operators", "proven"];
+    ["tokens", "random", "burst", "pending", "failover", "random3", "burst3", "operators", PROVEN];
+
+/// The namespace of pods that authenticate.
+pub(crate) const PROVEN: &str = "proven";
 
 pub(crate) struct Rig {
     pub(crate) bed: Testbed,

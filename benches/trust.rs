@@ -11,12 +11,10 @@ use tokio::process::Command;
 
 use crate::controller::{Controller, Settings, rss_kib};
 use crate::report::{Report, Target, quantile};
-use crate::rig::Rig;
+use crate::rig::{PROVEN, Rig};
 use crate::sizes::Sizes;
 use crate::{burst, delivery};
 
-/// The namespace of pods that authenticate.
-pub(crate) const SECTION: &str = "proven";
 const PLAIN: &str = "burst";
 const ROUNDS: u16 = 4;
 const PODS: u32 = 5_000;
@@ -26,16 +24,16 @@ const REST: Duration = Duration::from_secs(5);
 pub(crate) async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Result<()> {
     report.say("bindings and proofs");
     // As many bindings as there can be. The last one matches.
-    let teams = (1..MAX_BINDINGS).map(|n| format!("team-{n}")).chain([SECTION.to_owned()]);
+    let teams = (1..MAX_BINDINGS).map(|n| format!("team-{n}")).chain([PROVEN.to_owned()]);
     let binding =
         |team| json!({"name": team, "approles": [format!("{team}*")], "namespaces": [team], "authenticated": true});
     let path = rig.bed.directory().join("bindings.yaml");
     std::fs::write(&path, json!({"bindings": teams.map(binding).collect::<Vec<_>>()}).to_string())?;
-    let settings = |section| Settings { bindings: (section == SECTION).then(|| path.clone()), ..Settings::default() };
+    let settings = |section| Settings { bindings: (section == PROVEN).then(|| path.clone()), ..Settings::default() };
 
-    let (rules, role) = (config::BindingFiles { path: path.clone(), enforce: true }.load()?, RoleName::parse(SECTION)?);
+    let (rules, role) = (config::BindingFiles { path: path.clone(), enforce: true }.load()?, RoleName::parse(PROVEN)?);
     let start = Instant::now();
-    ensure!((0..PODS).all(|_| rules.terms(std::hint::black_box(SECTION), "default", &role, &[]).is_some()));
+    ensure!((0..PODS).all(|_| rules.terms(std::hint::black_box(PROVEN), "default", &role, &[]).is_some()));
     report.row("bindings_us_per_pod", (start.elapsed() / PODS).as_secs_f64() * 1e6, "µs", Target::AtMost(5.0), "-");
 
     let p50 = async |section| -> Result<f64> {
@@ -46,7 +44,7 @@ pub(crate) async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Re
         controller.stop().await.map(|()| latencies.p50)
     };
     let plain = p50(PLAIN).await?;
-    report.row("delivery_p50_ms_proven", p50(SECTION).await?, "ms", Target::AtMost(plain + 2.0), "-");
+    report.row("delivery_p50_ms_proven", p50(PROVEN).await?, "ms", Target::AtMost(plain + 2.0), "-");
 
     let mut shares = Vec::new();
     for round in 1..=ROUNDS {
@@ -57,9 +55,9 @@ pub(crate) async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Re
         };
         // Pods and secret_ids accumulate, and the speed of the machine drifts. So each kind goes first in turn.
         let (plain, proven) = if round % 2 == 0 {
-            (rate(PLAIN).await?, rate(SECTION).await?)
+            (rate(PLAIN).await?, rate(PROVEN).await?)
         } else {
-            let proven = rate(SECTION).await?;
+            let proven = rate(PROVEN).await?;
             (rate(PLAIN).await?, proven)
         };
         shares.push(proven / plain);

@@ -9,7 +9,7 @@ let
   }) manifest.workspace.members;
   # Compiled unchanged, like other dependencies, because a crate from the registry needs them.
   patches = map (patch: patch.path) (builtins.attrValues manifest.patch.crates-io);
-  ours = builtins.filter (member: !builtins.elem member.path patches) members;
+  ownCrates = builtins.filter (member: !builtins.elem member.path patches) members;
 
   # Targets without a path, whose source cargo finds by name.
   implied =
@@ -37,8 +37,8 @@ in
     "Cargo.lock"
     "crates/cluster/build.rs"
   ]
-  ++ map (member: if member.path == "." then "Cargo.toml" else "${member.path}/Cargo.toml") ours
+  ++ map (member: if member.path == "." then "Cargo.toml" else "${member.path}/Cargo.toml") ownCrates
   ++ patches;
-  packages = map (member: member.manifest.package.name) ours;
-  standIns = builtins.concatStringsSep "" (map standIn ours);
+  packages = map (member: member.manifest.package.name) ownCrates;
+  standIns = builtins.concatStringsSep "" (map standIn ownCrates);
 }

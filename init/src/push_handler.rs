@@ -17,8 +17,8 @@ use crate::directory::Directory;
 use crate::endpoint::Endpoint;
 use crate::exit::{Cause, Failure};
 use crate::push_slot::PushResult;
-use crate::token_file::{self, VaultOptions};
-use crate::vault::{self, CallError, Login, SecretId, Vault, VaultError};
+use crate::token_file::{self};
+use crate::vault::{self, CallError, Login, SecretId, Vault, VaultError, VaultOptions};
 use crate::{clock, creation_path, log};
 
 /// Vault's errors for an unknown role_id, in old and new versions.

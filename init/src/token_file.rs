@@ -12,7 +12,7 @@ use zeroize::Zeroizing;
 use crate::clock;
 use crate::directory::{Directory, read_file};
 use crate::exit::Failure;
-use crate::vault::{Login, Secret};
+use crate::vault::{Login, Secret, VaultOptions};
 
 pub(crate) const NAME: &str = "vault-token";
 pub(crate) const CA: &str = "ca.crt";
@@ -38,14 +38,6 @@ pub(crate) struct TokenFile {
     /// The time from the login until the file was read.
     #[serde(skip)]
     pub(crate) age: Duration,
-}
-
-/// What a client of Vault needs besides its address and CAs.
-#[derive(Default, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub(crate) struct VaultOptions {
-    pub(crate) namespace: Option<String>,
-    pub(crate) server_name: Option<String>,
 }
 
 /// Writes `vault-token` last, so that the other files exist when it appears.

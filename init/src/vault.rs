@@ -22,7 +22,6 @@ use crate::config::Config;
 use crate::endpoint::Endpoint;
 use crate::http_client::{CONNECT_REMEDY, Client, Error, Problem, RequestParts};
 use crate::tls;
-use crate::token_file::VaultOptions;
 
 /// The limit for one lookup. If Vault hangs, a second try fits into the time.
 const LOOKUP_TRY_MAX: Duration = Duration::from_secs(5);
@@ -82,6 +81,14 @@ pub(crate) struct Login {
     pub(crate) lease_duration: i64,
     #[serde(default)]
     pub(crate) renewable: bool,
+}
+
+/// What a client of Vault needs besides its address and CAs.
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct VaultOptions {
+    pub(crate) namespace: Option<String>,
+    pub(crate) server_name: Option<String>,
 }
 
 pub(crate) struct Vault {

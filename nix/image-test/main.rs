@@ -89,7 +89,7 @@ fn serve(listener: &TcpListener, tell: &Sender<String>) {
 
 /// A DNS server that knows one address.
 fn answer_dns_queries() {
-    let socket = UdpSocket::bind((Ipv4Addr::LOCALHOST, 53)).expect("port 53 is ours in this namespace");
+    let socket = UdpSocket::bind((Ipv4Addr::LOCALHOST, 53)).expect("port 53 is free in this namespace");
     let mut query = [0; 512];
     while let Ok((length, asker)) = socket.recv_from(&mut query) {
         if let Some(answer) = answer(&query[..length]) {
@@ -110,12 +110,12 @@ fn answer(query: &[u8]) -> Option<Vec<u8>> {
         at = end;
     }
     let question = query.get(HEADER..at + 5)?;
-    let is_ours = labels.join(".").eq_ignore_ascii_case(BY_DNS.0);
+    let is_known = labels.join(".").eq_ignore_ascii_case(BY_DNS.0);
     let wants_ipv4 = question[question.len() - 4..] == [0, 1, 0, 1];
     let mut out = query[..2].to_vec();
-    out.extend([0x81, if is_ours { 0x80 } else { 0x83 }, 0, 1, 0, u8::from(is_ours && wants_ipv4), 0, 0, 0, 0]);
+    out.extend([0x81, if is_known { 0x80 } else { 0x83 }, 0, 1, 0, u8::from(is_known && wants_ipv4), 0, 0, 0, 0]);
     out.extend(question);
-    if is_ours && wants_ipv4 {
+    if is_known && wants_ipv4 {
         // The name of the question; an IPv4 address of the Internet; for a minute; four bytes.
         out.extend([0xc0, 0x0c, 0, 1, 0, 1, 0, 0, 0, 60, 0, 4]);
         out.extend(BY_DNS.1.octets());

@@ -7,7 +7,9 @@ use std::sync::Arc;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-use super::{Error, identity, pages, settings};
+use super::bind::bind_any;
+use super::error::Error;
+use super::{identity, settings};
 use crate::metrics::Metrics;
 use config::Config;
 use delivery::calls::{CallListener, Calls};
@@ -42,7 +44,7 @@ pub(super) async fn start(
     let pod_client = Arc::new(pod_client.authenticating(identity.clone(), tokens.clone()));
     if let Some(address) = config.calls {
         let address = SocketAddr::new(address.ip.unwrap_or(Ipv6Addr::UNSPECIFIED.into()), address.port);
-        let socket = pages::bind_any(address).await.map_err(Error::Calls)?;
+        let socket = bind_any(address).await.map_err(Error::Calls)?;
         let watched = config.kubernetes.watch_namespace.clone();
         let listener = CallListener {
             calls: calls.clone(),

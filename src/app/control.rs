@@ -11,7 +11,7 @@ use tokio::time::timeout;
 use super::explain::Explainer;
 use super::node::Node;
 use super::other_clusters::OtherClusters;
-use super::pages::ReplicaPages;
+use super::replica_pages::ReplicaPages;
 use super::{identity, sampling};
 use crate::control::{
     Control, Explanation, Ledger, Log, LogPosition, Member, MemberKind, Peer, Plan, Progress, Recovery, Role, Status,

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
-use super::Error;
 use super::authentication::Authentication;
+use super::error::Error;
 use crate::metrics::Metrics;
 use delivery::explain::Queries;
 use delivery::ports::Leadership;

@@ -15,8 +15,9 @@ use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-use super::pages::StartWaits;
-use super::{Error, reload};
+use super::error::Error;
+use super::reload;
+use super::replica_pages::StartWaits;
 use crate::metrics::{Metrics, TlsUse};
 use config::{Config, PeerFiles, PeerIdentity, PeerPki};
 use delivery::ports::SecretIssuer;

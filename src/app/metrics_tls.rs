@@ -15,7 +15,8 @@ use tokio::sync::{Notify, watch};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-use super::{Error, reload};
+use super::error::Error;
+use super::reload;
 use crate::admin;
 use crate::metrics::{Metrics, TlsUse};
 use config::{ClientCas, Config, PrometheusTls, ServingCertificate};

@@ -5,9 +5,11 @@
 
 mod announcements;
 mod authentication;
+mod bind;
 mod bindings;
 mod control;
 mod deliveries;
+mod error;
 mod explain;
 mod gossip;
 pub(crate) mod identity;
@@ -19,6 +21,7 @@ mod other_clusters;
 mod pages;
 pub mod peers;
 mod reload;
+mod replica_pages;
 mod sampling;
 pub(crate) mod settings;
 mod shutdown;
@@ -34,20 +37,19 @@ use tokio_util::task::TaskTracker;
 
 use self::announcements::{AnnouncementLog, RecordingAnnouncer};
 use self::deliveries::{Deliveries, delivery_failure};
+pub use self::error::Error;
 use self::explain::Explainer;
 use self::missing_identity::MissingIdentity;
 use self::node::Node;
 use self::other_clusters::OtherClusters;
-use self::pages::{ReplicaPages, StartWaits, VaultMeter};
+use self::pages::VaultMeter;
+use self::replica_pages::{ReplicaPages, StartWaits};
 use crate::control::Socket;
 use crate::metrics::Metrics;
-use cluster::raft::service as raft;
-use cluster::store::marker::MarkerError;
-use cluster::store::rocks::OpenError;
-use config::{BindingsError, Config};
+use config::Config;
 use delivery::Ports;
 use delivery::ports::Announcer;
-use kubernetes::client::{self, ClientError};
+use kubernetes::client::{self};
 use kubernetes::events::EventAnnouncer;
 use kubernetes::standby::StandbyFeed;
 use kubernetes::watch::Feed;
@@ -55,55 +57,6 @@ use util::clock::{Clock, RandomSource, SystemClock};
 
 /// For the last Events and the revocation of the token, after all pushes have ended.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(5);
-
-/// Why the controller ended without a signal.
-#[derive(Debug, thiserror::Error)]
-pub enum Error {
-    #[error("Kubernetes cannot be used")]
-    Kubernetes(#[from] ClientError),
-    /// Vault answered, and retrying does not help.
-    #[error("Vault cannot be used")]
-    Vault(#[from] vault::FatalError),
-    #[error("TLS cannot be used")]
-    Tls(#[from] rustls::Error),
-    #[error("metrics cannot be registered")]
-    Metrics(#[from] prometheus::Error),
-    #[error("metrics cannot be served over TLS")]
-    ScraperTls(#[source] tls::Error),
-    #[error("this replica has no identity for its peers")]
-    Identity(#[from] tls::Error),
-    #[error(transparent)]
-    Bindings(#[from] BindingsError),
-    #[error("raft.peers cannot be used: {0}")]
-    Peers(String),
-    #[error("the replicated ledger cannot be kept in raftDir")]
-    Storage(#[from] OpenError),
-    /// The storage belongs to another replica or cluster.
-    #[error("the replicated ledger cannot be kept in raftDir")]
-    Marker(#[from] MarkerError),
-    #[error("the replicated ledger has failed")]
-    Raft(#[from] raft::Error),
-    #[error("cannot listen on calls.address")]
-    Calls(#[source] std::io::Error),
-    #[error("no threads can be started")]
-    Threads(#[source] std::io::Error),
-    #[error("the {0} ended unexpectedly; this is a bug")]
-    Ended(&'static str),
-}
-
-impl Error {
-    /// Whether the configuration has to be changed before a restart can help.
-    pub fn is_misconfiguration(&self) -> bool {
-        matches!(
-            self,
-            Self::Bindings(_)
-                | Self::Identity(_)
-                | Self::ScraperTls(_)
-                | Self::Peers(_)
-                | Self::Raft(raft::Error::NeedIdentity)
-        )
-    }
-}
 
 /// Runs this replica until `stop`.
 pub async fn run(config: Config, stop: CancellationToken) -> Result<(), Error> {

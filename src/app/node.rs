@@ -3,7 +3,6 @@
 use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::Duration;
 
 use tokio::runtime::Handle as Runtime;
 use tokio::sync::mpsc;
@@ -11,8 +10,9 @@ use tokio::task::JoinHandle;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
-use super::peers::{ServicePeers, SingleReplica, StaticPeers, TlsNetwork};
-use super::{Error, identity};
+use super::error::Error;
+use super::identity;
+use super::peers::{LOG_INTERVAL, PORT, RETRY_INTERVAL, ServicePeers, SingleReplica, StaticPeers, TlsNetwork};
 use cluster::raft::Timings;
 use cluster::raft::ports::Directory;
 use cluster::raft::rpc::network::Network;
@@ -31,15 +31,6 @@ use tls::{Channel, ClusterIdentity};
 use util::clock::RandomSource;
 
 const ALL: IpAddr = IpAddr::V6(Ipv6Addr::UNSPECIFIED);
-
-/// The Raft port, the same as in the Go version.
-pub(super) const PORT: u16 = 45_679;
-
-/// The interval of retries while this replica does not know which pod or which of `raft.peers` it is.
-pub(super) const RETRY_INTERVAL: Duration = Duration::from_secs(1);
-
-/// One in this many retries is logged: every ten seconds.
-pub(super) const LOG_INTERVAL: u32 = 10;
 
 pub(super) struct Node {
     pub(super) handle: Handle,
@@ -101,7 +92,8 @@ pub(super) async fn deps(
         });
     }
     let kubernetes = &config.kubernetes;
-    let (directory, watcher) = PeerDirectory::new(kube, &kubernetes.service_namespace, &kubernetes.service);
+    let directory = PeerDirectory::new(kube, &kubernetes.service_namespace, &kubernetes.service);
+    let watcher = PeerWatcher::new(directory.clone());
     watches(watcher);
     let mut known = OwnPod::from_env();
     known.uid = known.uid.or_else(|| mounts.pod_uid.clone());

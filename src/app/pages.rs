@@ -1,30 +1,26 @@
 //! Provides the content of `/metrics`, `/livez`, `/readyz` and `/startupz`, and connects Vault and gossip to the
 //! metrics.
 
-use std::io;
 use std::net::{IpAddr, Ipv6Addr, SocketAddr};
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 use std::time::Duration;
 
-use parking_lot::Mutex;
-use tokio::net::TcpListener;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
+use super::bind::bind_any;
+use super::error::Error;
 use super::metrics_tls::{ScraperRejections, ScraperTls};
 use super::other_clusters::OtherClusters;
-use super::{Error, sampling};
+use super::replica_pages::ReplicaPages;
+use super::sampling;
 use crate::admin::{self, Pages};
 use crate::metrics::{Metrics, TlsUse};
 use cluster::raft::gossip::{Change, GossipMeter};
-use cluster::raft::service::Handle;
 use config::{Config, ListenAddr};
 use kubernetes::client::Client;
-use kubernetes::events::EventCounters;
-use kubernetes::health::WatchHealth;
 use kubernetes::peers;
-use kubernetes::standby::StandbyFeed;
 use tls::x509::validity_in;
 use util::clock::Clock;
 
@@ -73,16 +69,6 @@ async fn listen(
         Err(error) => {
             tracing::warn!(%address, %error, "nothing is served there; choose an address that this process may bind with {key}");
         }
-    }
-}
-
-/// Binds `address`. For all addresses, falls back to IPv4 if the kernel has no IPv6.
-pub(super) async fn bind_any(address: SocketAddr) -> io::Result<TcpListener> {
-    match TcpListener::bind(address).await {
-        Err(_) if address.ip() == IpAddr::V6(Ipv6Addr::UNSPECIFIED) => {
-            TcpListener::bind(SocketAddr::from(([0, 0, 0, 0], address.port()))).await
-        }
-        bound => bound,
     }
 }
 
@@ -169,42 +155,6 @@ impl GossipMeter for PeerMeter {
 const PAGE_AGE: Duration = Duration::from_millis(100);
 
 const NOT_STARTED: &str = "the replicated ledger has not started yet";
-
-/// What the startup waits for if a restart would not help, such as a sealed Vault.
-#[derive(Default)]
-pub(crate) struct StartWaits(Mutex<Option<String>>);
-
-impl StartWaits {
-    pub(super) fn tell(&self, what: &str) {
-        *self.0.lock() = Some(what.to_owned());
-    }
-
-    fn what(&self) -> Option<String> {
-        self.0.lock().clone()
-    }
-}
-
-pub(super) struct ReplicaPages {
-    pub(super) metrics: Arc<Metrics>,
-    pub(super) clock: Arc<dyn Clock>,
-    pub(super) feed: Arc<StandbyFeed>,
-    pub(super) watch: Arc<WatchHealth>,
-    pub(super) events: Arc<EventCounters>,
-    pub(super) raft: OnceLock<Handle>,
-    pub(super) waits: StartWaits,
-    /// The cached page, and its time.
-    pub(super) last: Mutex<Option<(Instant, Vec<u8>)>>,
-}
-
-impl ReplicaPages {
-    /// `None` while the watch on pods is up to date.
-    pub(super) fn stale(&self) -> Option<String> {
-        if self.watch.fresh() {
-            return None;
-        }
-        Some(self.watch.last_error().as_deref().unwrap_or("it has just started").to_owned())
-    }
-}
 
 impl Pages for ReplicaPages {
     fn metrics(&self) -> Vec<u8> {

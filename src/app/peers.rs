@@ -17,6 +17,7 @@ use tokio::time::Instant;
 use tokio_util::task::AbortOnDropHandle;
 
 pub(super) use self::static_peers::StaticPeers;
+use super::bind::bind_any;
 use cluster::raft::gossip;
 use cluster::raft::ports::Directory;
 use cluster::raft::rpc::network::{Acceptor, Connection, Incoming, Network, Stream};
@@ -24,6 +25,15 @@ use domain::ids::PodUid;
 use domain::peers::{Listed, PodState, ProbeError};
 use kubernetes::peers::{Peer, PeerDirectory, PeersError};
 use tls::{Channel, ClusterIdentity, PeerStream, PeerTlsError, explain, speaks_go_version};
+
+/// The Raft port, the same as in the Go version.
+pub(super) const PORT: u16 = 45_679;
+
+/// The interval of retries while this replica does not know which pod or which of `raft.peers` it is.
+pub(super) const RETRY_INTERVAL: Duration = Duration::from_secs(1);
+
+/// One in this many retries is logged: every ten seconds.
+pub(super) const LOG_INTERVAL: u32 = 10;
 
 /// TLS connections with the cluster's identity.
 pub struct TlsNetwork {
@@ -64,7 +74,7 @@ impl Acceptor for TlsListener {
 #[async_trait]
 impl Network for TlsNetwork {
     async fn bind(&self, address: SocketAddr) -> io::Result<Box<dyn Acceptor>> {
-        let listener = super::pages::bind_any(address).await?;
+        let listener = bind_any(address).await?;
         Ok(Box::new(TlsListener {
             listener,
             identity: self.identity.clone(),

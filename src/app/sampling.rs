@@ -8,7 +8,7 @@ use std::time::Duration;
 use tokio::time::{MissedTickBehavior, interval};
 use tokio_util::sync::CancellationToken;
 
-use super::pages::ReplicaPages;
+use super::replica_pages::ReplicaPages;
 use crate::metrics::{EventsSample, Metrics, RaftSample, Sample, StorageSpace, Waiting, WatchSample};
 use cluster::raft::service::Handle;
 use cluster::raft::status::{NodeStatus, Role};

@@ -8,12 +8,12 @@ pub(super) mod report;
 mod trust;
 
 use std::error::Error;
-use std::time::Duration;
 
 use tokio::time::timeout;
 use url::Host;
 
-use self::report::{of_error, of_warnings};
+use self::pods::LIST_LIMIT;
+use self::report::{Checked, of_error, of_warnings};
 use crate::app::{identity, metrics_tls, settings};
 use config::{ClientCas, Config, PeerFiles, PeerIdentity, ServingCertificate, Source};
 use domain::binding::Rules;
@@ -28,17 +28,6 @@ use kubernetes::watch::Feed;
 use tls::{self, ClusterIdentity};
 use util::causes::with_causes;
 use util::clock::{Clock, SystemClock};
-
-/// Listing the pods of a large cluster takes seconds.
-const LIST_LIMIT: Duration = Duration::from_secs(30);
-
-#[derive(Default)]
-pub(super) struct Checked {
-    pub(super) findings: Vec<Finding>,
-    pub(super) configured: bool,
-    /// `None` unless they were asked for and could be listed.
-    pub(super) unbound_pods: Option<Vec<UnboundPod>>,
-}
 
 /// What Kubernetes answers.
 #[derive(Default)]

@@ -2,8 +2,8 @@
 
 use prometheus::IntGauge;
 
-use super::catalogue::{Registrar, Section, metric};
-use super::{Metrics, whole};
+use super::Metrics;
+use super::catalogue::{Registrar, Section, metric, whole};
 use domain::binding::Rules;
 
 pub(super) struct BindingMetrics {

@@ -200,6 +200,15 @@ impl Registrar {
     }
 }
 
+pub(super) fn whole(count: u64) -> i64 {
+    i64::try_from(count).unwrap_or(i64::MAX)
+}
+
+/// Raises a counter to a value that was counted elsewhere.
+pub(super) fn raise(counter: &IntCounter, counted: u64) {
+    counter.inc_by(counted.saturating_sub(counter.get()));
+}
+
 /// All combinations of the values of `labels`; none if a label accepts any value.
 fn combinations(labels: &[Label]) -> Vec<Vec<&'static str>> {
     labels.iter().fold(vec![Vec::new()], |so_far, label| {

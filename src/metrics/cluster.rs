@@ -2,8 +2,8 @@
 
 use prometheus::{IntCounter, IntCounterVec, IntGauge, IntGaugeVec};
 
-use super::catalogue::{Label, OptionalGauge, Registrar, Section, Values, go_metric, metric};
-use super::{Metrics, Sample, raise, whole};
+use super::catalogue::{Label, OptionalGauge, Registrar, Section, Values, go_metric, metric, raise, whole};
+use super::{Metrics, Sample};
 
 /// The maximum of peer addresses that become labels, for each metric.
 pub const MAX_PEERS: usize = 24;
@@ -120,7 +120,7 @@ impl ClusterMetrics {
                 .gauge(metric("ledger_format", "The cluster's format. Versions that do not know it cannot join."))?,
             capacity: metrics.gauge(metric(
                 "ledger_capacity_entries",
-                "Entries that the ledger may hold. With as many unsettled ones nothing more is claimed.",
+                "Entries that the ledger may hold. If all are unsettled, new pods wait.",
             ))?,
             info: metrics
                 .gauges(metric("raft_cluster_info", "1, with the cluster that this replica is in.").by(CLUSTER))?,

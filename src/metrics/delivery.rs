@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use prometheus::{Histogram, IntCounterVec, IntGauge};
 
-use super::catalogue::{Label, OptionalGauge, Registrar, Section, Values, go_metric, metric};
+use super::Metrics;
+use super::catalogue::{Label, OptionalGauge, Registrar, Section, Values, go_metric, metric, whole};
 use super::roles::Roles;
-use super::{Metrics, Waiting, whole};
 use delivery::ports::{Incident, Meter, Revocation};
 use domain::delivery::{Answer, Meaning, VaultError};
 use domain::ids::RoleName;
@@ -18,9 +18,7 @@ const DELIVERY_BUCKETS: &[f64] =
 
 pub(super) const APPROLE: &[Label] = &[Label {
     name: "approle",
-    values: Values::Open(
-        "the AppRole, once Vault has issued for it; until then, and beyond some 75 of them, `unknown`",
-    ),
+    values: Values::Open("the AppRole; `unknown` until Vault has issued for it, and beyond about 75 AppRoles"),
 }];
 
 const OUTCOMES: &[Label] = &[Label {
@@ -30,10 +28,10 @@ const OUTCOMES: &[Label] = &[Label {
         ("busy", "it is busy with another push, and is asked again"),
         ("done_earlier", "it had accepted another push"),
         ("wrong_pod", "another pod answers at this address"),
-        ("token_refused", "it could not use the wrapping token: expired, used, or not where it should come from"),
-        ("unable", "it cannot use it now: Vault did not answer, or its disk is full; another attempt follows"),
+        ("token_refused", "it could not use the wrapping token: expired, used, or with another creation path"),
+        ("unable", "Vault did not answer it, or its disk is full; another attempt follows"),
         ("refused", "it refuses for good; the Event `PushRefused` says why"),
-        ("unknown", "no complete answer came: the instance's end settles it"),
+        ("unknown", "no complete answer came; the init container's exit code settles it"),
     ]),
 }];
 
@@ -42,12 +40,12 @@ const INCIDENTS: &[Label] = &[Label {
     values: Values::Known(&[
         ("unreached", "an init container did not answer a dial; a few are usual while it starts to listen"),
         ("never_sent", "a `secret_id` was issued, and then not sent"),
-        ("answer_lost", "Vault may have issued a `secret_id` whose answer was lost; its wrapping token runs out"),
+        ("answer_lost", "Vault may have issued a `secret_id` whose answer was lost; its wrapping token expires"),
         ("fate_unknown", "a `secret_id` was not revoked, because it may be in use"),
-        ("token_used_by_another", "**security**: a wrapping token had been used before its init container could"),
-        ("reopened", "an init container that had accepted still ran, and was served again"),
+        ("token_used_by_another", "**security**: a wrapping token was used before its init container unwrapped it"),
+        ("reopened", "an init container still ran after it had accepted, and was served again"),
         ("ledger_full", "a claim was not taken because the ledger is full"),
-        ("too_many_pods", "a pod was not watched because too many are"),
+        ("too_many_pods", "a pod was left out because too many are starting"),
         ("not_bound", "no binding allows a pod to have its AppRole; it is refused if bindings are enforced"),
         ("pod_impostor", "**security**: another pod keeps answering at a pod's address; it gets nothing"),
     ]),
@@ -86,7 +84,7 @@ const REVOCATIONS: &[Label] = &[Label {
     values: Values::Known(&[
         ("destroyed", "by its accessor; the policy has to allow that"),
         ("unwrapped", "its wrapping token was used up, and the result dropped"),
-        ("left_to_expire", "neither was possible; the wrapping token runs out"),
+        ("left_to_expire", "neither was possible; the wrapping token expires"),
     ]),
 }];
 
@@ -100,6 +98,16 @@ const LIMITS: &[Label] = &[Label {
         ("pod", "a pod whose init container fails again and again"),
     ]),
 }];
+
+/// The waiting pods in this replica's watch.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Waiting {
+    pub pods: u64,
+    /// How long the oldest has been waiting.
+    pub oldest: Duration,
+    /// Pods that are not served until they are changed.
+    pub refused: u64,
+}
 
 pub(super) struct DeliveryMetrics {
     waiting: IntGauge,
@@ -126,12 +134,12 @@ impl DeliveryMetrics {
         Ok(Self {
             waiting: metrics.gauge(metric(
                 "waiting_pods",
-                "Pods whose annotated init container runs and has not ended, by the watch of this replica: they wait \
-                 for their secret_id, or have just got it. Every replica counts them, not only the leader.",
+                "Pods whose annotated init container runs: they wait for their secret_id, or have just got it. Every \
+                 replica counts them.",
             ))?,
             oldest_waiting: metrics.gauge(metric(
                 "oldest_waiting_pod_seconds",
-                "For how long the init container that waits longest has been running; 0 while none waits.",
+                "How long the oldest waiting init container has run; 0 while none waits.",
             ))?,
             refused_pods: metrics.gauge(metric(
                 "refused_pods",
@@ -144,7 +152,7 @@ impl DeliveryMetrics {
             )?,
             last: metrics.optional_gauge(metric(
                 "last_delivery_timestamp_seconds",
-                "When this replica delivered last, Unix time; absent before it has.",
+                "Unix time of this replica's last delivery; absent before the first.",
             ))?,
             pushes: metrics.counters(
                 go_metric(
@@ -154,11 +162,8 @@ impl DeliveryMetrics {
                 .by(APPROLE),
             )?,
             push_failures: metrics.counters(
-                go_metric(
-                    "server_secret_push_failures_total",
-                    "The total number of secret pushes that failed: any answer but that it is done.",
-                )
-                .by(APPROLE),
+                go_metric("server_secret_push_failures_total", "The total number of secret pushes that failed.")
+                    .by(APPROLE),
             )?,
             outcomes: metrics.counters(metric("push_outcomes_total", "Pushes by how they ended.").by(OUTCOMES))?,
             queued: metrics.gauge(metric("queue_pods", "Pods that wait for a free worker; only the leader has it."))?,
@@ -167,7 +172,7 @@ impl DeliveryMetrics {
             limited: metrics
                 .counters(metric("limited_total", "Deliveries that had to wait for a limit, by limit.").by(LIMITS))?,
             incidents: metrics
-                .counters(metric("incidents_total", "What an operator should know of, by kind.").by(INCIDENTS))?,
+                .counters(metric("incidents_total", "Unusual events during deliveries, by kind.").by(INCIDENTS))?,
             proofs: metrics.counters(metric("proofs_total", "What pods have shown before a push.").by(PROOFS))?,
             calls: metrics.counters(metric("calls_total", "Calls from pods for another secret_id.").by(CALLS))?,
             revoked: metrics.counters(

@@ -2,8 +2,7 @@
 
 use prometheus::{IntCounter, IntCounterVec, IntGauge};
 
-use super::catalogue::{Label, Registrar, Section, Values, metric};
-use super::raise;
+use super::catalogue::{Label, Registrar, Section, Values, metric, raise};
 
 const RESULTS: &[Label] = &[Label {
     name: "result",
@@ -45,11 +44,11 @@ impl KubernetesMetrics {
         Ok(Self {
             fresh: metrics.gauge(metric(
                 "watch_fresh",
-                "1 while the list of pods is complete and the watch was heard of within the last minute.",
+                "1 while the list of pods is complete and the API server has answered the watch within the last minute.",
             ))?,
             restarts: metrics.counter(metric(
                 "watch_restarts_total",
-                "How often all pending pods were listed: once at the start, and whenever the watch could not go on from where it was.",
+                "How often all pending pods were listed: once at the start, and each time the watch could not resume.",
             ))?,
             errors: metrics.counter(metric(
                 "watch_errors_total",
@@ -57,9 +56,9 @@ impl KubernetesMetrics {
             ))?,
             undecodable: metrics.counter(metric(
                 "watch_undecodable_pods_total",
-                "Pods that could not be decoded, each time that one was met. They are not served; the log names them.",
+                "How often a pod could not be decoded. It is not served; the log names it.",
             ))?,
-            events: metrics.counters(metric("events_total", "Kubernetes Events on pods, by what became of them.").by(RESULTS))?,
+            events: metrics.counters(metric("events_total", "Kubernetes Events on pods, by result.").by(RESULTS))?,
         })
     }
 

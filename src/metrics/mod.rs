@@ -18,13 +18,12 @@ mod vault;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
 
 use parking_lot::Mutex;
-use prometheus::{Encoder, IntCounter, Registry, TextEncoder};
+use prometheus::{Encoder, Registry, TextEncoder};
 
 use self::bindings::BindingMetrics;
-use self::catalogue::{Description, Registrar};
+use self::catalogue::{Description, Registrar, whole};
 use self::cluster::ClusterMetrics;
 use self::delivery::DeliveryMetrics;
 use self::kubernetes::KubernetesMetrics;
@@ -34,6 +33,7 @@ use self::vault::VaultMetrics;
 use util::clock::Clock;
 
 pub use self::cluster::{MAX_PEERS, RaftSample};
+pub use self::delivery::Waiting;
 pub use self::kubernetes::{EventsSample, WatchSample};
 pub use self::process::StorageSpace;
 pub use self::tls::TlsUse;
@@ -69,16 +69,6 @@ pub struct Sample {
     pub watch: WatchSample,
     pub events: EventsSample,
     pub ready: bool,
-}
-
-/// The waiting pods in this replica's watch.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Waiting {
-    pub pods: u64,
-    /// How long the oldest has been waiting.
-    pub oldest: Duration,
-    /// Pods that are not served until they are changed.
-    pub refused: u64,
 }
 
 impl Metrics {
@@ -120,13 +110,4 @@ impl Metrics {
     fn now_seconds(&self) -> i64 {
         whole(self.clock.now().0 / 1_000)
     }
-}
-
-fn whole(count: u64) -> i64 {
-    i64::try_from(count).unwrap_or(i64::MAX)
-}
-
-/// Raises a counter to a value that was counted elsewhere.
-fn raise(counter: &IntCounter, counted: u64) {
-    counter.inc_by(counted.saturating_sub(counter.get()));
 }

@@ -2,12 +2,12 @@
 
 use prometheus::{IntGauge, IntGaugeVec};
 
-use super::catalogue::{Label, OptionalGauge, Registrar, Section, Values, metric};
-use super::{Metrics, whole};
+use super::Metrics;
+use super::catalogue::{Label, OptionalGauge, Registrar, Section, Values, metric, whole};
 
 const BUILD: &[Label] = &[
     Label { name: "version", values: Values::Open("of this program") },
-    Label { name: "commit", values: Values::Open("that it was built from; `unknown` where the build did not say") },
+    Label { name: "commit", values: Values::Open("of the build, or `unknown`") },
 ];
 
 /// The storage space of `raftDir`.
@@ -30,7 +30,7 @@ impl ProcessMetrics {
     pub(super) fn new(metrics: &mut Registrar) -> prometheus::Result<Self> {
         metrics.begin(Section::Process);
         let made = Self {
-            ready: metrics.gauge(metric("ready", "1 while /readyz says that this replica can do its part."))?,
+            ready: metrics.gauge(metric("ready", "1 while /readyz answers 200."))?,
             used: metrics.optional_gauge(metric("storage_used_bytes", "Size of raftDir."))?,
             free: metrics.optional_gauge(metric("storage_free_bytes", "Free space on the file system of raftDir."))?,
             info: metrics.gauges(metric("build_info", "1, with the version as a label.").by(BUILD))?,

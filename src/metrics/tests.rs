@@ -1,7 +1,7 @@
 //! Tests of the complete page: its initial content, and its maximum size.
 
 use std::collections::BTreeSet;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use super::catalogue::{Kind, Label, Values};
 use super::cluster::MAX_PEERS;

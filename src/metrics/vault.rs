@@ -2,9 +2,9 @@
 
 use prometheus::{IntCounter, IntCounterVec, IntGauge};
 
-use super::catalogue::{Label, OptionalGauge, Registrar, Section, Values, go_metric, metric};
+use super::Metrics;
+use super::catalogue::{Label, OptionalGauge, Registrar, Section, Values, go_metric, metric, whole};
 use super::delivery::APPROLE;
-use super::{Metrics, whole};
 use domain::delivery::VaultError;
 
 const ERRORS: &[Label] = &[Label {
@@ -12,7 +12,7 @@ const ERRORS: &[Label] = &[Label {
     values: Values::Known(&[
         ("unknown_role", "the AppRole does not exist"),
         ("forbidden", "the controller's policy does not cover the role"),
-        ("rejected", "Vault refuses the request for another reason; the Event has its words"),
+        ("rejected", "Vault refuses the request for another reason; the Event has its message"),
         ("wrong_answer", "its answer is unusable: another creation path, or not wrapped"),
         ("sealed", "it is sealed"),
         ("standby", "it is a standby that forwards nothing"),
@@ -60,11 +60,11 @@ impl VaultMetrics {
             )?,
             token_expiry: metrics.optional_gauge(metric(
                 "vault_token_expiry_timestamp_seconds",
-                "When the token that this replica asks Vault with expires, Unix time; absent while there is none.",
+                "When this replica's Vault token expires, Unix time; absent while there is none.",
             ))?,
             token_ttl: metrics.optional_gauge(metric(
                 "vault_token_ttl_seconds",
-                "The longest TTL that this replica has seen of that token. It is renewed at half of the present one.",
+                "The longest TTL that this replica has seen of that token. It is renewed at half of its current TTL.",
             ))?,
             renewals: metrics.counter(go_metric(
                 "vault_token_renewal_requests_total",

@@ -69,7 +69,7 @@ async fn check(world: &World, section: Section) -> Result<()> {
     let ttl = recorded(section)?["ttl"].as_i64().context("no recorded ttl")?;
     let wrapping_ttl = format!("  wrappingTTL: {ttl}s\n");
     let file = tempfile::NamedTempFile::new()?;
-    std::fs::write(file.path(), format!("# ours\r\n{}", world.front.ca))?;
+    std::fs::write(file.path(), format!("# a comment\r\n{}", world.front.ca))?;
     let (vault, tls) = match section.title {
         "http Vault" => (&world.vault, String::new()),
         "caCert" => (&world.front.address, format!("  tls: {{caCert: {}}}\n", file.path().display())),

@@ -46,7 +46,7 @@ async fn serves(world: &World, namespace: &str, yaml: &str, variables: &[(&str, 
 async fn from_windows(world: &World) -> Result<()> {
     let namespace = world.namespace().await?;
     let yaml = format!(
-        "\u{feff}#\tKubernetes-Vault,\tproduction\n\nraftDir: $RAFT_DIR\t# a volume\nvault:\t# ours\n  addr: \"{}\"\n  \
+        "\u{feff}#\tKubernetes-Vault,\tproduction\n\nraftDir: $RAFT_DIR\t# a volume\nvault:\t# local\n  addr: \"{}\"\n  \
          token: '$TOKEN'\n  skipTokenRoleNameValidation: \"false\"\n  wrappingTTL: \"90\"\t#\tseconds\n  #\ttls: none\n\
          kubernetes:\n  watchNamespace: \"$NAMESPACE\"\n  serviceNamespace: default\n  service: kubernetes\n\
          prometheus:\n  address: \"$METRICS\"\nhealth:\n  address: \"$HEALTH\"\n",

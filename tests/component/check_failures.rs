@@ -168,16 +168,16 @@ async fn check_explains_each_rejected_certificate(suite: &Suite) -> Result<()> {
     let clear = FaultProxy::start(suite).await?;
     let answers = Receiver::start(suite.address(), &[Reaction::PlainHttp]).await?;
     let vault = suite.vault()?.address();
-    let (none, ours) = (String::new(), trusting(suite, &suite.vault()?.ca().context("no TLS")?)?);
+    let (none, right_ca) = (String::new(), trusting(suite, &suite.vault()?.ca().context("no TLS")?)?);
     let namesake = trusting(suite, &other_ca("testbed-vault")?)?;
     for (address, tls, words) in [
         (expired.url(), trusts_expired, ["certificate expired", "renew Vault's certificate"]),
         (early.url(), trusts_early, ["not valid yet", "clock"]),
         (vault.to_owned(), namesake, ["invalid peer certificate", "vault.tls.caCert"]),
-        (suite.vault()?.strict_address(), ours.clone(), ["Vault wants a certificate", "vault.tls.clientCert"]),
+        (suite.vault()?.strict_address(), right_ca.clone(), ["Vault wants a certificate", "vault.tls.clientCert"]),
         // The first closes the connection on anything but HTTP; the second answers, as Vault does.
-        (clear.url().replace("http://", "https://"), ours.clone(), ["handshake", "is it http://"]),
-        (format!("https://{}:50000", answers.ip), ours, ["speaks http", "write http:// in vault.addr"]),
+        (clear.url().replace("http://", "https://"), right_ca.clone(), ["handshake", "is it http://"]),
+        (format!("https://{}:50000", answers.ip), right_ca, ["speaks http", "write http:// in vault.addr"]),
         (vault.replace("https://", "http://"), none, ["speaks https", "write https:// in vault.addr"]),
     ] {
         let printed = Checked::with(suite, "default", &token, &address, &tls)?.run().await?;

@@ -115,7 +115,7 @@ async fn check_explains_each_api_server_error(suite: &Suite) -> Result<()> {
         (real.as_str(), ["does not accept the credentials", "is the service account's token mounted"]),
     ] {
         let mut checked = Checked::new(suite, "default", &token)?;
-        checked.kubeconfig = kubeconfig(suite, server, "nobody")?;
+        checked.kubeconfig = kubeconfig(suite, server, "no-rights")?;
         let printed = checked.run().await?;
         found(&printed, 1, "error", &words)?;
         // The consequence is a warning, not a second error.

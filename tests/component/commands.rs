@@ -153,10 +153,9 @@ async fn check_names_each_missing_right_and_its_consequence(suite: &Suite) -> Re
 }
 
 async fn check_explains_an_invalid_token(suite: &Suite) -> Result<()> {
-    for (token, words) in [
-        (ROOT_TOKEN, "root token -> create one from a token role"),
-        ("hvs.nobody-made-this", "Vault refuses vault.token"),
-    ] {
+    for (token, words) in
+        [(ROOT_TOKEN, "root token -> create one from a token role"), ("hvs.never-issued", "Vault refuses vault.token")]
+    {
         let printed = Checked::new(suite, "default", token)?.run().await?;
         let errors = printed.findings("error")?.join("\n");
         ensure!(printed.code == Some(1) && errors.contains(words), "{}", printed.text);
@@ -194,9 +193,9 @@ async fn check_names_the_roles_that_pods_cannot_get(suite: &Suite) -> Result<()>
     for (name, role) in [("gone", "no-such-role"), ("bad", "../../token/create")] {
         create(suite, &FakePod::asking_for(&namespace, name, role)).await?;
     }
-    let ours = Checked::new(suite, &namespace, &suite.token(ControllerPolicy::Full).await?)?.run().await?;
-    let (errors, warnings) = (ours.findings("error")?, ours.findings("warning")?.join("\n"));
-    ensure!(ours.code == Some(1) && errors.len() == 1, "{}", ours.text);
+    let limited = Checked::new(suite, &namespace, &suite.token(ControllerPolicy::Full).await?)?.run().await?;
+    let (errors, warnings) = (limited.findings("error")?, limited.findings("warning")?.join("\n"));
+    ensure!(limited.code == Some(1) && errors.len() == 1, "{}", limited.text);
     let gone = format!("AppRole \"no-such-role\" ({namespace}/gone) does not exist");
     ensure!(errors[0].contains(&gone), "{errors:?}");
     ensure!(warnings.contains(&format!("{namespace}/bad gets no token")), "{warnings}");
@@ -308,7 +307,7 @@ async fn explain_names_the_cause_for_each_pod(suite: &Suite) -> Result<()> {
             explained(&controller, &name("plain"), "notAnnotated", 1, &["no annotations of kubernetes-vault"]).await?;
             explained(&controller, &name("half"), "podRefused", 1, &["vault-init-container is missing"]).await?;
             explained(&controller, &name(&idle.fake.name), "initContainerNotStarted", 0, &[]).await?;
-            explained(&controller, &name("nobody"), "notFound", 1, &["There is no pod"]).await?;
+            explained(&controller, &name("absent"), "notFound", 1, &["There is no pod"]).await?;
             let outside = FakePod::asking_for("default", &suite.name("outside"), "web");
             create(suite, &outside).await?;
             let outside = format!("default/{}", outside.name);
@@ -356,7 +355,7 @@ async fn explain_names_missing_objects_in_vault(suite: &Suite) -> Result<()> {
 }
 
 async fn commands_without_a_controller_exit_1_and_misuse_2(suite: &Suite) -> Result<()> {
-    let checked = Checked::new(suite, "default", "hvs.nobody")?;
+    let checked = Checked::new(suite, "default", "hvs.unused")?;
     let config = format!("--config={}", checked.config.display());
     let run = async |arguments: &[&str]| Printed::of(program().args(arguments).output().await?);
     for command in [["explain", "pod", "a/b"].as_slice(), &["status"], &["recover"]] {

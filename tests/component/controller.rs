@@ -293,10 +293,10 @@ impl Pod {
     pub(crate) async fn events(&self, suite: &Suite) -> Result<BTreeMap<String, String>> {
         let events: Api<Event> = Api::namespaced(suite.bed.client(), &self.fake.namespace);
         let all = events.list(&ListParams::default()).await?;
-        let ours = all.items.into_iter().filter(|event| {
+        let of_pod = all.items.into_iter().filter(|event| {
             event.regarding.as_ref().and_then(|pod| pod.name.as_deref()) == Some(self.fake.name.as_str())
         });
-        Ok(ours.map(|event| (event.reason.unwrap_or_default(), event.note.unwrap_or_default())).collect())
+        Ok(of_pod.map(|event| (event.reason.unwrap_or_default(), event.note.unwrap_or_default())).collect())
     }
 }
 

@@ -48,7 +48,7 @@ async fn explain_covers_each_complete_answer(suite: &Suite) -> Result<()> {
             ("created", says(201, "", ""), "pushRefused", 1, &["refused the push", "it answered 201"]),
             ("empty", says(204, "", ""), "pushRefused", 1, &["it answered 204"]),
             ("moved", says(302, "location: https://10.99.0.1/\r\n", ""), "pushRefused", 1, &["it answered 302"]),
-            ("bad", says(400, "", "not ours"), "pushRefused", 1, &["it answered 400: not ours"]),
+            ("bad", says(400, "", "bad push"), "pushRefused", 1, &["it answered 400: bad push"]),
             ("missing", says(404, "", ""), "pushRefused", 1, &["it answered 404"]),
             ("another", says(421, "", "another pod"), "wrongPod", 1, &["belongs to another pod"]),
             ("expired", says(422, "", "expired: too late"), "retrying", 1, &["it answered 422: expired: too late"]),

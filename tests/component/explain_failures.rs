@@ -63,7 +63,7 @@ async fn explain_covers_an_unreachable_vault(suite: &Suite) -> Result<()> {
     let (real, strict) = (suite.vault()?.address().to_owned(), suite.vault()?.strict_address());
     let trusts = format!("  tls: {{caCert: {}}}\n", suite.ca_file().display());
     for (stem, vault, vault_lines, words) in [
-        ("nobody", "https://127.0.0.1:1".to_owned(), String::new(), ["Vault cannot be reached", "refused"]),
+        ("closed", "https://127.0.0.1:1".to_owned(), String::new(), ["Vault cannot be reached", "refused"]),
         ("unproven", real, String::new(), ["invalid peer certificate", "UnknownIssuer"]),
         ("nameless", strict, trusts, ["Vault cannot be reached", "Vault wants a certificate of the controller"]),
     ] {

@@ -8,7 +8,7 @@ use domain::peers::PodState;
 use k8s_openapi::api::core::v1::Service;
 use kube::Api;
 use kube::api::PostParams;
-use kubernetes::peers::{OwnPod, Peer, PeerDirectory};
+use kubernetes::peers::{OwnPod, Peer, PeerDirectory, PeerWatcher};
 use serde_json::{Value, json};
 use testbed::fake_pods::{self, FakePod};
 use testbed::poll_until;
@@ -61,7 +61,8 @@ fn go_version_rights() -> Value {
 
 async fn unready_and_terminating_pods_are_peers(suite: &Suite) -> Result<()> {
     let namespace = service(suite, "peers").await?;
-    let (directory, watcher) = PeerDirectory::new(suite.bed.client(), &namespace, "kv");
+    let directory = PeerDirectory::new(suite.bed.client(), &namespace, "kv");
+    let watcher = PeerWatcher::new(directory.clone());
     let stop = CancellationToken::new();
     tokio::spawn(watcher.run(stop.clone()));
     let mut changes = directory.changed();
@@ -86,7 +87,7 @@ async fn unready_and_terminating_pods_are_peers(suite: &Suite) -> Result<()> {
 async fn the_go_versions_rights_are_enough_to_find_peers(suite: &Suite) -> Result<()> {
     let namespace = service(suite, "peers-old").await?;
     let client = limited(suite, &namespace, go_version_rights()).await?;
-    let (directory, _) = PeerDirectory::new(client, &namespace, "kv");
+    let directory = PeerDirectory::new(client, &namespace, "kv");
     ensure!(directory.list().await?.is_empty(), "a service without pods has peers");
     let (pod, ip) = replica(suite, &namespace, "kv-0").await?;
     let peers = peers_when(&directory, "one peer", |peers| peers.len() == 1).await?;
@@ -100,7 +101,7 @@ async fn the_go_versions_rights_are_enough_to_find_peers(suite: &Suite) -> Resul
 
 async fn a_peer_without_a_running_container_is_absent(suite: &Suite) -> Result<()> {
     let namespace = service(suite, "peers-down").await?;
-    let (directory, _) = PeerDirectory::new(suite.bed.client(), &namespace, "kv");
+    let directory = PeerDirectory::new(suite.bed.client(), &namespace, "kv");
     let (pod, _) = replica(suite, &namespace, "kv-0").await?;
     let peers = peers_when(&directory, "one peer", |peers| peers.len() == 1).await?;
     let uid: PodUid = peers[0].uid.clone();
@@ -131,7 +132,8 @@ async fn our_manifests_grant_enough_rights_to_find_peers(suite: &Suite) -> Resul
         rule["resourceNames"] = json!(["kv"]);
     }
     let client = limited(suite, &namespace, rules).await?;
-    let (directory, watcher) = PeerDirectory::new(client, &namespace, "kv");
+    let directory = PeerDirectory::new(client, &namespace, "kv");
+    let watcher = PeerWatcher::new(directory.clone());
     let stop = CancellationToken::new();
     tokio::spawn(watcher.run(stop.clone()));
     let mut changes = directory.changed();

@@ -253,7 +253,7 @@ async fn a_pod_is_read_by_name_in_any_phase(suite: &Suite) -> Result<()> {
 }
 
 async fn a_cluster_wide_watch_skips_other_namespaces(suite: &Suite) -> Result<()> {
-    let (watched, other) = (namespace(suite, "wide-ours").await?, namespace(suite, "wide-theirs").await?);
+    let (watched, other) = (namespace(suite, "wide-watched").await?, namespace(suite, "wide-other").await?);
     let mine: Arc<str> = watched.as_str().into();
     let filter = NamespaceFilter::Matching(Arc::new(move |namespace| *namespace == *mine));
     let mut watch = Watch::start(suite.bed.client(), filter);

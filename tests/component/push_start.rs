@@ -19,7 +19,7 @@ cases! { ALL:
 }
 
 async fn a_refused_token_ends_the_controller_with_code_1(suite: &Suite) -> Result<()> {
-    for (token, words) in [(ROOT_TOKEN, "root token"), ("hvs.nobody-made-this", "give a token that is valid")] {
+    for (token, words) in [(ROOT_TOKEN, "root token"), ("hvs.never-issued", "give a token that is valid")] {
         let settings = Settings { token: Some(token.to_owned()), ..Settings::default() };
         let mut controller = Controller::spawn(suite, "default", settings).await?;
         let code = controller.exit_code().await?;

@@ -141,7 +141,7 @@ async fn a_redirect_never_sends_the_token(suite: &Suite) -> Result<()> {
 
 async fn a_wrapping_token_for_another_path_is_refused(suite: &Suite) -> Result<()> {
     let setup = setup(suite, "swapped").await?;
-    let body = r#"{"wrap_info":{"token":"hvs.not-ours","accessor":"a","ttl":60,
+    let body = r#"{"wrap_info":{"token":"hvs.foreign","accessor":"a","ttl":60,
         "creation_time":"2026-01-01T00:00:00Z","creation_path":"auth/approle/role/other/secret-id"}}"#;
     let found = setup.fails_once(Fault::Answer(200, Vec::new(), body)).await?;
     ensure!(matches!(found, VaultError::WrongAnswer(_)), "{found:?}");

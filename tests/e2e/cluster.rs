@@ -266,11 +266,11 @@ impl Cluster {
     pub(crate) async fn events(&self, namespace: &str, pod: &str) -> Result<Vec<Event>> {
         let events: Api<Event> = Api::namespaced(self.client.clone(), namespace);
         let all = events.list(&ListParams::default()).await?;
-        let ours = |event: &Event| {
+        let is_wanted = |event: &Event| {
             event.regarding.as_ref().is_some_and(|object| object.name.as_deref() == Some(pod))
                 && event.reporting_controller.as_deref() == Some("kubernetes-vault")
         };
-        Ok(all.items.into_iter().filter(ours).collect())
+        Ok(all.items.into_iter().filter(is_wanted).collect())
     }
 
     /// Waits for an Event with this reason and these words. Returns its note.

@@ -34,7 +34,7 @@ async fn commands(cluster: Arc<Cluster>) -> Result<()> {
     missing.event("SecretIdNotDelivered").await?;
     explained(&setup, "unknown", "roleRefused", 1, "denies permission").await?;
     explained(&setup, "missing", "podRefused", 1, "no-such-container").await?;
-    explained(&setup, "nobody", "notFound", 1, "There is no pod").await?;
+    explained(&setup, "absent", "notFound", 1, "There is no pod").await?;
     let (code, checked) = run(&setup, &["check"]).await?;
     let (errors, warnings) = (findings(&checked, &["error"]), findings(&checked, &["warning"]).join("\n"));
     ensure!(code == 1 && errors.len() == 1, "exit code {code}, {errors:#?}");

@@ -89,8 +89,8 @@ impl Controller {
 
     pub(crate) async fn pods(&self, cluster: &Cluster) -> Result<Vec<Pod>> {
         let all = cluster.pods(&self.namespace).list(&ListParams::default()).await?.items;
-        let is_ours = |pod: &Pod| pod.spec.iter().flat_map(|spec| &spec.containers).any(|one| one.name == NAME);
-        Ok(all.into_iter().filter(is_ours).collect())
+        let is_replica = |pod: &Pod| pod.spec.iter().flat_map(|spec| &spec.containers).any(|one| one.name == NAME);
+        Ok(all.into_iter().filter(is_replica).collect())
     }
 
     /// Waits for a ready pod.

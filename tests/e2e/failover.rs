@@ -35,11 +35,11 @@ const PARTED: Duration = Duration::from_millis(10_000);
 const LAST_ANSWER: Duration = Duration::from_secs(2);
 
 pub(crate) const ALL: [(&str, On, Case); 2] = [
-    ("main_job_with_a_lost_leader", On::Testbed, |cluster| ours(cluster).boxed_local()),
+    ("main_job_with_a_lost_leader", On::Testbed, |cluster| lost_leader(cluster).boxed_local()),
     ("the_go_versions_manifests_survive_a_lost_leader", On::Testbed, |cluster| go_version(cluster).boxed_local()),
 ];
 
-async fn ours(cluster: Arc<Cluster>) -> Result<()> {
+async fn lost_leader(cluster: Arc<Cluster>) -> Result<()> {
     let replicas = Replicas::up(&cluster, Plan::new("failover")).await?;
     Box::pin(killed(&replicas)).await?;
     Box::pin(isolated(&replicas)).await?;

@@ -51,8 +51,9 @@ async fn vault(cluster: Arc<Cluster>) -> Result<()> {
     std::fs::write(operator.folder.join("bundle.pem"), bundle)?;
     for commands in blocks("sh vault") {
         let imported = "vault write pki/config/ca pem_bundle=@bundle.pem";
-        let ours = commands.lines().map(|line| if line.contains("root/generate/internal") { imported } else { line });
-        operator.run(&ours.collect::<Vec<_>>().join("\n")).await?;
+        let adapted =
+            commands.lines().map(|line| if line.contains("root/generate/internal") { imported } else { line });
+        operator.run(&adapted.collect::<Vec<_>>().join("\n")).await?;
     }
     let fingerprint = operator.read("fingerprint")?;
     let text = block("yaml vault")?.replace("$FINGERPRINT", fingerprint.trim());

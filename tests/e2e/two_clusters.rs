@@ -33,30 +33,34 @@ pub(crate) const ALL: [(&str, On, Case); 1] =
 async fn stay_two(cluster: Arc<Cluster>) -> Result<()> {
     let replicas = Replicas::up(&cluster, Plan::new("two-clusters")).await?;
     let leader = replicas.settled(3).await?;
-    let ours = cluster_of(&replicas, &leader).await?;
-    let theirs = form_apart(&replicas).await?;
-    ensure!(ours != theirs, "both clusters are {ours}");
+    let first_cluster = cluster_of(&replicas, &leader).await?;
+    let second_cluster = form_apart(&replicas).await?;
+    ensure!(first_cluster != second_cluster, "both clusters are {first_cluster}");
 
     select(&replicas, &json!({LABEL: NAME})).await?;
-    for (pod, other, cluster) in [(leader.as_str(), APART, &theirs), (APART, leader.as_str(), &ours)] {
+    for (pod, other, cluster) in [(leader.as_str(), APART, &second_cluster), (APART, leader.as_str(), &first_cluster)] {
         replicas.with_logs(names(&replicas, pod, other, cluster).await).await?;
     }
     // Neither an election nor a new replica merges them.
     replicas.signal(&leader, Signal::KILL)?;
     replicas.settled_without(&[APART], 3, 3).await?;
     replicas.scale(4).await?;
-    replicas.with_logs(logs(&replicas, NEWCOMER, &["waiting for peers", SEVERAL, &ours, &theirs, APART]).await).await?;
+    replicas
+        .with_logs(
+            logs(&replicas, NEWCOMER, &["waiting for peers", SEVERAL, &first_cluster, &second_cluster, APART]).await,
+        )
+        .await?;
     let pods = create(&replicas.setup, "two", 2).await?;
     served(&replicas, &pods).await?;
     let statuses = replicas.statuses().await?.into_iter();
     let are: BTreeMap<String, Value> = statuses.map(|mut seen| (seen.pod, seen.status["cluster"].take())).collect();
     let stay = |pod: &str| match pod {
-        APART => json!(theirs),
+        APART => json!(second_cluster),
         NEWCOMER => Value::Null,
-        _ => json!(ours),
+        _ => json!(first_cluster),
     };
     let stayed = are.len() == 5 && are.iter().all(|(pod, cluster)| *cluster == stay(pod));
-    replicas.with_logs(ensured(stayed, format!("{ours} and {theirs} became {are:?}"))).await?;
+    replicas.with_logs(ensured(stayed, format!("{first_cluster} and {second_cluster} became {are:?}"))).await?;
 
     // The remedy in docs/operations.md: one cluster stays, the storage of the other is deleted.
     cluster.delete_pod(replicas.namespace(), APART).await?;
@@ -71,7 +75,7 @@ async fn form_apart(replicas: &Replicas) -> Result<String> {
     let cluster = &replicas.setup.cluster;
     select(replicas, &json!({SIDE: APART})).await?;
     // If the service still listed the other replicas, the pod would join them.
-    let (directory, _) = PeerDirectory::new(cluster.client.clone(), replicas.namespace(), NAME);
+    let directory = PeerDirectory::new(cluster.client.clone(), replicas.namespace(), NAME);
     eventually("service without pods", LIMIT, || async { Ok(directory.list().await?.is_empty().then_some(())) })
         .await?;
     let mut pod = lone_pod(replicas.namespace(), APART)?;

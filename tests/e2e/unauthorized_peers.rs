@@ -23,7 +23,7 @@ const PIPE: usize = 64 << 10;
 
 /// Wrong credentials for the cluster of `token` in `namespace`, each with the expected reason for the refusal.
 pub(crate) struct UnauthorizedPeers {
-    ours: ClientConfig,
+    valid: ClientConfig,
     others: Vec<(&'static str, ClientConfig)>,
 }
 
@@ -34,14 +34,14 @@ impl UnauthorizedPeers {
             let scope = Scope { namespace, service, cluster: String::new() };
             ClusterIdentity::derive(&scope, &SecretString::from(token), None)
         };
-        let ours = identity(namespace, token)?;
+        let valid = identity(namespace, token)?;
         let certified = |identity: &ClusterIdentity| trusting_any(ClientConfig::clone(&identity.client(channel)));
         let others = vec![
-            ("no certificate", trusting_any(without_certificate(&ours.client(channel))?)),
+            ("no certificate", trusting_any(without_certificate(&valid.client(channel))?)),
             ("the certificate of another token", certified(&identity(namespace, "hvs.another-token-of-that-length")?)),
             ("the certificate of the same token in another namespace", certified(&identity("elsewhere", token)?)),
         ];
-        Ok(Self { ours: certified(&ours), others })
+        Ok(Self { valid: certified(&valid), others })
     }
 
     /// Adds certificates for another controller and for the metrics page. Returns their CA, for the server to trust.
@@ -53,7 +53,8 @@ impl UnauthorizedPeers {
             ("another URI", SanType::URI("kubernetes-vault://team/kubernetes-vault/peer".try_into()?)),
             ("a DNS name alone", SanType::DnsName(NAME.try_into()?)),
         ] {
-            let (key, mut params, mut config) = (KeyPair::generate()?, CertificateParams::default(), self.ours.clone());
+            let (key, mut params, mut config) =
+                (KeyPair::generate()?, CertificateParams::default(), self.valid.clone());
             params.subject_alt_names.push(name);
             let chain = vec![params.signed_by(&key, &ca)?.into()];
             let certified = CertifiedKey::from_der(chain, key.into(), &default_provider())?;
@@ -65,7 +66,7 @@ impl UnauthorizedPeers {
 
     /// The same credentials, for the port of an init container.
     pub(crate) fn towards_pods(mut self) -> Self {
-        for config in self.others.iter_mut().map(|(_, config)| config).chain([&mut self.ours]) {
+        for config in self.others.iter_mut().map(|(_, config)| config).chain([&mut self.valid]) {
             config.alpn_protocols = vec![wire::proof::PROTOCOL.into()];
         }
         self
@@ -103,9 +104,9 @@ impl UnauthorizedPeers {
             recorded
         });
         let answers = tokio::spawn(async move { copy(&mut from, &mut client_answers).await });
-        let connector = TlsConnector::from(Arc::new(self.ours.clone()));
-        let ours = timeout(CLOSE_LIMIT, connector.connect(ClusterIdentity::server_name(), near)).await?;
-        drop(ours.with_context(|| format!("port {port} rejects a peer"))?);
+        let connector = TlsConnector::from(Arc::new(self.valid.clone()));
+        let valid = timeout(CLOSE_LIMIT, connector.connect(ClusterIdentity::server_name(), near)).await?;
+        drop(valid.with_context(|| format!("port {port} rejects a peer"))?);
         let recorded = forwards.await?;
         answers.abort();
         let mut thief = TcpStream::connect((address, port)).await?;

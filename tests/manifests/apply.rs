@@ -77,12 +77,13 @@ async fn state(bed: &Testbed, path: &str) -> Result<BTreeMap<String, Value>> {
     let seen = items.into_iter().map(|object| {
         let metadata = &object["metadata"];
         let name = format!("{} {}/{}", object["kind"], metadata["namespace"], metadata["name"]);
-        let ours = metadata["managedFields"].as_array().into_iter().flatten().filter(|one| one["operation"] == "Apply");
+        let applied =
+            metadata["managedFields"].as_array().into_iter().flatten().filter(|one| one["operation"] == "Apply");
         // Controllers that write the status raise the version as well.
         let version = metadata.get("generation").unwrap_or(&metadata["resourceVersion"]);
         let has_status = object.get("status").is_some() && metadata.get("generation").is_none();
         let version = if has_status { &Value::Null } else { version };
-        (name, json!([metadata["uid"], version, ours.collect::<Vec<_>>()]))
+        (name, json!([metadata["uid"], version, applied.collect::<Vec<_>>()]))
     });
     Ok(seen.collect())
 }

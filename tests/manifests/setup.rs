@@ -42,10 +42,10 @@ async fn vault_in_use(clusters: &Clusters) -> Result<()> {
     let vault = bed.vault()?;
     let shell = Shell::new(bed, false)?;
     vault.enable_approle().await?;
-    vault.write("auth/approle/role/sample-app", &json!({"token_policies": "theirs", "token_period": "1h"})).await?;
-    vault.write("auth/token/roles/kubernetes-vault", &json!({"allowed_policies": "theirs", "period": "1h"})).await?;
+    vault.write("auth/approle/role/sample-app", &json!({"token_policies": "existing", "token_period": "1h"})).await?;
+    vault.write("auth/token/roles/kubernetes-vault", &json!({"allowed_policies": "existing", "period": "1h"})).await?;
     for name in ["sample-app", "kubernetes-vault"] {
-        vault.write_policy(name, "path \"theirs/*\" { capabilities = [\"read\"] }").await?;
+        vault.write_policy(name, "path \"existing/*\" { capabilities = [\"read\"] }").await?;
     }
     let mut paths = vec![
         "sys/auth/approle/tune",
@@ -67,8 +67,8 @@ async fn vault_in_use(clusters: &Clusters) -> Result<()> {
     ] {
         paths.push(secret);
         vault.write("sys/mounts/secret", &json!({"type": "kv", "options": {"version": version}})).await?;
-        let theirs = json!({"message": "theirs", "data": {"message": "theirs"}});
-        poll_until("the KV store", LIMIT, || async { Ok(vault.write(secret, &theirs).await.ok()) }).await?;
+        let existing = json!({"message": "existing", "data": {"message": "existing"}});
+        poll_until("the KV store", LIMIT, || async { Ok(vault.write(secret, &existing).await.ok()) }).await?;
         let before = read(bed, &paths).await?;
         let output = shell.one(&format!("{environment} sh deploy/vault/setup.sh")).await?;
         ensure!(read(bed, &paths).await? == before, "setup.sh has changed what was there:\n{output}");

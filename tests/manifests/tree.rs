@@ -74,8 +74,11 @@ async fn same_objects(clusters: &Clusters) -> Result<()> {
         let path = deploy().join(folder).display().to_string();
         let built = sorted(objects(&bed.kubectl(&["kustomize", &path]).await?)?);
         let printed = sorted(objects(&printed(arguments)?)?);
-        for (ours, theirs) in printed.iter().zip(&built) {
-            ensure!(ours == theirs, "deploy/{folder} builds {theirs}\n\nwith kustomize, but the command prints {ours}");
+        for (from_command, from_kustomize) in printed.iter().zip(&built) {
+            ensure!(
+                from_command == from_kustomize,
+                "deploy/{folder} builds {from_kustomize}\n\nwith kustomize, but the command prints {from_command}"
+            );
         }
         ensure!(
             printed.len() == built.len(),

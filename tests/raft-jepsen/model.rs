@@ -100,9 +100,9 @@ impl Model {
     pub(crate) fn agrees(&self, key: &InstanceKey, entry: Option<&Entry>) -> bool {
         let Some(instance) = self.instances.get(key) else { return entry.is_none() };
         let Some(entry) = entry else { return instance.attempts.is_empty() && instance.closed.is_none() };
-        let ours = instance.attempts.iter().map(|attempt| (&attempt.id, attempt.by, attempt.state));
-        let theirs = entry.attempts.iter().map(|attempt| (&attempt.id, attempt.by, attempt.state));
-        ours.eq(theirs) && entry.closed == instance.closed
+        let modelled = instance.attempts.iter().map(|attempt| (&attempt.id, attempt.by, attempt.state));
+        let stored = entry.attempts.iter().map(|attempt| (&attempt.id, attempt.by, attempt.state));
+        modelled.eq(stored) && entry.closed == instance.closed
     }
 }
 

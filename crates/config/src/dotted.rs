@@ -2,8 +2,8 @@
 //!
 //! Only known keys are split. Unknown keys stay as written, so that warnings name them as written.
 
-use super::keys::{is_key, is_section, join};
-use super::tree::{Node, Value};
+use super::keys::{is_key, is_section};
+use super::tree::{Node, Value, join};
 
 /// Splits the dotted keys of `node`, whose own path is `prefix`.
 pub(super) fn nest(node: &mut Node, prefix: &str) {

@@ -6,7 +6,7 @@ use super::reference::KEYS;
 use super::section::{Context, Location};
 use super::suggest::nearest;
 use super::text::misleading_character;
-use super::tree::{Node, Value};
+use super::tree::{Node, Value, join};
 
 /// The longest part of an unknown key that a message repeats.
 const KEY_CHARS_MAX: usize = 64;
@@ -84,10 +84,6 @@ pub(super) fn is_section(path: &str) -> bool {
         let head = key.name.get(..path.len());
         head.is_some_and(|head| head.eq_ignore_ascii_case(path)) && key.name.as_bytes().get(path.len()) == Some(&b'.')
     })
-}
-
-pub(super) fn join(prefix: &str, key: &str) -> String {
-    if prefix.is_empty() { key.to_owned() } else { format!("{prefix}.{key}") }
 }
 
 /// An unknown key as a message may repeat it: one short line, and no token.

@@ -199,7 +199,7 @@ pub const KEYS: &[Key] = &[
         .new_key("its key, PEM, not encrypted")
         .reloaded(),
     key("raft.tls.caCert", Kind::Path, Fallback::Unset, "/etc/kubernetes-vault/peers-ca.pem")
-        .new_key("the CA that signs the replicas' certificates, PEM. It must not sign any others")
+        .new_key("the CA that signs the replicas' certificates, PEM. It must give no other certificate a replica's name")
         .reloaded(),
     key("raft.tls.vaultCertBackend", Kind::Text, Fallback::Unset, "pki-peers")
         .new_key(

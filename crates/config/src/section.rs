@@ -5,8 +5,7 @@
 
 use super::error::Diagnostic;
 use super::expand::expand;
-use super::keys::join;
-use super::tree::{Node, Step, Value, line_of};
+use super::tree::{Node, Step, Value, join, line_of};
 
 pub(super) struct Context<'a> {
     yaml: &'a str,

@@ -301,3 +301,7 @@ impl Visitor<'_> for Refuse {
         f.write_str("nothing")
     }
 }
+
+pub(super) fn join(prefix: &str, key: &str) -> String {
+    if prefix.is_empty() { key.to_owned() } else { format!("{prefix}.{key}") }
+}

@@ -14,10 +14,10 @@ use tokio::time::{Instant, sleep};
 
 pub use self::listener::CallListener;
 use super::context::Context;
+use super::job::{AttemptEnd, Job, Progress};
 use super::ports::PodConnection;
-use super::service::Service;
 use super::settle;
-use super::worker::{self, AttemptEnd, Job, Progress};
+use super::worker::{self};
 use domain::announcement::Announcement;
 use domain::call::{self, CallError};
 use domain::ids::PodUid;
@@ -49,14 +49,6 @@ pub struct AdmittedCall {
 
 /// Released on drop.
 struct CallSlot(Calls, PodUid);
-
-impl Service {
-    #[must_use]
-    pub fn with_calls(mut self, calls: Calls) -> Self {
-        self.calls = calls;
-        self
-    }
-}
 
 impl Calls {
     pub(super) fn open(&self, ctx: &Arc<Context>) {

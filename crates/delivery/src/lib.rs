@@ -6,9 +6,11 @@ pub mod calls;
 mod circuit_breaker;
 mod context;
 mod delays;
+mod describe;
 pub mod explain;
 #[cfg(test)]
 mod fixtures;
+mod job;
 pub mod ports;
 mod proofs;
 pub mod push;

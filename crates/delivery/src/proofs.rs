@@ -1,8 +1,8 @@
 //! Checks what a pod has shown on its connection, and reports the result.
 
 use super::context::Context;
+use super::job::{Job, Progress};
 use super::ports::Incident;
-use super::worker::{Job, Progress};
 use domain::announcement::Announcement;
 use domain::proof::{Proof, ProofError};
 

@@ -6,10 +6,10 @@ use std::sync::Arc;
 
 use tokio::time::Instant;
 
+use super::job::UnsettledToken;
 use super::ports::Incident;
 use super::reports::liveness_check_after;
 use super::service::Service;
-use super::settle::UnsettledToken;
 use super::tracked_pods::{MAX_TRACKED_PODS, RESYNC_BELOW, Stage, TrackedPod};
 use domain::announcement::Announcement;
 use domain::binding::Rules;

@@ -6,10 +6,11 @@ use tokio::task::JoinError;
 use tokio::time::Instant;
 
 use super::context::permit;
+use super::job::{AttemptEnd, Progress};
 use super::ports::Incident;
 use super::service::{Report, Service};
 use super::tracked_pods::Stage;
-use super::worker::{AttemptEnd, AttemptReport, Progress};
+use super::worker::AttemptReport;
 use domain::announcement::Announcement;
 use domain::backoff::{ATTEMPT, DIAL, ROLE};
 use domain::delivery::VaultError;

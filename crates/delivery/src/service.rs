@@ -14,12 +14,13 @@ use tokio::time::{Instant, interval_at, sleep_until, timeout};
 use super::calls::Calls;
 use super::context::{Context, MAX_READS, Ports};
 use super::explain::{self, QueryReceiver};
+use super::job::{Job, Progress, UnsettledToken};
 use super::ports::{Leadership, PodEvent, ReadError};
 use super::queue::Queue;
 use super::scheduler::{Capacity, Scheduler, Task};
-use super::settle::{self, UnsettledToken};
+use super::settle::{self};
 use super::tracked_pods::{Conflict, Stage, TrackedPods};
-use super::worker::{self, AttemptReport, Job, Progress};
+use super::worker::{self, AttemptReport};
 use domain::announcement::Announcement;
 use domain::backoff::{Backoff, CRASH_LOOP};
 use domain::ids::{InstanceKey, PodUid};
@@ -64,7 +65,7 @@ pub struct Service {
     pub(super) crash_loop: Backoff,
     load_reported_at: Instant,
     pub(super) full_logged_at: Option<Instant>,
-    pub(super) queries: Option<QueryReceiver>,
+    queries: Option<QueryReceiver>,
     pub(super) calls: Calls,
     /// The Vault token has passed its checks: work may be claimed.
     usable: bool,
@@ -118,6 +119,18 @@ impl Service {
             usable: false,
             started_at: now,
         }
+    }
+
+    #[must_use]
+    pub fn with_calls(mut self, calls: Calls) -> Self {
+        self.calls = calls;
+        self
+    }
+
+    #[must_use]
+    pub fn with_queries(mut self, queries: QueryReceiver) -> Self {
+        self.queries = Some(queries);
+        self
     }
 
     /// Runs until the leadership ends. Then starts nothing new and waits for the pushes under way.

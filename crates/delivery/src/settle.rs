@@ -6,12 +6,11 @@
 use std::fmt;
 use std::time::Duration;
 
-use secrecy::SecretString;
 use tokio::time::sleep;
 
 use super::context::Context;
+use super::job::{AttemptEnd, Job, Progress, UnsettledToken};
 use super::ports::{Incident, PushRequest};
-use super::worker::{AttemptEnd, Job, Progress};
 use domain::announcement::Announcement;
 use domain::backoff::RECORD;
 use domain::delivery::{Answer, Meaning, Settlement, settle_by_answer, settle_by_start_outcome};
@@ -21,13 +20,6 @@ use domain::pod::StartOutcome;
 
 /// Fits into the time that a drain may take.
 const TRIES_AFTER_LEADERSHIP: u32 = 4;
-
-/// A wrapping token that was sent without a complete answer. If the attempt turns out to be refused and Vault's
-/// policy does not allow to destroy by accessor, this token is the only way to revoke the `secret_id`.
-pub(super) struct UnsettledToken {
-    attempt: AttemptId,
-    token: SecretString,
-}
 
 /// Records the result of a push, announces it, and returns what follows.
 pub(super) async fn by_answer(

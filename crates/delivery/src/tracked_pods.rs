@@ -9,9 +9,9 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use super::job::Progress;
 use super::ports::LedgerPort;
 use super::scheduler::Task;
-use super::worker::Progress;
 use domain::backoff::Backoff;
 use domain::ids::{AttemptId, ContainerId, InstanceKey, PodUid, RoleName, Timestamp};
 use domain::limits::Limit;

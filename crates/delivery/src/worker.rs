@@ -6,108 +6,27 @@
 
 mod send;
 
-use std::net::IpAddr;
-use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::Instant;
 
 use self::send::{SendResult, send};
 use super::context::{CLAIM_MAX_AGE, Context, WorkerSlot, permit};
+use super::job::{AttemptEnd, Job, Progress};
 use super::ports::{DialError, Incident, PodConnection, PushRequest, SecretIdRequest, WrappedSecretId};
 use super::proofs;
-use super::settle::{self, UnsettledToken};
+use super::settle::{self};
 use domain::announcement::Announcement;
 use domain::binding::Terms;
 use domain::call::is_call;
 use domain::delivery::VaultError;
-use domain::ids::{AttemptId, InstanceKey, PodRef, RoleName};
+use domain::ids::AttemptId;
 use domain::ledger::{Accessors, AttemptState, Claim, Command, Issued, Outcome, Refused, Reply, Verdict};
-use domain::pod::Pod;
-use domain::problem::Problem;
-use domain::proof::ProofError;
 use domain::seeded::{self, Bug};
 
 /// An init container closes a connection that is silent for 30 s after the handshake. Vault may take 10 s of these,
 /// and the ledger needs time too, so an older connection is replaced.
 const CONNECTION_MAX_AGE: Duration = Duration::from_secs(15);
-
-pub(super) struct Job {
-    pub(super) key: InstanceKey,
-    pub(super) pod: PodRef,
-    pub(super) role: RoleName,
-    pub(super) node: Arc<str>,
-    pub(super) service_account: Arc<str>,
-    pub(super) addresses: Vec<IpAddr>,
-    pub(super) host_network: bool,
-    /// How long the instance had been running at `made_at`.
-    pub(super) waited: Duration,
-    pub(super) made_at: Instant,
-}
-
-impl Job {
-    pub(super) fn new(key: InstanceKey, pod: &Pod, role: RoleName, waited: Duration) -> Self {
-        Self {
-            key,
-            pod: pod.reference.clone(),
-            role,
-            node: pod.node.clone(),
-            service_account: pod.service_account.clone(),
-            addresses: pod.ips.clone(),
-            host_network: pod.host_network,
-            waited,
-            made_at: Instant::now(),
-        }
-    }
-}
-
-/// The state of an instance between its attempts.
-#[derive(Default)]
-pub(super) struct Progress {
-    /// A claim without a request to Vault yet, and when it was last confirmed.
-    claim: Option<(AttemptId, Instant)>,
-    pub(super) dial_failures: u32,
-    /// Consecutive attempts that failed after Vault issued a `secret_id`, because of the request itself, or in
-    /// authentication.
-    pub(super) attempt_failures: u32,
-    /// Another pod answered in the last attempt.
-    pub(super) wrong_pod: bool,
-    /// Wrapping tokens of unsettled attempts, needed to revoke their `secret_id`s if they were refused.
-    pub(super) tokens: Vec<UnsettledToken>,
-    /// The binding that allowed the last `secret_id`, for the log.
-    pub(super) binding: Option<Arc<str>>,
-}
-
-impl Progress {
-    /// The attempt with a claim and without a `secret_id`.
-    pub(super) fn claimed(&self) -> Option<&AttemptId> {
-        self.claim.as_ref().map(|(attempt, _)| attempt)
-    }
-}
-
-#[derive(Debug)]
-pub(super) enum AttemptEnd {
-    /// The push was accepted. The container may still be reported running.
-    Settled,
-    /// No further attempt for this instance.
-    Closed,
-    Unreachable,
-    /// The init container does not accept the controller's certificate.
-    Rejected(Problem),
-    NotProven(ProofError),
-    /// Retry after the back-off, and not before this time.
-    Retry(Option<Duration>),
-    Vault(VaultError),
-    /// Vault was not asked: a circuit breaker is open, or another worker sends the probe.
-    CircuitOpen,
-    /// The address belongs to another pod: read the pod again.
-    WrongPod,
-    LedgerFull,
-    /// The ledger did not answer, or this replica no longer leads.
-    NotLeading,
-    /// The binding was removed while the pod waited.
-    NotBound,
-}
 
 pub(super) struct AttemptReport {
     pub(super) end: AttemptEnd,

@@ -51,7 +51,7 @@ pub struct Bindings {
     all: Arc<[Binding]>,
     /// Bindings by each AppRole that they name in full, so that thousands of them cost a pod nothing.
     by_role: Arc<HashMap<String, Vec<usize>>>,
-    /// Other bindings, by each namespace if they name all of theirs in full.
+    /// Other bindings, by namespace, if they name each namespace in full.
     by_namespace: Arc<HashMap<String, Vec<usize>>>,
     /// Bindings with patterns for both.
     patterns: Arc<[usize]>,

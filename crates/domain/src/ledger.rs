@@ -6,6 +6,7 @@
 
 mod expiry;
 mod record;
+mod rules;
 
 use rpds::{RedBlackTreeMapSync, RedBlackTreeSetSync};
 use serde::{Deserialize, Serialize};
@@ -15,19 +16,12 @@ use crate::seeded::{self, Bug};
 use super::format::Format;
 use super::ids::{InstanceKey, Term, Timestamp};
 
-pub use expiry::{LedgerRules, TOMBSTONE_AGE};
+pub use expiry::TOMBSTONE_AGE;
 pub use record::{
-    Accessors, Attempt, AttemptState, Claim, Command, Entry, Issued, Outcome, Proposer, Refused, Reply, Verdict,
+    Accessors, Attempt, AttemptState, Claim, Command, Entry, Issued, MAX_ATTEMPTS, MAX_ENTRIES, Outcome, Proposer,
+    Refused, Reply, Verdict,
 };
-
-/// Settled entries count too. A full ledger takes 20 MiB as a snapshot (about 300 bytes per entry) and 48 MiB in
-/// memory. When it is full, a new claim removes the oldest settled entry. If there is none, the ledger refuses the
-/// claim.
-pub const MAX_ENTRIES: usize = 65_536;
-
-/// Attempts per instance. An init container that never answers a push sees about ten in its default TIMEOUT of 5
-/// minutes.
-pub const MAX_ATTEMPTS: usize = 64;
+pub use rules::LedgerRules;
 
 /// Persistent maps make a clone cheap at any size: each snapshot begins with one, on the thread that also sends
 /// heartbeats.

@@ -14,7 +14,6 @@ mod siblings;
 mod tests;
 mod watcher;
 
-use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
@@ -28,8 +27,8 @@ use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 
 pub use self::own::OwnPod;
+pub use self::parse::Peer;
 pub use self::watcher::PeerWatcher;
-use domain::ids::PodUid;
 use util::causes::with_causes;
 
 /// Includes connecting. The caller tries again a few seconds later.
@@ -43,17 +42,6 @@ const FORBIDDEN_FOR: Duration = Duration::from_secs(600);
 const FORBIDDEN_AFTER: Duration = Duration::from_secs(5);
 /// Selects the slices of a service.
 const SERVICE_LABEL: &str = "kubernetes.io/service-name";
-
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Peer {
-    /// A pod that is created again with the same name is another peer.
-    pub uid: PodUid,
-    pub pod: Arc<str>,
-    /// Sorted, without duplicates.
-    pub addresses: Vec<IpAddr>,
-    /// Always false if read from Endpoints.
-    pub terminating: bool,
-}
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{what} cannot be read: {cause}{remedy}")]
@@ -110,8 +98,8 @@ struct Listed {
 }
 
 impl PeerDirectory {
-    /// The caller has to run the watcher for [`PeerDirectory::changed`] to work. Sends no request.
-    pub fn new(client: kube::Client, namespace: &str, service: &str) -> (Self, PeerWatcher) {
+    /// [`PeerDirectory::changed`] needs a running [`PeerWatcher`]. Sends no request.
+    pub fn new(client: kube::Client, namespace: &str, service: &str) -> Self {
         let shared = Shared {
             slice_access: Mutex::new(SliceAccess::Allowed),
             warned_slices: AtomicBool::new(false),
@@ -119,9 +107,7 @@ impl PeerDirectory {
             changes: watch::Sender::new(0),
             urgent: watch::Sender::new(false),
         };
-        let directory = Self { client, namespace: namespace.into(), service: service.into(), shared: Arc::new(shared) };
-        let watcher = PeerWatcher::new(directory.clone());
-        (directory, watcher)
+        Self { client, namespace: namespace.into(), service: service.into(), shared: Arc::new(shared) }
     }
 
     /// All current peers, sorted by UID: also this pod, and pods that are not ready or terminating. Empty if the
@@ -259,6 +245,6 @@ fn failed(what: String, cause: impl Into<String>) -> PeersError {
 
 /// [`PeerDirectory::count`] without a directory. The error is only the cause.
 pub async fn count(client: &kube::Client, namespace: &str, service: &str) -> Result<usize, String> {
-    let (directory, _) = PeerDirectory::new(client.clone(), namespace, service);
+    let directory = PeerDirectory::new(client.clone(), namespace, service);
     directory.count().await.map_err(|error| error.cause + error.remedy)
 }

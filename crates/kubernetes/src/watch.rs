@@ -4,12 +4,12 @@
 //! never passed on.
 
 mod error;
+mod filter;
 mod initializing;
 mod session;
 mod waiting_pods;
 mod wire;
 
-use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -18,6 +18,7 @@ use futures::StreamExt;
 use futures::stream::{self, BoxStream};
 use tokio::time::timeout;
 
+pub use self::filter::NamespaceFilter;
 use self::session::Session;
 pub use self::waiting_pods::WaitingPods;
 use self::wire::{DecodedPod, PodApi};
@@ -27,39 +28,6 @@ use domain::pod::Pod;
 
 /// The workflow occupies a slot while it waits, and tries again later.
 const READ_LIMIT: Duration = Duration::from_secs(10);
-
-#[derive(Clone)]
-pub enum NamespaceFilter {
-    /// Only the pods of this namespace are requested. The name has to be in lower case.
-    One(Arc<str>),
-    /// The pods of all namespaces are requested, and the others are dropped here.
-    Matching(Arc<dyn Fn(&str) -> bool + Send + Sync>),
-}
-
-impl NamespaceFilter {
-    pub(crate) fn takes(&self, namespace: &str) -> bool {
-        match self {
-            Self::One(only) => **only == *namespace,
-            Self::Matching(matches) => matches(namespace),
-        }
-    }
-
-    pub(crate) fn scope(&self) -> Option<&str> {
-        match self {
-            Self::One(only) => Some(only),
-            Self::Matching(_) => None,
-        }
-    }
-}
-
-impl fmt::Debug for NamespaceFilter {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::One(only) => f.debug_tuple("One").field(only).finish(),
-            Self::Matching(_) => f.write_str("Matching(..)"),
-        }
-    }
-}
 
 pub struct Feed {
     client: kube::Client,

@@ -19,9 +19,6 @@ use super::configuration;
 use super::document::Document;
 use super::settings::{NAME, Settings};
 
-/// The Go version's manifests name no namespace, so kubectl uses its default.
-pub(super) const NAMESPACE: &str = "default";
-
 pub(super) fn documents(settings: &Settings) -> Vec<Document> {
     let [account, role, binding] = access(settings);
     vec![

@@ -2,14 +2,13 @@
 //!
 //! Overlays only add objects and never patch the base, so that the files show what is applied.
 
-use std::collections::BTreeMap;
-
 use serde::Serialize;
 
 use super::case::Case;
 use super::document::{self, Document, GENERATED_HEADER};
+use super::monitoring::{self, Generated};
+use super::objects::{base, own};
 use super::settings::Settings;
-use super::{base, monitoring, own};
 
 const BASE: &str = "base";
 const FILE: &str = "kustomization.yaml";
@@ -35,32 +34,9 @@ struct Kustomization {
     patches: Vec<Patch>,
 }
 
-/// A ConfigMap that Kustomize generates from a file.
-#[derive(Serialize)]
-pub(super) struct Generated {
-    name: &'static str,
-    files: [&'static str; 1],
-    options: GeneratorOptions,
-}
-
-#[derive(Serialize)]
-#[serde(rename_all = "camelCase")]
-struct GeneratorOptions {
-    disable_name_suffix_hash: bool,
-    labels: BTreeMap<&'static str, &'static str>,
-}
-
 #[derive(Serialize)]
 struct Patch {
     path: &'static str,
-}
-
-impl Generated {
-    /// Without a hash in the name, and with one label.
-    pub(super) fn new(name: &'static str, file: &'static str, label: (&'static str, &'static str)) -> Self {
-        let options = GeneratorOptions { disable_name_suffix_hash: true, labels: BTreeMap::from([label]) };
-        Self { name, files: [file], options }
-    }
 }
 
 impl Kustomization {

@@ -17,6 +17,7 @@ mod go_version;
 mod kustomize;
 mod monitoring;
 mod network;
+mod objects;
 mod one_of;
 mod sample;
 mod settings;
@@ -32,8 +33,8 @@ pub use self::error::Error;
 pub use self::flags::Flags;
 pub use self::one_of::one_of;
 
-use self::document::Document;
 use self::kustomize::File;
+use self::objects::all;
 use self::settings::{NAME, Settings};
 
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -90,49 +91,4 @@ fn documented(flags: &Flags, folder: &Path) -> Result<Vec<File>, Error> {
     secured.tls_secret = Some(monitoring::SCRAPER_SECRET.to_owned());
     files.extend(kustomize::secured_monitoring_folder(&secured));
     Ok(files)
-}
-
-/// All objects of a case, in the order in which they can be applied.
-fn all(settings: &Settings) -> Vec<Document> {
-    let mut documents = own(settings);
-    if settings.case.has_base() {
-        // After the namespace, if there is one.
-        let at = usize::from(documents.first().is_some_and(|first| first.value["kind"] == "Namespace"));
-        documents.splice(at..at, base(&settings.namespace));
-    }
-    if settings.case == Case::Monitoring {
-        documents =
-            vec![monitoring::service_monitor(settings), monitoring::rules(settings), monitoring::dashboard(settings)];
-    }
-    documents
-}
-
-/// The objects that most cases share.
-fn base(namespace: &str) -> Vec<Document> {
-    let mut documents = Vec::from(access::base(namespace));
-    documents.push(network::service(namespace));
-    documents
-}
-
-/// The objects of this case only.
-fn own(settings: &Settings) -> Vec<Document> {
-    match settings.case {
-        Case::GoVersion => return go_version::documents(settings),
-        Case::SampleApp => return sample::documents(settings),
-        // Kustomize generates one of its objects from a file.
-        Case::Monitoring => return Vec::new(),
-        _ => {}
-    }
-    let mut documents = Vec::from_iter(availability::namespace(settings));
-    documents.extend(access::pods(settings));
-    documents.push(configuration::config_map(settings));
-    documents.extend(bindings::config_map(settings));
-    if settings.case.is_secured() {
-        documents.extend([availability::priority_class(), network::policy(settings)]);
-    }
-    if !settings.case.has_one_replica() {
-        documents.push(availability::disruption_budget(settings));
-    }
-    documents.push(controller::workload(settings));
-    documents
 }

@@ -11,7 +11,6 @@ use serde::{Deserialize, Serialize};
 
 use super::builders::{labelled, labels, selector};
 use super::document::Document;
-use super::kustomize::Generated;
 use super::settings::{NAME, Settings};
 
 const DASHBOARD: &str = include_str!("../../../deploy/monitoring/dashboard.json");
@@ -25,6 +24,29 @@ pub(super) const MONITOR_FILE: &str = "service-monitor.yaml";
 const DASHBOARD_LABEL: (&str, &str) = ("grafana_dashboard", "1");
 /// The Secret with Prometheus' client certificate, in the documented case.
 pub(super) const SCRAPER_SECRET: &str = "kubernetes-vault-scraper";
+
+/// A ConfigMap that Kustomize generates from a file.
+#[derive(Serialize)]
+pub(super) struct Generated {
+    name: &'static str,
+    files: [&'static str; 1],
+    options: GeneratorOptions,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct GeneratorOptions {
+    disable_name_suffix_hash: bool,
+    labels: BTreeMap<&'static str, &'static str>,
+}
+
+impl Generated {
+    /// Without a hash in the name, and with one label.
+    pub(super) fn new(name: &'static str, file: &'static str, label: (&'static str, &'static str)) -> Self {
+        let options = GeneratorOptions { disable_name_suffix_hash: true, labels: BTreeMap::from([label]) };
+        Self { name, files: [file], options }
+    }
+}
 
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]

@@ -6,7 +6,6 @@ use std::collections::BTreeMap;
 use super::case::{Case, Image, Mode};
 use super::error::Error;
 use super::flags::Flags;
-use super::go_version;
 use config::{LABEL_ACCEPTED, VaultAddr, WatchNamespace, is_dns_label};
 
 /// The name of the namespace, the service and the Secret.
@@ -15,6 +14,9 @@ pub(super) const NAME: &str = "kubernetes-vault";
 const TEAM_NAMESPACE: &str = "team-a";
 /// The namespace of the sample application, which the quick start serves.
 const SAMPLE_NAMESPACE: &str = "default";
+/// The Go version's manifests name no namespace, so kubectl uses its default.
+const GO_VERSION_NAMESPACE: &str = "default";
+
 /// The namespaces that trial installations serve: those of the sample application.
 const TRIAL_WATCH: &str = "~^(default|sample-.*)$";
 /// The namespaces that production installations serve: an example, to be replaced with --watch-namespace.
@@ -71,7 +73,7 @@ impl Settings {
         let (namespace, watch) = match case {
             Case::OneNamespace => (TEAM_NAMESPACE, Watch::One(TEAM_NAMESPACE.to_owned())),
             Case::SampleApp => (SAMPLE_NAMESPACE, Watch::Matching(TRIAL_WATCH.to_owned())),
-            Case::GoVersion => (go_version::NAMESPACE, Watch::One(go_version::NAMESPACE.to_owned())),
+            Case::GoVersion => (GO_VERSION_NAMESPACE, Watch::One(GO_VERSION_NAMESPACE.to_owned())),
             Case::Production | Case::ExternalCa => (NAME, Watch::Matching(TEAM_WATCH.to_owned())),
             _ => (NAME, Watch::Matching(TRIAL_WATCH.to_owned())),
         };

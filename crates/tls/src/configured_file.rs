@@ -7,7 +7,7 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use secrecy::{ExposeSecret, SecretString};
 use zeroize::Zeroizing;
 
-use super::Error;
+use super::error::Error;
 use crate::pem::{certificates, private_key};
 use util::files;
 

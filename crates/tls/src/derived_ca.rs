@@ -17,9 +17,12 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer};
 use secrecy::{ExposeSecret, SecretString};
 use zeroize::Zeroizing;
 
-use super::Error;
-use super::identity::SERVER_NAME;
+use super::error::Error;
 use super::verify::Scope;
+
+/// The DNS name in derived certificates, which connectors require. It is neither resolved nor sent nor checked: peers
+/// are identified by URI, see `verify`.
+pub(super) const SERVER_NAME: &str = "peer.kubernetes-vault.internal";
 
 /// Includes the version of the derivation. Changing it splits every cluster during its rolling update.
 const LABEL: &[u8] = b"kubernetes-vault peer CA v1";

@@ -21,8 +21,8 @@ use secrecy::SecretString;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio_rustls::{TlsAcceptor, TlsConnector, client, server};
 
-use super::Error;
-use super::derived_ca::DerivedCa;
+use super::derived_ca::{DerivedCa, SERVER_NAME};
+use super::error::Error;
 use super::issued_peer::{self, IssuedPeer};
 use super::peer_connections::{PeerConnections, PeerStream};
 use super::peer_files::{self, PeerFiles};
@@ -31,10 +31,6 @@ use crate::crypto::provider;
 use crate::x509::{self, Validity};
 use domain::format::Format;
 use domain::ids::Timestamp;
-
-/// The DNS name in derived certificates, which connectors require. It is neither resolved nor sent nor checked: peers
-/// are identified by URI, see `verify`.
-pub(super) const SERVER_NAME: &str = "peer.kubernetes-vault.internal";
 
 /// What a connection between replicas is for. Each channel has its own ALPN protocol name, so a connection cannot be
 /// redirected to the other port.

@@ -10,8 +10,8 @@ use secrecy::{ExposeSecret, SecretString};
 use serde::{Deserialize, Serialize};
 use zeroize::{Zeroize, ZeroizeOnDrop, Zeroizing};
 
-use super::Error;
 use super::configured_file;
+use super::error::Error;
 use super::peer_files::Credentials;
 use super::verify::{PeerVerifier, Scope};
 use crate::pem::{append, certificate_blocks, certificates, roots};

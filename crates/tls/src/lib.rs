@@ -12,6 +12,7 @@
 mod configured_file;
 pub mod crypto;
 mod derived_ca;
+mod error;
 mod go_version;
 mod handshake_error;
 mod identity;
@@ -27,6 +28,7 @@ pub mod x509;
 mod tests;
 
 pub use self::configured_file::ConfiguredFile;
+pub use self::error::Error;
 pub use self::go_version::speaks_go_version;
 pub use self::handshake_error::{PeerTlsError, explain};
 pub use self::identity::{Channel, ClusterIdentity};
@@ -35,23 +37,3 @@ pub use self::peer_connections::PeerStream;
 pub use self::peer_files::PeerFiles;
 pub use self::scrapers::{ScraperCas, ServerCertificate, scraper_config, scraper_error_label};
 pub use self::verify::Scope;
-
-/// Never holds a secret, nor any content of a file.
-#[derive(Debug, thiserror::Error)]
-pub enum Error {
-    #[error("cannot read {key} ({})", path.display())]
-    Read {
-        key: &'static str,
-        path: std::path::PathBuf,
-        #[source]
-        source: std::io::Error,
-    },
-    #[error("{key} ({}) cannot be used: {why}", path.display())]
-    Unusable { key: &'static str, path: std::path::PathBuf, why: String },
-    #[error("the data from Vault's PKI cannot be used: {why}")]
-    Issued { why: String },
-    #[error("cannot make this replica's peer certificate ({what})")]
-    Make { what: &'static str },
-    #[error("cannot set up TLS")]
-    Setup(#[source] rustls::Error),
-}

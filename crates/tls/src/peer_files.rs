@@ -6,8 +6,8 @@ use std::time::Duration;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, UnixTime};
 use rustls::{CertificateError, RootCertStore};
 
-use super::Error;
 use super::configured_file::ConfiguredFile;
+use super::error::Error;
 use super::verify::{PeerVerifier, Scope};
 use crate::x509::refused_key;
 use domain::ids::Timestamp;

@@ -10,8 +10,8 @@ use rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
 use rustls::{RootCertStore, ServerConfig};
 use secrecy::SecretString;
 
-use super::Error;
 use super::configured_file::{self, ConfiguredFile};
+use super::error::Error;
 use crate::crypto::provider;
 use crate::pem::{certificates, roots};
 use crate::x509::{self, Validity};

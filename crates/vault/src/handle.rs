@@ -3,32 +3,17 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use http::HeaderValue;
 use secrecy::SecretString;
-use tokio::sync::{Semaphore, watch};
+use tokio::sync::watch;
 
-use super::expiring_cache::ExpiringCache;
-use super::session::{Session, State};
+use super::session::State;
+use super::shared::Shared;
 use super::{revoke, wrap};
 use delivery::ports::{Revocation, SecretIdRequest, SecretIssuer, VaultAddress, WrappedSecretId};
 use domain::delivery::VaultError;
 use domain::ids::RoleName;
 use domain::ledger::Accessors;
 use domain::problem::Problem;
-
-pub(super) struct Shared {
-    pub(super) session: Arc<Session>,
-    pub(super) mount: String,
-    pub(super) namespace: Option<String>,
-    pub(super) wrapping_ttl: HeaderValue,
-    pub(super) pod_metadata: bool,
-    /// The accessors of `secret_id`s that are so new that a standby may not know them yet.
-    pub(super) recent_secret_ids: ExpiringCache<Arc<str>, ()>,
-    pub(super) without_metadata: ExpiringCache<RoleName, ()>,
-    /// Whether the policy allows destroying a role's `secret_id`s.
-    pub(super) may_destroy: ExpiringCache<RoleName, bool>,
-    pub(super) revocation_slots: Semaphore,
-}
 
 #[derive(Clone)]
 pub struct Handle {

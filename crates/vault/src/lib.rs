@@ -25,6 +25,7 @@ mod response;
 mod revoke;
 mod service;
 mod session;
+mod shared;
 mod tls;
 mod token;
 mod token_checks;

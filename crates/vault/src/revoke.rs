@@ -7,8 +7,8 @@ use secrecy::{ExposeSecret, SecretString};
 
 use super::capabilities::{Destroy, capabilities, destroy_path, grants};
 use super::client::Client;
-use super::handle::Shared;
 use super::request::{ApiPath, Empty, Request};
+use super::shared::Shared;
 use super::token::Token;
 use delivery::ports::Revocation;
 use domain::backoff::Backoff;

@@ -9,11 +9,11 @@ use serde::Serialize;
 
 use super::capabilities::{capabilities, grants, mount_advice, secret_id_path};
 use super::client::Client;
-use super::handle::Shared;
 use super::http_status::classify;
 use super::request::{ApiPath, Request};
 use super::response::{Response, WrapInfo, WrapResponse};
 use super::revoke;
+use super::shared::Shared;
 use super::token::Token;
 use delivery::ports::{SecretIdRequest, WrappedSecretId};
 use domain::delivery::VaultError;

@@ -139,8 +139,8 @@ sandboxed_test!(push_for_another_pod_is_refused, async {
         assert!(!reply.body.contains(UID), "who may not read pods learns the UID: {reply:?}");
     }
     assert!(vault.seen().is_empty());
-    let ours = format!(r#","podName":"web-1","podNamespace":"shop","podUID":"{UID}""#);
-    assert_eq!(post(push_body(&vault.address(), &ours)).await.status, 200);
+    let own_pod = format!(r#","podName":"web-1","podNamespace":"shop","podUID":"{UID}""#);
+    assert_eq!(post(push_body(&vault.address(), &own_pod)).await.status, 200);
     assert_eq!(init.end().await.code, Some(0));
 });
 
@@ -156,8 +156,8 @@ sandboxed_test!(pod_uid_is_read_from_the_mounts, async {
     let init = Init::listening(&[("CREDENTIALS_PATH", point.path().to_str().unwrap())]).await;
     let other = format!(r#","podUID":"{}""#, UID.replace("0b1c", "ffff"));
     assert_eq!(post(push_body(&vault.address(), &other)).await.status, 421);
-    let ours = format!(r#","podName":"any","podUID":"{UID}""#);
-    assert_eq!(post(push_body(&vault.address(), &ours)).await.status, 200);
+    let own_pod = format!(r#","podName":"any","podUID":"{UID}""#);
+    assert_eq!(post(push_body(&vault.address(), &own_pod)).await.status, 200);
     assert_eq!(init.end().await.code, Some(0));
     assert!(volume.join("vault-token").exists());
 });

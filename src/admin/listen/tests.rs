@@ -38,8 +38,8 @@ async fn unfinished_handshakes_time_out() {
 // A scraper whose CA was removed must authenticate again.
 #[tokio::test(start_paused = true)]
 async fn busy_connections_have_a_maximum_lifetime() {
-    let (ours, pipe) = duplex(PIPE_BYTES);
-    let ((mut answers, mut asks), mut nowhere) = (split(ours), sink());
+    let (client_end, pipe) = duplex(PIPE_BYTES);
+    let ((mut answers, mut asks), mut nowhere) = (split(client_end), sink());
     let asking = async {
         while asks.write_all(REQUEST).await.is_ok() {
             sleep(Duration::from_secs(1)).await;
@@ -51,8 +51,8 @@ async fn busy_connections_have_a_maximum_lifetime() {
 
 #[tokio::test(start_paused = true)]
 async fn slow_readers_are_disconnected() {
-    let (mut ours, pipe) = duplex(PIPE_BYTES);
-    ours.write_all(REQUEST).await.unwrap();
+    let (mut client_end, pipe) = duplex(PIPE_BYTES);
+    client_end.write_all(REQUEST).await.unwrap();
     let lasted = served_for(pipe, Options::default()).await;
     assert!((CONNECTION_TIMEOUT..CONNECTION_TIMEOUT + 2 * LAST_ANSWER_TIMEOUT).contains(&lasted), "{lasted:?}");
 }

@@ -12,8 +12,7 @@ use tokio::net::lookup_host;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
-use super::NO_ADDRESS;
-use crate::app::node::{LOG_INTERVAL, PORT, RETRY_INTERVAL};
+use super::{LOG_INTERVAL, NO_ADDRESS, PORT, RETRY_INTERVAL};
 use cluster::raft::ports::Directory;
 use config::PeerAddr;
 use domain::ids::PodUid;
@@ -48,8 +47,8 @@ impl StaticPeers {
         let mut asked: u32 = 0;
         loop {
             let (listed, unknown) = self.resolve().await;
-            let is_ours = |address: IpAddr| UdpSocket::bind((address, 0)).is_ok();
-            if let Some(me) = own(listed, unknown.is_empty(), is_ours)? {
+            let is_local = |address: IpAddr| UdpSocket::bind((address, 0)).is_ok();
+            if let Some(me) = own(listed, unknown.is_empty(), is_local)? {
                 return Ok((me.uid, me.address));
             }
             if asked.is_multiple_of(LOG_INTERVAL) {
@@ -90,8 +89,8 @@ fn listed(peer: &PeerAddr, address: IpAddr) -> Listed {
 
 /// The peer with an address of this machine; of several replicas on one machine, the first whose port is free. `None`
 /// if that is unknown until `all` are resolved.
-fn own(listed: Vec<Listed>, all: bool, is_ours: impl Fn(IpAddr) -> bool) -> Result<Option<Listed>, String> {
-    let (mut mine, others): (Vec<_>, Vec<_>) = listed.into_iter().partition(|peer| is_ours(peer.address));
+fn own(listed: Vec<Listed>, all: bool, is_local: impl Fn(IpAddr) -> bool) -> Result<Option<Listed>, String> {
+    let (mut mine, others): (Vec<_>, Vec<_>) = listed.into_iter().partition(|peer| is_local(peer.address));
     if mine.len() > 1 {
         mine.retain(|peer| std::net::TcpListener::bind((peer.address, PORT)).is_ok());
     }
@@ -180,12 +179,12 @@ mod tests {
 
     #[tokio::test]
     async fn loopback_address_of_a_peer_is_rejected() {
-        let is_ours = |address: IpAddr| address == Ipv4Addr::new(127, 0, 1, 1);
+        let is_local = |address: IpAddr| address == Ipv4Addr::new(127, 0, 1, 1);
         let (listed, _) = resolved(["127.0.1.1", "10.0.0.2"]).await;
-        let why = own(listed.clone(), true, is_ours).unwrap_err();
+        let why = own(listed.clone(), true, is_local).unwrap_err();
         assert!(why.contains("/etc/hosts") && why.contains("IP address"), "{why}");
-        assert_eq!(own(listed[..1].to_vec(), false, is_ours), Ok(None), "the others may be elsewhere");
+        assert_eq!(own(listed[..1].to_vec(), false, is_local), Ok(None), "the others may be elsewhere");
         let (listed, _) = resolved(["127.0.1.1", "127.0.1.2"]).await;
-        assert!(own(listed, true, is_ours).unwrap().is_some(), "all replicas are on one machine");
+        assert!(own(listed, true, is_local).unwrap().is_some(), "all replicas are on one machine");
     }
 }

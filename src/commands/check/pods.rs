@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use tokio::time::timeout;
 
-use super::LIST_LIMIT;
 use config::Config;
 use domain::binding::Rules;
 use domain::findings::{Finding, Group, Level};
@@ -15,6 +14,9 @@ use kubernetes::client::Client;
 use kubernetes::peers::PeerDirectory;
 use kubernetes::unserved::{Unserved, unserved};
 use kubernetes::watch::Feed;
+
+/// Listing the pods of a large cluster takes seconds.
+pub(super) const LIST_LIMIT: Duration = Duration::from_secs(30);
 
 /// The API server forgets the rest of a list after about five minutes.
 const LIST_ALL_LIMIT: Duration = Duration::from_secs(4 * 60);
@@ -30,7 +32,7 @@ pub(super) async fn service(kube: &Client, config: &Config) -> Option<Finding> {
         return None;
     }
     let (namespace, name) = (&config.kubernetes.service_namespace, &config.kubernetes.service);
-    let (directory, _) = PeerDirectory::new(kube.clone(), namespace, name);
+    let directory = PeerDirectory::new(kube.clone(), namespace, name);
     let what = match directory.count().await {
         Ok(0) => format!("the selector of the service {namespace}/{name} matches no pod"),
         Ok(count) => {

@@ -4,11 +4,18 @@
 
 use serde::Serialize;
 
-use super::Checked;
 use config::{ConfigError, Diagnostic};
 use domain::findings::{Finding, Group, Level, worst};
 use domain::unbound_pods::UnboundPod;
 use util::print::{Color, Paint, View, pretty, wrap};
+
+#[derive(Default)]
+pub(in crate::commands) struct Checked {
+    pub(in crate::commands) findings: Vec<Finding>,
+    pub(in crate::commands) configured: bool,
+    /// `None` unless they were asked for and could be listed.
+    pub(in crate::commands) unbound_pods: Option<Vec<UnboundPod>>,
+}
 
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]

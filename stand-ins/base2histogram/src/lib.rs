@@ -2,7 +2,7 @@
 //!
 //! openraft counts into such histograms how large its batches are, and we never read them. The original builds tables
 //! for all of its sixteen resolutions at the first use, 25 MiB that stay resident, where openraft uses one of a kilobyte.
-//! Ours has the interface that openraft wants, and no more: whatever else a newer openraft asks for fails to compile.
+//! This one has only the interface that openraft uses, so a newer openraft that needs more fails to compile.
 //! It goes away when upstream builds only the table that is used (`LOG_SCALES` in its `log_scale.rs`).
 
 use std::fmt;

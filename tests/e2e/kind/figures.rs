@@ -19,7 +19,7 @@ const PODS: usize = 15;
 const SLACK: f64 = 3.0;
 /// From a pod's creation to its application's start; most of it is the kubelet and the scheduler.
 const POD_START_MS: f64 = 3_500.0;
-/// From the init container's start to its end. All of it is ours, since kubelets report a start at once from Kubernetes
+/// From the init container's start to its end. All of it counts, since kubelets report a start at once from Kubernetes
 /// 1.36 on.
 const INIT_MS: f64 = 100.0;
 /// Older kubelets check their containers once a second, so the controller learns of a start up to a second later.

@@ -34,9 +34,9 @@ async fn quick_start(cluster: Arc<Cluster>) -> Result<()> {
     let pki = VaultPki::mount(&cluster.vault, "quick-start-pki".to_owned()).await?;
     pki.role(&cluster.vault, "kubernetes-vault").await?;
     let mut config = CONFIG_MAP.to_owned();
-    for (theirs, ours) in USER_VALUES.into_iter().zip([&cluster.vault.for_pods, &pki.mount]) {
-        ensure!(config.contains(theirs), "deploy/reference names no {theirs}");
-        config = config.replace(theirs, ours);
+    for (placeholder, value) in USER_VALUES.into_iter().zip([&cluster.vault.for_pods, &pki.mount]) {
+        ensure!(config.contains(placeholder), "deploy/reference names no {placeholder}");
+        config = config.replace(placeholder, value);
     }
     let plan = Plan {
         replicas: Some([documents(RBAC)?, documents(SERVICE)?, documents(&config)?, documents(DEPLOYMENT)?].concat()),

@@ -152,23 +152,23 @@ impl Sim {
 
     /// All replicas have the same committed log, and the ledger that follows from it.
     fn compare(&mut self, logs: &BTreeMap<u8, Log>, leader: u8, committed: u64) {
-        let ours = &logs[&leader];
+        let leader_log = &logs[&leader];
         let cluster = self.cluster_of(leader);
         let together: Vec<u8> = logs.keys().copied().filter(|n| self.cluster_of(*n) == cluster).collect();
         for (n, log) in logs.iter().filter(|(n, _)| together.contains(n)) {
-            let differs = ours
-                .iter()
-                .filter(|(index, bytes)| **index <= committed && log.get(index).is_some_and(|theirs| theirs != *bytes));
+            let differs = leader_log.iter().filter(|(index, bytes)| {
+                **index <= committed && log.get(index).is_some_and(|other_bytes| other_bytes != *bytes)
+            });
             let differing: BTreeSet<u64> = differs.map(|(index, _)| *index).collect();
             if let Some(first) = differing.first() {
                 self.problems.push(format!("entry {first} differs between controllers {leader} and {n}"));
             }
         }
         // The log of a restored cluster begins with a snapshot, which is not read here.
-        if ours.keys().next().is_none_or(|first| *first > 1) {
+        if leader_log.keys().next().is_none_or(|first| *first > 1) {
             return;
         }
-        let log: Vec<LogEntry> = ours.range(..=committed).filter_map(|(_, bytes)| decode(bytes)).collect();
+        let log: Vec<LogEntry> = leader_log.range(..=committed).filter_map(|(_, bytes)| decode(bytes)).collect();
         let upgrade = log.iter().position(|logged| matches!(logged.command, Command::Upgrade(_)));
         if upgrade.is_some_and(|at| at > 0 && at + 1 < log.len()) {
             self.env.lock().cover("upgrade between deliveries");

@@ -32,14 +32,16 @@ use futures::{StreamExt as _, pin_mut};
 use k8s_openapi::api::core::v1::Pod;
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 use kube::runtime::{WatchStreamExt as _, watcher};
-use kube::{Api, Client, ResourceExt as _};
+use kube::{Api, ResourceExt as _};
 use rustix::process::Signal;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::AbortHandle;
 
-use context::{ContainerEntry, Context, Entry};
+pub(crate) use container::CONTAINER_ARG;
+pub(crate) use context::AgentOptions;
+use context::{Command, ContainerEntry, Context, Entry};
 pub use images::{Image, Images};
-use pod::{Command, PodTask};
+use pod::PodTask;
 pub(crate) use root::become_container;
 
 use crate::disk::Disk;
@@ -51,19 +53,6 @@ pub const KUBELET_RESTART_BASE: Duration = Duration::from_secs(10);
 pub(crate) const KUBELET_VOLUME_REFRESH: Duration = Duration::from_secs(60);
 /// The queue length; a case sends one command at a time.
 const COMMANDS: usize = 4;
-
-pub(crate) struct AgentOptions {
-    pub(crate) client: Client,
-    pub(crate) node: String,
-    pub(crate) node_ip: Ipv4Addr,
-    pub(crate) images: Images,
-    pub(crate) directory: PathBuf,
-    pub(crate) api_server: (Ipv4Addr, u16),
-    pub(crate) restart_base: Duration,
-    pub(crate) ipv6: bool,
-    pub(crate) volume_refresh: Duration,
-    pub(crate) names: Vec<(String, String)>,
-}
 
 pub struct NodeAgent {
     context: Arc<Context>,

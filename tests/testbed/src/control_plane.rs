@@ -6,6 +6,8 @@ mod audit;
 mod flags;
 
 pub use audit::Request;
+pub(crate) use flags::API_PORT;
+pub use flags::ControlPlaneOptions;
 
 use std::fs;
 use std::net::Ipv4Addr;
@@ -30,16 +32,6 @@ const ADMINISTRATORS: &str = "system:masters";
 const START_LIMIT: Duration = Duration::from_secs(120);
 /// The time for a server to stop before it is killed.
 const STOP_GRACE: Duration = Duration::from_secs(5);
-pub(crate) const API_PORT: u16 = 6443;
-
-#[derive(Clone, Debug, Default)]
-pub struct ControlPlaneOptions {
-    /// Writes the metadata of each request to [`ControlPlane::audit_log`].
-    pub audit: bool,
-    /// Additional flags for the API server.
-    pub api_server_flags: Vec<String>,
-}
-
 pub struct ControlPlane {
     servers: Servers,
     options: ControlPlaneOptions,

@@ -23,24 +23,17 @@ use anyhow::{Context as _, Result, bail};
 use rustix::io::{FdFlags, fcntl_setfd};
 use tokio::signal::unix::{SignalKind, signal};
 
+pub use self::init::ROOT;
+use self::init::{EXIT_SIGNAL_BASE, INSIDE_ENV};
 use crate::agent;
 use crate::servers::{self, Servers};
 
 /// The first argument of the namespace's init.
 pub(crate) const INIT_ARG: &str = "__testbed-init";
-/// The first argument of a process that becomes a container.
-pub(crate) const CONTAINER_ARG: &str = "__testbed-container";
-/// Set for all processes in the sandbox, to the host's process id of the init.
-pub(crate) const INSIDE_ENV: &str = "KV_TESTBED_INSIDE";
 /// The paths of the servers, because nothing can be downloaded in the sandbox.
 const SERVERS_ENV: &str = "KV_TESTBED_SERVERS";
-/// The directory of all testbed files, on a tmpfs in the mount namespace.
-pub const ROOT: &str = "/run/testbed";
 /// The exit code if the sandbox fails, different from those of the program (as in `env`).
 const EXIT_SANDBOX: i32 = 125;
-/// As in a shell, a process killed by a signal has this exit code plus the signal.
-const EXIT_SIGNAL_BASE: i32 = 128;
-
 /// Makes sure that the program runs in the private network.
 ///
 /// Call this first in `main`, before any thread starts. Outside of the sandbox it gets the servers if needed, runs
@@ -48,7 +41,7 @@ const EXIT_SIGNAL_BASE: i32 = 128;
 /// the hidden commands that start containers.
 pub fn enter() {
     let first = env::args_os().nth(1).unwrap_or_default();
-    if first == CONTAINER_ARG {
+    if first == agent::CONTAINER_ARG {
         agent::become_container();
     }
     if first == INIT_ARG {

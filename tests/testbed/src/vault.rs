@@ -6,6 +6,7 @@
 mod api;
 mod setup;
 
+pub use api::ROOT_TOKEN;
 pub use setup::{ControllerPolicy, KV_MOUNT, TokenRole, controller_rules};
 
 use std::fs;
@@ -31,8 +32,6 @@ pub(crate) const VAULT_PORT: u16 = 8200;
 const STRICT_PORT: u16 = 8210;
 /// The port for http, with TLS.
 const PLAIN_PORT: u16 = 8220;
-/// The root token of all testbeds. Vault is only reachable in the private network.
-pub const ROOT_TOKEN: &str = "testbed-root-token";
 /// A start takes about a second, but longer while the control plane starts.
 const START_LIMIT: Duration = Duration::from_secs(60);
 /// The time to stop before the process is killed.

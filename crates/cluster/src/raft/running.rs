@@ -16,15 +16,15 @@ use tokio::sync::Notify;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
+use super::applied::SharedLedger;
 use super::heartbeats::Acknowledged;
 use super::log_store::LogStore;
 use super::proposals::{self, Proposals};
 use super::rpc::client::Links;
 use super::rpc::message::{MemberRequest, MemberResponse};
-use super::settings::{Timings, config};
+use super::settings::{CAUGHT_UP, Timings, config};
 use super::snapshot::SnapshotStore;
-use super::state_machine::{Machine, SharedLedger};
-use super::status::CAUGHT_UP;
+use super::state_machine::Machine;
 use super::types::{LogId, RaftMetrics, Runtime, StoredMembership, TypeConfig, term_of};
 use crate::store::{Batch, Family, Store, StoreError};
 use domain::format::Format;

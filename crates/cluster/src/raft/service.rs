@@ -4,6 +4,7 @@
 //! node can join it yet.
 
 mod forming;
+mod status;
 
 use std::net::SocketAddr;
 use std::sync::Arc;

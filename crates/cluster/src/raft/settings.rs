@@ -23,6 +23,9 @@ const MAX_PAYLOAD: u64 = 512;
 /// Sending a snapshot of a full ledger takes seconds on a slow link. The peer can do nothing else meanwhile.
 pub(super) const SNAPSHOT_LIMIT: Duration = Duration::from_secs(60);
 
+/// A member that is behind by fewer entries has caught up. A burst puts the leader that far ahead.
+pub(super) const CAUGHT_UP: u64 = 1_024;
+
 /// Raft's timing. `election_max` is also the leader's lease.
 #[derive(Clone, Copy, Debug)]
 pub struct Timings {

@@ -10,7 +10,7 @@ use openraft::storage::RaftSnapshotBuilder;
 use serde::{Deserialize, Serialize};
 use tokio::sync::Mutex;
 
-use super::state_machine::Applied;
+use super::applied::Applied;
 use super::types::{Snapshot, SnapshotMeta, TypeConfig};
 use crate::store::{Batch, Family, Store, codec, keys, marker};
 use domain::format::Format;

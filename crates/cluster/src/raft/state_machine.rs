@@ -4,56 +4,16 @@
 //! only on the log, so all replicas have the same ledger.
 
 use std::io;
-use std::sync::Arc;
 
 use futures::{Stream, TryStreamExt};
 use openraft::storage::{EntryResponder, RaftStateMachine};
 use openraft::{EntryPayload, OptionalSend};
-use parking_lot::RwLock;
 
+use super::applied::{Applied, SharedLedger};
 use super::snapshot::{self, Builder, SnapshotStore};
 use super::types::{LogId, Snapshot, SnapshotMeta, StoredMembership, TypeConfig, term_of};
 use crate::store::Store;
-use domain::ledger::{Ledger, Reply};
-
-/// The ledger and the last entry that was applied to it.
-#[derive(Clone, Debug, Default)]
-pub(super) struct Applied {
-    pub(super) log_id: Option<LogId>,
-    pub(super) membership: StoredMembership,
-    pub(super) ledger: Ledger,
-}
-
-/// The applied ledger, shared with its readers. Only [`Machine`] writes to it.
-#[derive(Clone, Default)]
-pub(super) struct SharedLedger(Arc<RwLock<Applied>>);
-
-impl SharedLedger {
-    /// `read` must be short: it blocks the application of entries.
-    pub(super) fn read<R>(&self, read: impl FnOnce(&Applied) -> R) -> R {
-        read(&self.0.read())
-    }
-
-    fn write<R>(&self, write: impl FnOnce(&mut Applied) -> R) -> R {
-        write(&mut self.0.write())
-    }
-}
-
-impl Applied {
-    /// Checks that no entry is missing before `next`. Without it, this replica's ledger would differ from the others'.
-    pub(super) fn check_next(&self, next: &LogId) -> io::Result<()> {
-        let expected = self.log_id.map_or(0, |last| last.index() + 1);
-        if next.index() == expected && self.log_id.is_none_or(|last| last < *next) {
-            return Ok(());
-        }
-        let last = self.log_id.map_or_else(|| "none".to_owned(), |last| last.to_string());
-        let why = format!(
-            "log entry {next} does not follow the last applied one ({last}): an entry is missing; empty raftDir, and this \
-             replica joins as a new member"
-        );
-        Err(io::Error::new(io::ErrorKind::InvalidData, why))
-    }
-}
+use domain::ledger::Reply;
 
 /// A snapshot writes the whole ledger. It is made once the log has grown by one entry for this many entries in the
 /// ledger. So snapshots write only a few times as much as the log, whatever the ledger's size. With a full ledger
@@ -76,7 +36,7 @@ impl Machine {
             None => Applied::default(),
         };
         let snapshot = index(applied.log_id.as_ref());
-        let shared = SharedLedger(Arc::new(RwLock::new(applied)));
+        let shared = SharedLedger::new(applied);
         Ok((Self { shared: shared.clone(), snapshots, snapshot }, shared))
     }
 }

@@ -1,22 +1,15 @@
 //! The status of a node for the `status` command, readiness and metrics.
 
-use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::time::Duration;
 
 use openraft::ServerState;
 
-use super::rpc::server::Counts;
 use super::running::{Running, acknowledged};
-use super::service::Handle;
+use super::settings::CAUGHT_UP;
 use super::types::LogId;
 use domain::format::Format;
 use domain::ids::{ClusterId, Epoch, NodeId, Term};
-use domain::ledger::Ledger;
 use domain::membership::Member;
-
-/// A member that is behind by fewer entries has caught up. A burst puts the leader that far ahead.
-pub(super) const CAUGHT_UP: u64 = 1_024;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Role {
@@ -83,59 +76,8 @@ impl NodeStatus {
     }
 }
 
-impl Handle {
-    /// `None` if this node is in no cluster.
-    pub fn status(&self) -> Option<NodeStatus> {
-        self.ledger.running().map(|running| running.status())
-    }
-
-    /// A copy of the ledger, which is cheap.
-    pub fn ledger_now(&self) -> Option<Ledger> {
-        self.ledger.running().map(|running| running.ledger.read(|applied| applied.ledger.clone()))
-    }
-
-    /// Why this node is in no cluster yet.
-    pub fn forming(&self) -> Vec<String> {
-        self.forming_status().reasons
-    }
-
-    /// Whether this node is a voter or has caught up.
-    ///
-    /// Two other nodes report ready after a while, so that a rollout continues: one that cannot join only because its
-    /// secret is new, and one that waits for another voter. A StatefulSet may start that voter only once this node is
-    /// ready.
-    pub fn ready(&self) -> Result<(), String> {
-        let Some(seen) = self.status() else {
-            let progress = self.forming_status();
-            if progress.ready_anyway {
-                return Ok(());
-            }
-            return Err(format!("this replica is in no cluster yet: {}", progress.reasons.join("; ")));
-        };
-        if self.ledger.running().is_some_and(|running| running.is_waiting_for_voter()) {
-            return Ok(());
-        }
-        seen.ready()
-    }
-
-    /// The number of refused connections and frames on the peers' ports, by cause.
-    pub fn refused(&self) -> [(&'static str, u64); 6] {
-        self.responder.counts.by_cause()
-    }
-
-    /// The number of refused handshakes of each replica with another secret or other certificates.
-    pub fn other_secrets(&self) -> BTreeMap<String, u64> {
-        self.responder.counts.other_secrets_by_peer()
-    }
-
-    /// The counters of refused connections and frames, which gossip shares.
-    pub fn counts(&self) -> Arc<Counts> {
-        self.responder.counts.clone()
-    }
-}
-
 impl Running {
-    fn status(&self) -> NodeStatus {
+    pub(super) fn status(&self) -> NodeStatus {
         let metrics = self.metrics();
         let index = |log_id: &Option<LogId>| log_id.as_ref().map(LogId::index);
         let configuration = self.configuration();

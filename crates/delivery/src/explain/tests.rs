@@ -6,6 +6,7 @@ use crate::ports::PodEvent;
 use crate::tests::env::{Receiver, TestEnv, status};
 use domain::announcement::Announcement;
 use domain::delivery::VaultError;
+use domain::explain::{AddressTaken, Stage as Seen};
 
 fn leader(env: &TestEnv) -> Queries {
     let queries = Queries::default();

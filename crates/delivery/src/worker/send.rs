@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 
-use super::Job;
 use crate::context::{Context, permit};
+use crate::job::Job;
 use crate::ports::{DialError, PodConnection, PushRequest};
 use domain::call::is_call;
 use domain::delivery::{Answer, Meaning, may_still_be_sent};

@@ -1,3 +1,4 @@
+mod printed_facts;
 mod running_pods;
 
 use super::*;
@@ -420,41 +421,6 @@ fn a_pod_unknown_to_the_leader_is_explained() {
     let unseen = with(|case| (case.work, case.watch) = (None, Some("the API server answered 403: no".to_owned())));
     says(&unseen, &["has not seen it running", "403"]);
     assert_eq!(unseen.delivery_status(), DeliveryStatus::Stuck);
-}
-
-#[test]
-fn facts_contain_no_accessors() {
-    let mut case = case();
-    let (key, mut known) = entry(AttemptState::Issued, false);
-    known.attempts[0].accessors =
-        Some(crate::ledger::Accessors { wrapping: "accessor-canary".into(), secret_id: None });
-    case.ledger = vec![(key, known)];
-    let announced = facts(&case.facts(), Timestamp(10_000));
-    let text = |name: &str| announced.iter().find(|fact| fact.name == name).map(|fact| fact.text.as_str());
-    assert_eq!(text("pod"), Some("uid uid-1, Pending, node node-1, address 10.0.0.7"));
-    assert_eq!(text("annotations"), Some("AppRole \"web\", init container \"install\""));
-    assert_eq!(text("initContainer"), Some("running for 9 s, containerd://a"));
-    assert_eq!(text("ledger"), Some("install containerd://a: open; attempt 0a issued in term 7"));
-    assert_eq!(text("replica"), Some("leads"));
-    assert_eq!(text("work"), Some("waits for its next attempt, seen running for 9 s, its turn comes in 2 s"));
-    assert_eq!((text("vault"), text("watch")), (Some("usable"), None));
-    assert!(!format!("{announced:?}").contains("accessor-canary"));
-}
-
-#[test]
-fn many_starts_and_attempts_are_shortened() {
-    let mut case = case();
-    let many = |n: u32| {
-        let (mut key, mut one) = entry(AttemptState::Over(Verdict::Refused), true);
-        key.generation = n;
-        one.attempts = vec![one.attempts[0].clone(); 64];
-        (key, one)
-    };
-    case.ledger = (0..40).map(many).collect();
-    let announced = facts(&case.facts(), Timestamp(10_000));
-    let ledger: Vec<&Fact> = announced.iter().filter(|fact| fact.name == "ledger").collect();
-    assert_eq!(ledger.len(), 5);
-    assert!(ledger[0].text.contains("59 earlier attempts") && ledger[0].text.len() < 500, "{}", ledger[0].text);
 }
 
 #[test]

@@ -2,11 +2,9 @@
 
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
-
+use super::rules::LedgerRules;
 use super::{Claim, Command, Issued, Ledger};
-use crate::format::Format;
-use crate::ids::{Term, Timestamp};
+use crate::ids::Term;
 
 /// How long a settled entry stays: longer than any pod status or watch event lags behind.
 pub const TOMBSTONE_AGE: Duration = Duration::from_secs(600);
@@ -17,27 +15,6 @@ const NEW_LEADER_GRACE: Duration = Duration::from_secs(60);
 
 /// Tombstones from the future that one command dates back. All at once would delay heartbeats.
 const MAX_REDATED: usize = 16;
-
-/// The rules that all replicas apply. Never change released ones: add a format.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub enum LedgerRules {
-    /// Time is the latest in any command. After a clock that was ahead, tombstones stay until the ledger is full.
-    #[default]
-    V1,
-    /// Time is the clock of the current leader, also if that goes backwards.
-    V2 {
-        /// The term of the last claim, and the earliest time in that term.
-        leader: Option<(Term, Timestamp)>,
-    },
-}
-
-impl LedgerRules {
-    pub(super) fn upgrade(&mut self, format: Format) {
-        if *self == Self::V1 && format == Format::V2 {
-            *self = Self::V2 { leader: None };
-        }
-    }
-}
 
 impl Ledger {
     /// Takes the time from `command`, which was committed in `term`, and removes expired tombstones.

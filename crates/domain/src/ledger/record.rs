@@ -6,9 +6,17 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::{MAX_ATTEMPTS, MAX_ENTRIES};
 use crate::format::Format;
 use crate::ids::{AttemptId, BootId, InstanceKey, PodRef, RoleName, Term, Timestamp};
+
+/// Settled entries count too. A full ledger takes 20 MiB as a snapshot (about 300 bytes per entry) and 48 MiB in
+/// memory. When it is full, a new claim removes the oldest settled entry. If there is none, the ledger refuses the
+/// claim.
+pub const MAX_ENTRIES: usize = 65_536;
+
+/// Attempts per instance. An init container that never answers a push sees about ten in its default TIMEOUT of 5
+/// minutes.
+pub const MAX_ATTEMPTS: usize = 64;
 
 /// Never change a variant after a release: add one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -5,15 +5,26 @@
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
+use std::sync::Arc;
 
 use k8s_openapi::api::core::v1::{Endpoints, ObjectReference};
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 
-use super::Peer;
 use domain::ids::PodUid;
 
 /// Set by Kubernetes on truncated Endpoints.
 const OVER_CAPACITY: &str = "endpoints.kubernetes.io/over-capacity";
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Peer {
+    /// A pod that is created again with the same name is another peer.
+    pub uid: PodUid,
+    pub pod: Arc<str>,
+    /// Sorted, without duplicates.
+    pub addresses: Vec<IpAddr>,
+    /// Always false if read from Endpoints.
+    pub terminating: bool,
+}
 
 #[derive(Default)]
 struct PeerCollector(BTreeMap<String, Peer>);

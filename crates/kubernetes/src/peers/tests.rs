@@ -1,11 +1,14 @@
 //! Peer discovery against a scripted API server, with paused time.
 
+use std::net::IpAddr;
+
 use serde_json::{Value, json};
 
 use tokio_util::sync::CancellationToken;
 
 use super::super::fake_api::{Answer, FakeApi, StreamEnd, bookmark, line, status};
 use super::*;
+use domain::ids::PodUid;
 use domain::peers::PodState;
 
 fn endpoint(name: &str, address: &str, conditions: &Value) -> Value {
@@ -50,7 +53,7 @@ fn pod(name: &str, status: &Value) -> Value {
 }
 
 fn directory(api: &Arc<FakeApi>) -> PeerDirectory {
-    PeerDirectory::new(api.client(), "kv", "kv").0
+    PeerDirectory::new(api.client(), "kv", "kv")
 }
 
 fn names(peers: &[Peer]) -> Vec<&str> {
@@ -207,7 +210,8 @@ async fn each_change_of_the_slices_is_reported() {
     let list = || slices(std::slice::from_ref(&first));
     let script = [list(), Answer::Lines(lines, StreamEnd::CloseAfter(Duration::from_secs(290))), list()];
     let api = FakeApi::new(script, Answer::Lines(Vec::new(), StreamEnd::Hang));
-    let (directory, watcher) = PeerDirectory::new(api.client(), "kv", "kv");
+    let directory = PeerDirectory::new(api.client(), "kv", "kv");
+    let watcher = PeerWatcher::new(directory.clone());
     let mut changed = directory.changed();
     tokio::spawn(watcher.run(CancellationToken::new()));
     assert!(changes(&mut changed, SHORTLY).await);
@@ -225,7 +229,8 @@ async fn each_change_of_the_slices_is_reported() {
 async fn urgent_endpoints_are_polled_faster() {
     let script = [forbidden("endpointslices"), endpoints(&["a"], &[]), forbidden("endpointslices")];
     let api = FakeApi::new(script, endpoints(&["a"], &[]));
-    let (directory, watcher) = PeerDirectory::new(api.client(), "kv", "kv");
+    let directory = PeerDirectory::new(api.client(), "kv", "kv");
+    let watcher = PeerWatcher::new(directory.clone());
     let mut changed = directory.changed();
     let polls = || api.requests().len() - 2;
     tokio::spawn(watcher.run(CancellationToken::new()));
@@ -245,7 +250,7 @@ async fn urgent_endpoints_are_polled_faster() {
 async fn a_failing_api_server_causes_no_busy_loop() {
     for answer in [Answer::Json(500, status(500, "InternalError", "etcd")), slices(&[]), Answer::Never] {
         let api = FakeApi::new([], answer);
-        let (_, watcher) = PeerDirectory::new(api.client(), "kv", "kv");
+        let watcher = PeerWatcher::new(PeerDirectory::new(api.client(), "kv", "kv"));
         tokio::spawn(watcher.run(CancellationToken::new()));
         tokio::time::sleep(Duration::from_secs(600)).await;
         assert!((20..500).contains(&api.requests().len()), "{} requests in ten minutes", api.requests().len());

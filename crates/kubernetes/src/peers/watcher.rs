@@ -36,7 +36,7 @@ pub struct PeerWatcher {
 }
 
 impl PeerWatcher {
-    pub(super) fn new(directory: PeerDirectory) -> Self {
+    pub fn new(directory: PeerDirectory) -> Self {
         Self { directory, known: None, log: LogLimit::default() }
     }
 

@@ -108,7 +108,7 @@ fn long_annotations_are_truncated() {
 #[test]
 fn the_init_container_is_found_by_name() {
     let mut pod = mk_pod(&Value::Null);
-    for (name, expected) in [("nobody", Target::Missing), ("app", Target::Ordinary)] {
+    for (name, expected) in [("absent", Target::Missing), ("app", Target::Ordinary)] {
         pod["metadata"]["annotations"][CONTAINER_ANNOTATION] = json!(name);
         assert_eq!(read(pod.clone()).role_request.unwrap().target, expected);
     }

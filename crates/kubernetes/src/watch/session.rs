@@ -12,8 +12,8 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::super::health::WatchHealth;
-use super::NamespaceFilter;
 use super::error::WatchError;
+use super::filter::NamespaceFilter;
 use super::wire::{DecodedPod, PodApi, Undecodable, WatchEvent, WatchStream};
 use delivery::ports::PodEvent;
 use domain::backoff::Backoff;

@@ -22,7 +22,9 @@ use super::env::lookup;
 use super::expand::expand;
 use super::images::Image;
 use super::root::{Bind, EXIT_START, Launch};
-use crate::sandbox::CONTAINER_ARG;
+
+/// The first argument of a process that becomes a container.
+pub(crate) const CONTAINER_ARG: &str = "__testbed-container";
 
 /// The default path of the termination message.
 const TERMINATION_LOG: &str = "/dev/termination-log";

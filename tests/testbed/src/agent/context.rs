@@ -13,17 +13,34 @@ use k8s_openapi::api::core::v1::Pod;
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 use kube::Client;
 use parking_lot::Mutex;
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
 
-use super::AgentOptions;
 use super::hosts::{self, Names};
 use super::images::{Image, Images};
-use super::pod::Command;
 use crate::network::PodNetwork;
 
 /// Limits the warnings of a node, because a stopped API server causes thousands.
 const WARNING_INTERVAL: Duration = Duration::from_secs(5);
+
+pub(crate) struct AgentOptions {
+    pub(crate) client: Client,
+    pub(crate) node: String,
+    pub(crate) node_ip: Ipv4Addr,
+    pub(crate) images: Images,
+    pub(crate) directory: PathBuf,
+    pub(crate) api_server: (Ipv4Addr, u16),
+    pub(crate) restart_base: Duration,
+    pub(crate) ipv6: bool,
+    pub(crate) volume_refresh: Duration,
+    pub(crate) names: Vec<(String, String)>,
+}
+
+#[derive(Debug)]
+pub(crate) enum Command {
+    /// Kills all containers, and gives the pod a new network, with this address if set.
+    NewSandbox { ip: Option<std::net::Ipv4Addr>, done: oneshot::Sender<anyhow::Result<()>> },
+}
 
 pub(crate) struct Context {
     pub(super) client: Client,

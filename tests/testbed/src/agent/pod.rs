@@ -14,16 +14,17 @@ use k8s_openapi::api::core::v1::{Container, ContainerStateTerminated, Pod, PodSt
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::Timestamp;
 use rustix::process::Signal;
-use tokio::sync::{mpsc, oneshot, watch};
+use tokio::sync::{mpsc, watch};
 use tokio::task::AbortHandle;
 use tokio::time::sleep;
 
 use super::container::signal_group;
+use super::context::{Command, Context};
+use super::events;
 use super::plan::{self, Step, plan};
 use super::probes::ProbeResult;
 use super::record::{Kind, Record, State};
 use super::unsupported::unsupported;
-use super::{Context, events};
 use crate::network::PodNetwork;
 
 /// The queue length: more messages than the containers and probes of a pod send at once.
@@ -49,12 +50,6 @@ enum Message {
         index: usize,
         start: i32,
     },
-}
-
-#[derive(Debug)]
-pub(crate) enum Command {
-    /// Kills all containers, and gives the pod a new network, with this address if set.
-    NewSandbox { ip: Option<std::net::Ipv4Addr>, done: oneshot::Sender<anyhow::Result<()>> },
 }
 
 #[derive(Debug)]

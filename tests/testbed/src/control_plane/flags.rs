@@ -3,8 +3,17 @@
 use std::net::Ipv4Addr;
 use std::path::Path;
 
-use super::{API_PORT, ControlPlaneOptions};
 use crate::network::SERVICE_RANGE;
+
+pub(crate) const API_PORT: u16 = 6443;
+
+#[derive(Clone, Debug, Default)]
+pub struct ControlPlaneOptions {
+    /// Writes the metadata of each request to [`crate::ControlPlane::audit_log`].
+    pub audit: bool,
+    /// Additional flags for the API server.
+    pub api_server_flags: Vec<String>,
+}
 
 /// Logs requests without bodies, which is enough to count them.
 pub(super) const AUDIT_POLICY: &str =

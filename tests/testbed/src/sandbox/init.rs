@@ -14,8 +14,16 @@ use rustix::io::Errno;
 use rustix::mount::{MountFlags, mount};
 use rustix::process::{Pid, Signal, WaitOptions, kill_process, wait};
 
-use super::{EXIT_SIGNAL_BASE, INSIDE_ENV, ROOT};
 use crate::network;
+
+/// Set for all processes in the sandbox, to the host's process id of the init.
+pub(super) const INSIDE_ENV: &str = "KV_TESTBED_INSIDE";
+
+/// The directory of all testbed files, on a tmpfs in the mount namespace.
+pub const ROOT: &str = "/run/testbed";
+
+/// As in a shell, a process killed by a signal has this exit code plus the signal.
+pub(super) const EXIT_SIGNAL_BASE: i32 = 128;
 
 const TEMPORARY: &str = "tmp";
 

@@ -11,7 +11,8 @@ use vaultrs::api::EndpointMiddleware;
 use vaultrs::client::{VaultClient, VaultClientSettingsBuilder};
 use vaultrs::error::ClientError;
 
-use super::ROOT_TOKEN;
+/// The root token of all testbeds. Vault is only reachable in the private network.
+pub const ROOT_TOKEN: &str = "testbed-root-token";
 
 /// Short, so that a test fails soon if Vault is paused.
 const CALL_LIMIT: Duration = Duration::from_secs(20);

@@ -115,10 +115,10 @@ mod tests {
 
     #[test]
     fn only_our_policy_may_destroy() {
-        let ours = controller_rules(ControllerPolicy::Full, "approle", "kv");
+        let full = controller_rules(ControllerPolicy::Full, "approle", "kv");
         let reference = controller_rules(ControllerPolicy::Minimal, "approle", "kv");
-        assert!(ours.starts_with(&reference));
-        assert!(ours.contains("secret-id-accessor/destroy"));
+        assert!(full.starts_with(&reference));
+        assert!(full.contains("secret-id-accessor/destroy"));
         assert!(!reference.contains("destroy"));
     }
 }

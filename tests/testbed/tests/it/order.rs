@@ -135,7 +135,7 @@ pub(super) async fn back_off(bed: &Testbed) -> Result<()> {
     let last = &init(&pod)["lastState"]["terminated"];
     ensure!(last["exitCode"] == 3 && last["message"] == "reason\n", "{last}");
     wait_for(bed, "failing", "third restart", |pod| init(pod)["restartCount"] == 3).await?;
-    let missing = json!({"containers": [{"name": "app", "image": "nobody/knows:1"}]});
+    let missing = json!({"containers": [{"name": "app", "image": "unknown/image:1"}]});
     create(bed, "missing", missing).await?;
     let waits = |pod: &Value| pod["status"]["containerStatuses"][0]["state"]["waiting"]["reason"] == "ErrImagePull";
     wait_for(bed, "missing", "ErrImagePull", waits).await.map(drop)

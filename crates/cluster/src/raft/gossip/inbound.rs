@@ -12,8 +12,9 @@ use tokio::sync::mpsc;
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
+use super::event::Event;
+use super::options::{GossipMeter, Options};
 use super::wire::{Hello, MAX_FRAME, Packet, ProtocolError};
-use super::{Event, GossipMeter, Options};
 use crate::raft::rpc::frame::{self, FrameError};
 use crate::raft::rpc::network::{Acceptor, Connection, Incoming};
 use crate::raft::rpc::peer_listener::{AdmissionError, PeerListener};

@@ -2,8 +2,10 @@
 //!
 //! Gossip only wakes up the leader's reconciliation and counts metrics. Raft alone decides which nodes are members.
 
+mod event;
 mod identity;
 mod inbound;
+mod options;
 mod outbound;
 mod swim;
 #[cfg(test)]
@@ -16,20 +18,20 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::sync::{mpsc, watch};
+use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep_until};
 use tokio_util::sync::{CancellationToken, DropGuard};
 
+use self::event::Event;
 use self::inbound::Inbound;
 use self::outbound::{Outbound, PeerRequest};
 use self::swim::Swim;
 use self::wire::{ClusterRef, Hello, Payload};
 use super::peer_labels::PeerLabels;
-use super::rpc::network::{Acceptor, Network};
-use super::rpc::server::Counts;
-use domain::ids::{ClusterId, Epoch};
+use super::rpc::network::Acceptor;
 
 pub use self::identity::Identity;
+pub use self::options::{GossipMeter, Options};
 pub use self::swim::Change;
 
 /// The gossip port, the same as in the Go version.
@@ -48,37 +50,6 @@ const MAX_SEEDS: usize = 64;
 /// The time limit for telling the peers that this node leaves.
 const LEAVE_LIMIT: Duration = Duration::from_secs(1);
 
-pub trait GossipMeter: Send + Sync + 'static {
-    /// `node` is the IP of the changed member, or `other` beyond a limited number of them. This node's own start is a
-    /// [`Change::Joined`], as in the Go version.
-    fn changed(&self, change: Change, node: &str);
-
-    /// Called for each greeting of a peer behind the same service that belongs to another cluster.
-    fn met_another_cluster(&self);
-
-    /// Called for each greeting of a peer in another epoch of this cluster.
-    fn met_another_epoch(&self);
-}
-
-pub struct Options {
-    pub network: Arc<dyn Network>,
-    pub listen: SocketAddr,
-    /// This node, with the address that peers connect to.
-    pub identity: Identity,
-    pub cluster: ClusterId,
-    /// How many times the cluster was formed again.
-    pub epoch: Epoch,
-    /// Gossip addresses of possible peers. This node's own address may be among them.
-    pub seeds: watch::Receiver<Vec<SocketAddr>>,
-    pub meter: Arc<dyn GossipMeter>,
-    /// Counts refused frames, together with those of Raft's port.
-    pub counts: Arc<Counts>,
-    /// Called after each change. It must not block.
-    pub wake: Arc<dyn Fn() + Send + Sync>,
-    /// The seed of all random numbers.
-    pub seed: u64,
-}
-
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     #[error("the gossip port {address} cannot be bound")]
@@ -87,14 +58,6 @@ pub enum Error {
         #[source]
         cause: io::Error,
     },
-}
-
-/// An event from a connection.
-enum Event {
-    /// A peer has sent a packet.
-    Received(Payload),
-    /// The node at an address that was to be identified.
-    Identified(Identity),
 }
 
 pub struct Service {

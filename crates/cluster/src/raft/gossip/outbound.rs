@@ -13,7 +13,7 @@ use tokio::time::{Instant, timeout};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-use super::Event;
+use super::event::Event;
 use super::wire::{Hello, MAX_FRAME, Packet, Payload};
 use crate::raft::rpc::frame;
 use crate::raft::rpc::network::{Connection, Network};

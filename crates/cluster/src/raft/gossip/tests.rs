@@ -18,9 +18,11 @@ use self::mesh::{Mesh, Socket};
 use super::wire::{ClusterRef, Hello, Packet, Payload};
 use super::*;
 use crate::raft::rpc::frame;
-use crate::raft::rpc::network::Connection;
+use crate::raft::rpc::network::{Connection, Network};
+use crate::raft::rpc::server::Counts;
 use crate::raft::tests::formats::Formats;
 use domain::ids::{BootId, NodeId};
+use domain::ids::{ClusterId, Epoch};
 
 const CLUSTER: ClusterId = ClusterId(7);
 

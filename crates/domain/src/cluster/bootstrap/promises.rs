@@ -7,8 +7,9 @@
 //! one. The receiver's initialisation does not either: this node would no longer probe the receiver once a list omits
 //! it.
 
-use super::{Listed, NodeState, PodState, PodUid, ProbeResult, Round};
-use crate::ids::BootId;
+use super::round::Round;
+use crate::ids::{BootId, PodUid};
+use crate::peers::{Listed, NodeState, PodState, ProbeResult};
 
 /// Each promise holds one list. A round ends those that are out of date.
 const MAX_PROMISES: usize = 256;

@@ -2,8 +2,8 @@
 
 use std::fmt;
 
-use super::{Answer, Listed, NodeState, PodState, PodUid, ProbeError};
-use crate::ids::ClusterId;
+use crate::ids::{ClusterId, PodUid};
+use crate::peers::{Answer, Listed, NodeState, PodState, ProbeError};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Reason {

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::reason::Reason;
-use super::{ClusterId, Epoch, Listed, PodUid, ProbeError, ProbeResult};
-use crate::ids::{BootId, NodeId};
+use crate::ids::{BootId, ClusterId, Epoch, NodeId, PodUid};
+use crate::peers::{Listed, ProbeError, ProbeResult};
 
 /// How often a waiting node logs its reasons.
 pub const LOG_EVERY: Duration = Duration::from_secs(10);

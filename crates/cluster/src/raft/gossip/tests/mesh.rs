@@ -62,8 +62,8 @@ impl Network for Socket {
             return Err(refused());
         }
         let port = self.0.ports.lock().get(&address).cloned().ok_or_else(refused)?;
-        let (ours, mut near) = tokio::io::duplex(1 << 16);
-        let (mut far, theirs) = tokio::io::duplex(1 << 16);
+        let (client_end, mut near) = tokio::io::duplex(1 << 16);
+        let (mut far, server_end) = tokio::io::duplex(1 << 16);
         let (one, other) = (self.0.link(self.1), self.0.link(address.ip()));
         tokio::spawn(async move {
             tokio::select! {
@@ -73,9 +73,9 @@ impl Network for Socket {
                 () = other.cancelled() => {}
             }
         });
-        let handshake = Box::pin(async { Ok(Connection::new(theirs, Format::V1)) });
+        let handshake = Box::pin(async { Ok(Connection::new(server_end, Format::V1)) });
         port.send(Incoming { from: self.1, handshake }).await.map_err(|_| refused())?;
-        Ok(Connection::new(ours, Format::V1))
+        Ok(Connection::new(client_end, Format::V1))
     }
 
     async fn diagnose(&self, _address: SocketAddr, _error: &io::Error) -> ProbeError {

@@ -1,0 +1,56 @@
+//! Why the controller ends.
+
+use cluster::raft::service as raft;
+use cluster::store::marker::MarkerError;
+use cluster::store::rocks::OpenError;
+use config::BindingsError;
+use kubernetes::client::ClientError;
+
+/// Why the controller ended without a signal.
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    #[error("Kubernetes cannot be used")]
+    Kubernetes(#[from] ClientError),
+    /// Vault answered, and retrying does not help.
+    #[error("Vault cannot be used")]
+    Vault(#[from] vault::FatalError),
+    #[error("TLS cannot be used")]
+    Tls(#[from] rustls::Error),
+    #[error("metrics cannot be registered")]
+    Metrics(#[from] prometheus::Error),
+    #[error("metrics cannot be served over TLS")]
+    ScraperTls(#[source] tls::Error),
+    #[error("this replica has no identity for its peers")]
+    Identity(#[from] tls::Error),
+    #[error(transparent)]
+    Bindings(#[from] BindingsError),
+    #[error("raft.peers cannot be used: {0}")]
+    Peers(String),
+    #[error("the replicated ledger cannot be kept in raftDir")]
+    Storage(#[from] OpenError),
+    /// The storage belongs to another replica or cluster.
+    #[error("the replicated ledger cannot be kept in raftDir")]
+    Marker(#[from] MarkerError),
+    #[error("the replicated ledger has failed")]
+    Raft(#[from] raft::Error),
+    #[error("cannot listen on calls.address")]
+    Calls(#[source] std::io::Error),
+    #[error("no threads can be started")]
+    Threads(#[source] std::io::Error),
+    #[error("the {0} ended unexpectedly; this is a bug")]
+    Ended(&'static str),
+}
+
+impl Error {
+    /// Whether the configuration has to be changed before a restart can help.
+    pub fn is_misconfiguration(&self) -> bool {
+        matches!(
+            self,
+            Self::Bindings(_)
+                | Self::Identity(_)
+                | Self::ScraperTls(_)
+                | Self::Peers(_)
+                | Self::Raft(raft::Error::NeedIdentity)
+        )
+    }
+}
