@@ -67,8 +67,10 @@ impl PodTask {
                 self.published = Some(status);
                 true
             }
-            // The pod was deleted, and another one may have its name.
-            Ok(Err(kube::Error::Api(answer))) if answer.code == 404 || answer.code == 409 => {
+            // The pod was deleted. If another one has its name, the API server refuses the UID.
+            Ok(Err(kube::Error::Api(answer)))
+                if matches!(answer.code, 404 | 409) || answer.message.contains("metadata.uid") =>
+            {
                 self.gone = true;
                 true
             }
