@@ -71,9 +71,9 @@ bench: export KV_ROCKSDB := static
 bench: export KV_INIT_BIN := $(TARGET)/$(MUSL)/init/kubernetes-vault-init
 bench: prerequisites ## speed and memory on the testbed, as a table and target/bench.json
 	@scripts/cargo build --profile init --target $(MUSL) -p kubernetes-vault-init
-	@scripts/cargo build --release -p kubernetes-vault
 	@# Thousands of simulated init containers listen in one process.
 	@ulimit -n "$$(ulimit -Hn)"
+	@# `cargo bench` builds the controller, too.
 	@KV_CONTROLLER_BIN="$(TARGET)/release/kubernetes-vault" scripts/cargo bench --bench testbed -- $(ARGS)
 
 .PHONY: deny
