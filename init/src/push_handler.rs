@@ -17,7 +17,7 @@ use crate::directory::Directory;
 use crate::endpoint::Endpoint;
 use crate::exit::{Cause, Failure};
 use crate::push_slot::PushResult;
-use crate::token_file::{self};
+use crate::token_file;
 use crate::vault::{self, CallError, Login, SecretId, Vault, VaultError, VaultOptions};
 use crate::{clock, creation_path, log};
 

@@ -49,7 +49,7 @@ use crate::metrics::Metrics;
 use config::Config;
 use delivery::Ports;
 use delivery::ports::Announcer;
-use kubernetes::client::{self};
+use kubernetes::client;
 use kubernetes::events::EventAnnouncer;
 use kubernetes::standby::StandbyFeed;
 use kubernetes::watch::Feed;

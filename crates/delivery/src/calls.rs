@@ -17,7 +17,7 @@ use super::context::Context;
 use super::job::{AttemptEnd, Job, Progress};
 use super::ports::PodConnection;
 use super::settle;
-use super::worker::{self};
+use super::worker;
 use domain::announcement::Announcement;
 use domain::call::{self, CallError};
 use domain::ids::PodUid;

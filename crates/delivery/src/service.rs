@@ -18,7 +18,7 @@ use super::job::{Job, Progress, UnsettledToken};
 use super::ports::{Leadership, PodEvent, ReadError};
 use super::queue::Queue;
 use super::scheduler::{Capacity, Scheduler, Task};
-use super::settle::{self};
+use super::settle;
 use super::tracked_pods::{Conflict, Stage, TrackedPods};
 use super::worker::{self, AttemptReport};
 use domain::announcement::Announcement;

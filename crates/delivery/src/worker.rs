@@ -15,7 +15,7 @@ use super::context::{CLAIM_MAX_AGE, Context, WorkerSlot, permit};
 use super::job::{AttemptEnd, Job, Progress};
 use super::ports::{DialError, Incident, PodConnection, PushRequest, SecretIdRequest, WrappedSecretId};
 use super::proofs;
-use super::settle::{self};
+use super::settle;
 use domain::announcement::Announcement;
 use domain::binding::Terms;
 use domain::call::is_call;
