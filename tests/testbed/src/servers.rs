@@ -1,7 +1,7 @@
 //! Finds the server programs on PATH or in the cache, or downloads or builds them once per machine.
 //!
 //! `servers/versions.tsv` lists the versions and their sources. `KV_KUBERNETES` and `KV_VAULT` select a version
-//! (`1.31`); the default is a current version that is available soonest.
+//! (`1.31`). With `KV_DEMO`, an older version is taken if the default would have to be built.
 
 mod cache;
 mod download;
@@ -19,7 +19,7 @@ use anyhow::{Context as _, Result, bail, ensure};
 use serde::{Deserialize, Serialize};
 
 use cache::Cache;
-use table::{Release, Source, Version, releases};
+use table::{Release, Source, Version, Wanted, releases};
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Servers {
@@ -78,12 +78,18 @@ pub fn helm() -> Result<PathBuf> {
 impl Server {
     /// The directory with the programs.
     fn locate(&self, cache: &Cache) -> Result<PathBuf> {
-        let wanted = env::var(self.variable).ok().filter(|version| !version.is_empty());
-        let releases = releases(self.name, wanted.as_deref()).with_context(|| self.variable.to_owned())?;
+        let version = env::var(self.variable).unwrap_or_default();
+        let wanted = match version.as_str() {
+            "" if env::var_os("KV_DEMO").is_some() => Wanted::Demo,
+            "" => Wanted::Default,
+            version => Wanted::Version(version),
+        };
+        let releases = releases(self.name, wanted).with_context(|| self.variable.to_owned())?;
         if let Some(folder) = self.on_path(&releases) {
             return Ok(folder);
         }
-        if let Some(folder) = releases.iter().find_map(|release| cache.find(&release.folder())) {
+        let cached = releases.iter().filter_map(|release| Some((release.version, cache.find(&release.folder())?)));
+        if let Some((_, folder)) = cached.max() {
             return Ok(folder);
         }
         self.get_first(&releases, cache)

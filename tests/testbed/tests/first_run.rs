@@ -40,7 +40,8 @@ impl Machine {
 
     /// Returns what a failed `testbed build` prints.
     fn errors(&self, cache: &Path, command: &mut Command) -> Result<String> {
-        let output = command.env_clear().env("PATH", self.0.path().join("bin")).env("KV_CACHE", cache).output()?;
+        command.env_clear().env("PATH", self.0.path().join("bin")).env("KV_CACHE", cache);
+        let output = command.env("KV_DEMO", "1").output()?;
         ensure!(output.status.code() == Some(1), "{output:?}");
         Ok(String::from_utf8(output.stderr)?)
     }
@@ -62,9 +63,9 @@ fn each_failed_source_is_named_with_its_cause() {
     .unwrap();
     let errors = machine.errors(&machine.cache(), &mut testbed_build()).unwrap();
     let expected = [
-        "micromamba failed: The following argument was not expected: --override-channels",
         "cannot download https://dl.k8s.io/",
         "Could not resolve proxy: proxy.example",
+        "micromamba failed: The following argument was not expected: --override-channels",
         "(found: none): install it from https://go.dev/dl/",
         "Put its programs on PATH, or remove the cause",
     ];

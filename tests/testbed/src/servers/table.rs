@@ -1,6 +1,9 @@
 //! The table of server versions (`servers/versions.tsv`).
 
-use anyhow::{Context as _, Result, bail, ensure};
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+
+use anyhow::{Context as _, Result, bail};
 
 const TABLE: &str = include_str!("../../servers/versions.tsv");
 
@@ -64,12 +67,28 @@ impl std::fmt::Display for Source {
     }
 }
 
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Usage {
+    Default,
+    Demo,
+    Tested,
+}
+
+/// The versions that a caller accepts.
+#[derive(Clone, Copy)]
+pub(super) enum Wanted<'a> {
+    Default,
+    /// The default, or an older version if that saves a build.
+    Demo,
+    Version(&'a str),
+}
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Release {
     pub(super) server: &'static str,
     pub(super) version: Version,
     pub(super) source: Source,
-    is_default: bool,
+    usage: Usage,
 }
 
 impl Release {
@@ -84,28 +103,24 @@ impl Release {
     }
 }
 
-/// The matching releases in the order to try: by source, the fastest first, then the newest version.
-pub(super) fn releases(server: &str, wanted: Option<&str>) -> Result<Vec<Release>> {
+/// The matching releases in the order to try: builds last, otherwise the newest version and its fastest source first.
+pub(super) fn releases(server: &str, wanted: Wanted<'_>) -> Result<Vec<Release>> {
     let all: Vec<Release> = rows(TABLE)?.into_iter().filter(|release| release.server == server).collect();
-    let fits = |release: &&Release| wanted.map_or(release.is_default, |wanted| release.version.fits(wanted));
+    let fits = |release: &&Release| match wanted {
+        Wanted::Default => release.usage == Usage::Default,
+        Wanted::Demo => release.usage <= Usage::Demo,
+        Wanted::Version(version) => release.version.fits(version),
+    };
     let mut releases: Vec<Release> = all.iter().filter(fits).cloned().collect();
-    if releases.is_empty() {
-        let mut versions: Vec<Version> = all.iter().map(|release| release.version).collect();
-        versions.sort_unstable();
-        versions.dedup();
+    if let (Wanted::Version(wanted), []) = (wanted, &releases[..]) {
+        let versions: BTreeSet<Version> = all.iter().map(|release| release.version).collect();
         let versions: Vec<String> = versions.iter().map(Version::to_string).collect();
-        bail!("there is no {server} {}: the versions are {}", wanted.unwrap_or_default(), versions.join(", "));
+        bail!("there is no {server} {wanted}: the versions are {}", versions.join(", "));
     }
-    releases.sort_by(|a, b| order(&a.source).cmp(&order(&b.source)).then(b.version.cmp(&a.version)));
+    releases.sort_by_key(|Release { version, source, .. }| {
+        (matches!(source, Source::Module(_)), Reverse(*version), !matches!(source, Source::Package(_)))
+    });
     Ok(releases)
-}
-
-fn order(source: &Source) -> u8 {
-    match source {
-        Source::Package(_) => 0,
-        Source::Download { .. } => 1,
-        Source::Module(_) => 2,
-    }
 }
 
 fn rows(table: &'static str) -> Result<Vec<Release>> {
@@ -122,9 +137,14 @@ fn row(line: &'static str) -> Result<Release> {
         ("module", []) => Source::Module(what),
         _ => bail!("{from} is no source, or has other columns"),
     };
-    ensure!(["default", "tested"].contains(&usage), "{usage} is neither default nor tested");
+    let usage = match usage {
+        "default" => Usage::Default,
+        "demo" => Usage::Demo,
+        "tested" => Usage::Tested,
+        _ => bail!("{usage} is not default, demo or tested"),
+    };
     let version = Version::parse(version).context("no version")?;
-    Ok(Release { server, version, source, is_default: usage == "default" })
+    Ok(Release { server, version, source, usage })
 }
 
 #[cfg(test)]
@@ -150,7 +170,7 @@ mod tests {
     #[test]
     fn every_server_has_a_default_and_known_columns() {
         for server in ["kubernetes", "etcd", "vault", "helm"] {
-            assert!(!releases(server, None).unwrap().is_empty());
+            assert!(!releases(server, Wanted::Default).unwrap().is_empty());
         }
         for release in rows(TABLE).unwrap() {
             if let Source::Download { url, checksum } = release.source {
@@ -165,19 +185,25 @@ mod tests {
     #[test]
     fn other_architectures_build_every_default() {
         for server in ["kubernetes", "etcd", "vault"] {
-            assert!(releases(server, None).unwrap().iter().any(|release| release.source.is_for("aarch64")), "{server}");
+            assert!(
+                releases(server, Wanted::Default).unwrap().iter().any(|release| release.source.is_for("aarch64")),
+                "{server}"
+            );
         }
     }
 
     #[test]
-    fn the_quickest_source_comes_first() {
-        let sources: Vec<u8> = releases("kubernetes", None).unwrap().iter().map(|r| order(&r.source)).collect();
-        assert!(sources.is_sorted());
+    fn only_the_demo_takes_an_older_version_to_save_a_build() {
+        let order = |wanted| releases("kubernetes", wanted).unwrap().iter().map(Release::folder).collect::<Vec<_>>();
+        let (download, module) = ("kubernetes-1.36.3-download", "kubernetes-1.36.3-module");
+        assert_eq!(order(Wanted::Default), [download, module]);
+        assert_eq!(order(Wanted::Demo), [download, "kubernetes-1.34.3-package", module]);
+        assert_eq!(order(Wanted::Version("1.31")), ["kubernetes-1.31.4-package", "kubernetes-1.31.4-download"]);
     }
 
     #[test]
     fn unknown_version_error_lists_all_versions() {
-        let error = releases("vault", Some("1.2")).unwrap_err().to_string();
+        let error = releases("vault", Wanted::Version("1.2")).unwrap_err().to_string();
         assert!(error.starts_with("there is no vault 1.2: the versions are 1.13.1, "), "{error}");
     }
 }
