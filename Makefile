@@ -15,6 +15,8 @@ export CC_x86_64_unknown_linux_musl ?= musl-gcc
 
 TARGET := $(or $(CARGO_TARGET_DIR),$(CURDIR)/target)
 MUSL := x86_64-unknown-linux-musl
+# Those with `test = false` in Cargo.toml: neither --all-targets nor a plain `cargo test` includes them.
+SEPARATE_SUITES := --test e2e --test manifests --test raft-jepsen --test raft-jepsen-proc
 # Static, as in their images.
 export KV_INIT_BIN := $(TARGET)/$(MUSL)/debug/kubernetes-vault-init
 export KV_SAMPLE_BIN := $(TARGET)/$(MUSL)/debug/sample-app
@@ -24,6 +26,10 @@ help: ## lists the commands
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/^([a-z-]+):.*## (.*)/  make \1\t\2/' | expand -t 20
 
 .PHONY: demo
+demo: export KV_DEMO := 1
+# Debug information and the data for incremental builds would only make a newcomer wait.
+demo: export CARGO_PROFILE_DEV_DEBUG := false
+demo: export CARGO_INCREMENTAL := 0
 demo: export KV_CONTROLLER_BIN := $(TARGET)/debug/kubernetes-vault
 demo: export KV_INIT_BIN := $(TARGET)/debug/kubernetes-vault-init
 demo: export KV_SAMPLE_BIN := $(TARGET)/debug/sample-app
@@ -60,8 +66,7 @@ soak: ready static ## the fault suite for HOURS (1 unless given): simulated seed
 check: prerequisites ## format, lints, documentation, one TLS provider, workflows
 	@cargo fmt --all --check
 	@scripts/cargo clippy --workspace --all-targets -- -D warnings
-	@# Those with `test = false` are not in --all-targets.
-	@scripts/cargo clippy --workspace --test e2e --test manifests --test raft-jepsen-proc -- -D warnings
+	@scripts/cargo clippy --workspace $(SEPARATE_SUITES) -- -D warnings
 	@RUSTDOCFLAGS="-D warnings" scripts/cargo doc --workspace --no-deps
 	@scripts/one-tls-provider
 	@scripts/workflows
@@ -128,7 +133,7 @@ ready: prerequisites
 	@# All that the suites run, the testbed's command included. Always with --workspace: with fewer packages the features of
 	@# some dependencies are others, and all is compiled again.
 	@scripts/cargo test --workspace --no-run
-	@scripts/cargo test --workspace --no-run --test e2e --test manifests --test raft-jepsen-proc
+	@scripts/cargo test --workspace --no-run $(SEPARATE_SUITES)
 	@"$(TARGET)/debug/testbed" build
 
 .PHONY: static
