@@ -64,22 +64,18 @@ async fn an_unbound_pod_waits_for_a_binding(suite: &Suite) -> Result<()> {
     let namespace = namespace(suite, "bound").await?;
     let files = Files::new(&[("*", "elsewhere")])?;
     let controller = Controller::start_with(suite, &namespace, files.settings()).await?;
-    let pod = Pod::pending(suite, &namespace, "waits").await?;
-    let receiver = pod.run_with(suite, &[Reaction::Accepts]).await?;
-    let checks = async {
-        let note = pod.event(suite, "AppRoleNotAllowed").await?;
-        ensure!(note.contains(&format!("in the namespace {namespace} to have the AppRole {}", pod.role)), "{note}");
-        let name = format!("{namespace}/waits");
-        explained(&controller, &name, "notBound", 1, &["no binding allows"]).await?;
-        ensure!(receiver.pushes().is_empty() && suite.secret_ids(&pod.role).await?.is_empty());
-        files.write(&[("*", &namespace)])?;
-        receiver.wait_for(1).await?;
-        pod.event(suite, "SecretIdDelivered").await?;
-        let metadata = &first_secret_id(suite, &pod.role).await?["metadata"];
-        ensure!(metadata["binding"] == "binding-0", "{metadata}");
-        Ok(())
-    };
-    controller.explain(checks).await
+    let (pod, receiver) = Pod::running(suite, &namespace, "waits", &[Reaction::Accepts]).await?;
+    let note = pod.event(suite, "AppRoleNotAllowed").await?;
+    ensure!(note.contains(&format!("in the namespace {namespace} to have the AppRole {}", pod.role)), "{note}");
+    let name = format!("{namespace}/waits");
+    explained(&controller, &name, "notBound", 1, &["no binding allows"]).await?;
+    ensure!(receiver.pushes().is_empty() && suite.secret_ids(&pod.role).await?.is_empty());
+    files.write(&[("*", &namespace)])?;
+    receiver.wait_for(1).await?;
+    pod.event(suite, "SecretIdDelivered").await?;
+    let metadata = &first_secret_id(suite, &pod.role).await?["metadata"];
+    ensure!(metadata["binding"] == "binding-0", "{metadata}");
+    Ok(())
 }
 
 /// What Vault knows of the only `secret_id` of an AppRole.
@@ -97,25 +93,22 @@ async fn a_removed_binding_stops_a_waiting_pod(suite: &Suite) -> Result<()> {
     let files = Files::new(&[(&loses.role, &namespace), (&keeps.role, &namespace)])?;
     let proxy = FaultProxy::start(suite).await?;
     let settings = Settings { vault: Some(proxy.url()), ..files.settings() };
-    let controller = Controller::start_with(suite, &namespace, settings).await?;
+    let _controller = Controller::start_with(suite, &namespace, settings).await?;
     proxy.inject("/secret-id", Fault::Answer(503, Vec::new(), r#"{"errors":["Vault is sealed"]}"#), usize::MAX);
     let receivers = [
         Receiver::start(loses.ip, &[Reaction::Accepts]).await?,
         Receiver::start(keeps.ip, &[Reaction::Accepts]).await?,
     ];
     loses.run(suite).await?;
-    let checks = async {
-        let asked = || async { Ok(Some(()).filter(|()| !proxy.seen("/secret-id").is_empty())) };
-        poll_until("a request for a secret_id", LIMIT, asked).await?;
-        files.write(&[(&keeps.role, &namespace)])?;
-        loses.event(suite, "AppRoleNotAllowed").await?;
-        proxy.heal();
-        keeps.run(suite).await?;
-        receivers[1].wait_for(1).await?;
-        ensure!(receivers[0].pushes().is_empty() && suite.secret_ids(&loses.role).await?.is_empty());
-        Ok(())
-    };
-    controller.explain(checks).await
+    let asked = || async { Ok(Some(()).filter(|()| !proxy.seen("/secret-id").is_empty())) };
+    poll_until("a request for a secret_id", LIMIT, asked).await?;
+    files.write(&[(&keeps.role, &namespace)])?;
+    loses.event(suite, "AppRoleNotAllowed").await?;
+    proxy.heal();
+    keeps.run(suite).await?;
+    receivers[1].wait_for(1).await?;
+    ensure!(receivers[0].pushes().is_empty() && suite.secret_ids(&loses.role).await?.is_empty());
+    Ok(())
 }
 
 // src/app/bindings.rs tests the other mistakes.
@@ -126,17 +119,14 @@ async fn an_emptied_file_keeps_the_old_bindings(suite: &Suite) -> Result<()> {
     let pod = Pod::pending(suite, &namespace, "served").await?;
     let receiver = Receiver::start(pod.ip, &[Reaction::Accepts]).await?;
     std::fs::write(files.0.path().join("teams.yaml"), "")?;
-    let checks = async {
-        let failing = || async {
-            let failing = controller.metric("kubernetesvault_bindings_reload_failing ").await?;
-            Ok((failing > 0.0).then_some(()))
-        };
-        poll_until("a failed reload", LIMIT, failing).await?;
-        ensure!(controller.log().contains("teams.yaml: has no key"), "no file is named");
-        pod.run(suite).await?;
-        receiver.wait_for(1).await.map(drop)
+    let failing = || async {
+        let failing = controller.metric("kubernetesvault_bindings_reload_failing ").await?;
+        Ok((failing > 0.0).then_some(()))
     };
-    controller.explain(checks).await
+    poll_until("a failed reload", LIMIT, failing).await?;
+    ensure!(controller.log().contains("teams.yaml: has no key"), "no file is named");
+    pod.run(suite).await?;
+    receiver.wait_for(1).await.map(drop)
 }
 
 async fn a_shared_pattern_ends_the_start(suite: &Suite) -> Result<()> {
@@ -155,7 +145,7 @@ async fn approle_names_ignore_case(suite: &Suite) -> Result<()> {
     let namespace = namespace(suite, "case").await?;
     let (shop, billing) = (suite.approle("shop").await?, suite.approle("billing").await?);
     let files = Files::new(&[(&shop.to_uppercase(), &namespace), (&billing, "elsewhere")])?;
-    let controller = Controller::start_with(suite, &namespace, files.settings()).await?;
+    let _controller = Controller::start_with(suite, &namespace, files.settings()).await?;
     let asks = |name: &'static str, role: String| {
         let namespace = &namespace;
         async move { Pod::of(suite, FakePod::asking_for(namespace, name, &role), &role).await }
@@ -164,13 +154,10 @@ async fn approle_names_ignore_case(suite: &Suite) -> Result<()> {
     let receiver = Receiver::start(allowed.ip, &[Reaction::Accepts]).await?;
     refused.run(suite).await?;
     allowed.run(suite).await?;
-    let checks = async {
-        receiver.wait_for(1).await?;
-        refused.event(suite, "AppRoleNotAllowed").await?;
-        ensure!(suite.secret_ids(&billing).await?.is_empty());
-        Ok(())
-    };
-    controller.explain(checks).await
+    receiver.wait_for(1).await?;
+    refused.event(suite, "AppRoleNotAllowed").await?;
+    ensure!(suite.secret_ids(&billing).await?.is_empty());
+    Ok(())
 }
 
 async fn a_namespace_grants_and_withdraws_its_approles(suite: &Suite) -> Result<()> {
@@ -179,8 +166,7 @@ async fn a_namespace_grants_and_withdraws_its_approles(suite: &Suite) -> Result<
         "  - {name: tenants, approles: ['{annotation}'], namespaces: ['*'], namespaceLabels: {tenant: shop}}",
     )?;
     let controller = Controller::start_with(suite, &namespace, files.settings()).await?;
-    let pod = Pod::pending(suite, &namespace, "web").await?;
-    let receiver = pod.run_with(suite, &[Reaction::Accepts]).await?;
+    let (pod, receiver) = Pod::running(suite, &namespace, "web", &[Reaction::Accepts]).await?;
     let change = async |verb, what: &str| suite.bed.kubectl(&[verb, "namespace", &namespace, what]).await;
     let lacks = async |what| {
         let explains = || async {
@@ -192,17 +178,14 @@ async fn a_namespace_grants_and_withdraws_its_approles(suite: &Suite) -> Result<
         };
         poll_until(what, LIMIT, explains).await
     };
-    let checks = async {
-        lacks("labels").await?;
-        change("label", "tenant=shop").await?;
-        lacks("annotation").await?;
-        ensure!(suite.secret_ids(&pod.role).await?.is_empty());
-        change("annotate", &format!("namespace.boostport.com/vault-approles=other, {}", pod.role)).await?;
-        receiver.wait_for(1).await?;
-        change("label", "tenant-").await?;
-        lacks("labels").await
-    };
-    controller.explain(checks).await
+    lacks("labels").await?;
+    change("label", "tenant=shop").await?;
+    lacks("annotation").await?;
+    ensure!(suite.secret_ids(&pod.role).await?.is_empty());
+    change("annotate", &format!("namespace.boostport.com/vault-approles=other, {}", pod.role)).await?;
+    receiver.wait_for(1).await?;
+    change("label", "tenant-").await?;
+    lacks("labels").await
 }
 
 // A node can create a mirror pod in every namespace.
@@ -210,7 +193,7 @@ async fn a_mirror_pod_gets_no_secret_id(suite: &Suite) -> Result<()> {
     let namespace = namespace(suite, "mirror").await?;
     let role = suite.approle("mirror").await?;
     let files = Files::new(&[("*", "*")])?;
-    let controller = Controller::start_with(suite, &namespace, files.settings()).await?;
+    let _controller = Controller::start_with(suite, &namespace, files.settings()).await?;
     let annotations = json!({
         "pod.boostport.com/vault-approle": role, "pod.boostport.com/vault-init-container": "init",
         "kubernetes.io/config.mirror": "0123456789abcdef0123456789abcdef",
@@ -222,13 +205,10 @@ async fn a_mirror_pod_gets_no_secret_id(suite: &Suite) -> Result<()> {
         "state": {"running": {"startedAt": "2026-01-01T00:00:00Z"}},
     }]});
     let pod = custom_pod(suite, &namespace, "mirror", &json!({"/metadata/annotations": annotations}), &status).await?;
-    let checks = async {
-        let note = pod.event(suite, "AppRoleNotAllowed").await?;
-        ensure!(note.contains(&format!("a mirror pod in the namespace {namespace}")), "{note}");
-        ensure!(receiver.pushes().is_empty() && suite.secret_ids(&role).await?.is_empty());
-        Ok(())
-    };
-    controller.explain(checks).await
+    let note = pod.event(suite, "AppRoleNotAllowed").await?;
+    ensure!(note.contains(&format!("a mirror pod in the namespace {namespace}")), "{note}");
+    ensure!(receiver.pushes().is_empty() && suite.secret_ids(&role).await?.is_empty());
+    Ok(())
 }
 
 async fn check_lists_running_pods_without_a_binding(suite: &Suite) -> Result<()> {

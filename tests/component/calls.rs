@@ -69,41 +69,35 @@ async fn call(from: IpAddr, to: IpAddr, token: &str, status: u16) -> Result<Stri
 }
 
 async fn stolen_token_fails_from_another_address(suite: &Suite) -> Result<()> {
-    let (controller, address, pod) = start(suite, None).await?;
-    let checks = async {
-        let stolen = token(suite, &pod).await?;
-        ensure!(call(suite.address(), address, &stolen, 403).await?.contains("not in the pod's status"));
-        call(pod.ip, address, "forged", 401).await?;
-        let unwatched = running(suite, &namespace(suite, "unwatched").await?).await?;
-        ensure!(call(unwatched.ip, address, &token(suite, &unwatched).await?, 403).await?.contains("watchNamespace"));
-        fake_pods::delete(&suite.bed.client(), &pod.fake).await?;
-        call(pod.ip, address, &stolen, 404).await?;
-        let successor = running(suite, &pod.fake.namespace).await?;
-        call(successor.ip, address, &stolen, 404).await?;
-        for role in [&pod.role, &unwatched.role, &successor.role] {
-            ensure!(suite.secret_ids(role).await?.is_empty());
-        }
-        Ok(())
-    };
-    controller.explain(checks).await
+    let (_controller, address, pod) = start(suite, None).await?;
+    let stolen = token(suite, &pod).await?;
+    ensure!(call(suite.address(), address, &stolen, 403).await?.contains("not in the pod's status"));
+    call(pod.ip, address, "forged", 401).await?;
+    let unwatched = running(suite, &namespace(suite, "unwatched").await?).await?;
+    ensure!(call(unwatched.ip, address, &token(suite, &unwatched).await?, 403).await?.contains("watchNamespace"));
+    fake_pods::delete(&suite.bed.client(), &pod.fake).await?;
+    call(pod.ip, address, &stolen, 404).await?;
+    let successor = running(suite, &pod.fake.namespace).await?;
+    call(successor.ip, address, &stolen, 404).await?;
+    for role in [&pod.role, &unwatched.role, &successor.role] {
+        ensure!(suite.secret_ids(role).await?.is_empty());
+    }
+    Ok(())
 }
 
 async fn calls_are_limited_to_one_a_minute(suite: &Suite) -> Result<()> {
-    let (controller, address, pod) = start(suite, None).await?;
-    let checks = async {
-        // More than the port admits. They displace only each other.
-        let mut idle = Vec::new();
-        for _ in 0..300 {
-            idle.push(TcpStream::connect((address, CALL_PORT)).await?);
-        }
-        let token = token(suite, &pod).await?;
-        ensure!(call(pod.ip, address, &token, 101).await?.contains("\"podName\":\"web\""));
-        pod.event(suite, "SecretIdDelivered").await?;
-        ensure!(call(pod.ip, address, &token, 429).await?.contains("retry-after: "));
-        ensure!(suite.secret_ids(&pod.role).await?.len() == 1);
-        Ok(())
-    };
-    controller.explain(checks).await
+    let (_controller, address, pod) = start(suite, None).await?;
+    // More than the port admits. They displace only each other.
+    let mut idle = Vec::new();
+    for _ in 0..300 {
+        idle.push(TcpStream::connect((address, CALL_PORT)).await?);
+    }
+    let token = token(suite, &pod).await?;
+    ensure!(call(pod.ip, address, &token, 101).await?.contains("\"podName\":\"web\""));
+    pod.event(suite, "SecretIdDelivered").await?;
+    ensure!(call(pod.ip, address, &token, 429).await?.contains("retry-after: "));
+    ensure!(suite.secret_ids(&pod.role).await?.len() == 1);
+    Ok(())
 }
 
 async fn a_call_gets_one_secret_id_despite_crashes(suite: &Suite) -> Result<()> {
@@ -119,9 +113,9 @@ async fn a_call_gets_one_secret_id_despite_crashes(suite: &Suite) -> Result<()> 
     ensure!(!interrupted.contains("podName"));
     // A call in the same second has the same key in the ledger, so it gets no push.
     let pushed = || async { Ok(call(pod.ip, address, &token, 101).await?.contains("podName").then_some(())) };
-    controller.explain(testbed::poll_until("a push", crate::suite::LIMIT, pushed)).await?;
+    testbed::poll_until("a push", crate::suite::LIMIT, pushed).await?;
     controller.crash().await?;
-    controller.explain(call(pod.ip, address, &token, 429)).await?;
+    call(pod.ip, address, &token, 429).await?;
     ensure!(suite.secret_ids(&pod.role).await?.len() == 1);
     Ok(())
 }

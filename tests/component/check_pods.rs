@@ -99,13 +99,10 @@ async fn check_and_explain_name_each_wrong_annotation(suite: &Suite) -> Result<(
         // Exit code 0: the controller serves all other pods.
         found(&printed, 0, "warning", &[&format!("{namespace}/{name} gets no token"), words, "correct the pod"])?;
     }
-    let checks = async {
-        for (name, words) in &wrong {
-            explained(&controller, &format!("{namespace}/{name}"), "podRefused", 1, &[words]).await?;
-        }
-        Ok(())
-    };
-    controller.explain(checks).await
+    for (name, words) in &wrong {
+        explained(&controller, &format!("{namespace}/{name}"), "podRefused", 1, &[words]).await?;
+    }
+    Ok(())
 }
 
 async fn check_explains_each_api_server_error(suite: &Suite) -> Result<()> {
@@ -135,7 +132,7 @@ async fn check_and_explain_name_an_undecodable_pod(suite: &Suite) -> Result<()> 
     found(&checked.run().await?, 0, "warning", &["cannot be decoded are not served", &name, "explain pod tells why"])?;
     let settings = Settings { kubeconfig: Some(proxy.kubeconfig()), ..Settings::default() };
     let controller = Controller::start_with(suite, &namespace, settings).await?;
-    controller.explain(explained(&controller, &name, "unreadable", 1, &["cannot be decoded", "boolean"])).await
+    explained(&controller, &name, "unreadable", 1, &["cannot be decoded", "boolean"]).await
 }
 
 async fn explain_reports_a_revoked_right(suite: &Suite) -> Result<()> {
@@ -144,10 +141,7 @@ async fn explain_reports_a_revoked_right(suite: &Suite) -> Result<()> {
     let controller = Controller::start_with(suite, &namespace, settings).await?;
     let pod = Pod::pending(suite, &namespace, "withdrawn").await?;
     let name = format!("{namespace}/{}", pod.fake.name);
-    let checks = async {
-        explained(&controller, &name, "initContainerNotStarted", 0, &[]).await?;
-        suite.bed.kubectl(&["delete", "rolebinding", "limited", "-n", &namespace]).await?;
-        explained(&controller, &name, "unreadable", 1, &["403", "needs list and watch on pods"]).await
-    };
-    controller.explain(checks).await
+    explained(&controller, &name, "initContainerNotStarted", 0, &[]).await?;
+    suite.bed.kubectl(&["delete", "rolebinding", "limited", "-n", &namespace]).await?;
+    explained(&controller, &name, "unreadable", 1, &["403", "needs list and watch on pods"]).await
 }

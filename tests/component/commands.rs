@@ -283,37 +283,33 @@ async fn explain_names_the_cause_for_each_pod(suite: &Suite) -> Result<()> {
     half.annotations.remove("pod.boostport.com/vault-init-container");
     create(suite, &half).await?;
     let idle = Pod::pending(suite, &namespace, "idle").await?;
-    controller
-        .explain(async {
-            takes.wait_for(1).await?;
-            explained(&controller, &name("served"), "deliveredStillRuns", 0, &["attempt"]).await?;
-            let status = Printed::of(controller.command(program(), &["status", "--output=json"]).output().await?)?;
-            let json = status.json()?;
-            ensure!(status.code == Some(0) && json["role"] == "leader", "{}", status.text);
-            ensure!(json["anotherClusterMetMs"].is_null() && json["vault"].is_null(), "{}", status.text);
-            ensure!(json["waiting"]["pods"].as_u64() >= Some(1), "{}", status.text);
-            let attempt = takes.pushes()[0].attempt().to_owned();
-            served.exit(suite, 0, &format!("attempt={attempt}")).await?;
-            explained(&controller, &name("served"), "delivered", 0, &["has its token", &attempt]).await?;
-            explained(&controller, &name("refuses"), "pushRefused", 1, &["412", "VAULT_ROLE_ID"]).await?;
-            explained(&controller, &name("silent"), "unreachable", 1, &["port 50000"]).await?;
-            explained(&controller, &name("unable"), "retrying", 1, &["503"]).await?;
-            explained(&controller, &name("unknown"), "roleRefused", 1, &["the AppRole does not exist"]).await?;
-            explained(&controller, &name("stolen"), "tokenUsedByAnother", 1, &["another client"]).await?;
-            explained(&controller, &name("closes"), "retrying", 1, &["no complete answer"]).await?;
-            explained(&controller, &name("parent"), "podRefused", 1, &["not a valid AppRole name"]).await?;
-            fallen.exit(suite, 5, "").await?;
-            explained(&controller, &name("fallen"), "initContainerFailed", 1, &["exit code 5", "port 50000"]).await?;
-            explained(&controller, &name("plain"), "notAnnotated", 1, &["no annotations of kubernetes-vault"]).await?;
-            explained(&controller, &name("half"), "podRefused", 1, &["vault-init-container is missing"]).await?;
-            explained(&controller, &name(&idle.fake.name), "initContainerNotStarted", 0, &[]).await?;
-            explained(&controller, &name("absent"), "notFound", 1, &["There is no pod"]).await?;
-            let outside = FakePod::asking_for("default", &suite.name("outside"), "web");
-            create(suite, &outside).await?;
-            let outside = format!("default/{}", outside.name);
-            explained(&controller, &outside, "namespaceNotWatched", 1, &["kubernetes.watchNamespace"]).await
-        })
-        .await
+    takes.wait_for(1).await?;
+    explained(&controller, &name("served"), "deliveredStillRuns", 0, &["attempt"]).await?;
+    let status = Printed::of(controller.command(program(), &["status", "--output=json"]).output().await?)?;
+    let json = status.json()?;
+    ensure!(status.code == Some(0) && json["role"] == "leader", "{}", status.text);
+    ensure!(json["anotherClusterMetMs"].is_null() && json["vault"].is_null(), "{}", status.text);
+    ensure!(json["waiting"]["pods"].as_u64() >= Some(1), "{}", status.text);
+    let attempt = takes.pushes()[0].attempt().to_owned();
+    served.exit(suite, 0, &format!("attempt={attempt}")).await?;
+    explained(&controller, &name("served"), "delivered", 0, &["has its token", &attempt]).await?;
+    explained(&controller, &name("refuses"), "pushRefused", 1, &["412", "VAULT_ROLE_ID"]).await?;
+    explained(&controller, &name("silent"), "unreachable", 1, &["port 50000"]).await?;
+    explained(&controller, &name("unable"), "retrying", 1, &["503"]).await?;
+    explained(&controller, &name("unknown"), "roleRefused", 1, &["the AppRole does not exist"]).await?;
+    explained(&controller, &name("stolen"), "tokenUsedByAnother", 1, &["another client"]).await?;
+    explained(&controller, &name("closes"), "retrying", 1, &["no complete answer"]).await?;
+    explained(&controller, &name("parent"), "podRefused", 1, &["not a valid AppRole name"]).await?;
+    fallen.exit(suite, 5, "").await?;
+    explained(&controller, &name("fallen"), "initContainerFailed", 1, &["exit code 5", "port 50000"]).await?;
+    explained(&controller, &name("plain"), "notAnnotated", 1, &["no annotations of kubernetes-vault"]).await?;
+    explained(&controller, &name("half"), "podRefused", 1, &["vault-init-container is missing"]).await?;
+    explained(&controller, &name(&idle.fake.name), "initContainerNotStarted", 0, &[]).await?;
+    explained(&controller, &name("absent"), "notFound", 1, &["There is no pod"]).await?;
+    let outside = FakePod::asking_for("default", &suite.name("outside"), "web");
+    create(suite, &outside).await?;
+    let outside = format!("default/{}", outside.name);
+    explained(&controller, &outside, "namespaceNotWatched", 1, &["kubernetes.watchNamespace"]).await
 }
 
 async fn explain_names_missing_objects_in_vault(suite: &Suite) -> Result<()> {
@@ -330,28 +326,23 @@ async fn explain_names_missing_objects_in_vault(suite: &Suite) -> Result<()> {
     };
     answers(503, SEALED);
     let waiting = async |name: &str| {
-        let pod = Pod::pending(suite, &namespace, name).await?;
-        let receiver = pod.run_with(suite, &[Reaction::Accepts]).await?;
+        let (_, receiver) = Pod::running(suite, &namespace, name, &[Reaction::Accepts]).await?;
         anyhow::Ok(receiver)
     };
     let receiver = waiting("first").await?;
-    controller
-        .explain(async {
-            let name = format!("{namespace}/first");
-            explained(&controller, &name, "vaultUnavailable", 1, &["Vault is sealed"]).await?;
-            let status = Printed::of(controller.command(program(), &["status"]).output().await?)?;
-            status.says(1, &["! this replica cannot use Vault: Vault is sealed", "vault    not usable"])?;
-            answers(429, STANDBY);
-            explained(&controller, &name, "vaultUnavailable", 1, &["standby"]).await?;
-            proxy.heal();
-            receiver.wait_for(1).await?;
-            explained(&controller, &name, "deliveredStillRuns", 0, &[]).await?;
-            answers(403, DENIED);
-            let _waits = waiting("second").await?;
-            let name = format!("{namespace}/second");
-            explained(&controller, &name, "vaultUnavailable", 1, &["token"]).await
-        })
-        .await
+    let name = format!("{namespace}/first");
+    explained(&controller, &name, "vaultUnavailable", 1, &["Vault is sealed"]).await?;
+    let status = Printed::of(controller.command(program(), &["status"]).output().await?)?;
+    status.says(1, &["! this replica cannot use Vault: Vault is sealed", "vault    not usable"])?;
+    answers(429, STANDBY);
+    explained(&controller, &name, "vaultUnavailable", 1, &["standby"]).await?;
+    proxy.heal();
+    receiver.wait_for(1).await?;
+    explained(&controller, &name, "deliveredStillRuns", 0, &[]).await?;
+    answers(403, DENIED);
+    let _waits = waiting("second").await?;
+    let name = format!("{namespace}/second");
+    explained(&controller, &name, "vaultUnavailable", 1, &["token"]).await
 }
 
 async fn commands_without_a_controller_exit_1_and_misuse_2(suite: &Suite) -> Result<()> {

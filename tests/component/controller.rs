@@ -1,5 +1,6 @@
 //! Starts the real controller as a process, and simulates the pods that it serves.
 
+use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::path::PathBuf;
@@ -103,6 +104,7 @@ impl Controller {
         );
         std::fs::write(&config, text)?;
         let file = std::fs::File::create(&log)?;
+        LOGS.with_borrow_mut(|logs| logs.push(log.clone()));
         let mut command = Command::new(env!("CARGO_BIN_EXE_kubernetes-vault"));
         command
             .arg(format!("--config={}", config.display()))
@@ -154,9 +156,9 @@ impl Controller {
                 return Ok(());
             }
             if let Some(status) = self.child.try_wait()? {
-                bail!("the controller ended ({status}):\n{}", self.log());
+                bail!("the controller ended ({status})");
             }
-            ensure!(tokio::time::Instant::now() < deadline, "the controller is not ready:\n{}", self.log());
+            ensure!(tokio::time::Instant::now() < deadline, "the controller is not ready");
             tokio::time::sleep(Duration::from_millis(25)).await;
         }
     }
@@ -224,15 +226,22 @@ impl Controller {
     pub(crate) async fn metrics(&self) -> Result<String> {
         Ok(client()?.get(format!("http://{}:9102/metrics", self.address)).send().await?.text().await?)
     }
+}
 
-    /// Runs a case's checks. An error includes the end of the controller's log.
-    pub(crate) async fn explain<T>(&self, checks: impl Future<Output = Result<T>>) -> Result<T> {
-        checks.await.with_context(|| {
-            let log = self.log();
+thread_local! {
+    /// The logs of the controllers that this thread's case has started.
+    static LOGS: RefCell<Vec<PathBuf>> = const { RefCell::new(Vec::new()) };
+}
+
+/// Adds the end of each controller's log to the error of the case that this thread has just run.
+pub(crate) fn with_logs(result: Result<()>) -> Result<()> {
+    LOGS.take().iter().fold(result, |result, path| {
+        result.with_context(|| {
+            let log = std::fs::read_to_string(path).unwrap_or_default();
             let from = log.floor_char_boundary(log.len().saturating_sub(6_000));
-            format!("the controller's log ends with\n{}", &log[from..])
+            format!("{} ends with\n{}", path.display(), &log[from..])
         })
-    }
+    })
 }
 
 fn client() -> Result<Client> {
@@ -269,6 +278,17 @@ impl Pod {
     /// Reports the init container as running.
     pub(crate) async fn run(&self, suite: &Suite) -> Result<()> {
         fake_pods::set_init_running(&suite.bed.client(), &self.fake, self.ip, &self.id, 0).await
+    }
+
+    /// A new pod whose init container runs, and reacts to pushes as in `script`.
+    pub(crate) async fn running(
+        suite: &Suite,
+        namespace: &str,
+        name: &str,
+        script: &[Reaction],
+    ) -> Result<(Self, Receiver)> {
+        let pod = Self::pending(suite, namespace, name).await?;
+        pod.run_with(suite, script).await.map(|receiver| (pod, receiver))
     }
 
     /// Starts a receiver at the pod's address, and then reports the init container as running.

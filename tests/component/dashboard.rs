@@ -47,8 +47,7 @@ async fn each_panel_of_the_dashboard_has_data(suite: &Suite) -> Result<()> {
         .kill_on_drop(true)
         .spawn()
         .context("cannot start prometheus; scripts/prerequisites installs it")?;
-    let pod = Pod::pending(suite, &namespace, "served").await?;
-    let receiver = pod.run_with(suite, &[Reaction::Accepts]).await?;
+    let (_, receiver) = Pod::running(suite, &namespace, "served", &[Reaction::Accepts]).await?;
     receiver.wait_for(1).await?;
 
     let queries = queries()?;

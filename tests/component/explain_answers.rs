@@ -30,13 +30,10 @@ async fn each(suite: &Suite, stem: &str, rows: &[Row]) -> Result<()> {
         }
         pod.run(suite).await?;
     }
-    let checks = async {
-        for (name, _, kind, code, words) in rows {
-            explained(&controller, &format!("{namespace}/{name}"), kind, *code, words).await?;
-        }
-        Ok(())
-    };
-    controller.explain(checks).await
+    for (name, _, kind, code, words) in rows {
+        explained(&controller, &format!("{namespace}/{name}"), kind, *code, words).await?;
+    }
+    Ok(())
 }
 
 async fn explain_covers_each_complete_answer(suite: &Suite) -> Result<()> {
@@ -81,30 +78,27 @@ async fn explain_covers_each_end_of_an_init_container(suite: &Suite) -> Result<(
     let (namespace, controller) = Controller::in_new_namespace(suite, "ends").await?;
     let role = suite.approle("ends").await?;
     let pod = async |name: &str| Pod::of(suite, FakePod::asking_for(&namespace, name, &role), &role).await;
-    let checks = async {
-        let answering = pod("answering").await?;
-        let receiver = answering.run_with(suite, &[Reaction::Closes]).await?;
-        receiver.wait_for(1).await?;
-        answering.exit(suite, 1, "").await?;
-        let name = format!("{namespace}/answering");
-        explained(&controller, &name, "initContainerFailed", 1, &["ended with exit code 1"]).await?;
-        for (code, words) in [
-            (2, "exit code 2: its environment variables cannot be used"),
-            (3, "exit code 3: it received no usable push within its TIMEOUT"),
-            (4, "exit code 4: it cannot write to CREDENTIALS_PATH"),
-            (6, "exit code 6: Vault refuses its VAULT_ROLE_ID"),
-            (101, "exit code 101."),
-            (137, "exit code 137: it was killed"),
-            (143, "exit code 143: it was stopped"),
-        ] {
-            let ended = pod(&format!("ends-{code}")).await?;
-            ended.run(suite).await?;
-            ended.exit(suite, code, "").await?;
-            let name = format!("{namespace}/{}", ended.fake.name);
-            let found = explained(&controller, &name, "initContainerFailed", 1, &[words]).await;
-            found.with_context(|| format!("exit code {code}"))?;
-        }
-        Ok(())
-    };
-    controller.explain(checks).await
+    let answering = pod("answering").await?;
+    let receiver = answering.run_with(suite, &[Reaction::Closes]).await?;
+    receiver.wait_for(1).await?;
+    answering.exit(suite, 1, "").await?;
+    let name = format!("{namespace}/answering");
+    explained(&controller, &name, "initContainerFailed", 1, &["ended with exit code 1"]).await?;
+    for (code, words) in [
+        (2, "exit code 2: its environment variables cannot be used"),
+        (3, "exit code 3: it received no usable push within its TIMEOUT"),
+        (4, "exit code 4: it cannot write to CREDENTIALS_PATH"),
+        (6, "exit code 6: Vault refuses its VAULT_ROLE_ID"),
+        (101, "exit code 101."),
+        (137, "exit code 137: it was killed"),
+        (143, "exit code 143: it was stopped"),
+    ] {
+        let ended = pod(&format!("ends-{code}")).await?;
+        ended.run(suite).await?;
+        ended.exit(suite, code, "").await?;
+        let name = format!("{namespace}/{}", ended.fake.name);
+        let found = explained(&controller, &name, "initContainerFailed", 1, &[words]).await;
+        found.with_context(|| format!("exit code {code}"))?;
+    }
+    Ok(())
 }

@@ -41,8 +41,7 @@ async fn explain_covers_each_vault_error(suite: &Suite) -> Result<()> {
     let checks = async {
         for (index, (name, fault, kind, words)) in rows.into_iter().enumerate() {
             proxy.inject("/secret-id", fault, usize::MAX);
-            let pod = Pod::pending(suite, &namespace, name).await?;
-            let receiver = pod.run_with(suite, &[Reaction::Accepts]).await?;
+            let (_, receiver) = Pod::running(suite, &namespace, name, &[Reaction::Accepts]).await?;
             let name = format!("{namespace}/{name}");
             explained(&controller, &name, kind, 1, &[words]).await?;
             proxy.heal();
@@ -56,7 +55,7 @@ async fn explain_covers_each_vault_error(suite: &Suite) -> Result<()> {
         Ok(())
     };
     // Boxed: the future is too large for the stack.
-    controller.explain(Box::pin(checks)).await
+    Box::pin(checks).await
 }
 
 async fn explain_covers_an_unreachable_vault(suite: &Suite) -> Result<()> {
@@ -70,10 +69,9 @@ async fn explain_covers_an_unreachable_vault(suite: &Suite) -> Result<()> {
         let namespace = namespace(suite, stem).await?;
         let settings = Settings { vault: Some(vault), vault_lines, ..Settings::default() };
         let controller = Controller::spawn(suite, &namespace, settings).await?;
-        let pod = Pod::pending(suite, &namespace, stem).await?;
-        let _receiver = pod.run_with(suite, &[Reaction::Accepts]).await?;
+        let (_, _receiver) = Pod::running(suite, &namespace, stem, &[Reaction::Accepts]).await?;
         let name = format!("{namespace}/{stem}");
-        controller.explain(explained(&controller, &name, "vaultUnavailable", 1, &words)).await?;
+        explained(&controller, &name, "vaultUnavailable", 1, &words).await?;
     }
     Ok(())
 }
@@ -85,29 +83,25 @@ async fn explain_distinguishes_pods_with_the_same_name(suite: &Suite) -> Result<
         fake_pods::create_namespace(&suite.bed.client(), name).await?;
     }
     let controller = Controller::start(suite, &format!("~^{stem}-")).await?;
-    let served = Pod::pending(suite, &one, "twin").await?;
-    let receiver = served.run_with(suite, &[Reaction::Accepts]).await?;
+    let (served, receiver) = Pod::running(suite, &one, "twin", &[Reaction::Accepts]).await?;
     let silent = Pod::pending(suite, &two, "twin").await?;
     silent.run(suite).await?;
     let (one, two) = (format!("{one}/twin"), format!("{two}/twin"));
-    let checks = async {
-        let attempt = receiver.wait_for(1).await?[0].attempt().to_owned();
-        explained(&controller, &one, "deliveredStillRuns", 0, &[&attempt]).await?;
-        explained(&controller, &two, "unreachable", 1, &["refused"]).await?;
-        fake_pods::delete(&suite.bed.client(), &served.fake).await?;
-        explained(&controller, &one, "deleted", 1, &[&attempt, "was accepted"]).await?;
-        // Another pod's secret_id does not count for this one, even at the same address.
-        create(suite, &served.fake).await?;
-        explained(&controller, &one, "initContainerNotStarted", 0, &[]).await?;
-        let again = Pod { ip: silent.ip, id: "containerd://again".to_owned(), ..served };
-        again.run(suite).await?;
-        let address = again.ip.to_string();
-        explained(&controller, &one, "addressShared", 1, &[&address]).await?;
-        explained(&controller, &two, "addressShared", 1, &[&address]).await?;
-        fake_pods::delete(&suite.bed.client(), &silent.fake).await?;
-        let _takes = Receiver::start(again.ip, &[Reaction::Accepts]).await?;
-        explained(&controller, &one, "deliveredStillRuns", 0, &["has its secret_id"]).await?;
-        explained(&controller, &two, "deleted", 1, &["was cancelled before its secret_id was sent"]).await
-    };
-    controller.explain(checks).await
+    let attempt = receiver.wait_for(1).await?[0].attempt().to_owned();
+    explained(&controller, &one, "deliveredStillRuns", 0, &[&attempt]).await?;
+    explained(&controller, &two, "unreachable", 1, &["refused"]).await?;
+    fake_pods::delete(&suite.bed.client(), &served.fake).await?;
+    explained(&controller, &one, "deleted", 1, &[&attempt, "was accepted"]).await?;
+    // Another pod's secret_id does not count for this one, even at the same address.
+    create(suite, &served.fake).await?;
+    explained(&controller, &one, "initContainerNotStarted", 0, &[]).await?;
+    let again = Pod { ip: silent.ip, id: "containerd://again".to_owned(), ..served };
+    again.run(suite).await?;
+    let address = again.ip.to_string();
+    explained(&controller, &one, "addressShared", 1, &[&address]).await?;
+    explained(&controller, &two, "addressShared", 1, &[&address]).await?;
+    fake_pods::delete(&suite.bed.client(), &silent.fake).await?;
+    let _takes = Receiver::start(again.ip, &[Reaction::Accepts]).await?;
+    explained(&controller, &one, "deliveredStillRuns", 0, &["has its secret_id"]).await?;
+    explained(&controller, &two, "deleted", 1, &["was cancelled before its secret_id was sent"]).await
 }

@@ -34,28 +34,24 @@ async fn explain_reports_watches_that_keep_ending(suite: &Suite) -> Result<()> {
     let controller = Controller::start_with(suite, &namespace, settings).await?;
     let pod = Pod::pending(suite, &namespace, "stormy").await?;
     let name = format!("{namespace}/stormy");
-    let checks = async {
-        explained(&controller, &name, "initContainerNotStarted", 0, &[]).await?;
-        proxy.end_watches(true);
-        poll_until("a report that the watch is not up to date", LIMIT, || async {
-            Ok(vault_error(&controller, &name).await?.filter(|text| text.starts_with("not up to date: ")))
-        })
-        .await?;
-        let _receiver = pod.run_with(suite, &[Reaction::Accepts]).await?;
-        proxy.end_watches(false);
-        explained(&controller, &name, "deliveredStillRuns", 0, &["has its secret_id"]).await?;
-        poll_until("a watch that is up to date", LIMIT, || async {
-            Ok(vault_error(&controller, &name).await?.is_none().then_some(()))
-        })
-        .await
-    };
-    controller.explain(checks).await
+    explained(&controller, &name, "initContainerNotStarted", 0, &[]).await?;
+    proxy.end_watches(true);
+    poll_until("a report that the watch is not up to date", LIMIT, || async {
+        Ok(vault_error(&controller, &name).await?.filter(|text| text.starts_with("not up to date: ")))
+    })
+    .await?;
+    let _receiver = pod.run_with(suite, &[Reaction::Accepts]).await?;
+    proxy.end_watches(false);
+    explained(&controller, &name, "deliveredStillRuns", 0, &["has its secret_id"]).await?;
+    poll_until("a watch that is up to date", LIMIT, || async {
+        Ok(vault_error(&controller, &name).await?.is_none().then_some(()))
+    })
+    .await
 }
 
 async fn explain_reports_an_api_server_outage_and_recovers(suite: &Suite) -> Result<()> {
     let (namespace, controller) = Controller::in_new_namespace(suite, "away").await?;
-    let before = Pod::pending(suite, &namespace, "before").await?;
-    let first = before.run_with(suite, &[Reaction::Accepts]).await?;
+    let (_, first) = Pod::running(suite, &namespace, "before", &[Reaction::Accepts]).await?;
     first.wait_for(1).await?;
     let [before, after] = ["before", "after"].map(|pod| format!("{namespace}/{pod}"));
     explained(&controller, &before, "deliveredStillRuns", 0, &[]).await?;
@@ -68,11 +64,7 @@ async fn explain_reports_an_api_server_outage_and_recovers(suite: &Suite) -> Res
     let unreadable = explained(&controller, &before, "unreadable", 1, &["cannot be read"]).await;
     plane.start_api_server().await?;
     unreadable?;
-    let checks = async {
-        let pod = Pod::pending(suite, &namespace, "after").await?;
-        let _second = pod.run_with(suite, &[Reaction::Accepts]).await?;
-        explained(&controller, &after, "deliveredStillRuns", 0, &["has its secret_id"]).await?;
-        explained(&controller, &before, "deliveredStillRuns", 0, &["has its secret_id"]).await
-    };
-    controller.explain(checks).await
+    let (_, _second) = Pod::running(suite, &namespace, "after", &[Reaction::Accepts]).await?;
+    explained(&controller, &after, "deliveredStillRuns", 0, &["has its secret_id"]).await?;
+    explained(&controller, &before, "deliveredStillRuns", 0, &["has its secret_id"]).await
 }

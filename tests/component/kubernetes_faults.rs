@@ -30,20 +30,17 @@ async fn ending_watches_cause_no_busy_loop_and_lose_no_pod(suite: &Suite) -> Res
     let before = proxy.watches();
     let began = Instant::now();
     proxy.end_watches(true);
-    let checks = async {
-        let ended = || async { Ok((proxy.watches() >= before + 8).then_some(())) };
-        poll_until("eight further watches", LIMIT, ended).await?;
-        ensure!(began.elapsed() >= Duration::from_secs(2), "eight watches within {:?}", began.elapsed());
-        pod.run(suite).await?;
-        proxy.end_watches(false);
-        receiver.wait_for(1).await?;
-        pod.event(suite, "SecretIdDelivered").await?;
-        let lines = controller.log().matches("the watch of pods was interrupted").count();
-        ensure!((1..=4).contains(&lines), "{lines} lines about one storm");
-        ensure!(suite.secret_ids(&pod.role).await?.len() == 1);
-        Ok(())
-    };
-    controller.explain(checks).await
+    let ended = || async { Ok((proxy.watches() >= before + 8).then_some(())) };
+    poll_until("eight further watches", LIMIT, ended).await?;
+    ensure!(began.elapsed() >= Duration::from_secs(2), "eight watches within {:?}", began.elapsed());
+    pod.run(suite).await?;
+    proxy.end_watches(false);
+    receiver.wait_for(1).await?;
+    pod.event(suite, "SecretIdDelivered").await?;
+    let lines = controller.log().matches("the watch of pods was interrupted").count();
+    ensure!((1..=4).contains(&lines), "{lines} lines about one storm");
+    ensure!(suite.secret_ids(&pod.role).await?.len() == 1);
+    Ok(())
 }
 
 async fn an_undecodable_pod_hides_no_other_pod(suite: &Suite) -> Result<()> {
@@ -54,21 +51,17 @@ async fn an_undecodable_pod_hides_no_other_pod(suite: &Suite) -> Result<()> {
     let settings = Settings { kubeconfig: Some(proxy.kubeconfig()), ..Settings::default() };
     let controller = Controller::start_with(suite, &namespace, settings).await?;
     undecodable_pod(suite, &namespace, "watched").await?;
-    let pod = Pod::pending(suite, &namespace, "sound").await?;
-    let receiver = pod.run_with(suite, &[Reaction::Accepts]).await?;
-    let checks = async {
-        receiver.wait_for(1).await?;
-        pod.event(suite, "SecretIdDelivered").await?;
-        let met = controller.metric("kubernetesvault_watch_undecodable_pods_total").await?;
-        ensure!(met >= 2.0, "{met} pods were counted");
-        let log = controller.log();
-        ensure!(
-            log.contains("a pod cannot be decoded and is left out") && log.contains("spoilt"),
-            "the log does not report the pod"
-        );
-        Ok(())
-    };
-    controller.explain(checks).await
+    let (pod, receiver) = Pod::running(suite, &namespace, "sound", &[Reaction::Accepts]).await?;
+    receiver.wait_for(1).await?;
+    pod.event(suite, "SecretIdDelivered").await?;
+    let met = controller.metric("kubernetesvault_watch_undecodable_pods_total").await?;
+    ensure!(met >= 2.0, "{met} pods were counted");
+    let log = controller.log();
+    ensure!(
+        log.contains("a pod cannot be decoded and is left out") && log.contains("spoilt"),
+        "the log does not report the pod"
+    );
+    Ok(())
 }
 
 // The Go version's manifests grant only this: list and watch pods, and create secret_ids.
@@ -79,25 +72,22 @@ async fn the_go_versions_rights_suffice_with_one_warning(suite: &Suite) -> Resul
     let controller = Controller::start_with(suite, &namespace, settings).await?;
     let mut served = Vec::new();
     for index in 0..3 {
-        let pod = Pod::pending(suite, &namespace, &format!("denied-{index}")).await?;
-        let receiver = pod.run_with(suite, &[Reaction::Closes, Reaction::Accepts]).await?;
-        served.push((pod, receiver));
+        served.push(
+            Pod::running(suite, &namespace, &format!("denied-{index}"), &[Reaction::Closes, Reaction::Accepts]).await?,
+        );
     }
-    let checks = async {
-        for (pod, receiver) in &served {
-            receiver.wait_for(2).await?;
-            pod.exit(suite, 0, &format!("attempt={}", receiver.pushes()[1].attempt())).await?;
-        }
-        let taken = || async { Ok((controller.log().matches("INFO delivered").count() == 3).then_some(())) };
-        poll_until("three deliveries", LIMIT, taken).await?;
-        let warned = || async { Ok(controller.log().contains("events.k8s.io").then_some(())) };
-        poll_until("a warning about Events", LIMIT, warned).await?;
-        let warnings = controller.log().lines().filter(|line| line.contains("events.k8s.io")).count();
-        ensure!(warnings == 1, "{warnings} warnings about Events");
-        ensure!(served[0].0.events(suite).await?.is_empty());
-        Ok(())
-    };
-    controller.explain(checks).await
+    for (pod, receiver) in &served {
+        receiver.wait_for(2).await?;
+        pod.exit(suite, 0, &format!("attempt={}", receiver.pushes()[1].attempt())).await?;
+    }
+    let taken = || async { Ok((controller.log().matches("INFO delivered").count() == 3).then_some(())) };
+    poll_until("three deliveries", LIMIT, taken).await?;
+    let warned = || async { Ok(controller.log().contains("events.k8s.io").then_some(())) };
+    poll_until("a warning about Events", LIMIT, warned).await?;
+    let warnings = controller.log().lines().filter(|line| line.contains("events.k8s.io")).count();
+    ensure!(warnings == 1, "{warnings} warnings about Events");
+    ensure!(served[0].0.events(suite).await?.is_empty());
+    Ok(())
 }
 
 /// A pod whose `hostNetwork` the proxy makes undecodable.

@@ -95,7 +95,7 @@ fn main() -> ExitCode {
             let shared = shared.clone();
             let name = name.strip_prefix("component::").unwrap_or(name);
             trials.push(Trial::test(name, move || {
-                shared.run(case, is_alone).map_err(|error| Failed::from(format!("{error:#}")))
+                controller::with_logs(shared.run(case, is_alone)).map_err(|error| Failed::from(format!("{error:#}")))
             }));
         }
     }

@@ -53,17 +53,14 @@ async fn a_binding_can_require_a_proof(suite: &Suite) -> Result<()> {
     let _proves = Receiver::showing(new.ip, &token).await?;
     // An old pod spec, or a relay that pretends to be one.
     let silent = Receiver::start(old.ip, &[Reaction::Accepts]).await?;
-    let checks = async {
-        tokio::try_join!(new.run(suite), old.run(suite))?;
-        new.event(suite, "SecretIdDelivered").await?;
-        ensure!(old.event(suite, "PodNotProven").await?.contains("Mount the volume"));
-        explained(&controller, &format!("{namespace}/old"), "notProven", 1, &["requires a token"]).await?;
-        ensure!(controller.metric("kubernetesvault_proofs_total{result=\"ok\"}").await? >= 1.0);
-        let log = controller.log();
-        ensure!(log.contains("binding=\"all\"") && token.split('.').all(|part| !log.contains(part)));
-        got_nothing(suite, &old, &silent).await
-    };
-    controller.explain(checks).await
+    tokio::try_join!(new.run(suite), old.run(suite))?;
+    new.event(suite, "SecretIdDelivered").await?;
+    ensure!(old.event(suite, "PodNotProven").await?.contains("Mount the volume"));
+    explained(&controller, &format!("{namespace}/old"), "notProven", 1, &["requires a token"]).await?;
+    ensure!(controller.metric("kubernetesvault_proofs_total{result=\"ok\"}").await? >= 1.0);
+    let log = controller.log();
+    ensure!(log.contains("binding=\"all\"") && token.split('.').all(|part| !log.contains(part)));
+    got_nothing(suite, &old, &silent).await
 }
 
 // All pods have the same service account, and no binding requires a proof.
@@ -80,7 +77,7 @@ async fn token_of_another_pod_is_rejected(suite: &Suite) -> Result<()> {
         pod.event(suite, "PodImpostor").await?;
         got_nothing(suite, &pod, &receiver).await
     };
-    controller.explain(try_join_all([rejected("web", &other), rejected("same-name", &of_deleted)])).await?;
+    try_join_all([rejected("web", &other), rejected("same-name", &of_deleted)]).await?;
     ensure!(controller.log().contains(&format!("other={namespace}/other")));
     Ok(())
 }
@@ -99,18 +96,15 @@ async fn a_proof_ends_with_its_leader(suite: &Suite) -> Result<()> {
     vault.wait_for("/secret-id").await?;
     drop(proven);
     controller.crash().await?;
-    let checks = async {
-        let impostor = Receiver::start(pod.ip, &[Reaction::Accepts]).await?;
-        pod.event(suite, "PodNotProven").await?;
-        got_nothing(suite, &pod, &impostor).await?;
-        drop(impostor);
-        let listens = || async { Ok(Receiver::showing(pod.ip, &token).await.ok()) };
-        let proven = poll_until("a free port", LIMIT, listens).await?;
-        pod.event(suite, "SecretIdDelivered").await?;
-        ensure!(proven.pushes().len() == 1 && suite.secret_ids(&pod.role).await?.len() == 1);
-        Ok(())
-    };
-    controller.explain(checks).await
+    let impostor = Receiver::start(pod.ip, &[Reaction::Accepts]).await?;
+    pod.event(suite, "PodNotProven").await?;
+    got_nothing(suite, &pod, &impostor).await?;
+    drop(impostor);
+    let listens = || async { Ok(Receiver::showing(pod.ip, &token).await.ok()) };
+    let proven = poll_until("a free port", LIMIT, listens).await?;
+    pod.event(suite, "SecretIdDelivered").await?;
+    ensure!(proven.pushes().len() == 1 && suite.secret_ids(&pod.role).await?.len() == 1);
+    Ok(())
 }
 
 fn base64(bytes: impl AsRef<[u8]>) -> String {
@@ -166,7 +160,7 @@ async fn passes_token_review(suite: &Suite, token: &str) -> Result<bool> {
 }
 
 async fn invalid_tokens_are_rejected(suite: &Suite) -> Result<()> {
-    let (namespace, controller) = Controller::in_new_namespace(suite, "forged").await?;
+    let (namespace, _controller) = Controller::in_new_namespace(suite, "forged").await?;
     let (time, signature, unreadable) =
         (Some("compare the clocks"), Some("not signed by"), Some("shows no service account token"));
     // The words of the Event, and whether TokenReview accepts the token. The controller accepts no more than that.
@@ -198,30 +192,27 @@ async fn invalid_tokens_are_rejected(suite: &Suite) -> Result<()> {
         ensure!(note.to_lowercase().contains(words), "{case}: {note}");
         got_nothing(suite, &pod, &receiver).await
     };
-    controller.explain(try_join_all(cases.map(check))).await.map(drop)
+    try_join_all(cases.map(check)).await.map(drop)
 }
 
 async fn proofs_outlast_the_api_server_and_its_key(suite: &Suite) -> Result<()> {
     let (namespace, files) = (namespace(suite, "keys").await?, Files::with(REQUIRED)?);
     let controller = Controller::start_with(suite, &namespace, files.settings()).await?;
     let plane = suite.bed.control_plane();
-    let checks = async {
-        let during = Pod::pending(suite, &namespace, "during").await?;
-        let old = token(suite, &during).await?;
-        during.run(suite).await?;
-        let dialled = || async { Ok(controller.log().contains("does not answer yet").then_some(())) };
-        poll_until("a dial", LIMIT, dialled).await?;
-        plane.rotate_signing_key()?;
-        plane.kill_api_server().await;
-        let served = async { Receiver::showing(during.ip, &old).await?.wait_for(1).await }.await;
-        plane.start_api_server().await?;
-        served?;
-        let after = Pod::pending(suite, &namespace, "after").await?;
-        let new = token(suite, &after).await?;
-        ensure!(new.split('.').next() != old.split('.').next(), "the key is the same");
-        let receiver = Receiver::showing(after.ip, &new).await?;
-        after.run(suite).await?;
-        receiver.wait_for(1).await.map(drop)
-    };
-    controller.explain(checks).await
+    let during = Pod::pending(suite, &namespace, "during").await?;
+    let old = token(suite, &during).await?;
+    during.run(suite).await?;
+    let dialled = || async { Ok(controller.log().contains("does not answer yet").then_some(())) };
+    poll_until("a dial", LIMIT, dialled).await?;
+    plane.rotate_signing_key()?;
+    plane.kill_api_server().await;
+    let served = async { Receiver::showing(during.ip, &old).await?.wait_for(1).await }.await;
+    plane.start_api_server().await?;
+    served?;
+    let after = Pod::pending(suite, &namespace, "after").await?;
+    let new = token(suite, &after).await?;
+    ensure!(new.split('.').next() != old.split('.').next(), "the key is the same");
+    let receiver = Receiver::showing(after.ip, &new).await?;
+    after.run(suite).await?;
+    receiver.wait_for(1).await.map(drop)
 }

@@ -42,34 +42,24 @@ async fn pods_wait_while_vault_limits_the_rate(suite: &Suite) -> Result<()> {
     let setup = setup(suite, "limited").await?;
     setup.proxy.inject("/secret-id", Fault::Answer(429, vec![("retry-after", "2".into())], "{}"), 2);
     setup.pod.run(suite).await?;
-    setup
-        .controller
-        .explain(async {
-            let note = setup.pod.event(suite, "VaultUnavailable").await?;
-            ensure!(note.contains("limits the rate"), "{note}");
-            setup.receiver.wait_for(1).await?;
-            ensure!(setup.proxy.seen("/secret-id").len() == 3, "asked {} times", setup.proxy.seen("/secret-id").len());
-            ensure!(suite.secret_ids(&setup.pod.role).await?.len() == 1);
-            Ok(())
-        })
-        .await
+    let note = setup.pod.event(suite, "VaultUnavailable").await?;
+    ensure!(note.contains("limits the rate"), "{note}");
+    setup.receiver.wait_for(1).await?;
+    ensure!(setup.proxy.seen("/secret-id").len() == 3, "asked {} times", setup.proxy.seen("/secret-id").len());
+    ensure!(suite.secret_ids(&setup.pod.role).await?.len() == 1);
+    Ok(())
 }
 
 async fn a_lost_vault_answer_leaves_one_secret_id_to_expire(suite: &Suite) -> Result<()> {
     let setup = setup(suite, "lost-answer").await?;
     setup.proxy.inject("/secret-id", Fault::LoseAnswer, 1);
     setup.pod.run(suite).await?;
-    setup
-        .controller
-        .explain(async {
-            setup.receiver.wait_for(1).await?;
-            setup.pod.event(suite, "SecretIdDelivered").await?;
-            ensure!(suite.secret_ids(&setup.pod.role).await?.len() == 2);
-            let metrics = setup.controller.metrics().await?;
-            ensure!(metrics.lines().any(|l| l.contains("answer_lost") && l.ends_with(" 1")), "{metrics}");
-            Ok(())
-        })
-        .await
+    setup.receiver.wait_for(1).await?;
+    setup.pod.event(suite, "SecretIdDelivered").await?;
+    ensure!(suite.secret_ids(&setup.pod.role).await?.len() == 2);
+    let metrics = setup.controller.metrics().await?;
+    ensure!(metrics.lines().any(|l| l.contains("answer_lost") && l.ends_with(" 1")), "{metrics}");
+    Ok(())
 }
 
 async fn a_redirect_to_another_host_is_an_event(suite: &Suite) -> Result<()> {
@@ -78,20 +68,15 @@ async fn a_redirect_to_another_host_is_an_event(suite: &Suite) -> Result<()> {
     let to = format!("{}/v1/auth/approle/role/{}/secret-id", other.url(), setup.pod.role);
     setup.proxy.inject("/secret-id", Fault::Answer(307, vec![("location", to)], ""), 2);
     setup.pod.run(suite).await?;
-    setup
-        .controller
-        .explain(async {
-            let note = setup.pod.event(suite, "VaultUnavailable").await?;
-            ensure!(note.contains("redirects to another host") && note.contains(&other.url()), "{note}");
-            setup.receiver.wait_for(1).await?;
-            ensure!(other.seen("").is_empty(), "the other host was asked");
-            Ok(())
-        })
-        .await
+    let note = setup.pod.event(suite, "VaultUnavailable").await?;
+    ensure!(note.contains("redirects to another host") && note.contains(&other.url()), "{note}");
+    setup.receiver.wait_for(1).await?;
+    ensure!(other.seen("").is_empty(), "the other host was asked");
+    Ok(())
 }
 
 async fn pods_wait_for_a_sealed_vault(suite: &Suite) -> Result<()> {
-    let (namespace, controller) = Controller::in_new_namespace(suite, "sealed").await?;
+    let (namespace, _controller) = Controller::in_new_namespace(suite, "sealed").await?;
     let mut pods = Vec::new();
     for index in 0..5 {
         let pod = Pod::pending(suite, &namespace, &format!("sealed-{index}")).await?;
@@ -107,21 +92,17 @@ async fn pods_wait_for_a_sealed_vault(suite: &Suite) -> Result<()> {
             ensure!(note.contains("sealed"), "{note}");
             ensure!(receiver.pushes().is_empty());
         }
-        Ok(())
+        anyhow::Ok(())
     };
-    let waiting = controller.explain(waiting).await;
+    let waiting = waiting.await;
     suite.vault()?.unseal().await?;
     waiting?;
-    controller
-        .explain(async {
-            for (receiver, pod) in &pods {
-                receiver.wait_for(1).await?;
-                pod.event(suite, "SecretIdDelivered").await?;
-                ensure!(suite.secret_ids(&pod.role).await?.len() == 1);
-            }
-            Ok(())
-        })
-        .await
+    for (receiver, pod) in &pods {
+        receiver.wait_for(1).await?;
+        pod.event(suite, "SecretIdDelivered").await?;
+        ensure!(suite.secret_ids(&pod.role).await?.len() == 1);
+    }
+    Ok(())
 }
 
 async fn pods_that_start_during_an_api_outage_are_served(suite: &Suite) -> Result<()> {
@@ -132,8 +113,7 @@ async fn pods_that_start_during_an_api_outage_are_served(suite: &Suite) -> Resul
     gone.run(suite).await?;
     third.wait_for(1).await?;
     // The last attempt before the outage: its retry comes half a second later.
-    let before = Pod::pending(suite, &namespace, "before").await?;
-    let first = before.run_with(suite, &[Reaction::Closes, Reaction::Accepts]).await?;
+    let (before, first) = Pod::running(suite, &namespace, "before", &[Reaction::Closes, Reaction::Accepts]).await?;
     first.wait_for(1).await?;
     let plane = suite.bed.control_plane();
     plane.kill_api_server().await;
@@ -142,19 +122,14 @@ async fn pods_that_start_during_an_api_outage_are_served(suite: &Suite) -> Resul
     plane.start_api_server().await?;
     during?;
     testbed::fake_pods::delete(&suite.bed.client(), &gone.fake).await?;
-    controller
-        .explain(async {
-            let after = Pod::pending(suite, &namespace, "after").await?;
-            let second = after.run_with(suite, &[Reaction::Accepts]).await?;
-            second.wait_for(1).await?;
-            after.event(suite, "SecretIdDelivered").await?;
-            suite.wait_for_secret_ids(&before.role, 1).await?;
-            settled(&controller, &gone).await?;
-            ensure!(suite.secret_ids(&gone.role).await?.len() == 1, "destroyed although it may have been used");
-            ensure!(first.pushes().len() == 2, "served again after the restart");
-            let complaints = controller.log().matches("the watch of pods was interrupted").count();
-            ensure!(complaints <= 10, "{complaints} lines about one outage");
-            Ok(())
-        })
-        .await
+    let (after, second) = Pod::running(suite, &namespace, "after", &[Reaction::Accepts]).await?;
+    second.wait_for(1).await?;
+    after.event(suite, "SecretIdDelivered").await?;
+    suite.wait_for_secret_ids(&before.role, 1).await?;
+    settled(&controller, &gone).await?;
+    ensure!(suite.secret_ids(&gone.role).await?.len() == 1, "destroyed although it may have been used");
+    ensure!(first.pushes().len() == 2, "served again after the restart");
+    let complaints = controller.log().matches("the watch of pods was interrupted").count();
+    ensure!(complaints <= 10, "{complaints} lines about one outage");
+    Ok(())
 }

@@ -36,44 +36,37 @@ async fn pods_wait_for_a_vault_that_is_down_at_the_start(suite: &Suite) -> Resul
     proxy.inject("", Fault::Reset, usize::MAX);
     let settings = Settings { vault: Some(proxy.url()), ..Settings::default() };
     let controller = Controller::start_with(suite, &namespace, settings).await?;
-    let pod = Pod::pending(suite, &namespace, "down").await?;
-    let receiver = pod.run_with(suite, &[Reaction::Accepts]).await?;
-    let checks = async {
-        let note = pod.event(suite, "VaultUnavailable").await?;
-        ensure!(note.contains("The controller tries again"), "{note}");
-        let logged = || async { Ok(controller.log().contains("cannot be reached").then_some(())) };
-        poll_until("a line about Vault", LIMIT, logged).await?;
-        ensure!(receiver.pushes().is_empty());
-        proxy.heal();
-        receiver.wait_for(1).await?;
-        ensure!(proxy.seen("/secret-id").len() == 1);
-        pod.event(suite, "SecretIdDelivered").await.map(drop)
-    };
-    controller.explain(checks).await
+    let (pod, receiver) = Pod::running(suite, &namespace, "down", &[Reaction::Accepts]).await?;
+    let note = pod.event(suite, "VaultUnavailable").await?;
+    ensure!(note.contains("The controller tries again"), "{note}");
+    let logged = || async { Ok(controller.log().contains("cannot be reached").then_some(())) };
+    poll_until("a line about Vault", LIMIT, logged).await?;
+    ensure!(receiver.pushes().is_empty());
+    proxy.heal();
+    receiver.wait_for(1).await?;
+    ensure!(proxy.seen("/secret-id").len() == 1);
+    pod.event(suite, "SecretIdDelivered").await.map(drop)
 }
 
 async fn a_failing_peer_pki_mount_is_named_and_counted(suite: &Suite) -> Result<()> {
     let tls = "{vaultCertBackend: nowhere, vaultCertRole: peer}";
     let sections = format!("raft: {{peers: [{}], tls: {tls}}}\n", suite.address());
     let controller = Controller::spawn(suite, "default", Settings { sections, ..Settings::default() }).await?;
-    let checks = async {
-        let failures = "kubernetesvault_vault_certificate_renewal_request_failures_total";
-        // The metrics page comes up a moment after the process.
-        let counted = || async { Ok((controller.metric(failures).await.unwrap_or_default() > 0.0).then_some(())) };
-        poll_until("failure in the metrics", LIMIT, counted).await?;
-        let named = "raft.tls.vaultCABackends: Vault gives no CA certificate for the PKI mount";
-        ensure!(controller.log().contains(named), "the log does not name it");
-        let (status, body) = controller.health("readyz").await?;
-        ensure!(
-            status == 503 && body.contains("waits for a certificate for peers from Vault (nowhere/issue/peer)"),
-            "{body}"
-        );
-        // A restart would not help, and would discard the log.
-        let (status, body) = controller.health("startupz").await?;
-        ensure!(status == 200, "{body}");
-        Ok(())
-    };
-    controller.explain(checks).await
+    let failures = "kubernetesvault_vault_certificate_renewal_request_failures_total";
+    // The metrics page comes up a moment after the process.
+    let counted = || async { Ok((controller.metric(failures).await.unwrap_or_default() > 0.0).then_some(())) };
+    poll_until("failure in the metrics", LIMIT, counted).await?;
+    let named = "raft.tls.vaultCABackends: Vault gives no CA certificate for the PKI mount";
+    ensure!(controller.log().contains(named), "the log does not name it");
+    let (status, body) = controller.health("readyz").await?;
+    ensure!(
+        status == 503 && body.contains("waits for a certificate for peers from Vault (nowhere/issue/peer)"),
+        "{body}"
+    );
+    // A restart would not help, and would discard the log.
+    let (status, body) = controller.health("startupz").await?;
+    ensure!(status == 200, "{body}");
+    Ok(())
 }
 
 // `raft.peers` is for controllers outside of Kubernetes. On one machine each takes the first free address of the list.
@@ -105,7 +98,6 @@ async fn replicas_from_a_fixed_list_survive_their_leader(suite: &Suite) -> Resul
     });
     let leader = leads.await?;
     drop(replicas.swap_remove(leader));
-    let pod = Pod::pending(suite, &namespace, "listed").await?;
-    let receiver = pod.run_with(suite, &[Reaction::Accepts]).await?;
-    replicas[0].explain(receiver.wait_for(1)).await.map(drop)
+    let (_, receiver) = Pod::running(suite, &namespace, "listed", &[Reaction::Accepts]).await?;
+    receiver.wait_for(1).await.map(drop)
 }

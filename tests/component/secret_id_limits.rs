@@ -25,23 +25,20 @@ async fn secret_id_limits_reach_vault(suite: &Suite) -> Result<()> {
     // The AppRole allows one use.
     let limits = "{ttl: 5m, numUses: 1, cidrs: [pod, 10.0.0.0/8], tokenCIDRs: [pod]}";
     let files = Files::with(&limited(&namespace, &pod.role, limits))?;
-    let controller = Controller::start_with(suite, &namespace, files.settings()).await?;
+    let _controller = Controller::start_with(suite, &namespace, files.settings()).await?;
     let receiver = pod.run_with(suite, &[Reaction::Accepts]).await?;
-    let checks = async {
-        receiver.wait_for(1).await?;
-        let secret_id = first_secret_id(suite, &pod.role).await?;
-        let address = format!("{}/32", pod.ip);
-        for (key, expected) in [
-            ("secret_id_ttl", json!(300)),
-            ("secret_id_num_uses", json!(1)),
-            ("cidr_list", json!([address, "10.0.0.0/8"])),
-            ("token_bound_cidrs", json!([address])),
-        ] {
-            ensure!(secret_id[key] == expected, "{key}: {secret_id}");
-        }
-        Ok(())
-    };
-    controller.explain(checks).await
+    receiver.wait_for(1).await?;
+    let secret_id = first_secret_id(suite, &pod.role).await?;
+    let address = format!("{}/32", pod.ip);
+    for (key, expected) in [
+        ("secret_id_ttl", json!(300)),
+        ("secret_id_num_uses", json!(1)),
+        ("cidr_list", json!([address, "10.0.0.0/8"])),
+        ("token_bound_cidrs", json!([address])),
+    ] {
+        ensure!(secret_id[key] == expected, "{key}: {secret_id}");
+    }
+    Ok(())
 }
 
 async fn wrong_cidrs_stop_only_their_approle(suite: &Suite) -> Result<()> {
@@ -59,17 +56,14 @@ async fn wrong_cidrs_stop_only_their_approle(suite: &Suite) -> Result<()> {
         Receiver::start(served.ip, &[Reaction::Accepts]).await?,
     ];
     refused.run(suite).await?;
-    let checks = async {
-        let note = refused.event(suite, "AppRoleRefused").await?;
-        ensure!(note.contains("subset"), "{note}");
-        served.run(suite).await?;
-        receivers[1].wait_for(1).await?;
-        ensure!(receivers[0].pushes().is_empty() && suite.secret_ids(&refused.role).await?.is_empty());
-        let status = controller.status().await?;
-        ensure!(status.contains("vault    usable") && !controller.log().contains("Vault is unavailable"), "{status}");
-        Ok(())
-    };
-    controller.explain(checks).await
+    let note = refused.event(suite, "AppRoleRefused").await?;
+    ensure!(note.contains("subset"), "{note}");
+    served.run(suite).await?;
+    receivers[1].wait_for(1).await?;
+    ensure!(receivers[0].pushes().is_empty() && suite.secret_ids(&refused.role).await?.is_empty());
+    let status = controller.status().await?;
+    ensure!(status.contains("vault    usable") && !controller.log().contains("Vault is unavailable"), "{status}");
+    Ok(())
 }
 
 async fn limits_are_never_left_out(suite: &Suite) -> Result<()> {
@@ -85,13 +79,10 @@ async fn limits_are_never_left_out(suite: &Suite) -> Result<()> {
     vault.write(&format!("auth/token/roles/{name}"), &definition).await?;
     let token = Some(vault.create_token(&name, &[&name]).await?);
     let files = Files::with(&limited(&namespace, &pod.role, "{ttl: 5m}"))?;
-    let controller = Controller::start_with(suite, &namespace, Settings { token, ..files.settings() }).await?;
+    let _controller = Controller::start_with(suite, &namespace, Settings { token, ..files.settings() }).await?;
     let receiver = pod.run_with(suite, &[Reaction::Accepts]).await?;
-    let checks = async {
-        let note = pod.event(suite, "AppRoleRefused").await?;
-        ensure!(note.contains("allowed_parameters"), "{note}");
-        ensure!(receiver.pushes().is_empty() && suite.secret_ids(&pod.role).await?.is_empty());
-        Ok(())
-    };
-    controller.explain(checks).await
+    let note = pod.event(suite, "AppRoleRefused").await?;
+    ensure!(note.contains("allowed_parameters"), "{note}");
+    ensure!(receiver.pushes().is_empty() && suite.secret_ids(&pod.role).await?.is_empty());
+    Ok(())
 }

@@ -54,7 +54,7 @@ async fn run(suite: &Suite, level: &'static str, format: &'static str, bad_vault
         "a crash may leave a core dump: {core:?}"
     );
     let pods = PushedPods::up(suite, &namespace).await?;
-    controller.explain(pods.check_events(suite)).await?;
+    pods.check_events(suite).await?;
     let mut everything = vec![
         ("the metrics".to_owned(), controller.metrics().await?),
         ("the status".to_owned(), controller.status().await?),
@@ -78,7 +78,7 @@ async fn run(suite: &Suite, level: &'static str, format: &'static str, bad_vault
         }
     }
     check_what_was_searched(&everything, &pushes)?;
-    controller.explain(async { check_log(&controller.log(), level, format) }).await
+    check_log(&controller.log(), level, format)
 }
 
 /// A configuration in which every value that can be secret is secret.
@@ -140,8 +140,7 @@ impl PushedPods {
             ("dies", &[Reaction::Truncates]),
         ];
         for (name, script) in scripts {
-            let pod = Pod::pending(suite, namespace, name).await?;
-            let receiver = pod.run_with(suite, script).await?;
+            let (pod, receiver) = Pod::running(suite, namespace, name, script).await?;
             pods.insert(name, (pod, receiver));
         }
         Ok(Self { pods })

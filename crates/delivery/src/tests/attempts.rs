@@ -11,17 +11,9 @@ use domain::pod::{ContainerState, Termination};
 
 const IP: &str = "10.0.0.1";
 
-async fn served(answers: Vec<Answer>) -> TestEnv {
-    let env = TestEnv::new();
-    env.answers(IP, answers);
-    env.start();
-    env.apply(&pod("web-0", IP)).await;
-    env
-}
-
 #[tokio::test(start_paused = true)]
 async fn each_step_waits_for_the_previous_one() {
-    let env = served(vec![status(200)]).await;
+    let env = TestEnv::with_pod([status(200)]).await;
     env.until("delivered", |w| w.announced("SecretIdDelivered") == 1).await;
     let ip = IP.parse().unwrap();
     let steps = vec![
@@ -41,7 +33,7 @@ async fn each_step_waits_for_the_previous_one() {
 // The Go version issues surplus secret_ids when a status is behind.
 #[tokio::test(start_paused = true)]
 async fn an_old_status_costs_no_second_secret_id() {
-    let env = served(vec![status(200)]).await;
+    let env = TestEnv::with_pod([status(200)]).await;
     env.until("delivered", |w| w.pushes() == 1).await;
     // The container has exited, but its status says "running" for another 25 s.
     env.receiver(IP, Receiver::Silent);
@@ -69,7 +61,7 @@ async fn vault_is_not_asked_without_a_handshake() {
 
 #[tokio::test(start_paused = true)]
 async fn a_busy_receiver_gets_the_same_attempt_again() {
-    let env = served(vec![status(409), status(409), status(200)]).await;
+    let env = TestEnv::with_pod([status(409), status(409), status(200)]).await;
     env.until("delivered", |w| w.announced("SecretIdDelivered") == 1).await;
     assert_eq!(env.wraps(), 1);
     assert_eq!(env.pushes(), 3);
@@ -78,7 +70,7 @@ async fn a_busy_receiver_gets_the_same_attempt_again() {
 #[tokio::test(start_paused = true)]
 async fn an_abandoned_push_is_explained_and_not_counted() {
     for (lease_lost, why) in [(true, "no longer led"), (false, "the wrapping token was too old")] {
-        let env = served(vec![status(409)]).await;
+        let env = TestEnv::with_pod([status(409)]).await;
         env.until("busy", |w| w.pushes() == 1).await;
         env.with(|state| state.lease_lost = lease_lost);
         env.until("given up", |w| w.announced("SecretIdRetrying") == 1).await;
@@ -123,7 +115,7 @@ async fn after_a_push_no_other_address_is_tried() {
 #[tokio::test(start_paused = true)]
 async fn a_refused_secret_id_is_revoked_and_replaced() {
     for refused in [422, 503, 500, 421] {
-        let env = served(vec![status(refused), status(200)]).await;
+        let env = TestEnv::with_pod([status(refused), status(200)]).await;
         env.with(|state| state.found.insert("web-0".into(), pod("web-0", IP)));
         env.until("delivered", |w| w.announced("SecretIdDelivered") == 1).await;
         let revoked = Call::Revoke("secret-1".into(), true);
@@ -136,7 +128,7 @@ async fn a_refused_secret_id_is_revoked_and_replaced() {
 #[tokio::test(start_paused = true)]
 async fn a_refusal_is_recorded_after_the_revocation() {
     for refused in [503, 404, 410] {
-        let env = served(vec![status(refused)]).await;
+        let env = TestEnv::with_pod([status(refused)]).await;
         env.until("recorded", |w| w.count(|call| *call == Call::Outcome) == 1).await;
         let trace = env.trace();
         let place = |step: &Call| trace.iter().position(|call| call == step).unwrap();
@@ -147,7 +139,7 @@ async fn a_refusal_is_recorded_after_the_revocation() {
 // In a virtual cluster an init container has the UID of another pod in its mounts.
 #[tokio::test(start_paused = true)]
 async fn a_repeated_wrong_pod_answer_is_announced() {
-    let env = served(vec![status(421)]).await;
+    let env = TestEnv::with_pod([status(421)]).await;
     env.with(|state| state.found.insert("web-0".into(), pod("web-0", IP)));
     env.until("announced", |w| w.announced("SecretIdRetrying") == 1).await;
     assert_eq!(env.pushes(), 2);
@@ -156,7 +148,7 @@ async fn a_repeated_wrong_pod_answer_is_announced() {
 // The init container answers 408 and keeps waiting.
 #[tokio::test(start_paused = true)]
 async fn a_delayed_push_is_followed_by_another() {
-    let env = served(vec![status(408), status(200)]).await;
+    let env = TestEnv::with_pod([status(408), status(200)]).await;
     env.until("delivered", |w| w.announced("SecretIdDelivered") == 1).await;
     assert_eq!((env.pushes(), env.wraps()), (2, 2));
 }
@@ -164,7 +156,7 @@ async fn a_delayed_push_is_followed_by_another() {
 #[tokio::test(start_paused = true)]
 async fn a_used_token_is_a_security_event() {
     let used = Answer::Complete { status: 422, retry_after: None, named: None, token_used: true, text: "used".into() };
-    let env = served(vec![used, status(200)]).await;
+    let env = TestEnv::with_pod([used, status(200)]).await;
     env.until("delivered", |w| w.announced("SecretIdDelivered") == 1).await;
     assert_eq!(env.announced("WrappingTokenUsedByAnother"), 1);
 }
@@ -178,7 +170,7 @@ async fn retry_after_is_honoured() {
         token_used: false,
         text: "".into(),
     };
-    let env = served(vec![later, status(200)]).await;
+    let env = TestEnv::with_pod([later, status(200)]).await;
     env.until("refused", |w| w.pushes() == 1).await;
     env.advance(39).await;
     assert_eq!(env.pushes(), 1);
@@ -188,7 +180,7 @@ async fn retry_after_is_honoured() {
 #[tokio::test(start_paused = true)]
 async fn a_final_answer_ends_it_for_this_instance() {
     for last in [400, 404, 405, 412, 301, 204, 418] {
-        let env = served(vec![status(last)]).await;
+        let env = TestEnv::with_pod([status(last)]).await;
         env.until("refused", |w| w.announced("PushRefused") == 1).await;
         env.advance(600).await;
         assert_eq!(env.pushes(), 1, "{last}");
@@ -202,7 +194,7 @@ async fn a_final_answer_ends_it_for_this_instance() {
 
 #[tokio::test(start_paused = true)]
 async fn a_410_settles_and_revokes_its_secret_id() {
-    let env = served(vec![status(410)]).await;
+    let env = TestEnv::with_pod([status(410)]).await;
     env.until("settled", |w| w.announced("SecretIdDeliveredEarlier") == 1).await;
     assert_eq!(env.count(|call| *call == Call::Revoke("secret-1".into(), true)), 1);
 }
@@ -210,7 +202,7 @@ async fn a_410_settles_and_revokes_its_secret_id() {
 // The connection closes, the container hangs, or it exits while it answers.
 #[tokio::test(start_paused = true)]
 async fn an_unknown_attempt_is_not_revoked_before_the_exit() {
-    let env = served(vec![broken(), broken(), status(503), status(503)]).await;
+    let env = TestEnv::with_pod([broken(), broken(), status(503), status(503)]).await;
     env.until("three attempts", |w| w.pushes() >= 3).await;
     assert_eq!(env.count(|call| matches!(call, Call::Revoke(name, _) if name == "secret-1" || name == "secret-2")), 0);
     let failed = ContainerState::Terminated(Termination {
@@ -229,17 +221,17 @@ async fn an_unknown_attempt_is_not_revoked_before_the_exit() {
 
 #[tokio::test(start_paused = true)]
 async fn a_200_settles_earlier_attempts_unless_from_go() {
-    let rust = served(vec![broken(), status(200)]).await;
+    let rust = TestEnv::with_pod([broken(), status(200)]).await;
     rust.until("delivered", |w| w.announced("SecretIdDelivered") == 1).await;
     assert_eq!(rust.count(|call| *call == Call::Revoke("secret-1".into(), true)), 1);
-    let go = served(vec![broken(), bare_200()]).await;
+    let go = TestEnv::with_pod([broken(), bare_200()]).await;
     go.until("delivered", |w| w.announced("SecretIdDelivered") == 1).await;
     assert_eq!(go.count(|call| matches!(call, Call::Revoke(..))), 0);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_container_that_still_listens_is_served_again() {
-    let env = served(vec![bare_200()]).await;
+    let env = TestEnv::with_pod([bare_200()]).await;
     env.until("delivered", |w| w.announced("SecretIdDelivered") == 1).await;
     env.receiver(IP, Receiver::Silent);
     env.advance(100).await;

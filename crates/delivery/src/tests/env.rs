@@ -108,6 +108,15 @@ impl TestEnv {
         }
     }
 
+    /// A leader that has seen the pod `web-0` at 10.0.0.1, whose init container gives these answers.
+    pub(crate) async fn with_pod(answers: impl IntoIterator<Item = Answer>) -> Self {
+        let env = Self::new();
+        env.answers("10.0.0.1", answers);
+        env.start();
+        env.apply(&crate::fixtures::pod("web-0", "10.0.0.1")).await;
+        env
+    }
+
     pub(super) fn within(limits: Limits) -> Self {
         Self { limits, ..Self::new() }
     }

@@ -36,10 +36,7 @@ fn since(mut pod: Pod, started: Timestamp) -> Pod {
 }
 
 async fn one_unknown() -> TestEnv {
-    let env = TestEnv::new();
-    env.answers(IP, [broken()]);
-    env.start();
-    env.apply(&pod("web-0", IP)).await;
+    let env = TestEnv::with_pod([broken()]).await;
     env.until("unknown", |w| w.count(|call| *call == Call::Outcome) == 1).await;
     env.receiver(IP, Receiver::Silent);
     env
@@ -72,10 +69,7 @@ async fn an_unknown_end_is_counted_and_revokes_nothing() {
 
 #[tokio::test(start_paused = true)]
 async fn a_settled_delivery_costs_no_read() {
-    let env = TestEnv::new();
-    env.answers(IP, [status(200)]);
-    env.start();
-    env.apply(&pod("web-0", IP)).await;
+    let env = TestEnv::with_pod([status(200)]).await;
     env.until("delivered", |w| w.announced("SecretIdDelivered") == 1).await;
     env.send(PodEvent::Removed(pod("web-0", IP).into())).await;
     env.advance(60).await;
@@ -84,10 +78,7 @@ async fn a_settled_delivery_costs_no_read() {
 
 #[tokio::test(start_paused = true)]
 async fn a_recreated_pod_gets_its_own_secret_id() {
-    let env = TestEnv::new();
-    env.answers(IP, [status(200)]);
-    env.start();
-    env.apply(&pod("web-0", IP)).await;
+    let env = TestEnv::with_pod([status(200)]).await;
     env.until("first", |w| w.announced("SecretIdDelivered") == 1).await;
     env.send(PodEvent::Removed(pod("web-0", IP).into())).await;
     let mut again = pod("web-0", IP);
@@ -118,10 +109,7 @@ async fn a_secret_id_of_the_next_start_is_not_revoked() {
 
 #[tokio::test(start_paused = true)]
 async fn a_crash_loop_is_delayed() {
-    let env = TestEnv::new();
-    env.answers(IP, [status(503)]);
-    env.start();
-    env.apply(&pod("web-0", IP)).await;
+    let env = TestEnv::with_pod([status(503)]).await;
     let before = tokio::time::Instant::now();
     for number in 1..=8 {
         env.until("pushed", |w| w.pushes() >= number).await;
@@ -163,10 +151,7 @@ async fn a_new_leader_reads_open_pods_not_in_its_list() {
 
 #[tokio::test(start_paused = true)]
 async fn a_new_leader_does_not_repeat_a_delivery() {
-    let first = TestEnv::new();
-    first.answers(IP, [status(200)]);
-    first.start();
-    first.apply(&pod("web-0", IP)).await;
+    let first = TestEnv::with_pod([status(200)]).await;
     first.until("delivered", |w| w.announced("SecretIdDelivered") == 1).await;
     first.ended.cancel();
     first.receiver(IP, Receiver::Silent);
@@ -179,10 +164,7 @@ async fn a_new_leader_does_not_repeat_a_delivery() {
 
 #[tokio::test(start_paused = true)]
 async fn a_new_leader_respects_a_final_refusal() {
-    let first = TestEnv::new();
-    first.answers(IP, [status(404)]);
-    first.start();
-    first.apply(&pod("web-0", IP)).await;
+    let first = TestEnv::with_pod([status(404)]).await;
     first.until("refused", |w| w.announced("PushRefused") == 1).await;
     first.ended.cancel();
     let second = first.next_leader();
@@ -279,10 +261,7 @@ async fn reads_for_earlier_leaders_delay_no_delivery() {
 #[tokio::test(start_paused = true)]
 async fn a_new_leader_settles_closed_entries() {
     for seen in [true, false] {
-        let first = TestEnv::new();
-        first.answers(IP, [broken(), super::env::bare_200()]);
-        first.start();
-        first.apply(&pod("web-0", IP)).await;
+        let first = TestEnv::with_pod([broken(), super::env::bare_200()]).await;
         first.until("delivered", |w| w.announced("SecretIdDelivered") == 1).await;
         first.ended.cancel();
         first.receiver(IP, Receiver::Silent);
@@ -305,10 +284,7 @@ async fn a_new_leader_settles_closed_entries() {
 // The Go init container answers 200, but keeps waiting.
 #[tokio::test(start_paused = true)]
 async fn a_new_leader_settles_earlier_generations() {
-    let first = TestEnv::new();
-    first.answers(IP, [broken(), super::env::bare_200(), broken()]);
-    first.start();
-    first.apply(&pod("web-0", IP)).await;
+    let first = TestEnv::with_pod([broken(), super::env::bare_200(), broken()]).await;
     first.until("served again", |w| w.pushes() == 3 && w.count(|call| *call == Call::Outcome) == 3).await;
     first.ended.cancel();
     first.receiver(IP, Receiver::Silent);
