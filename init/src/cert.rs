@@ -8,12 +8,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use jiff::SignedDuration;
-use rcgen::{CertificateParams, DnType, ExtendedKeyUsagePurpose, KeyPair, KeyUsagePurpose, SanType};
+use rcgen::{CertificateParams, DnType, ExtendedKeyUsagePurpose, KeyPair, KeyUsagePurpose, PublicKeyData, SanType};
 use rustls::ServerConfig;
 use rustls::crypto::ring;
 use rustls::pki_types::{PrivateKeyDer, PrivatePkcs8KeyDer};
 use rustls::server::NoServerSessionStorage;
-use rustls::sign::{CertifiedKey, SingleCertAndKey};
+use rustls::sign::{CertifiedKey, SigningKey, SingleCertAndKey};
 use rustls::version::TLS13;
 
 use crate::clock;
@@ -33,13 +33,40 @@ fn failed(what: &str, e: &dyn std::fmt::Display) -> Failure {
     Failure::new(Cause::Internal, format!("Cannot make a certificate ({what}): {e}."))
 }
 
+/// Signs with rustls. rcgen's own signing would link RSA, too.
+struct EcdsaKey<'a> {
+    pair: KeyPair,
+    signer: &'a dyn SigningKey,
+}
+
+impl PublicKeyData for EcdsaKey<'_> {
+    fn der_bytes(&self) -> &[u8] {
+        self.pair.der_bytes()
+    }
+
+    fn algorithm(&self) -> &'static rcgen::SignatureAlgorithm {
+        self.pair.algorithm()
+    }
+}
+
+impl rcgen::SigningKey for EcdsaKey<'_> {
+    fn sign(&self, message: &[u8]) -> Result<Vec<u8>, rcgen::Error> {
+        let signer = self.signer.choose_scheme(&[rustls::SignatureScheme::ECDSA_NISTP256_SHA256]);
+        signer.and_then(|signer| signer.sign(message).ok()).ok_or(rcgen::Error::RemoteKeyError)
+    }
+}
+
 pub(crate) fn create(timeout: SignedDuration) -> Result<Arc<SingleCertAndKey>, Failure> {
+    Ok(Arc::new(certified_key(timeout)?.into()))
+}
+
+fn certified_key(timeout: SignedDuration) -> Result<CertifiedKey, Failure> {
     let key = KeyPair::generate().map_err(|e| failed("key", &e))?;
-    let certificate = params(timeout, own_addresses()).self_signed(&key).map_err(|e| failed("signature", &e))?;
     let der = PrivateKeyDer::from(PrivatePkcs8KeyDer::from(key.serialize_der()));
     let signer = ring::sign::any_ecdsa_type(&der).map_err(|e| failed("key", &e))?;
-    let chain = vec![certificate.der().clone()];
-    Ok(Arc::new(SingleCertAndKey::from(CertifiedKey::new(chain, signer))))
+    let key = EcdsaKey { pair: key, signer: &*signer };
+    let certificate = params(timeout, own_addresses()).self_signed(&key).map_err(|e| failed("signature", &e))?;
+    Ok(CertifiedKey::new(vec![certificate.der().clone()], signer))
 }
 
 /// The TLS configuration for one connection. With `identity`, only the controller can complete a handshake.
@@ -95,6 +122,16 @@ fn own_addresses() -> Vec<IpAddr> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn certificate_is_signed_by_its_own_key() {
+        use rustls::pki_types::UnixTime;
+        let key = certified_key(SignedDuration::from_mins(5)).unwrap();
+        let anchors = [webpki::anchor_from_trusted_cert(&key.cert[0]).unwrap()];
+        let algorithms = crate::tls::provider().signature_verification_algorithms.all;
+        let (leaf, usage) = (webpki::EndEntityCert::try_from(&key.cert[0]).unwrap(), webpki::KeyUsage::server_auth());
+        leaf.verify_for_usage(algorithms, &anchors, &[], UnixTime::now(), usage, None, None).unwrap();
+    }
 
     #[test]
     fn certificate_is_created_for_any_timeout() {
