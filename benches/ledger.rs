@@ -1,7 +1,6 @@
 //! The ledger alone: three nodes in this process, each with RocksDB and fsync, connected over mutual TLS. No API server
 //! and no Vault.
 
-use std::collections::BTreeMap;
 use std::io;
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -12,7 +11,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, Result, ensure};
 use async_trait::async_trait;
 use cluster::raft::Timings;
-use cluster::raft::ports::Directory;
+use cluster::raft::ports::{Directory, ListError};
 use cluster::raft::service::{Handle, Options, Service};
 use cluster::raft::status::{NodeStatus, Role};
 use cluster::raft::thread::RaftThread;
@@ -22,7 +21,7 @@ use cluster::store::rocks::{self, RocksEngine};
 use delivery::ports::{Leadership, LedgerPort as _};
 use domain::ids::{AttemptId, BootId, ContainerId, InstanceKey, NodeId, PodRef, PodUid, RoleName};
 use domain::ledger::{Accessors, Claim, Command, Issued, Outcome, Proposer, Reply, Verdict};
-use domain::peers::{Listed, PodState};
+use domain::peers::Listed;
 use futures::future::try_join_all;
 use kubernetes_vault::app::peers::TlsNetwork;
 use secrecy::SecretString;
@@ -58,19 +57,13 @@ struct List(watch::Sender<u64>, parking_lot::Mutex<Vec<Listed>>);
 
 #[async_trait]
 impl Directory for List {
-    async fn listed(&self) -> Result<Vec<Listed>, String> {
+    async fn listed(&self) -> Result<Vec<Listed>, ListError> {
         Ok(self.1.lock().clone())
-    }
-
-    async fn pods(&self, _peers: &[Listed]) -> BTreeMap<PodUid, PodState> {
-        BTreeMap::new()
     }
 
     fn changed(&self) -> watch::Receiver<u64> {
         self.0.subscribe()
     }
-
-    fn urgent(&self, _urgent: bool) {}
 }
 
 fn listed(n: u16) -> Listed {

@@ -10,7 +10,7 @@ use rustls::pki_types::ServerName;
 use wire::{Push, duration};
 use zeroize::Zeroizing;
 
-use crate::endpoint::Endpoint;
+use crate::endpoint::{Endpoint, EndpointError};
 use crate::exit::{Cause, Failure};
 use crate::identity::Identity;
 use crate::identity_volume::IdentityVolume;
@@ -141,11 +141,11 @@ impl Config {
     }
 
     /// Vault's address, and the name in its certificate if that is not the host.
-    pub(crate) fn vault_endpoint(&self, push: &Push) -> Result<(Endpoint, Option<String>), String> {
+    pub(crate) fn vault_endpoint(&self, push: &Push) -> Result<(Endpoint, Option<String>), EndpointError> {
         let pushed = Endpoint::parse(&push.vault_addr);
         let endpoint = match &self.vault_addr {
             Some(own) => own.endpoint.clone(),
-            None => pushed.clone().map_err(|why| format!("vaultAddr cannot be used: {why}"))?,
+            None => pushed.clone()?,
         };
         // The server name in the push belongs to the address in the push.
         let is_same = pushed.is_ok_and(|pushed| pushed.same_server(&endpoint));

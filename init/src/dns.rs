@@ -32,7 +32,7 @@ const UDP_BYTES_MAX: usize = 1500;
 const OTHER_FAMILY_MAX: Duration = Duration::from_millis(500);
 
 /// The addresses of `host`, at least one. IPv4 comes first: it reaches Vault more often.
-pub(crate) async fn lookup(host: &str) -> Result<Vec<IpAddr>, String> {
+pub(crate) async fn lookup(host: &str) -> Result<Vec<IpAddr>, LookupError> {
     if let Some(address) = settings::numeric(host) {
         return Ok(vec![address]);
     }
@@ -54,7 +54,9 @@ fn text(path: impl AsRef<Path>) -> String {
     String::from_utf8_lossy(&bytes).into_owned()
 }
 
-struct LookupError {
+#[derive(Debug, thiserror::Error)]
+#[error("{why}")]
+pub(crate) struct LookupError {
     why: String,
     /// No name server answered, so the next search domain would fail, too.
     no_answer: bool,
@@ -72,17 +74,17 @@ impl Resolver {
     }
 
     /// Tries each search domain until one gives an address.
-    async fn search(&self, host: &str) -> Result<Vec<IpAddr>, String> {
-        let mut error = None;
+    async fn search(&self, host: &str) -> Result<Vec<IpAddr>, LookupError> {
+        let mut last = LookupError { why: "no name server knows an address for it".to_owned(), no_answer: false };
         for name in self.settings.names(host) {
             match self.both_families(&name).await {
                 Ok(addresses) if !addresses.is_empty() => return Ok(addresses),
                 Ok(_) => {}
-                Err(LookupError { why, no_answer: true }) => return Err(why),
-                Err(LookupError { why, .. }) => error = Some(why),
+                Err(error) if error.no_answer => return Err(error),
+                Err(error) => last = error,
             }
         }
-        Err(error.unwrap_or_else(|| "no name server knows an address for it".to_owned()))
+        Err(last)
     }
 
     async fn both_families(&self, name: &str) -> Result<Vec<IpAddr>, LookupError> {

@@ -16,29 +16,43 @@ pub(crate) struct Endpoint {
     pub(crate) base: String,
 }
 
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum EndpointError {
+    #[error("it is not a URL")]
+    NoUrl,
+    #[error("it does not start with http:// or https://")]
+    Scheme,
+    #[error("it holds a user or password (an @ in its path is written %40)")]
+    User,
+    #[error("it names no host")]
+    NoHost,
+    #[error("its port is not a number from 1 to 65535")]
+    Port,
+}
+
 impl Endpoint {
-    pub(crate) fn parse(text: &str) -> Result<Self, String> {
-        let uri: Uri = text.parse().map_err(|_| "it is not a URL".to_owned())?;
+    pub(crate) fn parse(text: &str) -> Result<Self, EndpointError> {
+        let uri: Uri = text.parse().map_err(|_| EndpointError::NoUrl)?;
         let https = match uri.scheme_str() {
             Some("http") => false,
             Some("https") => true,
-            _ => return Err("it does not start with http:// or https://".to_owned()),
+            _ => return Err(EndpointError::Scheme),
         };
         // Checked in the whole text: `http://user:12#34@vault` parses as host `user`, and part of the password as the
         // port.
         if text.contains('@') {
-            return Err("it holds a user or password (an @ in its path is written %40)".to_owned());
+            return Err(EndpointError::User);
         }
-        let authority = uri.authority().ok_or("it names no host")?.as_str();
+        let authority = uri.authority().ok_or(EndpointError::NoHost)?.as_str();
         let host = uri.host().unwrap_or_default();
         let port = match authority.strip_prefix(host).unwrap_or_default() {
             "" if https => 443,
             "" => 80,
-            port => port_number(port).ok_or("its port is not a number from 1 to 65535")?,
+            port => port_number(port).ok_or(EndpointError::Port)?,
         };
         let host = host.trim_start_matches('[').trim_end_matches(']');
         if host.is_empty() {
-            return Err("it names no host".to_owned());
+            return Err(EndpointError::NoHost);
         }
         Ok(Self {
             https,
@@ -109,7 +123,7 @@ mod tests {
             "http://u:12/hunter2@v",
             "http://u:12?hunter2@v",
         ] {
-            let error = Endpoint::parse(bad).unwrap_err();
+            let error = Endpoint::parse(bad).unwrap_err().to_string();
             assert!(!error.contains("hunter2"), "{error}");
         }
     }
@@ -118,11 +132,11 @@ mod tests {
     fn invalid_port_is_rejected() {
         for port in ["82OO", "hunter2", "", "+80", "-1", "0", "65536", "8200 "] {
             for host in ["vault", "10.0.0.1", "[fd00::1]"] {
-                let error = Endpoint::parse(&format!("http://{host}:{port}")).unwrap_err();
+                let error = Endpoint::parse(&format!("http://{host}:{port}")).unwrap_err().to_string();
                 assert!(port.len() < 2 || !error.contains(port), "{error}");
             }
         }
-        assert!(Endpoint::parse("http://vault:82OO").unwrap_err().contains("port"));
+        assert_eq!(Endpoint::parse("http://vault:82OO"), Err(EndpointError::Port));
     }
 
     #[test]

@@ -190,7 +190,7 @@ pub(crate) async fn stop(handler: &PushHandler) {
 /// A new client for each request, so that no connection stays open for hours.
 fn vault(config: &Config, token: &TokenFile) -> Result<Vault, VaultError> {
     let bundle = config.vault_cas.as_deref().or(token.cas.as_ref().map(|pem| pem.as_slice()));
-    Endpoint::parse(&token.vault_addr)
-        .and_then(|endpoint| Vault::new(config, endpoint, bundle, &token.options, None))
-        .map_err(|why| VaultError::Permanent(why.into()))
+    let permanent = |why: String| VaultError::Permanent(why.into());
+    let endpoint = Endpoint::parse(&token.vault_addr).map_err(|why| permanent(why.to_string()))?;
+    Vault::new(config, endpoint, bundle, &token.options, None).map_err(|why| permanent(why.to_string()))
 }

@@ -19,6 +19,7 @@ mod http_client;
 mod identity;
 mod identity_volume;
 mod keep;
+mod listener;
 mod log;
 mod proxy;
 mod push_handler;
@@ -121,7 +122,7 @@ async fn wait_for_push(handler: Arc<PushHandler>, mut sigterm: Signal, started: 
     // A TIMEOUT beyond the range of the clock means no deadline.
     let wait = Duration::try_from(timeout).unwrap_or(Duration::ZERO);
     let deadline = started.checked_add(wait);
-    let listener = match receive::listen() {
+    let listener = match listener::listen() {
         Err(failure) if config.call_after.is_some() => {
             log::debug(&format!("{} Calling the controller instead.", failure.what));
             None

@@ -5,7 +5,21 @@
 use wire::NoProxy;
 use zeroize::Zeroizing;
 
-use crate::endpoint::Endpoint;
+use crate::endpoint::{Endpoint, EndpointError};
+
+#[derive(Debug, thiserror::Error)]
+#[error("Invalid {0}: {1}")]
+pub(crate) struct ProxyError(&'static str, #[source] AddressError);
+
+#[derive(Debug, thiserror::Error)]
+enum AddressError {
+    #[error("SOCKS proxies are not supported, only http:// and https:// ones")]
+    Socks,
+    #[error("in a user or password, / is written %2F, ? is %3F, # is %23")]
+    NotEscaped,
+    #[error(transparent)]
+    Endpoint(#[from] EndpointError),
+}
 
 #[derive(Clone)]
 pub(crate) struct Proxy {
@@ -34,11 +48,11 @@ impl Proxies {
     }
 
     /// The proxy for requests to `target`, if it needs one.
-    pub(crate) fn for_target(&self, target: &Endpoint) -> Result<Option<Proxy>, String> {
+    pub(crate) fn for_target(&self, target: &Endpoint) -> Result<Option<Proxy>, ProxyError> {
         let (variable, text) = if target.https { ("HTTPS_PROXY", &self.https) } else { ("HTTP_PROXY", &self.http) };
         match text {
             Some(text) if !self.exceptions.covers(&target.host, target.port) => {
-                Proxy::parse(text).map(Some).map_err(|why| format!("Invalid {variable}: {why}"))
+                Proxy::parse(text).map(Some).map_err(|why| ProxyError(variable, why))
             }
             _ => Ok(None),
         }
@@ -46,19 +60,16 @@ impl Proxies {
 }
 
 impl Proxy {
-    fn parse(text: &str) -> Result<Self, String> {
-        let full = if text.contains("://") { text.to_owned() } else { format!("http://{text}") };
-        let Some((scheme, rest)) = full.split_once("://") else {
-            return Err("not a URL".to_owned());
-        };
+    fn parse(text: &str) -> Result<Self, AddressError> {
+        let (scheme, rest) = text.split_once("://").unwrap_or(("http", text));
         if scheme.starts_with("socks") {
-            return Err("SOCKS proxies are not supported, only http:// and https:// ones".to_owned());
+            return Err(AddressError::Socks);
         }
         let authority_end = rest.find(['/', '?', '#']).unwrap_or(rest.len());
         let (authority, behind) = rest.split_at(authority_end);
         if behind.contains('@') {
             // The text before it would be parsed as host and port, which are logged.
-            return Err("in a user or password, / is written %2F, ? is %3F, # is %23".to_owned());
+            return Err(AddressError::NotEscaped);
         }
         let (user, host) = match authority.rsplit_once('@') {
             Some((user, host)) => (Some(user), host),
@@ -95,7 +106,7 @@ fn percent_decoded(text: &str) -> Vec<u8> {
 mod tests {
     use super::*;
 
-    fn proxy(env: &[(&str, &str)], target: &str) -> Result<Option<Proxy>, String> {
+    fn proxy(env: &[(&str, &str)], target: &str) -> Result<Option<Proxy>, ProxyError> {
         let get = |name: &str| env.iter().find(|(key, _)| *key == name).map(|(_, v)| (*v).to_owned());
         Proxies::read(&get).for_target(&Endpoint::parse(target).unwrap())
     }
@@ -139,7 +150,7 @@ mod tests {
             "http://hunter?2@proxy:3128",
             "http://user:12#hunter@proxy:3128",
         ] {
-            let error = proxy(&[("HTTPS_PROXY", bad)], "https://vault").err().unwrap();
+            let error = proxy(&[("HTTPS_PROXY", bad)], "https://vault").err().unwrap().to_string();
             assert!(error.starts_with("Invalid HTTPS_PROXY"), "{error}");
             assert!(!error.contains("hunter") && !error.contains("12"), "{error}");
         }

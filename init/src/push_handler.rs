@@ -115,10 +115,11 @@ impl PushHandler {
             return Ok(self.write(bundle, "vault-wrapped-secret-id", &content)?);
         }
         let unavailable = |why| PushError::Unavailable(why, None, None);
-        let (endpoint, server_name) = self.config.vault_endpoint(push).map_err(unavailable)?;
+        let (endpoint, server_name) =
+            self.config.vault_endpoint(push).map_err(|why| unavailable(format!("vaultAddr cannot be used: {why}")))?;
         let options = VaultOptions { namespace: self.namespace(push).map(str::to_owned), server_name };
-        let mut vault =
-            Vault::new(&self.config, endpoint, bundle, &options, push.vault_index.as_deref()).map_err(unavailable)?;
+        let mut vault = Vault::new(&self.config, endpoint, bundle, &options, push.vault_index.as_deref())
+            .map_err(|why| unavailable(why.to_string()))?;
         let (mount, secret_id) = self.unwrap(&mut vault, push, started).await?;
         if self.config.mode == Mode::SecretId {
             let content = gojson::object(&[

@@ -1,11 +1,10 @@
-//! The listener: accepts connections, checks requests, and answers pushes.
+//! Checks requests, and answers pushes.
 //!
 //! Each connection serves one push and closes after the answer. The process can therefore wait until the answer to
 //! the accepted push is delivered.
 
 use std::convert::Infallible;
-use std::io;
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::net::IpAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -17,15 +16,12 @@ use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper::{Method, Request, Response, StatusCode};
 use hyper_util::rt::{TokioIo, TokioTimer};
-use rustix::net::{AddressFamily, SocketFlags, SocketType, sockopt};
 use rustls::sign::SingleCertAndKey;
-use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, sleep_until, timeout};
-use tokio_rustls::TlsAcceptor;
 use wire::answer::{self, attempt_body};
-use wire::limits::{BODY_BYTES_MAX, HEAD_BYTES_MAX, HEADERS_MAX, PATH, PORT};
+use wire::limits::{BODY_BYTES_MAX, HEAD_BYTES_MAX, HEADERS_MAX, PATH};
 use wire::proof::PROOF_PATH;
 use wire::{Push, duration};
 
@@ -33,12 +29,10 @@ use crate::connections::Connections;
 use crate::exit::{Cause, Failure};
 use crate::http_client::Stream;
 use crate::identity_volume::IdentityVolume;
+use crate::listener::{accept, handshake, linger};
 use crate::push_handler::{Outcome, PushHandler};
 use crate::push_slot::{Admission, PushSlot};
-use crate::{body, call, cert, controller_verifier, log};
-
-/// A TLS handshake needs two round trips, but a busy node may be slow.
-const HANDSHAKE_MAX: Duration = Duration::from_secs(10);
+use crate::{body, call, log};
 
 /// The limit from the handshake to the end of the request head. Long, because the controller connects first and then
 /// requests the secret_id from Vault.
@@ -50,14 +44,8 @@ const BODY_MAX: Duration = Duration::from_secs(10);
 /// How much of a too long body is read and dropped, so that the sender can read the answer.
 const DISCARD_BYTES_MAX: usize = 16 << 20;
 
-/// How long to wait for the sender to read the answer and disconnect.
-const LINGER_MAX: Duration = Duration::from_secs(1);
-
 /// How long the process waits for the answer to be delivered, once the push is processed.
 const FLUSH_MAX: Duration = Duration::from_secs(2);
-
-/// The kernel rejects connections beyond this number.
-const BACKLOG: i32 = 128;
 
 /// The pause after a failed accept, for example without free file descriptors.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
@@ -83,31 +71,6 @@ struct State {
     slot: Mutex<PushSlot>,
     connections: Mutex<Connections>,
     events: mpsc::Sender<Event>,
-}
-
-pub(crate) fn listen() -> Result<TcpListener, Failure> {
-    bind(IpAddr::V6(Ipv6Addr::UNSPECIFIED))
-        .or_else(|e| match e.kind() {
-            // A second try on IPv4 would fail, too, or succeed although another process holds the port.
-            io::ErrorKind::AddrInUse => Err(e),
-            _ => bind(IpAddr::V4(Ipv4Addr::UNSPECIFIED)),
-        })
-        .map_err(|e| Failure::new(Cause::Listen, format!("Cannot listen on port {PORT}: {e}.")))
-}
-
-fn bind(ip: IpAddr) -> io::Result<TcpListener> {
-    let family = if ip.is_ipv6() { AddressFamily::INET6 } else { AddressFamily::INET };
-    let flags = SocketFlags::CLOEXEC | SocketFlags::NONBLOCK;
-    let socket = rustix::net::socket_with(family, SocketType::STREAM, flags, None)?;
-    if ip.is_ipv6() {
-        // One socket for IPv6 and IPv4, independent of the node's default.
-        sockopt::set_ipv6_v6only(&socket, false)?;
-    }
-    // After a restart of the container the old connections are still in TIME_WAIT.
-    sockopt::set_socket_reuseaddr(&socket, true)?;
-    rustix::net::bind(&socket, &SocketAddr::new(ip, PORT))?;
-    rustix::net::listen(&socket, BACKLOG)?;
-    TcpListener::from_std(std::net::TcpListener::from(socket))
 }
 
 /// Serves until a push was accepted (`Ok`), no push can succeed, or `deadline` passes. Without a listener, only
@@ -179,13 +142,6 @@ async fn at(instant: Option<Instant>) {
     }
 }
 
-async fn accept(listener: Option<&TcpListener>) -> io::Result<(TcpStream, SocketAddr)> {
-    match listener {
-        Some(listener) => listener.accept().await,
-        None => std::future::pending().await,
-    }
-}
-
 /// Calls the controller again and again. These pushes share the slot with all others, so only one is accepted.
 async fn run_calls(state: Arc<State>, mut wait: Duration) {
     let Some(identity) = state.identity() else { return };
@@ -222,23 +178,11 @@ fn spawn_connection(state: &Arc<State>, certificate: Arc<SingleCertAndKey>, id: 
     let task = tokio::spawn(async move {
         match handshake(certificate, task_state.identity(), stream).await {
             Ok(stream) => serve_requests(&task_state, id, stream, peer).await,
-            Err(why) => log::debug_limited(&format!("No TLS with {peer}: {}.", why.trim_end_matches('.'))),
+            Err(why) => log::debug_limited(&format!("No TLS with {peer}: {}.", why.to_string().trim_end_matches('.'))),
         }
         task_state.connections().release(id);
     });
     state.connections().add(id, peer, task.abort_handle());
-}
-
-async fn handshake(
-    certificate: Arc<SingleCertAndKey>,
-    identity: Option<&IdentityVolume>,
-    stream: TcpStream,
-) -> Result<Box<dyn Stream>, String> {
-    // The answer is one small write, which Nagle's algorithm would only delay.
-    let _ = stream.set_nodelay(true);
-    let acceptor = TlsAcceptor::from(cert::server(certificate, identity).map_err(|failure| failure.what)?);
-    let accepted = timeout(HANDSHAKE_MAX, acceptor.accept(stream)).await.map_err(|_| "it took too long")?;
-    Ok(Box::new(accepted.map_err(|e| controller_verifier::explain(&e))?))
 }
 
 async fn serve_requests(state: &Arc<State>, id: u64, stream: Box<dyn Stream>, peer: IpAddr) {
@@ -263,17 +207,6 @@ async fn serve_requests(state: &Arc<State>, id: u64, stream: Box<dyn Stream>, pe
     if last.load(Ordering::Relaxed) {
         state.send(Event::Flushed).await;
     }
-}
-
-/// Closes the connection, and waits a short time until the sender has read the answer.
-async fn linger(mut stream: impl AsyncRead + AsyncWrite + Unpin) {
-    let mut dropped = [0; 512];
-    let closed = async {
-        stream.shutdown().await?;
-        while stream.read(&mut dropped).await? > 0 {}
-        io::Result::Ok(())
-    };
-    let _ = timeout(LINGER_MAX, closed).await;
 }
 
 impl State {

@@ -21,7 +21,18 @@ use self::response::{classify, date, same_server_path, unexpected, wait_before_r
 use crate::config::Config;
 use crate::endpoint::Endpoint;
 use crate::http_client::{CONNECT_REMEDY, Client, Error, Problem, RequestParts};
-use crate::tls;
+use crate::proxy::ProxyError;
+use crate::tls::{self, TrustError};
+
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum SetupError {
+    #[error(transparent)]
+    Trust(#[from] TrustError),
+    #[error(transparent)]
+    Proxy(#[from] ProxyError),
+    #[error("the namespace cannot be sent as a header")]
+    Namespace,
+}
 
 /// The limit for one lookup. If Vault hangs, a second try fits into the time.
 const LOOKUP_TRY_MAX: Duration = Duration::from_secs(5);
@@ -117,7 +128,7 @@ impl Vault {
         bundle: Option<&[u8]>,
         options: &VaultOptions,
         index: Option<&str>,
-    ) -> Result<Self, String> {
+    ) -> Result<Self, SetupError> {
         let public = config.public_roots.as_deref();
         let tls = if endpoint.https { Some(tls::client(bundle, public)?) } else { None };
         let proxy = match config.proxies.for_target(&endpoint)? {
@@ -129,7 +140,7 @@ impl Vault {
         let via = proxy.as_ref().map(|(p, _)| format!(" through the proxy {}", p.endpoint)).unwrap_or_default();
         crate::log::debug(&format!("Asking Vault at {endpoint}{via}."));
         let namespace = options.namespace.as_deref().map(HeaderValue::from_str).transpose();
-        let namespace = namespace.map_err(|_| "the namespace cannot be sent as a header")?;
+        let namespace = namespace.map_err(|_| SetupError::Namespace)?;
         let index = index.and_then(|index| HeaderValue::from_str(index).ok());
         Ok(Self {
             client: Client::new(endpoint, options.server_name.clone(), tls, proxy),
@@ -254,7 +265,8 @@ impl Vault {
             self.index = reply.headers.get(X_VAULT_INDEX).cloned().or(self.index.take());
             let own = self.client.endpoint();
             if reply.status.is_redirection() {
-                path = same_server_path(&reply, own).map_err(|why| seen(VaultError::Permanent(why.into())))?;
+                path = same_server_path(&reply, own)
+                    .map_err(|why| seen(VaultError::Permanent(format!("{own} {why}").into())))?;
                 continue;
             }
             if reply.status.is_success() {

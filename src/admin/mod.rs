@@ -11,15 +11,25 @@ use axum::response::IntoResponse;
 use axum::routing::get;
 
 pub use self::listen::{Options, RejectionObserver, serve};
+use cluster::raft::status::NotReady;
+
+/// Why a probe fails.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub enum ProbeError {
+    #[error("the replicated ledger has not started yet")]
+    NotStarted,
+    #[error("this replica waits for {0}")]
+    Waiting(String),
+    #[error(transparent)]
+    Cluster(#[from] NotReady),
+    #[error("the watch on pods is not up to date: {0}")]
+    StaleWatch(String),
+}
 
 pub trait Pages: Send + Sync + 'static {
     fn metrics(&self) -> Vec<u8>;
-    /// `Err` has the reason why the process has to be restarted.
-    fn live(&self) -> Result<(), String>;
-    /// `Err` has the reason why this replica is not ready.
-    fn ready(&self) -> Result<(), String>;
-    /// `Err` has the reason why this replica has not started yet.
-    fn started(&self) -> Result<(), String>;
+    fn ready(&self) -> Result<(), ProbeError>;
+    fn started(&self) -> Result<(), ProbeError>;
 }
 
 pub fn metrics_routes(pages: Arc<dyn Pages>) -> Router {
@@ -29,17 +39,18 @@ pub fn metrics_routes(pages: Arc<dyn Pages>) -> Router {
 }
 
 pub fn health_routes(pages: Arc<dyn Pages>) -> Router {
-    let (live, started) = (pages.clone(), pages.clone());
+    let started = pages.clone();
     Router::new()
-        .route("/livez", get(move || async move { answer(live.live()) }))
+        // The process ends by itself if Raft or the delivery fails, so a process that answers is alive.
+        .route("/livez", get(|| async { answer(Ok(())) }))
         .route("/readyz", get(move || async move { answer(pages.ready()) }))
         .route("/startupz", get(move || async move { answer(started.started()) }))
 }
 
-fn answer(state: Result<(), String>) -> impl IntoResponse {
+fn answer(state: Result<(), ProbeError>) -> impl IntoResponse {
     match state {
         Ok(()) => (StatusCode::OK, "ok\n".to_owned()),
-        Err(cause) => (StatusCode::SERVICE_UNAVAILABLE, cause + "\n"),
+        Err(cause) => (StatusCode::SERVICE_UNAVAILABLE, format!("{cause}\n")),
     }
 }
 

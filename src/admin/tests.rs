@@ -26,15 +26,11 @@ impl Pages for FixedPages {
         b"a_metric 1\n".to_vec()
     }
 
-    fn live(&self) -> Result<(), String> {
-        Ok(())
+    fn ready(&self) -> Result<(), ProbeError> {
+        Err(ProbeError::Waiting("Vault".to_owned()))
     }
 
-    fn ready(&self) -> Result<(), String> {
-        Err("not yet".to_owned())
-    }
-
-    fn started(&self) -> Result<(), String> {
+    fn started(&self) -> Result<(), ProbeError> {
         Ok(())
     }
 }
@@ -84,7 +80,7 @@ async fn endpoints_report_their_state() {
         let answer = get(address, path).await;
         assert!(answer.starts_with(&format!("HTTP/1.1 {status}")), "{path}: {answer}");
     }
-    assert!(get(address, "/readyz").await.ends_with("not yet\n"));
+    assert!(get(address, "/readyz").await.ends_with("this replica waits for Vault\n"));
 }
 
 #[tokio::test]

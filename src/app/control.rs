@@ -101,7 +101,9 @@ impl Control for Replica {
     async fn recover(&self, confirm: bool, lost: &[NodeId]) -> Recovery {
         match self.handle.recover(confirm, lost).await {
             Ok(found) => recovery(&found, confirm),
-            Err(reason) => Recovery { peers: Vec::new(), verdict: Verdict::Refused { reasons: vec![reason] } },
+            Err(error) => {
+                Recovery { peers: Vec::new(), verdict: Verdict::Refused { reasons: vec![error.to_string()] } }
+            }
         }
     }
 }

@@ -1,5 +1,6 @@
 //! Why the controller ends.
 
+use super::peers::OwnAddressError;
 use cluster::raft::service as raft;
 use cluster::store::marker::MarkerError;
 use cluster::store::rocks::OpenError;
@@ -24,8 +25,8 @@ pub enum Error {
     Identity(#[from] tls::Error),
     #[error(transparent)]
     Bindings(#[from] BindingsError),
-    #[error("raft.peers cannot be used: {0}")]
-    Peers(String),
+    #[error("raft.peers cannot be used")]
+    Peers(#[source] OwnAddressError),
     #[error("the replicated ledger cannot be kept in raftDir")]
     Storage(#[from] OpenError),
     /// The storage belongs to another replica or cluster.

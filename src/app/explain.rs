@@ -19,8 +19,9 @@ use domain::ledger::Entry;
 use domain::pod_name::PodName;
 use domain::problem::Problem;
 use kubernetes::client::Client;
-use kubernetes::events::{PastEvent, past_events};
+use kubernetes::events::{PastEvent, PastEventsError, past_events};
 use kubernetes::health::WatchHealth;
+use util::causes::with_causes;
 use util::clock::Clock;
 
 pub(super) struct Explainer {
@@ -123,7 +124,7 @@ impl Explainer {
         known: &Facts<'_>,
         uid: Option<&PodUid>,
         announced: &[PastAnnouncement],
-        past: Result<Vec<PastEvent>, String>,
+        past: Result<Vec<PastEvent>, PastEventsError>,
     ) -> Explanation {
         let now = self.clock.now();
         let conclusion = explain::conclude(known);
@@ -134,7 +135,10 @@ impl Explainer {
             }
             Err(why) => (
                 announced.iter().map(event_of).collect(),
-                Some(format!("Events of other replicas are missing ({why}); kubectl describe pod shows all.")),
+                Some(format!(
+                    "Events of other replicas are missing ({}); kubectl describe pod shows all.",
+                    with_causes(&why)
+                )),
             ),
         };
         Explanation {

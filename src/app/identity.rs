@@ -19,14 +19,14 @@ use super::error::Error;
 use super::reload;
 use super::replica_pages::StartWaits;
 use crate::metrics::{Metrics, TlsUse};
-use config::{Config, PeerFiles, PeerIdentity, PeerPki};
+use config::{Config, PeerIdentity, PeerPki};
 use delivery::ports::SecretIssuer;
 use domain::backoff;
-use tls::{self, ClusterIdentity, IssuedPeer, PEER_TTL, Scope};
+use tls::{self, ClusterIdentity, IssuedPeer, PEER_TTL, PeerFiles, Scope};
 use util::causes::with_causes;
 use util::clock::Clock;
 use util::files::{self, WatchedFiles};
-use vault::{CA_PROPAGATION_TIME, CertificateRequest, Handle, IssuedCertificate};
+use vault::{CA_PROPAGATION_TIME, CertificateRequest, Handle, IssuedCertificate, SetupError};
 
 /// The file in `raftDir`.
 const CERTIFICATE_FILE: &str = "peer-certificate.json";
@@ -98,15 +98,14 @@ fn replace(identity: &ClusterIdentity, new: &ClusterIdentity, metrics: &Metrics)
 }
 
 fn from_files(deps: &Deps<'_>, scope: Scope, files: &PeerFiles) -> Result<ClusterIdentity, Error> {
-    let PeerFiles { cert, key, ca } = files.clone();
-    let watched = WatchedFiles::new([cert.clone(), key.clone(), ca.clone()]);
-    let paths = tls::PeerFiles { cert, key, ca };
+    let paths = files.clone();
+    let watched = WatchedFiles::new([files.cert.clone(), files.key.clone(), files.ca.clone()]);
     let identity = ClusterIdentity::from_files(&scope, &paths, deps.clock.now())?;
     let (clock, metrics) = (deps.clock.clone(), deps.metrics.clone());
     metrics.certificate_expires(TlsUse::Peers, identity.validity());
     let (own, stop) = (identity.clone(), deps.stop.clone());
     let load = move || {
-        let new = ClusterIdentity::from_files(&scope, &paths, clock.now()).map_err(|error| with_causes(&error))?;
+        let new = ClusterIdentity::from_files(&scope, &paths, clock.now())?;
         replace(&own, &new, &metrics);
         Ok(())
     };
@@ -129,22 +128,22 @@ struct IssuedIdentity {
 
 impl IssuedIdentity {
     /// Changes the certificate or the CAs, and rebuilds the identity.
-    fn change(&self, change: impl FnOnce(&IssuedPeer) -> IssuedPeer) -> Result<(), String> {
+    fn change(&self, change: impl FnOnce(&IssuedPeer) -> IssuedPeer) -> Result<(), tls::Error> {
         let mut issued = self.issued.lock();
         let changed = change(&issued);
         let new = ClusterIdentity::from_vault(&self.scope, &changed, self.clock.now());
         self.metrics.tls_reloaded(TlsUse::Peers, new.is_err());
-        replace(&self.identity, &new.map_err(|error| with_causes(&error))?, &self.metrics);
+        replace(&self.identity, &new?, &self.metrics);
         self.keep.send_replace(changed.clone());
         *issued = changed;
         Ok(())
     }
 
-    fn renew(&self, new: IssuedCertificate) -> Result<(), String> {
+    fn renew(&self, new: IssuedCertificate) -> Result<(), tls::Error> {
         self.change(|former| with_certificate(former.clone(), new))
     }
 
-    fn trust_cas(&self, cas: &str) -> Result<(), String> {
+    fn trust_cas(&self, cas: &str) -> Result<(), tls::Error> {
         if self.issued.lock().cas == cas {
             return Ok(());
         }
@@ -175,14 +174,14 @@ async fn from_vault(deps: Deps<'_>, scope: Scope, pki: &PeerPki) -> ClusterIdent
     let path = config.raft_dir.join(CERTIFICATE_FILE);
     let origin = format!("{}/issue/{}", pki.mount, pki.role);
     let kept = read(&path, &origin).and_then(|kept| {
-        let identity = ClusterIdentity::from_vault(&scope, &kept, clock.now()).map_err(|error| with_causes(&error))?;
+        let identity = ClusterIdentity::from_vault(&scope, &kept, clock.now())?;
         Ok((kept, identity))
     });
     let is_new = kept.is_err();
     let (issued, identity) = match kept {
         Ok(kept) => kept,
         Err(why) => {
-            tracing::info!(cause = why, "requesting a certificate for peers from Vault");
+            tracing::info!(cause = with_causes(&why), "requesting a certificate for peers from Vault");
             first(&vault, &request, &scope, (&origin, &pki.cas), &*clock, (&metrics, waits)).await
         }
     };
@@ -249,7 +248,7 @@ async fn first(
                 // expires.
                 Err(error) => (with_causes(&error), backoff::ROLE),
             },
-            Err(why) => (why, backoff::VAULT),
+            Err(error) => (error.to_string(), backoff::VAULT),
         };
         waits.tell(&format!("a certificate for peers from Vault ({origin}): {why}"));
         if announced.is_none_or(|at| at.elapsed() >= LOG_INTERVAL) {
@@ -262,10 +261,10 @@ async fn first(
     }
 }
 
-async fn ask(vault: &Handle, request: &CertificateRequest, from: (&str, &[String])) -> Result<IssuedPeer, String> {
+async fn ask(vault: &Handle, request: &CertificateRequest, from: (&str, &[String])) -> Result<IssuedPeer, SetupError> {
     let (origin, cas) = from;
     let cas = vault.ca_certificates(CA_BACKENDS, cas).await?;
-    let issued = vault.issue_certificate(request).await.map_err(|error| error.to_string())?;
+    let issued = vault.issue_certificate(request).await.map_err(SetupError::Retryable)?;
     Ok(IssuedPeer {
         origin: origin.to_owned(),
         certificate: issued.certificate,
@@ -276,14 +275,26 @@ async fn ask(vault: &Handle, request: &CertificateRequest, from: (&str, &[String
     })
 }
 
+#[derive(Debug, thiserror::Error)]
+enum StoredError {
+    #[error("raftDir has none")]
+    Missing,
+    #[error("{}", .0.display())]
+    Read(PathBuf, #[source] io::Error),
+    #[error(transparent)]
+    Unusable(#[from] tls::Error),
+    #[error("the one in raftDir is from {0}")]
+    AnotherOrigin(String),
+}
+
 /// Reads the stored certificate, if it came from `origin`.
-fn read(path: &Path, origin: &str) -> Result<IssuedPeer, String> {
+fn read(path: &Path, origin: &str) -> Result<IssuedPeer, StoredError> {
     let bytes = files::read(path).map_err(|error| match error.kind() {
-        io::ErrorKind::NotFound => "raftDir has none".to_owned(),
-        _ => format!("{}: {error}", path.display()),
+        io::ErrorKind::NotFound => StoredError::Missing,
+        _ => StoredError::Read(path.to_owned(), error),
     })?;
-    let kept = IssuedPeer::from_bytes(&bytes).map_err(|error| with_causes(&error))?;
-    if kept.origin == origin { Ok(kept) } else { Err(format!("the one in raftDir is from {}", kept.origin)) }
+    let kept = IssuedPeer::from_bytes(&bytes)?;
+    if kept.origin == origin { Ok(kept) } else { Err(StoredError::AnotherOrigin(kept.origin.clone())) }
 }
 
 /// Stores `issued`. If that fails, the replica continues without it.
@@ -332,7 +343,7 @@ mod tests {
     fn stored_certificate_of_another_role_is_ignored() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join(CERTIFICATE_FILE);
-        assert_eq!(read(&path, "pki/issue/peer").err().unwrap(), "raftDir has none");
+        assert_eq!(read(&path, "pki/issue/peer").err().unwrap().to_string(), "raftDir has none");
         let issued = IssuedPeer {
             origin: "pki/issue/peer".to_owned(),
             certificate: String::new(),
@@ -343,6 +354,9 @@ mod tests {
         };
         keep(&path, &issued);
         assert!(read(&path, "pki/issue/peer").is_ok());
-        assert_eq!(read(&path, "pki/issue/other").err().unwrap(), "the one in raftDir is from pki/issue/peer");
+        assert_eq!(
+            read(&path, "pki/issue/other").err().unwrap().to_string(),
+            "the one in raftDir is from pki/issue/peer"
+        );
     }
 }

@@ -22,7 +22,6 @@ use crate::metrics::{Metrics, TlsUse};
 use config::{ClientCas, Config, PrometheusTls, ServingCertificate};
 use domain::ids::Timestamp;
 use tls::{self, ConfiguredFile, ScraperCas, ServerCertificate};
-use util::causes::with_causes;
 use util::clock::Clock;
 use util::files::WatchedFiles;
 use vault::{CertificateRequest, Handle, IssuedCertificate};
@@ -79,7 +78,7 @@ impl ScraperTls {
                 let watched = WatchedFiles::new([path.clone()]);
                 this.trust_cas_from_file(path).map_err(Error::ScraperTls)?;
                 let (own, file) = (Arc::clone(&this), path.clone());
-                let load = move || own.trust_cas_from_file(&file).map_err(|error| with_causes(&error));
+                let load = move || own.trust_cas_from_file(&file);
                 let metrics = Arc::clone(&this.metrics);
                 spawn(Box::pin(reload::run(watched, TlsUse::MetricsClients, metrics, load)));
             }
@@ -98,7 +97,7 @@ impl ScraperTls {
                 let watched = WatchedFiles::new([cert.clone(), key.clone()]);
                 this.load_certificate_files(cert, key).map_err(Error::ScraperTls)?;
                 let (own, files) = (Arc::clone(&this), (cert.clone(), key.clone()));
-                let load = move || own.load_certificate_files(&files.0, &files.1).map_err(|error| with_causes(&error));
+                let load = move || own.load_certificate_files(&files.0, &files.1);
                 let metrics = Arc::clone(&this.metrics);
                 spawn(Box::pin(reload::run(watched, TlsUse::Metrics, metrics, load)));
             }
@@ -138,22 +137,22 @@ impl ScraperTls {
         self.use_certificate(read_certificate(cert, key, self.clock.now())?)
     }
 
-    fn use_issued_certificate(&self, issued: &IssuedCertificate) -> Result<(), String> {
+    fn use_issued_certificate(&self, issued: &IssuedCertificate) -> Result<(), tls::Error> {
         let shown =
             ServerCertificate::from_vault(&issued.certificate, &issued.ca_chain, &issued.private_key, self.clock.now());
         let taken = shown.and_then(|shown| self.use_certificate(shown));
         self.metrics.tls_reloaded(TlsUse::Metrics, taken.is_err());
-        taken.map_err(|error| with_causes(&error))
+        taken
     }
 
     fn trust_cas_from_file(&self, path: &Path) -> Result<(), tls::Error> {
         self.trust_cas(read_cas(path)?)
     }
 
-    fn trust_cas_from_vault(&self, bundle: &str) -> Result<(), String> {
+    fn trust_cas_from_vault(&self, bundle: &str) -> Result<(), tls::Error> {
         let taken = ScraperCas::from_vault(bundle).and_then(|cas| self.trust_cas(cas));
         self.metrics.tls_reloaded(TlsUse::MetricsClients, taken.is_err());
-        taken.map_err(|error| with_causes(&error))
+        taken
     }
 
     fn use_certificate(&self, shown: ServerCertificate) -> Result<(), tls::Error> {

@@ -15,12 +15,13 @@ use super::metrics_tls::{ScraperRejections, ScraperTls};
 use super::other_clusters::OtherClusters;
 use super::replica_pages::ReplicaPages;
 use super::sampling;
-use crate::admin::{self, Pages};
+use crate::admin::{self, Pages, ProbeError};
 use crate::metrics::{Metrics, TlsUse};
 use cluster::raft::gossip::{Change, GossipMeter};
+use cluster::raft::status::NotReady;
 use config::{Config, ListenAddr};
 use kubernetes::client::Client;
-use kubernetes::peers;
+use kubernetes::peers::PeerDirectory;
 use tls::x509::validity_in;
 use util::clock::Clock;
 
@@ -75,13 +76,9 @@ async fn listen(
 /// Sets the gauge of discovered nodes once, as the Go version does.
 pub(super) async fn count_discovered_nodes(kube: Client, config: Config, metrics: Arc<Metrics>) {
     let kubernetes = &config.kubernetes;
-    match peers::count(&kube, &kubernetes.service_namespace, &kubernetes.service).await {
+    match PeerDirectory::new(kube, &kubernetes.service_namespace, &kubernetes.service).count().await {
         Ok(peers) => metrics.nodes_discovered(peers),
-        Err(error) => tracing::warn!(
-            "the endpoints of {}/{} cannot be read ({error}); kubernetesvault_kubernetes_discovered_nodes_total stays 0",
-            kubernetes.service_namespace,
-            kubernetes.service
-        ),
+        Err(error) => tracing::warn!("{error}; kubernetesvault_kubernetes_discovered_nodes_total stays 0"),
     }
 }
 
@@ -154,8 +151,6 @@ impl GossipMeter for PeerMeter {
 /// metrics are served without TLS.
 const PAGE_AGE: Duration = Duration::from_millis(100);
 
-const NOT_STARTED: &str = "the replicated ledger has not started yet";
-
 impl Pages for ReplicaPages {
     fn metrics(&self) -> Vec<u8> {
         let mut last = self.last.lock();
@@ -167,32 +162,26 @@ impl Pages for ReplicaPages {
         page
     }
 
-    /// The process ends by itself if Raft or the delivery fails, so a process that answers is alive.
-    fn live(&self) -> Result<(), String> {
-        Ok(())
-    }
-
     /// Succeeds once Raft runs, or while this replica waits for something that a restart would not bring. The kubelet
     /// restarts the container if this takes too long.
-    fn started(&self) -> Result<(), String> {
+    fn started(&self) -> Result<(), ProbeError> {
         let has_started = self.raft.get().is_some() || self.waits.what().is_some();
-        if has_started { Ok(()) } else { Err(NOT_STARTED.to_owned()) }
+        if has_started { Ok(()) } else { Err(ProbeError::NotStarted) }
     }
 
     /// Vault's state does not count: a sealed Vault must not block a rollout. Metrics and Events report it.
-    fn ready(&self) -> Result<(), String> {
+    fn ready(&self) -> Result<(), ProbeError> {
         let Some(raft) = self.raft.get() else {
-            let waits = self.waits.what().map(|what| format!("this replica waits for {what}"));
-            return Err(waits.unwrap_or_else(|| NOT_STARTED.to_owned()));
+            return Err(self.waits.what().map_or(ProbeError::NotStarted, ProbeError::Waiting));
         };
         ready(raft.ready(), self.stale())
     }
 }
 
 /// With a `stale` watch, this replica could not serve new pods.
-fn ready(in_cluster: Result<(), String>, stale: Option<String>) -> Result<(), String> {
+fn ready(in_cluster: Result<(), NotReady>, stale: Option<String>) -> Result<(), ProbeError> {
     in_cluster?;
-    stale.map_or(Ok(()), |cause| Err(format!("the watch on pods is not up to date: {cause}")))
+    stale.map_or(Ok(()), |cause| Err(ProbeError::StaleWatch(cause)))
 }
 
 #[cfg(test)]
@@ -202,8 +191,8 @@ mod tests {
     #[test]
     fn stale_watch_makes_a_replica_unready() {
         assert_eq!(ready(Ok(()), None), Ok(()));
-        let why = ready(Ok(()), Some("403: pods is forbidden".to_owned())).unwrap_err();
+        let why = ready(Ok(()), Some("403: pods is forbidden".to_owned())).unwrap_err().to_string();
         assert!(why.contains("watch on pods") && why.contains("is forbidden"), "{why}");
-        assert!(ready(Err("it forms".to_owned()), None).is_err());
+        assert!(ready(Err(NotReady::Behind), None).is_err());
     }
 }

@@ -16,10 +16,10 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 use tokio_util::task::AbortOnDropHandle;
 
-pub(super) use self::static_peers::StaticPeers;
+pub(super) use self::static_peers::{OwnAddressError, StaticPeers};
 use super::bind::bind_any;
 use cluster::raft::gossip;
-use cluster::raft::ports::Directory;
+use cluster::raft::ports::{Directory, ListError};
 use cluster::raft::rpc::network::{Acceptor, Connection, Incoming, Network, Stream};
 use domain::ids::PodUid;
 use domain::peers::{Listed, PodState, ProbeError};
@@ -184,8 +184,8 @@ impl ServicePeers {
 
 #[async_trait]
 impl Directory for ServicePeers {
-    async fn listed(&self) -> Result<Vec<Listed>, String> {
-        let peers = self.list().await.map_err(|error| error.to_string())?;
+    async fn listed(&self) -> Result<Vec<Listed>, ListError> {
+        let peers = self.list().await?;
         let listed = peers.iter().filter_map(|peer| {
             Some(Listed { uid: peer.uid.clone(), name: peer.pod.clone(), address: *peer.addresses.first()? })
         });
@@ -228,19 +228,13 @@ impl SingleReplica {
 
 #[async_trait]
 impl Directory for SingleReplica {
-    async fn listed(&self) -> Result<Vec<Listed>, String> {
+    async fn listed(&self) -> Result<Vec<Listed>, ListError> {
         Ok(vec![Listed { uid: Self::uid(), name: "this replica".into(), address: IpAddr::V4(Ipv4Addr::LOCALHOST) }])
-    }
-
-    async fn pods(&self, _asked: &[Listed]) -> BTreeMap<PodUid, PodState> {
-        BTreeMap::new()
     }
 
     fn changed(&self) -> watch::Receiver<u64> {
         self.0.subscribe()
     }
-
-    fn urgent(&self, _urgent: bool) {}
 }
 
 #[cfg(test)]

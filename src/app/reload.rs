@@ -5,6 +5,7 @@ use std::sync::Arc;
 use tokio::time::sleep;
 
 use crate::metrics::{Metrics, TlsUse};
+use util::causes::with_causes;
 use util::files::{POLL_INTERVAL, WatchedFiles};
 
 /// Calls `load` whenever the `watched` files change, forever, and `report` with its result. After an error, `load` is
@@ -36,15 +37,15 @@ pub(super) async fn run(
     watched: WatchedFiles,
     used: TlsUse,
     metrics: Arc<Metrics>,
-    load: impl FnMut() -> Result<(), String> + Send,
+    load: impl FnMut() -> Result<(), tls::Error> + Send,
 ) {
-    let report = |loaded: Result<(), String>| {
+    let report = |loaded: Result<(), tls::Error>| {
         metrics.tls_reloaded(used, loaded.is_err());
         match loaded {
             Ok(()) => tracing::info!(tls.use = used.label(), "changed files are now in use"),
-            Err(cause) => tracing::warn!(
+            Err(error) => tracing::warn!(
                 tls.use = used.label(),
-                cause,
+                cause = with_causes(&error),
                 "changed files cannot be used; their previous content stays in use"
             ),
         }

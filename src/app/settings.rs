@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use config::{Config, Login, VaultRoots, WatchNamespace};
+use config::{Config, Login, WatchNamespace};
 use kubernetes::watch::NamespaceFilter;
 
 pub(crate) fn namespaces(watch: &WatchNamespace) -> NamespaceFilter {
@@ -31,14 +31,6 @@ pub(crate) fn vault_options(config: &Config) -> vault::Options {
             token_path: auth.token_path.clone(),
         },
     };
-    let ca = match &vault.tls.roots {
-        VaultRoots::Public => vault::Ca::Public,
-        VaultRoots::File(path) => vault::Ca::File(path.clone()),
-        VaultRoots::PkiMounts { mounts, fingerprints } => {
-            vault::Ca::Pki { mounts: mounts.clone(), fingerprints: fingerprints.clone() }
-        }
-    };
-    let client = vault.tls.client.as_ref();
     vault::Options {
         address: vault.addr.as_str().to_owned(),
         namespace: vault.namespace.clone(),
@@ -47,10 +39,9 @@ pub(crate) fn vault_options(config: &Config) -> vault::Options {
         pod_metadata: vault.pod_metadata,
         login,
         tls: vault::Tls {
-            ca,
+            ca: vault.tls.roots.clone(),
             server_name: vault.tls.server_name.clone(),
-            client: client
-                .map(|pair| vault::ClientCertificate { certificate: pair.cert.clone(), key: pair.key.clone() }),
+            client: vault.tls.client.clone(),
             public_roots: std::env::var_os(PUBLIC_ROOTS).filter(|path| !path.is_empty()).map(Into::into),
         },
     }

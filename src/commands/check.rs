@@ -15,7 +15,7 @@ use url::Host;
 use self::pods::LIST_LIMIT;
 use self::report::{Checked, of_error, of_warnings};
 use crate::app::{identity, metrics_tls, settings};
-use config::{ClientCas, Config, PeerFiles, PeerIdentity, ServingCertificate, Source};
+use config::{ClientCas, Config, PeerIdentity, ServingCertificate, Source};
 use domain::binding::Rules;
 use domain::findings::{Finding, Group, Level};
 use domain::ids::Timestamp;
@@ -87,9 +87,8 @@ fn unusable_files(config: &Config, now: Timestamp) -> Vec<Finding> {
             errors.extend(metrics_tls::read_certificate(cert, key, now).err());
         }
     }
-    if let PeerIdentity::Files(PeerFiles { cert, key, ca }) = &config.raft.identity {
-        let paths = tls::PeerFiles { cert: cert.clone(), key: key.clone(), ca: ca.clone() };
-        errors.extend(ClusterIdentity::from_files(&identity::scope(config), &paths, now).err());
+    if let PeerIdentity::Files(paths) = &config.raft.identity {
+        errors.extend(ClusterIdentity::from_files(&identity::scope(config), paths, now).err());
     }
     // The message already says what to do.
     let finding = |error: &tls::Error| Finding {

@@ -152,7 +152,7 @@ async fn serve_connection(mut stream: UnixStream, control: &dyn Control) -> io::
     let answer = match timeout(TRANSFER_LIMIT, read_line(&mut stream)).await {
         Ok(line) => match parse_request(&line?) {
             Ok(request) => answer(request, control).await,
-            Err(why) => Answer::Error(why),
+            Err(error) => Answer::Error(error.to_string()),
         },
         Err(_) => Answer::Error("no request arrived in time".to_owned()),
     };
@@ -169,14 +169,21 @@ async fn read_line(stream: &mut UnixStream) -> io::Result<Vec<u8>> {
     Ok(line)
 }
 
-fn parse_request(line: &[u8]) -> Result<Request, String> {
+#[derive(Debug, thiserror::Error)]
+enum RequestError {
+    #[error("a request has at most {MAX_REQUEST_BYTES} bytes")]
+    TooLong,
+    #[error("a request is one line, and this one does not end")]
+    Incomplete,
+    #[error("invalid request: {0}")]
+    Invalid(#[from] serde_json::Error),
+}
+
+fn parse_request(line: &[u8]) -> Result<Request, RequestError> {
     if line.len() > MAX_REQUEST_BYTES {
-        return Err(format!("a request has at most {MAX_REQUEST_BYTES} bytes"));
+        return Err(RequestError::TooLong);
     }
-    let Some(text) = line.strip_suffix(b"\n") else {
-        return Err("a request is one line, and this one does not end".to_owned());
-    };
-    serde_json::from_slice(text).map_err(|error| format!("invalid request: {error}"))
+    Ok(serde_json::from_slice(line.strip_suffix(b"\n").ok_or(RequestError::Incomplete)?)?)
 }
 
 async fn answer(request: Request, control: &dyn Control) -> Answer {

@@ -60,7 +60,7 @@ async fn check(world: &World, section: Section) -> Result<()> {
             let mut controller = Controller::start(world, &Settings { service: "nosuch".to_owned(), ..good }, &[])?;
             controller
                 .running
-                .wait_for_log("the endpoints of default/nosuch cannot be read")
+                .wait_for_log("the Endpoints default/nosuch cannot be read")
                 .await
                 .context(NO_ENDPOINTS)?;
             controller.running.wait_for_log("logged in to Vault").await?;

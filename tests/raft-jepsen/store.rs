@@ -3,15 +3,15 @@
 //! The simulation shows that the code asks for a sync; only this shows that RocksDB does one. Votes, truncations,
 //! purges and snapshots are tested in `crates/cluster/src/raft/tests/suite.rs`.
 
-use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use anyhow::{Context as _, Result, ensure};
 use async_trait::async_trait;
 use cluster::raft::Timings;
-use cluster::raft::ports::Directory;
+use cluster::raft::ports::{Directory, ListError};
 use cluster::raft::service::{Options, Service};
 use cluster::store::marker::{self, Claimant};
 use cluster::store::rocks::RocksEngine;
@@ -19,7 +19,7 @@ use cluster::store::{Batch, Family, Store, keys};
 use delivery::ports::LedgerPort;
 use domain::ids::{AttemptId, BootId, ContainerId, InstanceKey, NodeId, PodRef, PodUid, RoleName, Timestamp};
 use domain::ledger::{Claim, Command, Proposer, Reply};
-use domain::peers::{Listed, PodState};
+use domain::peers::Listed;
 use libtest_mimic::{Failed, Trial};
 use parking_lot::Mutex;
 use tokio::sync::watch;
@@ -35,10 +35,10 @@ const COMMANDS: u32 = 50;
 static ALONE: Mutex<()> = Mutex::new(());
 
 pub(crate) fn trials() -> Vec<Trial> {
-    let case = |name: &str, run: fn() -> Result<(), String>| {
+    let case = |name: &str, run: fn() -> Result<()>| {
         Trial::test(format!("store::{name}"), move || {
             let _alone = ALONE.lock();
-            run().map_err(Failed::from)
+            run().map_err(|error| Failed::from(format!("{error:#}")))
         })
     };
     vec![
@@ -49,17 +49,17 @@ pub(crate) fn trials() -> Vec<Trial> {
 
 /// For the suite's own test: whether a missing sync is found.
 #[cfg(feature = "seeded-bugs")]
-pub(crate) fn finds_a_missing_sync() -> Result<(), String> {
+pub(crate) fn finds_a_missing_sync() -> Result<()> {
     use domain::seeded::{Bug, in_process};
     let _alone = ALONE.lock();
     in_process(Some(Bug::NoSyncInRocks));
     let found = each_command_is_synced();
     in_process(None);
-    if found.is_err() { Ok(()) } else { Err("not found".to_owned()) }
+    found.err().map(drop).context("not found")
 }
 
-fn runtime() -> Result<tokio::runtime::Runtime, String> {
-    tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build().map_err(|e| e.to_string())
+fn runtime() -> std::io::Result<tokio::runtime::Runtime> {
+    tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()
 }
 
 /// A service with a single replica.
@@ -71,19 +71,13 @@ fn uid() -> PodUid {
 
 #[async_trait]
 impl Directory for Alone {
-    async fn listed(&self) -> Result<Vec<Listed>, String> {
+    async fn listed(&self) -> Result<Vec<Listed>, ListError> {
         Ok(vec![Listed { uid: uid(), name: "controller-0".into(), address: [127, 0, 0, 1].into() }])
-    }
-
-    async fn pods(&self, _peers: &[Listed]) -> BTreeMap<PodUid, PodState> {
-        BTreeMap::new()
     }
 
     fn changed(&self) -> watch::Receiver<u64> {
         watch::Sender::new(0).subscribe()
     }
-
-    fn urgent(&self, _urgent: bool) {}
 }
 
 fn claim(n: u32, by: Proposer) -> Command {
@@ -99,11 +93,11 @@ fn claim(n: u32, by: Proposer) -> Command {
     })
 }
 
-fn each_command_is_synced() -> Result<(), String> {
-    let folder = tempfile::tempdir().map_err(|error| error.to_string())?;
+fn each_command_is_synced() -> Result<()> {
+    let folder = tempfile::tempdir()?;
     runtime()?.block_on(async {
-        let (engine, syncs) = RocksEngine::open_counted(folder.path()).map_err(|error| error.to_string())?;
-        let store = Store::start(engine).map_err(|error| error.to_string())?;
+        let (engine, syncs) = RocksEngine::open_counted(folder.path())?;
+        let store = Store::start(engine)?;
         let claimant = Claimant {
             fresh: NodeId(1),
             pod: Some(uid()),
@@ -111,7 +105,7 @@ fn each_command_is_synced() -> Result<(), String> {
             owner: "ns/service/".to_owned(),
             now: Timestamp(1),
         };
-        let marker = marker::claim(&store, claimant.clone()).await.map_err(|error| error.to_string())?;
+        let marker = marker::claim(&store, claimant.clone()).await?;
         let (service, handle, mut leaderships) = Service::new(Options {
             listen: ([127, 0, 0, 1], 0).into(),
             network: None,
@@ -132,16 +126,14 @@ fn each_command_is_synced() -> Result<(), String> {
         });
         let stop = CancellationToken::new();
         let runs = tokio::spawn(service.run(stop.clone()));
-        let leadership = leaderships.recv().await.ok_or("no leadership")?;
+        let leadership = leaderships.recv().await.context("no leadership")?;
         // The marker, the vote, the first configuration, and the first entry of the term.
         let begun = syncs.count();
         let mut unsynced = if begun < 4 { vec![format!("{begun} syncs when it leads")] } else { Vec::new() };
         for n in 0..COMMANDS {
             let before = syncs.count();
             let reply = handle.ledger.propose(claim(n, leadership.author)).await;
-            if reply != Ok(Reply::Done) {
-                return Err(format!("{reply:?}"));
-            }
+            ensure!(reply == Ok(Reply::Done), "{reply:?}");
             if syncs.count() == before {
                 unsynced.push(format!("command {n}"));
             }
@@ -149,62 +141,64 @@ fn each_command_is_synced() -> Result<(), String> {
         stop.cancel();
         drop(runs.await);
         store.close().await;
-        if unsynced.is_empty() { Ok(()) } else { Err(format!("acknowledged without a sync: {unsynced:?}")) }
+        ensure!(unsynced.is_empty(), "acknowledged without a sync: {unsynced:?}");
+        Ok(())
     })
 }
 
 /// The current write-ahead log.
-fn wal(folder: &Path) -> Result<PathBuf, String> {
-    let files = fs::read_dir(folder).map_err(|error| error.to_string())?;
+fn wal(folder: &Path) -> Result<PathBuf> {
+    let files = fs::read_dir(folder)?;
     let logs = files.filter_map(|file| Some(file.ok()?.path()).filter(|path| path.extension() == Some("log".as_ref())));
-    logs.max().ok_or_else(|| "no write-ahead log".to_owned())
+    logs.max().context("no write-ahead log")
 }
 
-fn length(file: &Path) -> Result<u64, String> {
-    fs::metadata(file).map(|metadata| metadata.len()).map_err(|error| error.to_string())
+fn length(file: &Path) -> Result<u64> {
+    Ok(fs::metadata(file)?.len())
 }
 
 /// Writes and commits in turn, then drops an unsynced tail of the log. All committed entries survive, and of the others
 /// only a prefix.
-fn committed_survives() -> Result<(), String> {
+fn committed_survives() -> Result<()> {
     for seed in 0..20 {
         let mut rng = Rng::new(seed);
-        let (folder, copy) = (tempfile::tempdir(), tempfile::tempdir());
-        let (folder, copy) = (folder.map_err(|e| e.to_string())?, copy.map_err(|e| e.to_string())?);
+        let (folder, copy) = (tempfile::tempdir()?, tempfile::tempdir()?);
         let writes = rng.between(1, 60);
         let (committed, synced) = runtime()?.block_on(async {
-            let engine = RocksEngine::open(folder.path()).map_err(|error| error.to_string())?;
-            let store = Store::start(engine).map_err(|error| error.to_string())?;
+            let engine = RocksEngine::open(folder.path())?;
+            let store = Store::start(engine)?;
             let (mut committed, mut synced) = (0, 0);
             for index in 1..=writes {
                 let mut batch = Batch::default();
                 batch.put(Family::Log, keys::log(index), vec![7; 200]);
                 if rng.chance(30) {
-                    store.commit(batch).await.map_err(|error| error.to_string())?;
+                    store.commit(batch).await?;
                     (committed, synced) = (index, length(&wal(folder.path())?)?);
                 } else {
-                    store.write(batch).await.map_err(|error| error.to_string())?;
+                    store.write(batch).await?;
                 }
             }
             // The page cache still has everything. What a power failure would lose is cut off below.
-            for file in fs::read_dir(folder.path()).map_err(|error| error.to_string())?.flatten() {
-                fs::copy(file.path(), copy.path().join(file.file_name())).map_err(|error| error.to_string())?;
+            for file in fs::read_dir(folder.path())?.flatten() {
+                fs::copy(file.path(), copy.path().join(file.file_name()))?;
             }
             store.close().await;
-            Ok::<_, String>((committed, synced))
+            anyhow::Ok((committed, synced))
         })?;
         let log = wal(copy.path())?;
         let kept = rng.between(synced.min(length(&log)?), length(&log)?);
-        let file = fs::OpenOptions::new().write(true).open(&log).map_err(|error| error.to_string())?;
-        file.set_len(kept).map_err(|error| error.to_string())?;
-        let engine = RocksEngine::open(copy.path()).map_err(|error| error.to_string())?;
+        let file = fs::OpenOptions::new().write(true).open(&log)?;
+        file.set_len(kept)?;
+        let engine = RocksEngine::open(copy.path())?;
         let store = Store::inline(engine);
-        let found = store.scan(Family::Log, keys::all(), usize::MAX).map_err(|error| error.to_string())?;
+        let found = store.scan(Family::Log, keys::all(), usize::MAX)?;
         let found: Vec<u64> = found.iter().filter_map(|(key, _)| keys::log_index(key)).collect();
         let last = found.last().copied().unwrap_or(0);
-        if last < committed || !found.iter().copied().eq(1..=last) {
-            return Err(format!("seed {seed}: {committed} of {writes} were committed, and there are {found:?}"));
-        }
+        let is_prefix = found.iter().copied().eq(1..=last);
+        ensure!(
+            is_prefix && last >= committed,
+            "seed {seed}: {committed} of {writes} were committed, and there are {found:?}"
+        );
     }
     Ok(())
 }

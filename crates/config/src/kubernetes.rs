@@ -32,7 +32,7 @@ fn watch_namespace(section: &Section<'_>, cx: &mut Context<'_>) -> Option<WatchN
         );
         return None;
     };
-    WatchNamespace::parse(&setting.value).map_err(|text| cx.problem(&setting.location, text)).ok()
+    WatchNamespace::parse(&setting.value).map_err(|error| cx.problem(&setting.location, error.to_string())).ok()
 }
 
 fn label(section: &Section<'_>, name: &str, what: &str, cx: &mut Context<'_>) -> Option<String> {

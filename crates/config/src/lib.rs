@@ -47,14 +47,14 @@ pub use self::listen::ListenAddr;
 pub use self::log::{Format, Level, Log, UnknownName};
 pub use self::login::{KubernetesAuth, Login};
 pub use self::names::{LABEL_ACCEPTED, is_dns_label};
-pub use self::namespace::WatchNamespace;
+pub use self::namespace::{NamespaceError, WatchNamespace};
 pub use self::peers::PeerAddr;
 pub use self::prometheus::{ClientCas, Prometheus, PrometheusTls, ServingCertificate};
-pub use self::raft::{PeerFiles, PeerIdentity, PeerPki, Raft};
+pub use self::raft::{PeerIdentity, PeerPki, Raft};
 pub use self::source::{DEFAULT_PATH, IMAGE_PATH, LOCAL_CONFIG, Source};
 pub use self::timing::Timing;
 pub use self::ttl::WrappingTtl;
-pub use self::vault::{ClientCertificate, Vault, VaultAddr, VaultRoots, VaultTls};
+pub use self::vault::{Vault, VaultAddr, VaultTls};
 
 use self::section::{Context, Section};
 use domain::limits::Limits;

@@ -14,21 +14,26 @@ pub enum WatchNamespace {
     Pattern(Regex),
 }
 
+/// Never repeats the value, as regex's own error would.
+#[derive(Debug, thiserror::Error)]
+pub enum NamespaceError {
+    #[error("must be the name of a namespace ({LABEL_ACCEPTED}), or \"~\" and a regular expression")]
+    Name,
+    #[error("must be \"~\" and a regular expression in RE2 syntax: {0}")]
+    Pattern(String),
+}
+
 impl WatchNamespace {
-    /// Reads `name` or `~expression`. The error does not repeat the value.
-    pub fn parse(text: &str) -> Result<Self, String> {
+    /// Reads `name` or `~expression`.
+    pub fn parse(text: &str) -> Result<Self, NamespaceError> {
         let Some(pattern) = text.strip_prefix('~') else {
             let name = text.to_lowercase();
-            return if is_dns_label(&name) {
-                Ok(Self::Exact(name))
-            } else {
-                Err(format!("must be the name of a namespace ({LABEL_ACCEPTED}), or \"~\" and a regular expression"))
-            };
+            return if is_dns_label(&name) { Ok(Self::Exact(name)) } else { Err(NamespaceError::Name) };
         };
         // The Go version uses the same prefix: the flag applies to every branch of the expression.
         Regex::new(&format!("(?i){}", quote_literals(pattern)))
             .map(Self::Pattern)
-            .map_err(|error| format!("must be \"~\" and a regular expression in RE2 syntax: {}", reason(&error)))
+            .map_err(|error| NamespaceError::Pattern(reason(&error).to_string()))
     }
 
     pub fn matches(&self, namespace: &str) -> bool {
@@ -119,11 +124,11 @@ mod tests {
     #[test]
     fn errors_name_what_is_accepted_and_no_value() {
         for spec in ["~(", "~[z-a]", "~*", "~a{99999999}", r"~\", "a/b", "..", ".*", "-a", "my ns"] {
-            let error = WatchNamespace::parse(spec).err().unwrap();
+            let error = WatchNamespace::parse(spec).err().unwrap().to_string();
             assert!(error.contains("regular expression"), "{error}");
             assert!(!error.contains('\n'), "{error}");
         }
-        let error = WatchNamespace::parse("~(canary-hunter2").err().unwrap();
+        let error = WatchNamespace::parse("~(canary-hunter2").err().unwrap().to_string();
         assert!(!error.contains("hunter2"), "{error}");
         assert!(error.contains("unclosed group"), "{error}");
     }

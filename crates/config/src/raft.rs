@@ -3,8 +3,6 @@
 //! A secret must be impossible to guess: anyone who can reach the port gets data in the handshake with which they can
 //! test guesses offline. No message contains a secret.
 
-use std::path::PathBuf;
-
 use secrecy::{ExposeSecret, SecretString};
 use zeroize::Zeroizing;
 
@@ -17,6 +15,7 @@ use super::section::{Context, Located, Section};
 use super::timing::{self, Timing};
 use super::token_form::is_generated_service_token;
 use domain::handover::LeaveOnTerminate;
+use tls::PeerFiles;
 
 /// 32 random bytes cannot be guessed, nor can 32 random hexadecimal digits.
 const SECRET_BYTES_MIN: usize = 32;
@@ -56,17 +55,6 @@ pub enum PeerIdentity {
         /// Continues "this must be the only one: ".
         why: &'static str,
     },
-}
-
-/// PEM files that are renewed outside of the controller.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct PeerFiles {
-    /// `raft.tls.certFile`: the certificate and its chain.
-    pub cert: PathBuf,
-    /// `raft.tls.certKey`: its key.
-    pub key: PathBuf,
-    /// `raft.tls.caCert`: the CA of the peers' certificates.
-    pub ca: PathBuf,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]

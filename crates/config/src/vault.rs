@@ -1,6 +1,6 @@
 //! The section `vault`, except for the login.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use rustls::pki_types::ServerName;
 use url::Url;
@@ -12,6 +12,7 @@ use super::rules::{check_pair, mount, mounts};
 use super::section::{Context, Located, Section};
 use super::ttl::{self, WrappingTtl};
 use tls::x509::Fingerprint;
+use tls::{Ca, ClientCertificate};
 
 /// No `Debug`: it may hold a token.
 #[derive(Clone)]
@@ -79,34 +80,11 @@ impl VaultAddr {
 /// `vault.tls`.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct VaultTls {
-    pub roots: VaultRoots,
+    pub roots: Ca,
     /// `vault.tls.serverName`: the name that Vault's certificate must have. Default: the host of `vault.addr`.
     pub server_name: Option<String>,
     /// The controller's client certificate.
     pub client: Option<ClientCertificate>,
-}
-
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub enum VaultRoots {
-    /// Nothing is configured: the public roots.
-    Public,
-    /// `vault.tls.vaultCABackends`: the CAs of these PKI mounts, read from `<addr>/v1/<mount>/ca/pem`.
-    PkiMounts {
-        mounts: Vec<String>,
-        /// `vault.tls.caFingerprint`: SHA-256 of the certificates that may be read there. If it is empty, the
-        /// controller trusts the first CA that it reads.
-        fingerprints: Vec<Fingerprint>,
-    },
-    /// `vault.tls.caCert`: a PEM bundle, absolute path.
-    File(PathBuf),
-}
-
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct ClientCertificate {
-    /// `vault.tls.clientCert`.
-    pub cert: PathBuf,
-    /// `vault.tls.clientKey`.
-    pub key: PathBuf,
 }
 
 pub(super) fn read(section: &Section<'_>, cx: &mut Context<'_>) -> Option<Vault> {
@@ -138,7 +116,7 @@ pub(super) fn read(section: &Section<'_>, cx: &mut Context<'_>) -> Option<Vault>
     if let (Some(addr), Some(tls)) = (&addr, &tls)
         && !addr.is_https()
     {
-        let tls_is_set = tls.roots != VaultRoots::Public || tls.server_name.is_some() || tls.client.is_some();
+        let tls_is_set = tls.roots != Ca::Public || tls.server_name.is_some() || tls.client.is_some();
         if is_required {
             cx.problem(&section.location("addr"), "must be an https:// address: vault.tls.required is set");
         } else if tls_is_set {
@@ -207,11 +185,11 @@ fn read_tls(section: &Section<'_>, cx: &mut Context<'_>) -> Option<VaultTls> {
     check_pair(section, [("clientCert", &cert), ("clientKey", &key)], cx);
     let cert = cert.and_then(|setting| readable(setting, cx));
     let key = key.and_then(|setting| readable(setting, cx));
-    let client = cert.zip(key).map(|(cert, key)| ClientCertificate { cert, key });
+    let client = cert.zip(key).map(|(certificate, key)| ClientCertificate { certificate, key });
     Some(VaultTls { roots: roots?, server_name: server_name?, client })
 }
 
-fn read_roots(section: &Section<'_>, cx: &mut Context<'_>) -> Option<VaultRoots> {
+fn read_roots(section: &Section<'_>, cx: &mut Context<'_>) -> Option<Ca> {
     let backends = section.list("vaultCABackends", cx);
     let file = section.text("caCert", cx);
     let pins = section.list("caFingerprint", cx);
@@ -233,15 +211,15 @@ fn read_roots(section: &Section<'_>, cx: &mut Context<'_>) -> Option<VaultRoots>
     }
     let fingerprints = pins.map(|pins| read_fingerprints(&pins.value, cx)).unwrap_or_default();
     match (backends, file) {
-        (Some(backends), _) => Some(VaultRoots::PkiMounts { mounts: mounts(&backends.value, cx), fingerprints }),
+        (Some(backends), _) => Some(Ca::Pki { mounts: mounts(&backends.value, cx), fingerprints }),
         (None, Some(file)) => {
             if !Path::new(&file.value).is_absolute() {
                 cx.problem(&file.location, "must be the absolute path of a PEM file");
                 return None;
             }
-            readable(file, cx).map(VaultRoots::File)
+            readable(file, cx).map(Ca::File)
         }
-        (None, None) => Some(VaultRoots::Public),
+        (None, None) => Some(Ca::Public),
     }
 }
 

@@ -25,7 +25,7 @@ use tokio::sync::mpsc;
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
-pub use self::past::{PastEvent, past_events};
+pub use self::past::{PastEvent, PastEventsError, past_events};
 
 use self::bucket::Bucket;
 use self::series::{EventWrite, SeriesTable};

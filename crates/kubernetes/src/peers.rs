@@ -242,9 +242,3 @@ fn fallback_reason(error: &PeersError) -> String {
 fn failed(what: String, cause: impl Into<String>) -> PeersError {
     PeersError { what, cause: cause.into(), remedy: "", code: None }
 }
-
-/// [`PeerDirectory::count`] without a directory. The error is only the cause.
-pub async fn count(client: &kube::Client, namespace: &str, service: &str) -> Result<usize, String> {
-    let directory = PeerDirectory::new(client.clone(), namespace, service);
-    directory.count().await.map_err(|error| error.cause + error.remedy)
-}

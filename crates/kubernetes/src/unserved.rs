@@ -7,7 +7,6 @@ use kube::Api;
 use kube::api::ListParams;
 
 use super::annotations::is_ours_or_misspelt;
-use util::causes::with_causes;
 
 /// Every init container of this project has it, whatever its image is called.
 const ROLE_ID_VARIABLE: &str = "VAULT_ROLE_ID";
@@ -29,12 +28,12 @@ pub async fn unserved(
     client: &kube::Client,
     namespace: Option<&str>,
     watched: impl Fn(&str) -> bool,
-) -> Result<Unserved, String> {
+) -> Result<Unserved, kube::Error> {
     let api: Api<Pod> = namespace.map_or_else(|| Api::all(client.clone()), |one| Api::namespaced(client.clone(), one));
     let mut params = ListParams::default().fields("status.phase=Pending").limit(PAGE_PODS);
     let mut found = Unserved::default();
     for _ in 0..MAX_PAGES {
-        let page = api.list(&params).await.map_err(|error| with_causes(&error))?;
+        let page = api.list(&params).await?;
         for pod in page.items.iter().filter(|pod| waits_for_a_push(pod)) {
             let namespace = pod.metadata.namespace.as_deref().unwrap_or_default();
             let name = format!("{namespace}/{}", pod.metadata.name.as_deref().unwrap_or_default());

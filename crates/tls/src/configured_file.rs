@@ -1,6 +1,7 @@
 //! PEM files that the configuration names: certificates, keys and CA bundles. Errors name the file and its
 //! configuration key, but never quote its content, which may be a key.
 
+use std::fmt::Display;
 use std::path::{Path, PathBuf};
 
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
@@ -22,8 +23,8 @@ impl ConfiguredFile {
         Self { key, path: path.to_owned() }
     }
 
-    pub(super) fn unusable(&self, why: String) -> Error {
-        Error::Unusable { key: self.key, path: self.path.clone(), why }
+    pub(super) fn unusable(&self, why: impl Display) -> Error {
+        Error::Unusable { key: self.key, path: self.path.clone(), why: why.to_string() }
     }
 
     /// At least one.

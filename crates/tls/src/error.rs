@@ -19,3 +19,9 @@ pub enum Error {
     #[error("cannot set up TLS")]
     Setup(#[source] rustls::Error),
 }
+
+impl Error {
+    pub(crate) fn issued(why: impl std::fmt::Display) -> Self {
+        Self::Issued { why: why.to_string() }
+    }
+}

@@ -14,7 +14,8 @@ use super::configured_file;
 use super::error::Error;
 use super::peer_files::Credentials;
 use super::verify::{PeerVerifier, Scope};
-use crate::pem::{append, certificate_blocks, certificates, roots};
+use crate::pem::{append, certificate_blocks, certificates};
+use crate::x509;
 use domain::ids::Timestamp;
 
 /// More than a certificate, its key and a few CAs need.
@@ -85,11 +86,10 @@ impl IssuedPeer {
 
     /// Errors do not quote the content.
     pub fn from_bytes(bytes: &[u8]) -> Result<Self, Error> {
-        let error = |why: &str| Error::Issued { why: why.to_owned() };
         let stored: Result<StoredPeer, _> = serde_json::from_slice(bytes);
-        let mut stored = stored.map_err(|_| error("the copy on disk cannot be read"))?;
+        let mut stored = stored.map_err(|_| Error::issued("the copy on disk cannot be read"))?;
         if stored.version != VERSION {
-            return Err(error("the copy on disk is from another version"));
+            return Err(Error::issued("the copy on disk is from another version"));
         }
         Ok(Self {
             origin: take(&mut stored.origin),
@@ -115,13 +115,12 @@ impl IssuedPeer {
     }
 
     pub(super) fn read(&self, now: Timestamp) -> Result<Credentials, Error> {
-        let error = |why: String| Error::Issued { why };
         let (chain, key) = configured_file::parse_issued(&self.certificate, &self.ca_chain, &self.key)?;
         let mut cas = self.cas.clone();
         let trusted = self.former.iter().filter(|former| former.until > now.0 / 1000);
         trusted.for_each(|former| append(&mut cas, &former.certificate));
-        let cas = certificates(cas.as_bytes()).map_err(|why| error(format!("the CAs of peers: {why}")))?;
-        Ok(Credentials { chain, key, roots: roots(cas.clone()).map_err(error)?, cas })
+        let cas = certificates(cas.as_bytes()).map_err(|why| Error::issued(format!("the CAs of peers: {why}")))?;
+        Ok(Credentials { chain, key, roots: x509::roots(cas.clone()).map_err(Error::issued)?, cas })
     }
 }
 

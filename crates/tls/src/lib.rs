@@ -21,6 +21,7 @@ mod peer_connections;
 mod peer_files;
 pub mod pem;
 mod scrapers;
+mod vault_settings;
 mod verify;
 pub mod x509;
 
@@ -36,4 +37,5 @@ pub use self::issued_peer::{FormerCa, IssuedPeer, PEER_TTL};
 pub use self::peer_connections::PeerStream;
 pub use self::peer_files::PeerFiles;
 pub use self::scrapers::{ScraperCas, ServerCertificate, scraper_config, scraper_error_label};
+pub use self::vault_settings::{Ca, ClientCertificate};
 pub use self::verify::Scope;

@@ -16,6 +16,7 @@ const CERT: &str = "raft.tls.certFile";
 const KEY: &str = "raft.tls.certKey";
 const CA: &str = "raft.tls.caCert";
 
+/// PEM files that are renewed outside of the controller.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct PeerFiles {
     /// `raft.tls.certFile`: the certificate, followed by its intermediates.
@@ -37,7 +38,7 @@ pub(super) fn read(paths: &PeerFiles) -> Result<Credentials, Error> {
     let chain = ConfiguredFile::new(CERT, &paths.cert).certificates()?;
     let key = ConfiguredFile::new(KEY, &paths.key).private_key()?;
     let cas = ConfiguredFile::new(CA, &paths.ca).certificates()?;
-    let roots = crate::pem::roots(cas.clone()).map_err(|why| unusable(CA, &paths.ca, why))?;
+    let roots = crate::x509::roots(cas.clone()).map_err(|why| unusable(CA, &paths.ca, why.to_string()))?;
     Ok(Credentials { chain, key, roots, cas })
 }
 

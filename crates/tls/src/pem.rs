@@ -1,6 +1,5 @@
 //! Reads PEM text. Errors never quote the content: a file that was configured by mistake may hold a key.
 
-use rustls::RootCertStore;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 pub use wire::verifier::certificates;
@@ -41,14 +40,6 @@ pub fn private_key(pem: &[u8]) -> Result<PrivateKeyDer<'static>, &'static str> {
         return Err("the key is encrypted: store it unencrypted, readable only by this user");
     }
     PrivateKeyDer::from_pem_slice(pem).map_err(|_| "it holds no PEM private key")
-}
-
-pub fn roots(certificates: Vec<CertificateDer<'static>>) -> Result<RootCertStore, String> {
-    let mut roots = RootCertStore::empty();
-    for certificate in certificates {
-        roots.add(certificate).map_err(|cause| format!("a certificate in it: {cause}"))?;
-    }
-    Ok(roots)
 }
 
 /// Matches "ENCRYPTED PRIVATE KEY" and the older "Proc-Type: 4,ENCRYPTED".

@@ -13,7 +13,7 @@ use secrecy::SecretString;
 use super::configured_file::{self, ConfiguredFile};
 use super::error::Error;
 use crate::crypto::provider;
-use crate::pem::{certificates, roots};
+use crate::pem::certificates;
 use crate::x509::{self, Validity};
 use domain::ids::Timestamp;
 
@@ -44,11 +44,10 @@ impl ServerCertificate {
         key: &SecretString,
         now: Timestamp,
     ) -> Result<Self, Error> {
-        let error = |why: String| Error::Issued { why };
         let (chain, key) = configured_file::parse_issued(certificate, ca_chain, key)?;
-        let validity = x509::check_server(&chain, now).map_err(error)?;
+        let validity = x509::check_server(&chain, now).map_err(Error::issued)?;
         let certificate = Self { chain, key, validity };
-        certificate.config(None).map_err(|cause| error(cause.to_string()))?;
+        certificate.config(None).map_err(Error::issued)?;
         Ok(certificate)
     }
 
@@ -82,14 +81,13 @@ impl ScraperCas {
     pub fn from_file(file: &ConfiguredFile) -> Result<Self, Error> {
         let certificates = file.certificates()?;
         let validity = x509::validity(&certificates).map_err(|why| file.unusable(why))?;
-        Ok(Self { roots: roots(certificates).map_err(|why| file.unusable(why))?, validity })
+        Ok(Self { roots: x509::roots(certificates).map_err(|why| file.unusable(why))?, validity })
     }
 
     pub fn from_vault(bundle: &str) -> Result<Self, Error> {
-        let error = |why: String| Error::Issued { why };
-        let certificates = certificates(bundle.as_bytes()).map_err(|why| error(why.to_owned()))?;
-        let validity = x509::validity(&certificates).map_err(error)?;
-        Ok(Self { roots: roots(certificates).map_err(error)?, validity })
+        let certificates = certificates(bundle.as_bytes()).map_err(Error::issued)?;
+        let validity = x509::validity(&certificates).map_err(Error::issued)?;
+        Ok(Self { roots: x509::roots(certificates).map_err(Error::issued)?, validity })
     }
 }
 

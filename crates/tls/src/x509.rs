@@ -4,12 +4,29 @@ use std::fmt;
 use std::path::Path;
 
 use ring::digest::{SHA256, digest};
+use rustls::RootCertStore;
 use rustls::pki_types::CertificateDer;
 use x509_parser::prelude::{ExtendedKeyUsage, FromDer, X509Certificate};
 
 use domain::ids::Timestamp;
 
-const NONE: &str = "there is no certificate";
+#[derive(Debug, PartialEq, thiserror::Error)]
+pub enum CertificateError {
+    #[error("there is no certificate")]
+    Missing,
+    #[error("it is no X.509 certificate")]
+    NotX509,
+    #[error("its extended key usage cannot be read")]
+    InvalidUsage,
+    #[error("it is not for {0}s: its extended key usage lacks {0} authentication")]
+    NotFor(&'static str),
+    #[error("it expired {0} s ago: renew it")]
+    Expired(i64),
+    #[error("it is not valid for another {0} s: is the clock right?")]
+    NotYetValid(i64),
+    #[error("a certificate in it: {0}")]
+    InvalidRoot(#[source] rustls::Error),
+}
 
 /// The SHA-256 of a certificate's DER.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -67,23 +84,31 @@ impl Validity {
         self.not_after - self.lifetime() / 2
     }
 
-    fn check(self, now: Timestamp) -> Result<(), String> {
+    fn check(self, now: Timestamp) -> Result<(), CertificateError> {
         let seconds = i64::try_from(now.0 / 1000).unwrap_or(i64::MAX);
         if seconds > self.not_after {
-            return Err(format!("it expired {} s ago: renew it", seconds - self.not_after));
+            return Err(CertificateError::Expired(seconds - self.not_after));
         }
         if seconds < self.not_before {
-            return Err(format!("it is not valid for another {} s: is the clock right?", self.not_before - seconds));
+            return Err(CertificateError::NotYetValid(self.not_before - seconds));
         }
         Ok(())
     }
 }
 
+pub fn roots(certificates: Vec<CertificateDer<'static>>) -> Result<RootCertStore, CertificateError> {
+    let mut roots = RootCertStore::empty();
+    for certificate in certificates {
+        roots.add(certificate).map_err(CertificateError::InvalidRoot)?;
+    }
+    Ok(roots)
+}
+
 /// The validity of the certificate that expires first. Fails if the list is empty or holds something else.
-pub fn validity(chain: &[CertificateDer<'_>]) -> Result<Validity, String> {
+pub fn validity(chain: &[CertificateDer<'_>]) -> Result<Validity, CertificateError> {
     let all = chain.iter().map(|one| parse(one).map(|parsed| Validity::of(&parsed)));
-    let all: Vec<Validity> = all.collect::<Result<_, String>>()?;
-    all.into_iter().min_by_key(|one| one.not_after).ok_or_else(|| NONE.to_owned())
+    let all: Vec<Validity> = all.collect::<Result<_, CertificateError>>()?;
+    all.into_iter().min_by_key(|one| one.not_after).ok_or(CertificateError::Missing)
 }
 
 pub fn validity_in(pem: &str) -> Option<Validity> {
@@ -91,25 +116,25 @@ pub fn validity_in(pem: &str) -> Option<Validity> {
 }
 
 /// Checks the first certificate as clients would, and returns the validity of the chain.
-pub fn check_server(chain: &[CertificateDer<'_>], now: Timestamp) -> Result<Validity, String> {
+pub fn check_server(chain: &[CertificateDer<'_>], now: Timestamp) -> Result<Validity, CertificateError> {
     check(chain, now, "server", |usage| usage.server_auth)
 }
 
 /// Checks the first certificate as servers would, and returns the validity of the chain.
-pub fn check_client(chain: &[CertificateDer<'_>], now: Timestamp) -> Result<Validity, String> {
+pub fn check_client(chain: &[CertificateDer<'_>], now: Timestamp) -> Result<Validity, CertificateError> {
     check(chain, now, "client", |usage| usage.client_auth)
 }
 
 fn check(
     chain: &[CertificateDer<'_>],
     now: Timestamp,
-    role: &str,
+    role: &'static str,
     allows: impl FnOnce(&ExtendedKeyUsage<'_>) -> bool,
-) -> Result<Validity, String> {
-    let leaf = parse(chain.first().ok_or(NONE)?)?;
-    let usage = leaf.extended_key_usage().map_err(|_| "its extended key usage cannot be read")?;
+) -> Result<Validity, CertificateError> {
+    let leaf = parse(chain.first().ok_or(CertificateError::Missing)?)?;
+    let usage = leaf.extended_key_usage().map_err(|_| CertificateError::InvalidUsage)?;
     if usage.is_some_and(|usage| !usage.value.any && !allows(usage.value)) {
-        return Err(format!("it is not for {role}s: its extended key usage lacks {role} authentication"));
+        return Err(CertificateError::NotFor(role));
     }
     // Other certificates are not checked: they may include a root that the peer does not need.
     Validity::of(&leaf).check(now)?;
@@ -126,10 +151,8 @@ pub fn refused_key(cause: &rustls::Error, key: &str, path: &Path) -> String {
     }
 }
 
-fn parse<'a>(certificate: &'a CertificateDer<'_>) -> Result<X509Certificate<'a>, String> {
-    X509Certificate::from_der(certificate)
-        .map(|(_, parsed)| parsed)
-        .map_err(|_| "it is no X.509 certificate".to_owned())
+fn parse<'a>(certificate: &'a CertificateDer<'_>) -> Result<X509Certificate<'a>, CertificateError> {
+    X509Certificate::from_der(certificate).map(|(_, parsed)| parsed).map_err(|_| CertificateError::NotX509)
 }
 
 #[cfg(test)]

@@ -56,15 +56,15 @@ pub(super) async fn load(
     }
 }
 
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "it is longer than the {CA_BYTES_MAX} bytes that init containers take; leave only the CAs that Vault's certificate needs"
+)]
+struct TooLong;
+
 /// Each push includes the bundle, and init containers reject larger ones.
-fn fits(bundle: &str) -> Result<(), String> {
-    if bundle.len() <= CA_BYTES_MAX {
-        return Ok(());
-    }
-    Err(format!(
-        "it is longer than the {CA_BYTES_MAX} bytes that init containers take; leave only the CAs that Vault's certificate \
-         needs"
-    ))
+fn fits(bundle: &str) -> Result<(), TooLong> {
+    if bundle.len() <= CA_BYTES_MAX { Ok(()) } else { Err(TooLong) }
 }
 
 /// The CA certificates of `mounts`, which the configuration key `key` names. Unless `allowed` is empty, each one must
@@ -78,7 +78,7 @@ pub(super) async fn of_mounts(
     let mut bundle = String::new();
     for mount in mounts {
         append(&mut bundle, &fetch(client, key, mount, allowed).await?);
-        fits(&bundle).map_err(|why| FatalError::PkiMount { key, mount: mount.clone(), why })?;
+        fits(&bundle).map_err(|why| FatalError::PkiMount { key, mount: mount.clone(), why: why.to_string() })?;
     }
     Ok(bundle)
 }

@@ -193,7 +193,7 @@ impl Connector<'_> {
                 return self.switch_to(client, used.clone(), used.as_deref(), Reload::BothTrusted);
             }
             Ok(client) => return self.switch_to(client, configured, used.as_deref(), Reload::Replaced),
-            Err(cause) => cause,
+            Err(error) => error.to_string(),
         };
         if check_health(&current).await.is_err() {
             return Reload::NoResponse;
@@ -242,9 +242,9 @@ impl Connector<'_> {
     }
 
     /// A client that trusts `bundle`, once Vault has answered it.
-    async fn connect_with(&self, bundle: Option<&str>) -> Result<Client, String> {
-        let client = self.client(bundle).map_err(|fatal| fatal.to_string())?;
-        check_health(&client).await.map_err(|error| error.to_string())?;
+    async fn connect_with(&self, bundle: Option<&str>) -> Result<Client, SetupError> {
+        let client = self.client(bundle)?;
+        check_health(&client).await.map_err(SetupError::Retryable)?;
         Ok(client)
     }
 

@@ -125,7 +125,7 @@ impl Error for FatalError {
 
 /// Why a step of the setup failed.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum SetupError {
+pub enum SetupError {
     #[error(transparent)]
     Fatal(#[from] FatalError),
     #[error(transparent)]

@@ -35,7 +35,7 @@ mod wrap;
 #[cfg(test)]
 mod fake_vault;
 
-pub use error::FatalError;
+pub use error::{FatalError, SetupError};
 pub use handle::Handle;
 pub use inspect::{CertificateRole, inspect};
 pub use options::{Ca, ClientCertificate, Login, Options, Tls};

@@ -6,7 +6,7 @@ use secrecy::SecretString;
 use url::Url;
 
 use super::error::FatalError;
-use tls::x509::Fingerprint;
+pub use tls::{Ca, ClientCertificate};
 
 pub struct Options {
     /// `vault.addr`, byte for byte as configured: init containers receive it.
@@ -52,27 +52,6 @@ pub struct Tls {
     pub client: Option<ClientCertificate>,
     /// `SSL_CERT_FILE`: a bundle that replaces the compiled-in public roots.
     pub public_roots: Option<PathBuf>,
-}
-
-#[derive(Default)]
-pub enum Ca {
-    #[default]
-    Public,
-    /// Only the CAs of this PEM bundle.
-    File(PathBuf),
-    /// Only the CA certificates of PKI mounts of this Vault.
-    Pki {
-        mounts: Vec<String>,
-        /// If set, each certificate must have one of these fingerprints. Otherwise the first certificates seen are
-        /// trusted.
-        fingerprints: Vec<Fingerprint>,
-    },
-}
-
-/// PEM files.
-pub struct ClientCertificate {
-    pub certificate: PathBuf,
-    pub key: PathBuf,
 }
 
 impl Tls {

@@ -25,6 +25,7 @@ use domain::backoff;
 use domain::delivery::VaultError;
 use domain::problem::Problem;
 use tls::x509::Validity;
+use util::causes::with_causes;
 use util::log_limit::LogLimit;
 
 /// The shortest time between requests. Each costs Vault a key and an entry in its storage.
@@ -89,7 +90,7 @@ impl Handle {
         current: Option<Validity>,
         renew_now: &Notify,
         now: impl Fn() -> u64 + Send,
-        mut accept: impl FnMut(IssuedCertificate) -> Result<(), String> + Send,
+        mut accept: impl FnMut(IssuedCertificate) -> Result<(), tls::Error> + Send,
     ) {
         let session = &self.shared.session;
         let (mut due, mut expires) = match current {
@@ -113,7 +114,7 @@ impl Handle {
                         let ttl = Duration::from_secs(issued.expiration.saturating_sub(now()));
                         match accept(issued) {
                             Ok(()) => break (Some(ttl), false),
-                            Err(why) => (why, true),
+                            Err(error) => (with_causes(&error), true),
                         }
                     }
                     Err(error) => (error.to_string(), is_refusal(&error)),
@@ -159,7 +160,7 @@ impl Handle {
         &self,
         key: &'static str,
         mounts: &[String],
-        mut accept: impl FnMut(&str) -> Result<(), String> + Send,
+        mut accept: impl FnMut(&str) -> Result<(), tls::Error> + Send,
         on_refusal: impl Fn(bool) + Send,
     ) {
         let session = &self.shared.session;
@@ -185,7 +186,7 @@ impl Handle {
                         known = bundle;
                         None
                     }
-                    Err(why) => Some(why),
+                    Err(error) => Some(with_causes(&error)),
                 },
                 Err(error) => Some(error.to_string()),
             };
@@ -213,8 +214,8 @@ impl Handle {
     }
 
     /// The CA certificates of `mounts` as PEM. The configuration key `key` names the mounts.
-    pub async fn ca_certificates(&self, key: &'static str, mounts: &[String]) -> Result<String, String> {
-        fetch_cas(&self.shared.session, key, mounts).await.map_err(|error| error.to_string())
+    pub async fn ca_certificates(&self, key: &'static str, mounts: &[String]) -> Result<String, SetupError> {
+        fetch_cas(&self.shared.session, key, mounts).await
     }
 }
 

@@ -106,7 +106,7 @@ fn read_identity(
 ) -> Result<(Vec<CertificateDer<'static>>, PrivateKeyDer<'static>), FatalError> {
     let unfit = |why: &str| unusable(CLIENT_CERT, &client.certificate, why);
     let chain = pem::certificates(&read_file(CLIENT_CERT, &client.certificate)?).map_err(unfit)?;
-    x509::check_client(&chain, SystemClock.now()).map_err(|why| unfit(&why))?;
+    x509::check_client(&chain, SystemClock.now()).map_err(|why| unfit(&why.to_string()))?;
     let key = pem::private_key(&read_file(CLIENT_KEY, &client.key)?);
     Ok((chain, key.map_err(|why| unusable(CLIENT_KEY, &client.key, why))?))
 }

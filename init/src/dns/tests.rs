@@ -83,7 +83,7 @@ fn resolver(search: &str, servers: &[SocketAddr]) -> Resolver {
     Resolver::new(settings)
 }
 
-fn is(found: Result<Vec<IpAddr>, String>, last: u8) -> bool {
+fn is(found: Result<Vec<IpAddr>, LookupError>, last: u8) -> bool {
     found.unwrap() == [IpAddr::from([10, 0, 0, last])]
 }
 
@@ -100,9 +100,9 @@ async fn search_goes_on_until_there_is_an_address() {
     let server = Server::start(&zone, false).await;
     let resolver = resolver("missing empty broken", &[server.address]);
     assert!(is(resolver.search("vault.example").await, 1));
-    let missing = resolver.search("other").await.unwrap_err();
+    let missing = resolver.search("other").await.unwrap_err().why;
     assert!(missing.contains("knows an address"), "{missing}");
-    assert!(resolver.search("vault.example.broken.").await.unwrap_err().contains("127.0.0.1 has no answer"));
+    assert!(resolver.search("vault.example.broken.").await.unwrap_err().why.contains("127.0.0.1 has no answer"));
 }
 
 #[tokio::test]
@@ -134,7 +134,7 @@ async fn dead_server_delays_only_once() {
     assert!(is(resolver("a b c d e f g h i j", &servers).search("vault").await, 1));
     assert!(started.elapsed() < Duration::from_millis(1200), "{:?}", started.elapsed());
     // As in glibc: if no server answers, the other domains are not tried.
-    let none = resolver("a b c d e f g h i j", &servers[..1]).search("vault").await.unwrap_err();
+    let none = resolver("a b c d e f g h i j", &servers[..1]).search("vault").await.unwrap_err().why;
     assert!(none.contains("name server 127.0.0.1 does not answer"), "{none}");
     assert!(started.elapsed() < Duration::from_secs(3), "{:?}", started.elapsed());
 }

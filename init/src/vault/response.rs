@@ -10,7 +10,7 @@ use jiff::Timestamp;
 use serde::Deserialize;
 use wire::words;
 
-use crate::endpoint::Endpoint;
+use crate::endpoint::{Endpoint, EndpointError};
 use crate::http_client::{Problem, Reply, SCHEME_REMEDY};
 
 /// The first wait before a retry; doubles up to [`RETRY_WAIT_MAX`].
@@ -177,24 +177,34 @@ fn one_line(errors: &[String], secrets: &[&str]) -> String {
     if text.is_empty() { "no reason given".to_owned() } else { text }
 }
 
+/// Continues a sentence that begins with Vault's address.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub(super) enum RedirectError {
+    #[error("answers {0}, which Vault does not do")]
+    Status(u16),
+    #[error("redirects to an invalid address: {0}")]
+    Invalid(#[from] EndpointError),
+    #[error(
+        "redirects to {0}; the token is not sent to another host. Name the active Vault, or let standbys forward requests"
+    )]
+    AnotherHost(String),
+}
+
 /// The path of a redirect, if it stays on the same server and keeps the method.
-pub(super) fn same_server_path(reply: &Reply, own: &Endpoint) -> Result<String, String> {
+pub(super) fn same_server_path(reply: &Reply, own: &Endpoint) -> Result<String, RedirectError> {
     let target = reply.headers.get(LOCATION).and_then(|value| value.to_str().ok()).unwrap_or_default();
     if !matches!(reply.status, StatusCode::TEMPORARY_REDIRECT | StatusCode::PERMANENT_REDIRECT) {
-        return Err(format!("{own} answers {}, which Vault does not do", reply.status.as_u16()));
+        return Err(RedirectError::Status(reply.status.as_u16()));
     }
     if target.starts_with('/') && !target.starts_with("//") {
         return Ok(target.to_owned());
     }
-    let other = Endpoint::parse(target).map_err(|why| format!("{own} redirects to an invalid address: {why}"))?;
+    let other = Endpoint::parse(target)?;
     if other.same_server(own) {
-        let uri: hyper::Uri = target.parse().map_err(|_| "no address".to_owned())?;
+        let uri: hyper::Uri = target.parse().map_err(|_| EndpointError::NoUrl)?;
         return Ok(uri.path_and_query().map_or_else(|| "/".to_owned(), ToString::to_string));
     }
-    let host = other.authority;
-    Err(format!(
-        "{own} redirects to {host}; the token is not sent to another host. Name the active Vault, or let standbys forward requests"
-    ))
+    Err(RedirectError::AnotherHost(other.authority))
 }
 
 #[cfg(test)]

@@ -2,6 +2,7 @@
 //! the list, because the others would otherwise ignore it.
 
 use std::collections::BTreeMap;
+use std::io;
 use std::net::{IpAddr, UdpSocket};
 use std::time::Duration;
 
@@ -13,13 +14,24 @@ use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
 use super::{LOG_INTERVAL, NO_ADDRESS, PORT, RETRY_INTERVAL};
-use cluster::raft::ports::Directory;
+use cluster::raft::ports::{Directory, ListError};
 use config::PeerAddr;
 use domain::ids::PodUid;
-use domain::peers::{Listed, PodState};
+use domain::peers::Listed;
 
 /// A resolver that is down takes 5 s and more. After this limit, the last addresses are used.
 const RESOLVE_LIMIT: Duration = Duration::from_secs(1);
+
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub enum OwnAddressError {
+    #[error("none of the addresses of raft.peers is this machine's and free: name all replicas there, this one too")]
+    NotListed,
+    #[error(
+        "{0} is {1} on this machine (see /etc/hosts), where the others cannot reach it: write its IP address in place of \
+         the name, on all replicas"
+    )]
+    Loopback(String, IpAddr),
+}
 
 /// The peers, this replica included. Each is identified by its address as written.
 pub(in crate::app) struct StaticPeers {
@@ -43,7 +55,7 @@ impl StaticPeers {
 
     /// Finds this replica in the list. Names of stopped replicas may not resolve. They delay the start only if one of
     /// them could be this replica.
-    pub(in crate::app) async fn own(&self) -> Result<(PodUid, IpAddr), String> {
+    pub(in crate::app) async fn own(&self) -> Result<(PodUid, IpAddr), OwnAddressError> {
         let mut asked: u32 = 0;
         loop {
             let (listed, unknown) = self.resolve().await;
@@ -62,10 +74,10 @@ impl StaticPeers {
     /// The resolved peers, and the errors for the others.
     async fn resolve(&self) -> (Vec<Listed>, Vec<String>) {
         let (mut listed, mut unknown) = (Vec::new(), Vec::new());
-        for resolved in join_all(self.peers.iter().map(resolve)).await {
+        for (peer, resolved) in self.peers.iter().zip(join_all(self.peers.iter().map(resolve)).await) {
             match resolved {
                 Ok(peer) => listed.push(peer),
-                Err(why) => unknown.push(why),
+                Err(error) => unknown.push(format!("{peer}: {error}")),
             }
         }
         self.last.lock().places.extend(listed.iter().map(|peer| (peer.uid.clone(), peer.clone())));
@@ -73,12 +85,11 @@ impl StaticPeers {
     }
 }
 
-async fn resolve(peer: &PeerAddr) -> Result<Listed, String> {
+async fn resolve(peer: &PeerAddr) -> io::Result<Listed> {
     // The port is ignored: all replicas use the same one.
     let asked = timeout(RESOLVE_LIMIT, lookup_host((peer.host.as_str(), 0))).await;
-    let found = asked.map_err(|_| format!("{peer}: the resolver does not answer"))?;
-    let mut found = found.map_err(|error| format!("{peer}: {error}"))?;
-    let address = found.next().ok_or_else(|| format!("{peer}: the name has no address"))?.ip();
+    let mut found = asked.map_err(|_| io::Error::other("the resolver does not answer"))??;
+    let address = found.next().ok_or_else(|| io::Error::other("the name has no address"))?.ip();
     Ok(listed(peer, address))
 }
 
@@ -89,24 +100,18 @@ fn listed(peer: &PeerAddr, address: IpAddr) -> Listed {
 
 /// The peer with an address of this machine; of several replicas on one machine, the first whose port is free. `None`
 /// if that is unknown until `all` are resolved.
-fn own(listed: Vec<Listed>, all: bool, is_local: impl Fn(IpAddr) -> bool) -> Result<Option<Listed>, String> {
+fn own(listed: Vec<Listed>, all: bool, is_local: impl Fn(IpAddr) -> bool) -> Result<Option<Listed>, OwnAddressError> {
     let (mut mine, others): (Vec<_>, Vec<_>) = listed.into_iter().partition(|peer| is_local(peer.address));
     if mine.len() > 1 {
         mine.retain(|peer| std::net::TcpListener::bind((peer.address, PORT)).is_ok());
     }
     let Some(me) = mine.into_iter().next() else {
-        let none =
-            "none of the addresses of raft.peers is this machine's and free: name all replicas there, this one too";
-        return if all { Err(none.to_owned()) } else { Ok(None) };
+        return if all { Err(OwnAddressError::NotListed) } else { Ok(None) };
     };
     // Debian maps a machine's own name to such an address. It works only if all replicas are on one machine.
     let loopback = me.address.is_loopback();
     if loopback && others.iter().any(|peer| !peer.address.is_loopback()) {
-        return Err(format!(
-            "{} is {} on this machine (see /etc/hosts), where the others cannot reach it: write its IP address in place \
-             of the name, on all replicas",
-            me.name, me.address
-        ));
+        return Err(OwnAddressError::Loopback(me.name.to_string(), me.address));
     }
     Ok((all || !loopback).then_some(me))
 }
@@ -115,7 +120,7 @@ fn own(listed: Vec<Listed>, all: bool, is_local: impl Fn(IpAddr) -> bool) -> Res
 impl Directory for StaticPeers {
     /// Returns all peers. The name of a stopped container does not resolve any more: that replica is silent, and must
     /// not keep the others from forming a cluster.
-    async fn listed(&self) -> Result<Vec<Listed>, String> {
+    async fn listed(&self) -> Result<Vec<Listed>, ListError> {
         let (_, unknown) = self.resolve().await;
         let mut last = self.last.lock();
         if !unknown.is_empty() && unknown != last.announced {
@@ -125,15 +130,9 @@ impl Directory for StaticPeers {
         Ok(last.places.values().cloned().collect())
     }
 
-    async fn pods(&self, _asked: &[Listed]) -> BTreeMap<PodUid, PodState> {
-        BTreeMap::new()
-    }
-
     fn changed(&self) -> watch::Receiver<u64> {
         self.changes.subscribe()
     }
-
-    fn urgent(&self, _urgent: bool) {}
 }
 
 #[cfg(test)]
@@ -160,7 +159,7 @@ mod tests {
         let me = own(listed.clone(), false, |address| address == HERE).unwrap();
         assert_eq!(me.map(|me| me.address), Some(HERE));
         assert_eq!(own(listed.clone(), false, |_| false), Ok(None), "this one may be behind the other name");
-        assert!(own(listed, true, |_| false).unwrap_err().contains("name all replicas"));
+        assert!(own(listed, true, |_| false).unwrap_err().to_string().contains("name all replicas"));
     }
 
     #[tokio::test]
@@ -181,7 +180,7 @@ mod tests {
     async fn loopback_address_of_a_peer_is_rejected() {
         let is_local = |address: IpAddr| address == Ipv4Addr::new(127, 0, 1, 1);
         let (listed, _) = resolved(["127.0.1.1", "10.0.0.2"]).await;
-        let why = own(listed.clone(), true, is_local).unwrap_err();
+        let why = own(listed.clone(), true, is_local).unwrap_err().to_string();
         assert!(why.contains("/etc/hosts") && why.contains("IP address"), "{why}");
         assert_eq!(own(listed[..1].to_vec(), false, is_local), Ok(None), "the others may be elsewhere");
         let (listed, _) = resolved(["127.0.1.1", "127.0.1.2"]).await;

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use cluster::raft::Timings;
-use cluster::raft::ports::Directory;
+use cluster::raft::ports::{Directory, ListError};
 use cluster::raft::service::{Handle, Options, Service};
 use cluster::store::Store;
 use cluster::store::marker::{self, Claimant};
@@ -73,14 +73,14 @@ struct ServiceDirectory {
 
 #[async_trait]
 impl Directory for ServiceDirectory {
-    async fn listed(&self) -> Result<Vec<Listed>, String> {
+    async fn listed(&self) -> Result<Vec<Listed>, ListError> {
         let asked = self.env.lock().call(Endpoint::Node(self.me), Endpoint::Api, |env, answer| {
             let listed: Vec<Listed> = env.api.listed.values().cloned().collect();
             answer.send(env, TICK, listed);
         });
         match timeout(READ, asked).await {
             Ok(Ok(listed)) => Ok(listed),
-            _ => Err("the API server cannot be reached".to_owned()),
+            _ => Err("the API server cannot be reached".into()),
         }
     }
 
@@ -97,8 +97,6 @@ impl Directory for ServiceDirectory {
     fn changed(&self) -> watch::Receiver<u64> {
         self.changed.clone()
     }
-
-    fn urgent(&self, _urgent: bool) {}
 }
 
 fn random(rng: Rng) -> RandomSource {

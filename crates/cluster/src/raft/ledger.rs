@@ -17,6 +17,7 @@ use delivery::ports::{LedgerError, LedgerPort};
 use domain::ids::{InstanceKey, Term};
 use domain::ledger::{Command, Entry, Reply};
 use domain::seeded::{self, Bug};
+use util::causes::with_causes;
 
 /// A majority answers in milliseconds, and an election takes half a second. After this time the outcome is unknown, and
 /// the caller has to find it out in another way.
@@ -63,8 +64,8 @@ impl LedgerPort for RaftLedger {
         }
         let proposed = async {
             match fact && !running.is_leader() {
-                true => running.forward(command).await,
-                false => running.propose(command).await,
+                true => running.forward(command).await.map_err(|error| with_causes(&error)),
+                false => running.propose(command).await.map_err(|error| with_causes(&error)),
             }
         };
         match timeout(PROPOSE_LIMIT, proposed).await {

@@ -45,19 +45,34 @@ pub(super) enum ExitReason {
     Reform(Option<PendingRecovery>),
 }
 
+#[derive(Debug, thiserror::Error)]
+pub enum RecoverError {
+    #[error("this node is in no cluster")]
+    NoCluster,
+    #[error("this node has no log")]
+    NoLog,
+    #[error("the peers cannot be listed")]
+    NoPeers,
+    /// The error itself ends the service, so this is its text.
+    #[error("{0}")]
+    Storage(String),
+    /// The recovery may still succeed later.
+    #[error("it took too long: see by `status` whether there is a leader before you try again")]
+    Late,
+}
+
 /// A request of `kubernetes-vault recover`.
 pub(super) struct RecoverRequest {
     /// Recover the cluster; otherwise only check whether that is possible.
     pub(super) act: bool,
     /// Voters that the operator declares permanently lost.
     pub(super) lost: BTreeSet<NodeId>,
-    /// Gets an error if the peers could not be listed, or if the recovery failed.
-    pub(super) answer: oneshot::Sender<Result<Recovery, String>>,
+    pub(super) answer: oneshot::Sender<Result<Recovery, RecoverError>>,
 }
 
 /// An operator who waits for a recovery that is possible.
 pub(super) struct PendingRecovery {
-    pub(super) answer: oneshot::Sender<Result<Recovery, String>>,
+    pub(super) answer: oneshot::Sender<Result<Recovery, RecoverError>>,
     pub(super) recovery: Recovery,
 }
 
@@ -340,9 +355,9 @@ impl MembershipTask {
         let recovery = match self.round().await {
             Some(mut round) => {
                 self.present_to_members(&mut round).await;
-                self.with_quorum_round(&round, &lost, quorum::recover).ok_or("this node has no log".to_owned())
+                self.with_quorum_round(&round, &lost, quorum::recover).ok_or(RecoverError::NoLog)
             }
-            None => Err("the peers cannot be listed".to_owned()),
+            None => Err(RecoverError::NoPeers),
         };
         match recovery {
             Ok(recovery) if act && recovery.outcome.is_ok() => {

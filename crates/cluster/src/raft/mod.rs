@@ -35,4 +35,5 @@ mod types;
 mod upgrade;
 
 pub use ledger::RaftLedger;
+pub use membership_task::RecoverError;
 pub use settings::Timings;

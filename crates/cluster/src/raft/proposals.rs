@@ -11,7 +11,7 @@ use std::time::Duration;
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use openraft::Raft;
-use openraft::errors::ClientWriteError;
+use openraft::errors::{ClientWriteError, Fatal};
 use parking_lot::Mutex;
 use tokio::sync::{Notify, oneshot};
 use tokio::time::{Instant, timeout};
@@ -34,9 +34,20 @@ const FULL_GROUP: usize = 64;
 /// time, and deliveries have the rest.
 const GATHER_TIMES: u32 = 2;
 
-const STOPPED: &str = "Raft has stopped";
+/// Why a command was not committed.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub(super) enum ProposeError {
+    #[error("Raft has stopped")]
+    Stopped,
+    #[error("this replica does not lead")]
+    NotLeader,
+    #[error(transparent)]
+    Rejected(Box<ClientWriteError<TypeConfig>>),
+    #[error(transparent)]
+    Fatal(Box<Fatal<TypeConfig>>),
+}
 
-type Answer = Result<Reply, String>;
+type Answer = Result<Reply, ProposeError>;
 
 pub(super) struct Proposal {
     command: Command,
@@ -59,10 +70,10 @@ impl Proposals {
         let (answer, answered) = oneshot::channel();
         match self.waiting.lock().as_mut() {
             Some(waiting) => waiting.push(Proposal { command, answer }),
-            None => return Err(STOPPED.into()),
+            None => return Err(ProposeError::Stopped),
         }
         self.wake.notify_one();
-        answered.await.unwrap_or_else(|_| Err(STOPPED.into()))
+        answered.await.unwrap_or(Err(ProposeError::Stopped))
     }
 
     /// Passes groups of proposals to `commit`, which answers them.
@@ -110,21 +121,20 @@ impl Proposals {
 pub(super) async fn commit(raft: &Raft<TypeConfig, Machine>, group: Vec<Proposal>) {
     let (commands, answers): (Vec<_>, Vec<_>) =
         group.into_iter().map(|proposal| (proposal.command, proposal.answer)).unzip();
-    let mut committed = match raft.client_write_many(commands).await {
+    let fatal = |fatal| ProposeError::Fatal(Box::new(fatal));
+    let mut committed = match raft.client_write_many(commands).await.map_err(fatal) {
         Ok(committed) => committed,
-        Err(fatal) => return answers.into_iter().for_each(|answer| send(answer, Err(fatal.to_string()))),
+        Err(error) => return answers.into_iter().for_each(|answer| send(answer, Err(error.clone()))),
     };
     for answer in answers {
         let Some(result) = committed.next().await else { return };
-        send(
-            answer,
-            match result {
-                Ok(Ok(written)) => Ok(written.response),
-                Ok(Err(ClientWriteError::ForwardToLeader(_))) => Err("this replica does not lead".into()),
-                Ok(Err(error)) => Err(error.to_string()),
-                Err(fatal) => Err(fatal.to_string()),
-            },
-        );
+        let result = match result {
+            Ok(Ok(written)) => Ok(written.response),
+            Ok(Err(ClientWriteError::ForwardToLeader(_))) => Err(ProposeError::NotLeader),
+            Ok(Err(error)) => Err(ProposeError::Rejected(Box::new(error))),
+            Err(error) => Err(fatal(error)),
+        };
+        send(answer, result);
     }
 }
 
@@ -238,7 +248,7 @@ mod tests {
         with_raft(&proposals, &groups, proposals.propose(command(1))).await.unwrap();
         assert_eq!(*groups.borrow(), [(Duration::ZERO, 1)]);
         let (waits, ()) = tokio::join!(proposals.propose(command(2)), async { proposals.close() });
-        assert_eq!(waits, Err(STOPPED.to_owned()));
-        assert_eq!(proposals.propose(command(3)).await, Err(STOPPED.to_owned()));
+        assert_eq!(waits, Err(ProposeError::Stopped));
+        assert_eq!(proposals.propose(command(3)).await, Err(ProposeError::Stopped));
     }
 }

@@ -120,7 +120,7 @@ impl Rounds {
         match self.directory.listed().await {
             Ok(listed) => Some(listed),
             Err(why) => {
-                self.log(&[why]);
+                self.log(&[why.to_string()]);
                 None
             }
         }

@@ -19,8 +19,9 @@ use tokio_util::sync::CancellationToken;
 use super::applied::SharedLedger;
 use super::heartbeats::Acknowledged;
 use super::log_store::LogStore;
-use super::proposals::{self, Proposals};
+use super::proposals::{self, Proposals, ProposeError};
 use super::rpc::client::Links;
+use super::rpc::members::AskError;
 use super::rpc::message::{MemberRequest, MemberResponse};
 use super::settings::{CAUGHT_UP, Timings, config};
 use super::snapshot::SnapshotStore;
@@ -218,7 +219,7 @@ impl Running {
     }
 
     /// Commits `command` with this node as the leader.
-    pub(super) async fn propose(&self, command: Command) -> Result<Reply, String> {
+    pub(super) async fn propose(&self, command: Command) -> Result<Reply, ProposeError> {
         self.proposals.propose(command).await
     }
 
@@ -227,15 +228,15 @@ impl Running {
     }
 
     /// Has the leader commit a fact.
-    pub(super) async fn forward(&self, command: Command) -> Result<Reply, String> {
+    pub(super) async fn forward(&self, command: Command) -> Result<Reply, AskError> {
         match self.ask_leader(MemberRequest::Forward(command)).await? {
             MemberResponse::Applied(reply) => Ok(reply),
-            other => Err(format!("unexpected answer: {other:?}")),
+            other => Err(AskError::Unexpected(other)),
         }
     }
 
-    pub(super) async fn ask_leader(&self, request: MemberRequest) -> Result<MemberResponse, String> {
-        let leader = self.leader().ok_or("no leader is known")?;
+    pub(super) async fn ask_leader(&self, request: MemberRequest) -> Result<MemberResponse, AskError> {
+        let leader = self.leader().ok_or(AskError::NoLeader)?;
         self.links.ask(leader, request).await
     }
 

@@ -16,7 +16,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
 use super::ledger::RaftLedger;
-use super::membership_task::{ExitReason, MembershipTask, PendingRecovery, RecoverRequest, watch_raft};
+use super::membership_task::{ExitReason, MembershipTask, PendingRecovery, RecoverError, RecoverRequest, watch_raft};
 use super::ports::Directory;
 use super::responder::{MAX_CLOSED_CONNECTIONS, Responder, stored_standing};
 use super::rounds::{PeriodicLog, Rounds};
@@ -39,9 +39,6 @@ use util::clock::RandomSource;
 
 /// `recover` asks every listed peer and reads the list, which takes seconds. Then it stops Raft and writes the ledger.
 const RECOVER_LIMIT: Duration = Duration::from_secs(20);
-
-/// The recovery may still succeed later.
-const LATE: &str = "it took too long: see by `status` whether there is a leader before you try again";
 
 /// One leadership ends before the next begins.
 const LEADERSHIPS: usize = 1;
@@ -152,19 +149,16 @@ impl Handle {
 
     /// Checks whether the cluster can be recovered after a lost quorum. With `act` it is recovered if nothing forbids
     /// it. `lost` lists the voters that the operator declares permanently lost.
-    pub async fn recover(&self, act: bool, lost: &[NodeId]) -> Result<Recovery, String> {
+    pub async fn recover(&self, act: bool, lost: &[NodeId]) -> Result<Recovery, RecoverError> {
         let (answer, found) = oneshot::channel();
-        let no_cluster = || "this node is in no cluster".to_owned();
         // Otherwise the request would wait, and run when the operator no longer expects it.
-        if self.ledger.running().is_none() {
-            return Err(no_cluster());
-        }
+        self.ledger.running().ok_or(RecoverError::NoCluster)?;
         let asked = async {
-            let lost = lost.iter().copied().collect();
-            self.recoveries.send(RecoverRequest { act, lost, answer }).await.map_err(|_| no_cluster())?;
-            found.await.unwrap_or_else(|_| Err(no_cluster()))
+            let request = RecoverRequest { act, lost: lost.iter().copied().collect(), answer };
+            self.recoveries.send(request).await.map_err(|_| RecoverError::NoCluster)?;
+            found.await.unwrap_or(Err(RecoverError::NoCluster))
         };
-        tokio::time::timeout(RECOVER_LIMIT, asked).await.unwrap_or_else(|_| Err(LATE.to_owned()))
+        tokio::time::timeout(RECOVER_LIMIT, asked).await.unwrap_or(Err(RecoverError::Late))
     }
 }
 
@@ -308,7 +302,8 @@ impl Service {
             reform::with_single_voter(&self.options.store, running.identity, member).await.map_err(Error::Storage);
         if let Some(PendingRecovery { answer, recovery }) = pending {
             tracing::warn!(done = formed.is_ok(), "an operator requested a recovery of the cluster");
-            let _ = answer.send(formed.as_ref().map(|_| recovery).map_err(|error| with_causes(error)));
+            let _ = answer
+                .send(formed.as_ref().map(|_| recovery).map_err(|error| RecoverError::Storage(with_causes(error))));
         }
         self.options.marker = formed?;
         Ok(())

@@ -11,6 +11,14 @@ use domain::format::Format;
 use domain::ids::{ClusterId, Epoch, NodeId, Term};
 use domain::membership::Member;
 
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub enum NotReady {
+    #[error("this replica is in no cluster yet: {}", .0.join("; "))]
+    NoCluster(Vec<String>),
+    #[error("this replica has not caught up with its cluster yet")]
+    Behind,
+}
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Role {
     Leader,
@@ -64,14 +72,14 @@ impl NodeStatus {
         (self.role == Role::Leader).then(|| member.silent_for.is_some_and(|silent| silent < self.alive_within))
     }
 
-    /// A node is ready if it is a voter or has caught up. An error is the reason why it is not ready.
-    pub fn ready(&self) -> Result<(), String> {
+    /// A node is ready if it is a voter or has caught up.
+    pub fn ready(&self) -> Result<(), NotReady> {
         let voter = self.members.iter().any(|member| member.node == self.node && member.voter);
         let lag = self.committed.zip(self.applied).map(|(committed, applied)| committed.saturating_sub(applied));
         match (voter, lag) {
             (true, _) => Ok(()),
             (false, Some(lag)) if lag < CAUGHT_UP => Ok(()),
-            _ => Err("this replica has not caught up with its cluster yet".to_owned()),
+            _ => Err(NotReady::Behind),
         }
     }
 }

@@ -14,6 +14,7 @@ use super::running::{Intent, Running};
 use super::types::LogId;
 use domain::handover::{Successor, TRANSFER_WAIT, successors};
 use domain::ids::NodeId;
+use util::causes::with_causes;
 
 /// A demotion is two entries. A pod has 30 s to stop, of which pushes may have used 10.
 const LEAVE_LIMIT: Duration = Duration::from_secs(8);
@@ -101,7 +102,7 @@ impl Running {
         match self.ask_leader(MemberRequest::Leave).await {
             Ok(response) => matches!(response, MemberResponse::Done),
             Err(error) => {
-                tracing::debug!(cause = error, "cannot ask the leader to remove this replica");
+                tracing::debug!(cause = with_causes(&error), "cannot ask the leader to remove this replica");
                 false
             }
         }

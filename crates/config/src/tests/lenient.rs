@@ -4,10 +4,11 @@ use proptest::prelude::*;
 use secrecy::ExposeSecret;
 
 use super::*;
+use tls::Ca;
 
 fn mounts(yaml: &str) -> Vec<String> {
     match accept(yaml).vault.tls.roots {
-        VaultRoots::PkiMounts { mounts, .. } => mounts,
+        Ca::Pki { mounts, .. } => mounts,
         _ => panic!("no mounts"),
     }
 }
@@ -45,7 +46,7 @@ log.level: info
     );
     assert_eq!((config.vault.addr.as_str(), config.log.level), ("https://vault", Level::Info));
     assert_eq!(config.vault.tls.server_name.as_deref(), Some("vault.internal"));
-    assert!(matches!(config.vault.tls.roots, VaultRoots::PkiMounts { fingerprints, .. } if fingerprints.len() == 1));
+    assert!(matches!(config.vault.tls.roots, Ca::Pki { fingerprints, .. } if fingerprints.len() == 1));
     assert_eq!(config.kubernetes.service, "c");
     // A duplicate is an error, in either notation.
     let error = reject(&format!("{MINIMAL}vault.addr: http://other\n"));
@@ -80,7 +81,7 @@ fn scalar_for_a_list() {
     assert_eq!(mounts(&with("[root-ca]")), ["root-ca"]);
     assert_eq!(mounts(&with("'root-ca, team'")), ["root-ca", "team"]);
     assert_eq!(mounts(&with("7")), ["7"]);
-    assert_eq!(accept(&https(&with_vault("tls: {VaultCABackends: []}"))).vault.tls.roots, VaultRoots::Public);
+    assert_eq!(accept(&https(&with_vault("tls: {VaultCABackends: []}"))).vault.tls.roots, Ca::Public);
 }
 
 #[test]
@@ -133,7 +134,7 @@ fn variables_are_expanded_after_parsing() {
     let yaml = https(&with_vault("tls: {vaultCABackends: [$CA, two]}"));
     let (config, _) = Config::parse(&yaml, &env).ok().unwrap();
     let mounts = vec!["one".to_owned(), "two".to_owned()];
-    assert_eq!(config.vault.tls.roots, VaultRoots::PkiMounts { mounts, fingerprints: Vec::new() });
+    assert_eq!(config.vault.tls.roots, Ca::Pki { mounts, fingerprints: Vec::new() });
 }
 
 #[test]

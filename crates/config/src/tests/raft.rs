@@ -59,7 +59,7 @@ fn certificates_override_secrets_and_token() {
     assert!(matches!(identity(&generated), PeerIdentity::Token(token) if token.expose_secret() == GENERATED));
     let secrets = format!("{generated}raft: {{secrets: {FIRST}}}\n");
     assert!(matches!(identity(&secrets), PeerIdentity::Secrets(first, None) if first.expose_secret() == FIRST));
-    let files = PeerFiles { cert: "/etc/hosts".into(), key: "/etc/hosts".into(), ca: "/etc/passwd".into() };
+    let files = tls::PeerFiles { cert: "/etc/hosts".into(), key: "/etc/hosts".into(), ca: "/etc/passwd".into() };
     let yaml = format!("{generated}raft: {{{FILES}}}\n");
     assert!(warnings(&yaml).is_empty());
     assert!(matches!(identity(&yaml), PeerIdentity::Files(found) if found == files));

@@ -3,6 +3,7 @@
 use secrecy::ExposeSecret;
 
 use super::*;
+use tls::Ca;
 use tls::x509::Fingerprint;
 
 #[test]
@@ -16,7 +17,7 @@ fn defaults() {
     assert_eq!(config.vault.namespace, None);
     assert_eq!(config.vault.approle_mount, "approle");
     assert_eq!(config.vault.wrapping_ttl.as_str(), "60s");
-    assert_eq!(config.vault.tls, VaultTls { roots: VaultRoots::Public, server_name: None, client: None });
+    assert_eq!(config.vault.tls, VaultTls { roots: Ca::Public, server_name: None, client: None });
     assert_eq!(config.kubernetes.watch_namespace.exact(), Some("default"));
     assert_eq!(config.kubernetes.service_namespace, "kube-system");
     assert_eq!(config.kubernetes.service, "kubernetes-vault");
@@ -79,9 +80,9 @@ fn check_vault(vault: &Vault, file: &std::path::Path) {
     assert_eq!(vault.approle_mount, "team/approle");
     assert_eq!(vault.wrapping_ttl.as_str(), "1m30s");
     let mounts = vec!["root-ca".to_owned(), "team/pki".to_owned()];
-    assert_eq!(vault.tls.roots, VaultRoots::PkiMounts { mounts, fingerprints: vec![Fingerprint([0xab; 32])] });
+    assert_eq!(vault.tls.roots, Ca::Pki { mounts, fingerprints: vec![Fingerprint([0xab; 32])] });
     assert_eq!(vault.tls.server_name.as_deref(), Some("vault.internal"));
-    assert_eq!(vault.tls.client, Some(ClientCertificate { cert: file.to_owned(), key: file.to_owned() }));
+    assert_eq!(vault.tls.client, Some(tls::ClientCertificate { certificate: file.to_owned(), key: file.to_owned() }));
 }
 
 #[test]

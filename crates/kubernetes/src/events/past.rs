@@ -12,7 +12,6 @@ use tokio::time::timeout;
 use super::CONTROLLER;
 use domain::ids::Timestamp;
 use domain::pod_name::PodName;
-use util::causes::with_causes;
 
 /// An operator waits for it at a terminal.
 const READ_LIMIT: Duration = Duration::from_secs(5);
@@ -29,19 +28,28 @@ pub struct PastEvent {
     pub last: Option<Timestamp>,
 }
 
+#[derive(Debug, thiserror::Error)]
+pub enum PastEventsError {
+    #[error("the API server did not answer within {} s", READ_LIMIT.as_secs())]
+    Timeout,
+    #[error("the service account may not list events.events.k8s.io, which it needs for this alone")]
+    Forbidden,
+    #[error("{0}")]
+    Refused(String),
+    #[error(transparent)]
+    Connection(Box<kube::Error>),
+}
+
 /// The controller's Events on all pods that had this name, oldest first.
-pub async fn past_events(client: &kube::Client, pod: &PodName) -> Result<Vec<PastEvent>, String> {
+pub async fn past_events(client: &kube::Client, pod: &PodName) -> Result<Vec<PastEvent>, PastEventsError> {
     let events: Api<Event> = Api::namespaced(client.clone(), pod.namespace());
     let selected = format!("regarding.kind=Pod,regarding.name={},reportingController={CONTROLLER}", pod.name());
     let params = ListParams::default().fields(&selected).limit(MAX_EVENTS);
-    let listed = timeout(READ_LIMIT, events.list(&params)).await;
-    let listed = listed.map_err(|_| format!("the API server did not answer within {} s", READ_LIMIT.as_secs()))?;
+    let listed = timeout(READ_LIMIT, events.list(&params)).await.map_err(|_| PastEventsError::Timeout)?;
     let listed = listed.map_err(|error| match error {
-        kube::Error::Api(status) if status.code == 403 => {
-            "the service account may not list events.events.k8s.io, which it needs for this alone".to_owned()
-        }
-        kube::Error::Api(status) => status.message,
-        error => with_causes(&error),
+        kube::Error::Api(status) if status.code == 403 => PastEventsError::Forbidden,
+        kube::Error::Api(status) => PastEventsError::Refused(status.message),
+        error => PastEventsError::Connection(Box::new(error)),
     })?;
     let mut past: Vec<PastEvent> = listed.items.into_iter().filter_map(|event| past_event(event, pod)).collect();
     past.sort_by_key(|event| event.last);
@@ -103,6 +111,6 @@ mod tests {
     async fn a_missing_permission_is_named() {
         let api = FakeApi::new([], Answer::Json(403, status(403, "Forbidden", "no")));
         let why = past_events(&api.client(), &"team-a/web".parse().unwrap()).await.unwrap_err();
-        assert!(why.contains("may not list events.events.k8s.io"), "{why}");
+        assert!(matches!(why, PastEventsError::Forbidden), "{why}");
     }
 }

@@ -28,6 +28,20 @@ const END_GRACE: Duration = Duration::from_secs(10);
 const STABLE_AFTER: Duration = Duration::from_secs(10);
 const RETRY: Backoff = Backoff { first: Duration::from_millis(250), most: Duration::from_secs(5) };
 
+#[derive(Debug, thiserror::Error)]
+enum WatchError {
+    #[error(transparent)]
+    Read(#[from] PeersError),
+    #[error(transparent)]
+    Connection(Box<kube::Error>),
+    #[error("{0}")]
+    Refused(String),
+    #[error("the API server ended the watch at once")]
+    Ended,
+    #[error("the connection of the watch seems dead: the API server sent nothing")]
+    Silent,
+}
+
 /// Updates [`PeerDirectory::changed`].
 pub struct PeerWatcher {
     directory: PeerDirectory,
@@ -52,7 +66,7 @@ impl PeerWatcher {
                 Err(cause) => {
                     failures += 1;
                     if let Some(omitted) = self.log.admit("peers") {
-                        tracing::warn!(omitted, failures, "the peers cannot be watched: {cause}");
+                        tracing::warn!(omitted, failures, "the peers cannot be watched: {}", with_causes(&cause));
                     }
                     sleep(RETRY.wait(failures, rand::random())).await;
                 }
@@ -61,9 +75,9 @@ impl PeerWatcher {
     }
 
     /// One list and the watch that follows, or one poll and its wait.
-    async fn round(&mut self) -> Result<(), String> {
+    async fn round(&mut self) -> Result<(), WatchError> {
         let mut urgent = self.directory.shared.urgent.subscribe();
-        let listed = self.directory.read().await.map_err(|error: PeersError| error.to_string())?;
+        let listed = self.directory.read().await?;
         self.update(listed.peers);
         let Some(version) = listed.version else {
             let pause = if *urgent.borrow_and_update() { POLL_URGENT } else { POLL_IDLE };
@@ -81,7 +95,7 @@ impl PeerWatcher {
         let begun = Instant::now();
         match self.watch(&version).await {
             _ if begun.elapsed() >= STABLE_AFTER => Ok(()),
-            Ok(()) => Err("the API server ended the watch at once".to_owned()),
+            Ok(()) => Err(WatchError::Ended),
             Err(cause) => Err(cause),
         }
     }
@@ -97,20 +111,20 @@ impl PeerWatcher {
         self.directory.shared.changes.send_modify(|count| *count += 1);
     }
 
-    async fn watch(&mut self, version: &str) -> Result<(), String> {
+    async fn watch(&mut self, version: &str) -> Result<(), WatchError> {
         let api: Api<EndpointSlice> = Api::namespaced(self.directory.client.clone(), &self.directory.namespace);
         let selector = format!("{SERVICE_LABEL}={}", self.directory.service);
         let params = WatchParams::default().labels(&selector).timeout(WATCH_TIMEOUT);
         let what = || format!("the EndpointSlices of {}", self.directory.service);
-        let events = self.directory.ask(what, api.watch(&params, version)).await.map_err(|error| error.to_string())?;
+        let events = self.directory.ask(what, api.watch(&params, version)).await?;
         let mut events = pin!(events);
         let silence = Duration::from_secs(WATCH_TIMEOUT.into()) + END_GRACE;
         loop {
             match timeout(silence, events.next()).await {
-                Err(_) => return Err("the connection of the watch seems dead: the API server sent nothing".to_owned()),
+                Err(_) => return Err(WatchError::Silent),
                 Ok(None) => return Ok(()),
-                Ok(Some(Err(error))) => return Err(with_causes(&error)),
-                Ok(Some(Ok(WatchEvent::Error(status)))) => return Err(status.message),
+                Ok(Some(Err(error))) => return Err(WatchError::Connection(Box::new(error))),
+                Ok(Some(Ok(WatchEvent::Error(status)))) => return Err(WatchError::Refused(status.message)),
                 Ok(Some(Ok(WatchEvent::Bookmark(_)))) => {}
                 Ok(Some(Ok(WatchEvent::Added(_) | WatchEvent::Modified(_) | WatchEvent::Deleted(_)))) => {
                     // The next list must count as a change.

@@ -44,6 +44,8 @@ const LINE_BYTES: usize = 16 << 20;
 const ERROR_BYTES: usize = 64 << 10;
 /// The buffer shrinks to this size after a large pod.
 const KEPT_BYTES: usize = 64 << 10;
+/// How far a response may be ahead of its decoder: a few TLS records.
+const PIPE_BYTES: usize = 64 << 10;
 /// A longer `Retry-After` is not obeyed.
 const MAX_RETRY_AFTER: Duration = Duration::from_secs(60);
 
@@ -130,7 +132,7 @@ impl PodApi {
         request: http::Request<Vec<u8>>,
     ) -> Result<T, WatchError> {
         let mut body = Limited::new(self.send(request).await?, PAGE_BYTES);
-        let (mut writer, reader) = duplex(KEPT_BYTES);
+        let (mut writer, reader) = duplex(PIPE_BYTES);
         let reader = BufReader::new(SyncIoBridge::new(reader));
         // serde_json only reads from a blocking source. The thread ends when `writer` is dropped.
         let decoder = spawn_blocking(move || serde_json::from_reader(reader));

@@ -36,7 +36,7 @@ fn served_by(ca: &Ca, clients: Option<&Ca>) -> Arc<ServerConfig> {
     let builder = match clients {
         None => builder.with_no_client_auth(),
         Some(clients) => {
-            let roots = Arc::new(tls::pem::roots(vec![clients.der().clone()]).unwrap());
+            let roots = Arc::new(tls::x509::roots(vec![clients.der().clone()]).unwrap());
             let verifier = WebPkiClientVerifier::builder_with_provider(roots, provider).build().unwrap();
             builder.with_client_cert_verifier(verifier)
         }

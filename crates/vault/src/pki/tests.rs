@@ -39,7 +39,7 @@ fn life(past: i64, left: i64) -> Option<Validity> {
 }
 
 /// Runs the renewal until `done` certificates were passed on.
-async fn renew_until(rig: &Rig, done: usize, accept: impl Fn(usize) -> Result<(), String> + Send + Sync) -> usize {
+async fn renew_until(rig: &Rig, done: usize, accept: impl Fn(usize) -> Result<(), tls::Error> + Send + Sync) -> usize {
     renew_until_from(rig, None, done, accept).await
 }
 
@@ -48,7 +48,7 @@ async fn renew_until_from(
     rig: &Rig,
     current: Option<Validity>,
     done: usize,
-    accept: impl Fn(usize) -> Result<(), String> + Send + Sync,
+    accept: impl Fn(usize) -> Result<(), tls::Error> + Send + Sync,
 ) -> usize {
     let taken = AtomicUsize::new(0);
     let never = Notify::new();
@@ -116,7 +116,8 @@ async fn retries_count_as_one_request() {
 #[tokio::test]
 async fn unusable_certificate_is_reported_and_replaced() {
     let rig = rig(|seen| (seen.path == ISSUE).then(|| issued(3600))).await;
-    let refused = |n: usize| if n == 0 { Err("it lacks the URI".to_owned()) } else { Ok(()) };
+    let refused =
+        |n: usize| if n == 0 { Err(tls::Error::Issued { why: "it lacks the URI".to_owned() }) } else { Ok(()) };
     renew_until_from(&rig, life(10, 10), 2, refused).await;
     rig.until(|rig| *rig.metrics.certificates.lock() == [true, false]).await;
 }
@@ -195,7 +196,7 @@ async fn missing_mount_is_reported() {
     let rig = rig(|_| None).await;
     let error = rig.handle.issue_certificate(&mk_request()).await.err().unwrap();
     assert!(error.to_string().contains("no handler for route"), "{error}");
-    let cause = rig.handle.ca_certificates(KEY, &["pki".to_owned()]).await.unwrap_err();
+    let cause = rig.handle.ca_certificates(KEY, &["pki".to_owned()]).await.unwrap_err().to_string();
     let says = "raft.tls.vaultCABackends: Vault gives no CA certificate for the PKI mount \"pki\": 404: no handler";
     assert!(cause.starts_with(says), "{cause}");
 }

@@ -14,8 +14,8 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use super::event::Event;
-use super::wire::{Hello, MAX_FRAME, Packet, Payload};
-use crate::raft::rpc::frame;
+use super::wire::{Hello, MAX_FRAME, Packet, Payload, ProtocolError};
+use crate::raft::rpc::frame::{self, FrameError};
 use crate::raft::rpc::network::{Connection, Network};
 use domain::ids::NodeId;
 
@@ -152,7 +152,7 @@ impl Peer {
             }
             match timeout(DIAL_LIMIT, dial(&*self.network, self.address, &self.me)).await {
                 Ok(Ok(dialled)) => (self.connection, self.failed) = (Some(dialled), None),
-                Ok(Err(why)) => return self.set_unreachable(&why),
+                Ok(Err(error)) => return self.set_unreachable(&error.to_string()),
                 Err(_) => return self.set_unreachable("no answer in time"),
             }
         }
@@ -182,12 +182,23 @@ impl Peer {
     }
 }
 
+#[derive(Debug, thiserror::Error)]
+enum DialError {
+    #[error("{0}")]
+    Connect(String),
+    #[error(transparent)]
+    Write(#[from] FrameError),
+    #[error("no greeting: {0}")]
+    NoGreeting(#[source] FrameError),
+    #[error(transparent)]
+    Rejected(#[from] ProtocolError),
+}
+
 /// Connects to `address` and exchanges greetings.
-async fn dial(network: &dyn Network, address: SocketAddr, me: &Hello) -> Result<(Connection, Hello), String> {
-    let mut connection = network.connect(address).await.map_err(|error| network.explain(&error))?;
-    frame::write(&mut connection, me).await.map_err(|error| error.to_string())?;
-    let hello = frame::read_within(&mut connection, MAX_FRAME).await;
-    let hello: Hello = hello.map_err(|error| format!("no greeting: {error}"))?;
-    me.check_hello(&hello).map_err(|why| why.to_string())?;
+async fn dial(network: &dyn Network, address: SocketAddr, me: &Hello) -> Result<(Connection, Hello), DialError> {
+    let mut connection = network.connect(address).await.map_err(|error| DialError::Connect(network.explain(&error)))?;
+    frame::write(&mut connection, me).await?;
+    let hello = frame::read_within(&mut connection, MAX_FRAME).await.map_err(DialError::NoGreeting)?;
+    me.check_hello(&hello)?;
     Ok((connection, hello))
 }

@@ -5,7 +5,7 @@
 
 pub mod client;
 pub mod frame;
-mod members;
+pub(super) mod members;
 pub mod message;
 pub mod network;
 pub mod peer_listener;

@@ -14,6 +14,7 @@ use domain::bootstrap::{Decision, READY_WITHOUT_IDENTITY_AFTER};
 use domain::ids::{ClusterId, Epoch};
 use domain::membership::Member;
 use domain::peers::NodeState;
+use util::causes::with_causes;
 
 /// The interval of probe rounds. A round is a read of the API and a probe of each peer, and delays the first cluster by
 /// at most this time.
@@ -46,7 +47,7 @@ impl Service {
                             tracing::info!(%cluster, "joining the cluster");
                             return Ok((self.start(cluster, epoch, true).await?, Some(member)));
                         };
-                        let why = format!("cluster {cluster} does not take this node up yet: {why}");
+                        let why = format!("cluster {cluster} does not take this node up yet: {}", with_causes(&why));
                         let reasons = found.ruling.reasons.iter().map(ToString::to_string);
                         rounds.log(&reasons.chain([why]).collect::<Vec<_>>());
                     }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::Handle;
 use crate::raft::rpc::server::Counts;
-use crate::raft::status::NodeStatus;
+use crate::raft::status::{NodeStatus, NotReady};
 use domain::ledger::Ledger;
 
 impl Handle {
@@ -29,13 +29,13 @@ impl Handle {
     /// Two other nodes report ready after a while, so that a rollout continues: one that cannot join only because its
     /// secret is new, and one that waits for another voter. A StatefulSet may start that voter only once this node is
     /// ready.
-    pub fn ready(&self) -> Result<(), String> {
+    pub fn ready(&self) -> Result<(), NotReady> {
         let Some(seen) = self.status() else {
             let progress = self.forming_status();
             if progress.ready_anyway {
                 return Ok(());
             }
-            return Err(format!("this replica is in no cluster yet: {}", progress.reasons.join("; ")));
+            return Err(NotReady::NoCluster(progress.reasons));
         };
         if self.ledger.running().is_some_and(|running| running.is_waiting_for_voter()) {
             return Ok(());

@@ -149,7 +149,7 @@ async fn newcomer_names_the_cluster_it_waits_for() {
     let names = |line: &str| line.contains(&format!("cluster {cluster} does not take this node up yet"));
     let is_named = |sim: &Simulation| sim.replicas[&newcomer].handle.forming().iter().any(|line| names(line));
     sim.until("it names the cluster", is_named).await;
-    assert!(names(&sim.replicas[&newcomer].handle.ready().unwrap_err()));
+    assert!(names(&sim.replicas[&newcomer].handle.ready().unwrap_err().to_string()));
     sim.start(leader).await;
     let votes = |sim: &Simulation| sim.replicas[&newcomer].running().is_some_and(|node| node.is_voter());
     sim.until("it is a voter", votes).await;
@@ -193,7 +193,7 @@ async fn replicas_with_a_new_secret_form_a_new_cluster() {
         sim.start(new).await;
         let ready = |sim: &Simulation| sim.replicas[&new].handle.ready();
         sleep(Duration::from_secs(59)).await;
-        assert!(ready(&sim).unwrap_err().contains("from another secret"), "{:?}", ready(&sim));
+        assert!(ready(&sim).unwrap_err().to_string().contains("from another secret"), "{:?}", ready(&sim));
         sleep(Duration::from_secs(2)).await;
         assert_eq!(ready(&sim), Ok(()));
         assert_eq!(sim.clusters(), old);

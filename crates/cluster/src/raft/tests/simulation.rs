@@ -15,7 +15,7 @@ use tokio::task::{AbortHandle, JoinHandle};
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
-use crate::raft::ports::Directory;
+use crate::raft::ports::{Directory, ListError};
 use crate::raft::rpc::network::{Acceptor, Connection, Incoming, Network};
 use crate::raft::running::Running;
 use crate::raft::service::{Error, Handle, Options, Service};
@@ -127,7 +127,7 @@ struct SimDirectory {
 
 #[async_trait]
 impl Directory for SimDirectory {
-    async fn listed(&self) -> Result<Vec<Listed>, String> {
+    async fn listed(&self) -> Result<Vec<Listed>, ListError> {
         assert!(!self.peer_list.broken.load(Ordering::Relaxed), "the test breaks the list of peers");
         Ok(self.peer_list.listed.lock().clone())
     }

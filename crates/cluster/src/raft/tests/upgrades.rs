@@ -74,7 +74,7 @@ async fn old_version_cannot_join_an_upgraded_cluster() {
     sim.list(&[1, 2, 3, 4]);
     sim.start(4).await;
     sleep(WINDOW).await;
-    let why = sim.replicas[&4].handle.ready().unwrap_err();
+    let why = sim.replicas[&4].handle.ready().unwrap_err().to_string();
     assert!(why.contains("the cluster has the format 2, and this replica knows 1 at most: run the newer"), "{why}");
     assert_eq!((sim.members(), sim.clusters().len()), (3, 1));
 }

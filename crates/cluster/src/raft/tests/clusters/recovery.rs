@@ -173,7 +173,7 @@ async fn failed_recovery_is_reported() {
     }
     sleep(Duration::from_secs(60)).await;
     sim.fill_disk(survivor);
-    let why = sim.replicas[&survivor].handle.recover(true, &[]).await.unwrap_err();
+    let why = sim.replicas[&survivor].handle.recover(true, &[]).await.unwrap_err().to_string();
     assert!(why.contains("the storage in raftDir cannot be used"), "{why}");
 }
 
