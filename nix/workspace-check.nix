@@ -19,6 +19,7 @@ pkgs.rustPlatform.buildRustPackage {
       "crates"
       "deploy"
       "docs"
+      "examples"
       "init"
       "rustfmt.toml"
       "sample-app"

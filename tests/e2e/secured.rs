@@ -1,12 +1,12 @@
-//! Runs the examples of docs/certificates.md as written: commands, policy and configuration.
+//! Runs the examples of docs/certificates.md: their scripts, with the configurations of `deploy/`.
 //!
 //! Only the namespace and the CA of Vault's certificate differ. The first example gets that CA as the file that it
-//! names; in the second, the PKI mount uses it instead of a new one.
+//! names; in the second, the PKI mount already has it.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use anyhow::{Context as _, Result, bail, ensure};
+use anyhow::{Context as _, Result, ensure};
 use futures::FutureExt as _;
 use serde_json::{Value, json};
 use tokio::process::Command;
@@ -20,6 +20,10 @@ use super::scraper::{Folder, Pair, VaultPki, scrape};
 use super::setup::Plan;
 
 const PAGE: &str = include_str!("../../docs/certificates.md");
+pub(crate) const EXTERNAL_CA_SCRIPT: &str = include_str!("../../examples/external-ca.sh");
+pub(crate) const EXTERNAL_CA: &str = include_str!("../../deploy/external-ca/configmap.yaml");
+const PRODUCTION: &str = include_str!("../../deploy/production/configmap.yaml");
+const PKI_POLICY: &str = include_str!("../../deploy/vault/pki.hcl");
 
 pub(crate) const ALL: [(&str, On, Case); 2] = [
     ("the_example_with_an_external_ca_works", On::Breakable, |cluster| external(cluster).boxed_local()),
@@ -29,7 +33,10 @@ pub(crate) const ALL: [(&str, On, Case); 2] = [
 async fn external(cluster: Arc<Cluster>) -> Result<()> {
     let name = "secured-files";
     let operator = Operator::new(&cluster, name)?;
-    operator.run(&block("sh external")?).await?;
+    operator.run(EXTERNAL_CA_SCRIPT).await?;
+    let ca = operator.read("ca.crt")?;
+    operator.run(EXTERNAL_CA_SCRIPT).await?;
+    ensure!(operator.read("ca.crt")? == ca, "a renewal has replaced the CA");
     let folder = Folder::new(&cluster, &operator.on_node())?;
     let mut files = Vec::new();
     for file in ["ca.crt", "metrics.crt", "metrics.key", "peer.crt", "peer.key"] {
@@ -39,9 +46,9 @@ async fn external(cluster: Arc<Cluster>) -> Result<()> {
     folder.swap(&files.iter().map(|(name, content)| (*name, content.as_str())).collect::<Vec<_>>())?;
     let mut set = stateful_set()?;
     mount(&mut set, &operator.on_node())?;
-    let plan = Plan { replicas: Some(vec![set]), ..configured(name, &block("yaml external")?, "")? };
+    let plan = Plan { replicas: Some(vec![set]), ..configured(name, EXTERNAL_CA)? };
     let own = Pair { certificate: operator.read("prometheus.crt")?, key: operator.read("prometheus.key")? };
-    works(&cluster, plan, &operator.read("ca.crt")?, &own).await
+    works(&cluster, plan, &ca, &own).await
 }
 
 async fn vault(cluster: Arc<Cluster>) -> Result<()> {
@@ -49,15 +56,16 @@ async fn vault(cluster: Arc<Cluster>) -> Result<()> {
     let operator = Operator::new(&cluster, name)?;
     let bundle = cluster.bed()?.vault()?.ca_bundle().context("Vault without TLS")?;
     std::fs::write(operator.folder.join("bundle.pem"), bundle)?;
-    for commands in blocks("sh vault") {
-        let imported = "vault write pki/config/ca pem_bundle=@bundle.pem";
-        let adapted =
-            commands.lines().map(|line| if line.contains("root/generate/internal") { imported } else { line });
-        operator.run(&adapted.collect::<Vec<_>>().join("\n")).await?;
+    operator
+        .run("vault secrets enable -max-lease-ttl=87600h pki; vault write pki/config/ca pem_bundle=@bundle.pem")
+        .await?;
+    for script in ["setup.sh", "pki.sh"] {
+        operator.run(&format!("sh '{}/deploy/vault/{script}'", env!("CARGO_MANIFEST_DIR"))).await?;
     }
-    let fingerprint = operator.read("fingerprint")?;
-    let text = block("yaml vault")?.replace("$FINGERPRINT", fingerprint.trim());
-    let plan = configured(name, &text, &block("hcl vault")?)?;
+    operator.run(last_block("sh")?).await?;
+    let mut plan = Plan { rules: format!("\n{PKI_POLICY}\n"), ..configured(name, PRODUCTION)? };
+    let tls = last_block("yaml")?.replace("FINGERPRINT", operator.read("fingerprint")?.trim());
+    plan.vault["tls"] = serde_yaml::from_str(&tls)?;
     let pki = VaultPki { mount: "pki".to_owned() };
     let own = pki.issue(&cluster.vault, "prometheus").await?;
     works(&cluster, plan, &pki.ca(&cluster.vault).await?, &own).await
@@ -82,14 +90,15 @@ async fn works(cluster: &Arc<Cluster>, plan: Plan, ca: &str, own: &Pair) -> Resu
     Ok(())
 }
 
-/// A plan with the example's configuration. `kubernetes`, Vault's address and the token are the case's own.
-pub(crate) fn configured(name: &'static str, yaml: &str, rules: &str) -> Result<Plan> {
-    let mut example: Value = serde_yaml::from_str(yaml)?;
+/// A plan with the configuration in a ConfigMap. `kubernetes`, Vault's address and the token are the case's own.
+pub(crate) fn configured(name: &'static str, config_map: &str) -> Result<Plan> {
+    let config_map: Value = serde_yaml::from_str(config_map)?;
+    let mut example: Value =
+        serde_yaml::from_str(config_map["data"]["kubernetes-vault.yml"].as_str().context("no file")?)?;
     let mut plan = Plan::new(name);
     plan.vault = example["vault"].take();
     ensure!(plan.vault["token"] == "$VAULT_TOKEN", "the example takes its token from somewhere else");
     (plan.raft, plan.prometheus) = (example["raft"].take(), example["prometheus"].take());
-    plan.rules = format!("\n{rules}\n");
     Ok(plan)
 }
 
@@ -103,17 +112,9 @@ fn mount(set: &mut Value, path: &str) -> Result<()> {
     Ok(())
 }
 
-/// The block of the page with this mark.
-pub(crate) fn block(mark: &str) -> Result<String> {
-    match blocks(mark).as_slice() {
-        [one] => Ok(one.clone()),
-        all => bail!("docs/certificates.md has {} blocks of {mark}", all.len()),
-    }
-}
-
-fn blocks(mark: &str) -> Vec<String> {
-    let begin = format!("```{mark}\n");
-    PAGE.split(&begin).skip(1).filter_map(|rest| Some(rest.split_once("\n```")?.0.to_owned())).collect()
+fn last_block(language: &str) -> Result<&'static str> {
+    let (_, rest) = PAGE.rsplit_once(&format!("```{language}\n")).context("the page has no such block")?;
+    rest.split("```").next().context("the block is empty")
 }
 
 /// Runs the example's commands as an operator.
@@ -140,12 +141,12 @@ impl Operator {
     }
 
     async fn run(&self, commands: &str) -> Result<()> {
-        let commands = commands.replace("NAMESPACE=kubernetes-vault\n", &format!("NAMESPACE={}-system\n", self.name));
         let path = format!("{}:{}", self.client.display(), std::env::var("PATH").unwrap_or_default());
         let output = Command::new("/bin/sh")
-            .args(["-euc", &commands])
+            .args(["-euc", commands])
             .current_dir(&self.folder)
             .env("PATH", path)
+            .env("NAMESPACE", format!("{}-system", self.name))
             .env("HOME", &self.folder)
             .env("VAULT_ADDR", &self.address)
             .env("VAULT_TOKEN", testbed::ROOT_TOKEN)

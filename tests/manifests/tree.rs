@@ -26,10 +26,8 @@ const BY_HAND: [&str; 5] = [
 pub(crate) const ALL: &[(&str, Case)] = &[
     ("deploy_is_what_the_command_writes", |_| async { same_tree() }.boxed_local()),
     ("kustomize_builds_the_printed_objects", |clusters| same_objects(clusters).boxed_local()),
-    ("the_documented_overlay_applies_its_changes", |clusters| manuals_overlay(clusters).boxed_local()),
+    ("the_documented_overlay_applies_its_changes", |clusters| example_overlay(clusters).boxed_local()),
 ];
-
-const MANUAL: &str = include_str!("../../docs/install.md");
 
 fn same_tree() -> Result<()> {
     let folder = tempfile::tempdir()?;
@@ -106,17 +104,11 @@ async fn one_case_of_its_own(clusters: &Clusters) -> Result<()> {
     Ok(())
 }
 
-async fn manuals_overlay(clusters: &Clusters) -> Result<()> {
+async fn example_overlay(clusters: &Clusters) -> Result<()> {
     let bed = clusters.start_plane().await?;
     let folder = tempfile::tempdir()?;
-    printed(&["--output-dir", &folder.path().join("deploy").display().to_string()])?;
-    for name in ["kustomization.yaml", "kubernetes-vault.yml"] {
-        let head = format!("# {name}");
-        let block = MANUAL.split("```yaml\n").find(|block| block.starts_with(&head));
-        let block = block.and_then(|block| block.split("```").next());
-        std::fs::write(folder.path().join(name), block.with_context(|| format!("docs/install.md has no {name}"))?)?;
-    }
-    let built = objects(&bed.kubectl(&["kustomize", &folder.path().display().to_string()]).await?)?;
+    let overlay = deploy().join("../examples/overlay");
+    let built = objects(&bed.kubectl(&["kustomize", &overlay.display().to_string()]).await?)?;
     let one = |kind: &str| built.iter().find(|object| object["kind"] == kind).with_context(|| format!("no {kind}"));
     let pod = &one("StatefulSet")?["spec"]["template"]["spec"];
     let mounted = pod["volumes"].as_array().context("no volumes")?.iter().find(|volume| volume["name"] == "config");

@@ -15,30 +15,27 @@ const UPDATE: &str = "KV_WRITE_DOCS";
 
 const HEAD: &str = "# Metrics
 
-Generated from the code. To update: `KV_WRITE_DOCS=1 scripts/cargo test --workspace --test monitoring`.
+<!-- Generated from src/metrics by tests/monitoring/document.rs. -->
 
-Each replica serves its own `/metrics`. The leader counts the deliveries, so sum counters over all replicas, and take
-the maximum of gauges that describe the cluster. Scraping, dashboard and alerts:
-[operations.md](operations.md#monitoring). What to do when an alert fires: [runbooks.md](runbooks.md).
+Start with `oldest_waiting_pod_seconds`: near 0 on any replica, all is well. If it grows, `push_outcomes_total` and
+`incidents_total` show the cause. See also [scraping and the dashboard](operations.md#monitoring), and [runbooks](runbooks.md).
 
-**Go** marks metrics that the Go version has, too, with the same name, type, labels and meaning.
-
-Series with a fixed list of label values start at zero, so that an alert does not miss the first event. Others appear
-with their first event. A page stays under 64 KiB: peers and AppRoles beyond that are counted together.
+- Each replica serves its own `/metrics`. The leader counts the deliveries, so sum counters over all replicas, and take
+  the maximum of gauges that describe the cluster.
+- Series with a fixed list of label values start at zero, so that an alert does not miss the first event. Others appear
+  with their first event. A page stays under 64 KiB: peers and AppRoles beyond that are counted together.
+- **Go** marks metrics that the Go version has, too, with the same name, type, labels and meaning.
+- A label's values follow the first metric that has it.
 ";
 
-fn title(section: Section) -> (&'static str, &'static str) {
+fn title(section: Section) -> &'static str {
     match section {
-        Section::Delivery => (
-            "Are secrets delivered?",
-            "Start with `oldest_waiting_pod_seconds`: near 0 on any replica, all is well. If it grows, \
-             `push_outcomes_total`, `incidents_total` and the sections below show the cause.",
-        ),
-        Section::Vault => ("Vault", "Requests for `secret_id`s, and the controller's token."),
-        Section::Cluster => ("Replicas and ledger", "Who leads, who is missing, and how full the ledger is."),
-        Section::Kubernetes => ("Kubernetes", "The watch on pods, and the Events on them."),
-        Section::Certificates => ("Certificates", "When they expire, and whether new ones could be loaded."),
-        Section::Process => ("The process", "Version, storage, CPU and memory."),
+        Section::Delivery => "Deliveries",
+        Section::Vault => "Vault",
+        Section::Cluster => "Replicas and ledger",
+        Section::Kubernetes => "Kubernetes",
+        Section::Certificates => "Certificates",
+        Section::Process => "The process",
     }
 }
 
@@ -49,44 +46,29 @@ fn render(descriptions: &[Description]) -> String {
         sections.entry(one.section).or_default().push(one);
     }
     for (section, metrics) in sections {
-        let (heading, words) = title(section);
-        write!(page, "\n## {heading}\n\n{words}\n\n| metric | type | labels | meaning |\n|---|---|---|---|\n").unwrap();
-        for one in &metrics {
+        write!(page, "\n## {}\n\n| metric | type | labels | meaning |\n|---|---|---|---|\n", title(section)).unwrap();
+        let mut explained: Vec<Label> = Vec::new();
+        for one in metrics {
             let labels: Vec<String> = one.labels.iter().map(|label| format!("`{}`", label.name)).collect();
             let go = if one.in_go_version { " **Go**" } else { "" };
             writeln!(page, "| `{}` | {} | {} | {}{go} |", one.name, one.kind, labels.join(", "), one.help).unwrap();
-        }
-        page.push_str("\n| label | of | value | meaning |\n|---|---|---|---|\n");
-        for (label, of) in labels(&metrics) {
-            let names: Vec<String> =
-                of.iter().map(|name| format!("`{}`", name.trim_start_matches("kubernetesvault_"))).collect();
-            let mut start = format!("| `{}` | {} |", label.name, names.join(", "));
-            match label.values {
-                Values::Open(meaning) => writeln!(page, "{start} | {meaning} |").unwrap(),
-                Values::Known(values) => {
-                    for (value, meaning) in values {
-                        writeln!(page, "{start} `{value}` | {meaning} |").unwrap();
-                        start = "| | |".to_owned();
-                    }
-                }
+            for label in one.labels.iter().filter(|label| !explained.contains(label)) {
+                page += &value_rows(label);
             }
+            explained.extend(one.labels);
         }
     }
     page
 }
 
-/// The labels of `metrics` in order of first use, each with the metrics that have it.
-fn labels<'a>(metrics: &[&'a Description]) -> Vec<(Label, Vec<&'a str>)> {
-    let mut found: Vec<(Label, Vec<&str>)> = Vec::new();
-    for one in metrics {
-        for label in one.labels {
-            match found.iter_mut().find(|(known, _)| known == label) {
-                Some((_, of)) => of.push(&one.name),
-                None => found.push((*label, vec![&one.name])),
-            }
+fn value_rows(label: &Label) -> String {
+    let row = |what: &str, meaning: &str| format!("| | | `{what}` | {meaning} |\n");
+    match label.values {
+        Values::Open(meaning) => row(label.name, meaning),
+        Values::Known(values) => {
+            values.iter().map(|(value, meaning)| row(&format!("{}={value}", label.name), meaning)).collect()
         }
     }
-    found
 }
 
 #[test]

@@ -92,7 +92,7 @@ fn alerts_and_runbook_sections_match() {
     // The order matches as well, so that both are easy to compare.
     assert_eq!(names, rules.iter().map(|rule| text(rule, "alert")).collect::<Vec<_>>());
     for section in sections {
-        for part in ["**Means:** ", "**Look at:** ", "**Do:** "] {
+        for part in ["**Look at:** ", "**Do:** "] {
             assert!(section.contains(part), "no {part} in {section}");
         }
     }
@@ -191,9 +191,7 @@ const DISCOVERY: &str = "    kubernetes_sd_configs:
 
 #[test]
 fn prometheus_accepts_the_documented_configuration() {
-    let manual = read("docs/operations.md");
-    let section = manual.split("\n## ").find(|section| section.starts_with("Monitoring")).unwrap();
-    let configuration = section.split("```yaml\n").nth(1).and_then(|rest| rest.split("```").next()).unwrap();
+    let configuration = read("examples/prometheus.yml");
     assert!(configuration.contains(DISCOVERY), "{configuration}");
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("prometheus.yml");

@@ -16,12 +16,12 @@ use crate::clusters::{Case, On};
 use crate::controller::documents;
 use crate::failover::{create, served};
 use crate::replicas::Replicas;
-use crate::secured::{block, configured};
+use crate::secured::{EXTERNAL_CA, EXTERNAL_CA_SCRIPT, configured};
 use crate::setup::Plan;
 
 const PRIORITY_CLASS: &str = include_str!("../../../deploy/external-ca/priority-class.yaml");
 const STATEFUL_SET: &str = include_str!("../../../deploy/external-ca/statefulset.yaml");
-/// The files that the commands of docs/certificates.md create for the replicas.
+/// The files that examples/external-ca.sh creates for the replicas.
 const FILES: [&str; 5] = ["ca.crt", "metrics.crt", "metrics.key", "peer.crt", "peer.key"];
 const PODS: usize = 3;
 
@@ -32,8 +32,9 @@ async fn from_secret(cluster: Arc<Cluster>) -> Result<()> {
     let name = "external-ca";
     let system = format!("{name}-system");
     let folder = tempfile::tempdir()?;
-    let commands = block("sh external")?.replace("NAMESPACE=kubernetes-vault\n", &format!("NAMESPACE={system}\n"));
-    let made = Command::new("/bin/sh").args(["-euc", &commands]).current_dir(folder.path()).output().await?;
+    let mut script = Command::new("/bin/sh");
+    let made =
+        script.args(["-c", EXTERNAL_CA_SCRIPT]).env("NAMESPACE", &system).current_dir(folder.path()).output().await?;
     ensure!(made.status.success(), "{}", String::from_utf8_lossy(&made.stderr));
     let mut files = Map::new();
     for file in FILES {
@@ -47,7 +48,7 @@ async fn from_secret(cluster: Arc<Cluster>) -> Result<()> {
         cluster.apply(&object).await?;
     }
     let set = documents(STATEFUL_SET)?.pop().context("no StatefulSet")?;
-    let plan = Plan { replicas: Some(vec![set]), ..configured(name, &block("yaml external")?, "")? };
+    let plan = Plan { replicas: Some(vec![set]), ..configured(name, EXTERNAL_CA)? };
     let replicas = Replicas::up(&cluster, plan).await?;
     replicas.settled(3).await?;
     let running = replicas.setup.controller.pods(&cluster).await?;

@@ -16,7 +16,7 @@ const HEAD: &str = r#"# Configuration
 <!-- Generated from crates/config/src/reference.rs by crates/config/src/tests/page.rs. -->
 
 One YAML file configures the controller: `kubernetes-vault --config=<path>`, or `kubernetes-vault.yml` in the working
-directory. The flags `--log-level` and `--log-format` override it. A file of the Go version works unchanged.
+directory. A file of the Go version works unchanged; † marks keys that it does not know.
 
 ## The least that works
 
@@ -25,8 +25,7 @@ directory. The flags `--log-level` and `--log-format` override it. A file of the
 
 const RULES: &str = r#"```
 
-One replica needs no more. Nor do three replicas that share a `vault.token`: they authenticate each other with a key
-that is derived from it.
+One replica needs no more. Nor do three that share a `vault.token`: [they derive a key from it](certificates.md#between-replicas).
 
 ## How it is read
 
@@ -46,8 +45,6 @@ that is derived from it.
   checked first; if it is invalid, the old content stays in use. *renewed*: it names something in Vault that is fetched
   again by itself.
 - `raft.*` has to be the same on all replicas, except for its files.
-
-† marks keys that the Go version does not know.
 "#;
 
 /// The introduction of each section. The first has all keys without a section of their own.

@@ -1,0 +1,13 @@
+# The whole configuration: docs/configuration.md.
+vault:
+  addr: $VAULT_ADDR
+  kubernetesAuth:
+    role: kubernetes-vault
+kubernetes:
+  watchNamespace: "~^team-"
+  serviceNamespace: kubernetes-vault
+  service: kubernetes-vault
+raft:
+  secrets: [$RAFT_SECRET]
+prometheus:
+  address: ":9090"
