@@ -13,7 +13,7 @@ pub(crate) enum Target {
 }
 
 /// The rows of the table, in order.
-const NAMES: [&str; 33] = [
+const NAMES: [&str; 38] = [
     "delivery_p50_ms",
     "delivery_p99_ms",
     "start_to_token_p50_ms",
@@ -43,6 +43,11 @@ const NAMES: [&str; 33] = [
     "metrics_p99_ms",
     "metrics_kib",
     "stranger_slowdown",
+    "bindings_us_per_pod",
+    "delivery_p50_ms_proven",
+    "burst_proven_share",
+    "keep_idle_cpu_ms",
+    "keep_rss_mib",
     "kind_pod_start_p50_ms",
     "kind_init_p50_ms",
     "image_init_mib",
