@@ -27,6 +27,7 @@ in
     export KV_CONTROLLER_BIN=${packages.controller}/bin/kubernetes-vault
     export KV_INIT_BIN=${packages.init}/bin/kubernetes-vault-init
     export KV_SAMPLE_BIN=${packages.sample-app}/bin/sample-app
+    export KV_DEMO=1
     exec ${programs.testbed}/bin/testbed run -- bash ${demo}/scripts/demo "$@"
   '';
   e2e = app "e2e" "the end-to-end suite on a kind cluster, from a checkout" ((import ./tools.nix pkgs).make) ''
