@@ -92,7 +92,7 @@ fn alerts_and_runbook_sections_match() {
     // The order matches as well, so that both are easy to compare.
     assert_eq!(names, rules.iter().map(|rule| text(rule, "alert")).collect::<Vec<_>>());
     for section in sections {
-        for part in ["**Look at:** ", "**Do:** "] {
+        for part in ["**Means:** ", "**Look at:** ", "**Do:** "] {
             assert!(section.contains(part), "no {part} in {section}");
         }
     }
