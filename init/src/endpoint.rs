@@ -136,7 +136,7 @@ mod tests {
                 assert!(port.len() < 2 || !error.contains(port), "{error}");
             }
         }
-        assert_eq!(Endpoint::parse("http://vault:82OO"), Err(EndpointError::Port));
+        assert!(Endpoint::parse("http://vault:82OO").unwrap_err().to_string().contains("port"));
     }
 
     #[test]

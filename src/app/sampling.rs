@@ -163,7 +163,7 @@ mod tests {
             ..seen()
         };
         assert_eq!(behind(4, 1_023).ready(), Ok(()));
-        assert_eq!(behind(4, 1_024).ready(), Err(cluster::raft::status::NotReady::Behind));
+        assert!(behind(4, 1_024).ready().unwrap_err().to_string().contains("has not caught up"));
         assert_eq!(behind(3, 5_000).ready(), Ok(()));
         assert!(NodeStatus { node: NodeId(4), applied: None, ..seen() }.ready().is_err(), "it has nothing yet");
     }

@@ -111,6 +111,6 @@ mod tests {
     async fn a_missing_permission_is_named() {
         let api = FakeApi::new([], Answer::Json(403, status(403, "Forbidden", "no")));
         let why = past_events(&api.client(), &"team-a/web".parse().unwrap()).await.unwrap_err();
-        assert!(matches!(why, PastEventsError::Forbidden), "{why}");
+        assert!(why.to_string().contains("may not list events.events.k8s.io"), "{why}");
     }
 }
