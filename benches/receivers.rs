@@ -100,7 +100,7 @@ fn acceptor(controller_cas: Option<&str>) -> Result<TlsAcceptor> {
     let verifier = match controller_cas {
         Some(pem) => {
             let cas = tls::pem::certificates(pem.as_bytes()).map_err(anyhow::Error::msg)?;
-            WebPkiClientVerifier::builder(tls::x509::roots(cas).map_err(anyhow::Error::msg)?.into()).build()?
+            WebPkiClientVerifier::builder(tls::x509::roots(cas)?.into()).build()?
         }
         None => WebPkiClientVerifier::no_client_auth(),
     };

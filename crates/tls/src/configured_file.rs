@@ -48,11 +48,10 @@ pub(super) fn parse_issued(
     ca_chain: &[String],
     key: &SecretString,
 ) -> Result<(Vec<CertificateDer<'static>>, PrivateKeyDer<'static>), Error> {
-    let error = |why: String| Error::Issued { why };
-    let mut chain = certificates(certificate.as_bytes()).map_err(|why| error(why.to_owned()))?;
+    let mut chain = certificates(certificate.as_bytes()).map_err(Error::issued)?;
     for ca in ca_chain {
-        chain.extend(certificates(ca.as_bytes()).map_err(|why| error(format!("its ca_chain: {why}")))?);
+        chain.extend(certificates(ca.as_bytes()).map_err(|why| Error::issued(format!("its ca_chain: {why}")))?);
     }
     let key = private_key(key.expose_secret().as_bytes());
-    Ok((chain, key.map_err(|why| error(format!("its private_key: {why}")))?))
+    Ok((chain, key.map_err(|why| Error::issued(format!("its private_key: {why}")))?))
 }

@@ -130,8 +130,7 @@ impl ClusterIdentity {
         let verifier = verifier(scope, read.roots, Naming::Uri)?;
         issued_peer::check(scope, &verifier, &read.chain, now)?;
         let validity = x509::validity(&read.chain).ok();
-        Self::build(verifier, &read.cas, read.chain, read.key, validity)
-            .map_err(|cause| Error::Issued { why: cause.to_string() })
+        Self::build(verifier, &read.cas, read.chain, read.key, validity).map_err(Error::issued)
     }
 
     /// Switches to the certificate and CAs of `other`. Closes the connections to peers that are no longer trusted, and

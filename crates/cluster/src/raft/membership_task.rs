@@ -8,10 +8,11 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use openraft::async_runtime::WatchReceiver;
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep_until};
 
 use super::ports::Directory;
+use super::recover_request::{PendingRecovery, RecoverError, RecoverRequest};
 use super::rounds::{PeriodicLog, RoundResult, Rounds};
 use super::rpc::message::{MemberRequest, MemberResponse};
 use super::running::{Identity, Running};
@@ -20,7 +21,7 @@ use domain::format::Format;
 use domain::ids::{Epoch, NodeId, PodUid};
 use domain::membership::{Member, Progress};
 use domain::peers::{Answer, Listed, ProbeResult};
-use domain::quorum::{self, Recovery, Verdict};
+use domain::quorum::{self, Verdict};
 
 /// How often a member presents itself to the leader: a third of the time for which the leader remembers it.
 const PRESENT_EVERY: Duration = Duration::from_secs(10);
@@ -43,37 +44,6 @@ pub(super) enum ExitReason {
     StartOver,
     /// This node is the survivor that forms the cluster again. Set if an operator waits for it.
     Reform(Option<PendingRecovery>),
-}
-
-#[derive(Debug, thiserror::Error)]
-pub enum RecoverError {
-    #[error("this node is in no cluster")]
-    NoCluster,
-    #[error("this node has no log")]
-    NoLog,
-    #[error("the peers cannot be listed")]
-    NoPeers,
-    /// The error itself ends the service, so this is its text.
-    #[error("{0}")]
-    Storage(String),
-    /// The recovery may still succeed later.
-    #[error("it took too long: see by `status` whether there is a leader before you try again")]
-    Late,
-}
-
-/// A request of `kubernetes-vault recover`.
-pub(super) struct RecoverRequest {
-    /// Recover the cluster; otherwise only check whether that is possible.
-    pub(super) act: bool,
-    /// Voters that the operator declares permanently lost.
-    pub(super) lost: BTreeSet<NodeId>,
-    pub(super) answer: oneshot::Sender<Result<Recovery, RecoverError>>,
-}
-
-/// An operator who waits for a recovery that is possible.
-pub(super) struct PendingRecovery {
-    pub(super) answer: oneshot::Sender<Result<Recovery, RecoverError>>,
-    pub(super) recovery: Recovery,
 }
 
 pub(super) struct MembershipTask {

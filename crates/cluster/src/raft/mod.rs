@@ -16,6 +16,7 @@ pub mod peer_labels;
 pub mod ports;
 mod proposals;
 mod reconcile;
+mod recover_request;
 mod reform;
 mod responder;
 mod rounds;
@@ -35,5 +36,5 @@ mod types;
 mod upgrade;
 
 pub use ledger::RaftLedger;
-pub use membership_task::RecoverError;
+pub use recover_request::RecoverError;
 pub use settings::Timings;

@@ -16,8 +16,9 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
 use super::ledger::RaftLedger;
-use super::membership_task::{ExitReason, MembershipTask, PendingRecovery, RecoverError, RecoverRequest, watch_raft};
+use super::membership_task::{ExitReason, MembershipTask, watch_raft};
 use super::ports::Directory;
+use super::recover_request::{PendingRecovery, RecoverError, RecoverRequest};
 use super::responder::{MAX_CLOSED_CONNECTIONS, Responder, stored_standing};
 use super::rounds::{PeriodicLog, Rounds};
 use super::rpc::client::{ElectionLinks, Links, MemberAddresses};

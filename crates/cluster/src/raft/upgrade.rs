@@ -31,7 +31,7 @@ impl Upgrade {
         let Some(format) = common.filter(|common| *common > running.format()) else { return };
         match timeout(PROPOSE_LIMIT, running.propose(Command::Upgrade(format))).await {
             Ok(Ok(_)) => tracing::info!(%format, "upgraded the cluster's format; older versions cannot join it"),
-            Ok(Err(cause)) => tracing::info!(%cause, "cannot upgrade the cluster's format"),
+            Ok(Err(cause)) => tracing::info!(cause = cause.to_string(), "cannot upgrade the cluster's format"),
             Err(_) => tracing::info!("cannot upgrade the cluster's format: a majority does not answer in time"),
         }
     }
