@@ -140,10 +140,7 @@ impl Controller {
     pub(crate) async fn signal(&mut self, signal: Signal) -> Result<()> {
         match signal {
             Signal::Kill => self.child.start_kill().context("cannot kill the controller"),
-            Signal::Terminate => {
-                let pid = rustix::process::Pid::from_raw(i32::try_from(self.pid)?).context("no process")?;
-                rustix::process::kill_process(pid, rustix::process::Signal::TERM).context("cannot end the controller")
-            }
+            Signal::Terminate => support::process::signal(&self.child, testbed::Signal::TERM),
         }
     }
 

@@ -2,6 +2,7 @@
 
 use anyhow::{Context as _, Result};
 use serde_json::Value;
+use support::paths::target_directory;
 
 use crate::report::{Report, Target};
 
@@ -13,7 +14,7 @@ const IMAGES: [(&str, &str, f64); 2] =
 /// Adds the image sizes after `make images`; otherwise a note.
 pub(crate) fn images(report: &mut Report) {
     for (name, file, most) in IMAGES {
-        match std::fs::metadata(testbed::target_folder().join("images").join(file)) {
+        match std::fs::metadata(target_directory().join("images").join(file)) {
             Ok(image) => report.row(name, image.len() as f64 / f64::from(1 << 20), "MiB", Target::AtMost(most), ""),
             Err(_) => report.note(format!("no {name}: `make images` makes {file}")),
         }
@@ -22,7 +23,7 @@ pub(crate) fn images(report: &mut Report) {
 
 /// Adds the results of the last run on kind, or a note if there was none.
 pub(crate) fn take_over(report: &mut Report) -> Result<()> {
-    let path = testbed::target_folder().join("bench-kind.json");
+    let path = target_directory().join("bench-kind.json");
     let Ok(text) = std::fs::read_to_string(&path) else {
         report
             .note("no rows of kind: `make kind-smoke` measures them, on a machine with a container engine".to_owned());

@@ -4,6 +4,7 @@ use std::time::Instant;
 
 use anyhow::{Context as _, Result};
 use serde_json::json;
+use support::paths::target_directory;
 
 /// The limit for a value.
 #[derive(Clone, Copy)]
@@ -143,7 +144,7 @@ impl Report {
                 })
             })
             .collect();
-        let path = testbed::target_folder().join("bench.json");
+        let path = target_directory().join("bench.json");
         let text = serde_json::to_string_pretty(&rows)?;
         std::fs::write(&path, text + "\n").with_context(|| format!("cannot write {}", path.display()))?;
         println!("written to {}", path.display());

@@ -2,8 +2,9 @@
 
 use std::path::PathBuf;
 
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, ensure};
 use kube::Client;
+use support::programs;
 use testbed::{ControlPlaneOptions, ControllerPolicy, Testbed, TokenRole, fake_pods};
 
 /// Each section has its own namespace, and an AppRole of that name.
@@ -23,11 +24,11 @@ pub(crate) struct Rig {
 
 impl Rig {
     pub(crate) async fn start() -> Result<Self> {
-        let binary = |name: &str| -> Result<PathBuf> {
-            let path = std::env::var_os(name).map(PathBuf::from).filter(|path| path.is_file());
-            path.with_context(|| format!("{name} must name a binary: start this by `make bench`"))
-        };
-        let (controller, init) = (binary("KV_CONTROLLER_BIN")?, binary("KV_INIT_BIN")?);
+        // Without the variables, the figures would be those of debug builds.
+        for variable in ["KV_CONTROLLER_BIN", "KV_INIT_BIN"] {
+            ensure!(std::env::var_os(variable).is_some(), "{variable} is not set: run `make bench`");
+        }
+        let (controller, init) = (programs::controller()?, programs::init()?);
         let audited = ControlPlaneOptions { audit: true, ..ControlPlaneOptions::default() };
         let bed = Testbed::builder().nodes(0).control_plane(audited).start().await?;
         let client = bed.client();

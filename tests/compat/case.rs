@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 use std::future::Future;
-use std::path::Path;
 
 use anyhow::{Context as _, Result, ensure};
 use futures::FutureExt as _;
 use futures::future::LocalBoxFuture;
+use support::paths::repository;
 
 use crate::vectors::{self, Section};
 use crate::world::World;
@@ -40,7 +40,7 @@ impl Case {
 
 /// Fails if a section of a recording has no case.
 pub(crate) fn check_coverage(covered: &BTreeSet<(&str, &str)>) -> Result<()> {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/compat/vectors");
+    let folder = repository().join("tests/compat/vectors");
     for entry in std::fs::read_dir(&folder).with_context(|| format!("cannot read {}", folder.display()))? {
         let name = entry?.file_name();
         let is_known = vectors::FILES.iter().any(|(file, _)| name == **file);

@@ -4,11 +4,12 @@ use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
 
 use anyhow::Result;
+use support::programs;
 use tempfile::TempDir;
 use testbed::poll_until;
 use tokio::process::Command;
 
-use crate::process::{CONTROLLER, Exited, LIMIT, Running};
+use crate::process::{Exited, LIMIT, Running};
 use crate::world::World;
 
 const METRICS_PORT: u16 = 9099;
@@ -52,7 +53,7 @@ impl Settings {
 
 /// Starts the controller in `directory`, with only these arguments and variables.
 pub(crate) fn program(arguments: &[&str], environment: &[(&str, &str)], directory: &Path) -> Result<Running> {
-    let mut command = Command::new(CONTROLLER);
+    let mut command = Command::new(programs::controller()?);
     command.args(arguments).env_clear().envs(environment.iter().copied()).current_dir(directory);
     Running::start(command)
 }

@@ -4,13 +4,14 @@ use std::path::PathBuf;
 
 use anyhow::{Result, ensure};
 use serde_json::json;
+use support::programs;
 use testbed::poll_until;
 use tokio::process::Command;
 
 use crate::case::Case;
 use crate::controller::{Controller, Settings, program};
 use crate::controller_push::deliver;
-use crate::process::{CONTROLLER, LIMIT, Running};
+use crate::process::{LIMIT, Running};
 use crate::tls::BOTH;
 use crate::world::{PKI, World};
 
@@ -152,7 +153,7 @@ fn start(world: &World, yaml: &str, namespace: &str, arguments: &[&str]) -> Resu
     // Each controller needs its own storage.
     let yaml = yaml.replace("/var/lib/kubernetes-vault/", &format!("{}/", directory.join("raft").display()));
     std::fs::write(directory.join("given.yml"), yaml)?;
-    let mut command = Command::new(CONTROLLER);
+    let mut command = Command::new(programs::controller()?);
     command
         .args(arguments)
         .env_clear()

@@ -5,10 +5,11 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::PathBuf;
 
 use anyhow::{Context as _, Result, ensure};
+use support::programs;
 use tempfile::TempDir;
 use tokio::process::Command;
 
-use crate::process::{Exited, Running, init_program};
+use crate::process::{Exited, Running};
 use crate::world::World;
 
 pub(crate) const PORT: u16 = 50000;
@@ -57,7 +58,7 @@ impl Pod {
         let mut command = Command::new("ip");
         command
             .args(["netns", "exec", &self.namespace])
-            .arg(init_program()?)
+            .arg(programs::init()?)
             .args(arguments)
             .env_clear()
             .env("PATH", std::env::var_os("PATH").unwrap_or_default())

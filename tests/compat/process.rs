@@ -1,6 +1,5 @@
 //! A child process: its output, and how it ends.
 
-use std::path::PathBuf;
 use std::process::Stdio;
 use std::time::Duration;
 
@@ -12,18 +11,6 @@ use tokio::time::timeout;
 
 /// Long enough for two busy cores. Cases wait for events, not for this time.
 pub(crate) const LIMIT: Duration = Duration::from_secs(60);
-
-pub(crate) const CONTROLLER: &str = env!("CARGO_BIN_EXE_kubernetes-vault");
-
-/// The init container: the static binary in `KV_INIT_BIN`, or the one that was built with this test.
-pub(crate) fn init_program() -> Result<PathBuf> {
-    let path = match std::env::var_os("KV_INIT_BIN") {
-        Some(path) => PathBuf::from(path),
-        None => PathBuf::from(CONTROLLER).with_file_name("kubernetes-vault-init"),
-    };
-    ensure!(path.exists(), "{} is missing: cargo build -p kubernetes-vault-init", path.display());
-    Ok(path)
-}
 
 pub(crate) struct Running {
     child: Child,

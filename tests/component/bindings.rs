@@ -2,6 +2,7 @@
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
+use support::receivers::{Reaction, Receiver};
 use tempfile::TempDir;
 use testbed::fake_pods::{self, FakePod};
 use testbed::{ControllerPolicy, poll_until};
@@ -10,7 +11,6 @@ use crate::commands::{Checked, Printed, explained, program};
 use crate::controller::{Controller, Pod, Settings, namespace};
 use crate::fault_proxy::{Fault, FaultProxy};
 use crate::push_pods::custom_pod;
-use crate::receivers::{Reaction, Receiver};
 use crate::suite::{LIMIT, Suite, cases};
 
 cases! { ALL:
@@ -135,7 +135,7 @@ async fn a_shared_pattern_ends_the_start(suite: &Suite) -> Result<()> {
     let code = controller.exit_code().await?;
     let log = controller.log();
     ensure!(code == Some(2) && log.contains("teams.yaml:2: {namespace}-* needs"), "{code:?}: {log}");
-    let checked = controller.command(program(), &["check", "--all-pods", "--output=json"]);
+    let checked = controller.command(program()?, &["check", "--all-pods", "--output=json"]);
     let checked = Printed::of({ checked }.env("KUBECONFIG", suite.bed.kubeconfig()).output().await?)?;
     ensure!(checked.code == Some(2) && checked.findings("error")?[0].contains("teams.yaml:2"), "{}", checked.text);
     Ok(())
@@ -171,7 +171,7 @@ async fn a_namespace_grants_and_withdraws_its_approles(suite: &Suite) -> Result<
     let lacks = async |what| {
         let explains = || async {
             let printed = controller
-                .command(program(), &["explain", "pod", &format!("{namespace}/web"), "--output=json"])
+                .command(program()?, &["explain", "pod", &format!("{namespace}/web"), "--output=json"])
                 .output()
                 .await?;
             Ok(Printed::of(printed)?.text.contains(&format!("except for the {what} of the Namespace")).then_some(()))

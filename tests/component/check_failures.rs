@@ -4,12 +4,12 @@ use anyhow::{Context as _, Result, ensure};
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair, date_time_ymd};
 use rustls::pki_types::PrivateKeyDer;
 use serde_json::json;
+use support::receivers::{Reaction, Receiver};
 use testbed::ControllerPolicy;
 
 use crate::commands::{Checked, Printed, STANDBY};
 use crate::controller::namespace;
 use crate::fault_proxy::{Fault, FaultProxy};
-use crate::receivers::{Reaction, Receiver};
 use crate::suite::{Suite, cases};
 use crate::vault_tls::other_ca;
 use crate::vault_tokens::{created, of_role};

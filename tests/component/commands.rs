@@ -6,6 +6,8 @@ use std::process::{Output, Stdio};
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;
+use support::programs;
+use support::receivers::{Reaction, Receiver};
 use testbed::fake_pods::FakePod;
 use testbed::{ControllerPolicy, ROOT_TOKEN, poll_until};
 use tokio::process::Command;
@@ -13,7 +15,6 @@ use tokio::process::Command;
 use crate::controller::{Controller, Pod, Settings, create, namespace};
 use crate::fault_proxy::{Fault, FaultProxy};
 use crate::kubernetes_watch::watcher_kubeconfig;
-use crate::receivers::{Reaction, Receiver};
 use crate::suite::{LIMIT, Suite, cases};
 
 cases! { ALL:
@@ -33,13 +34,13 @@ pub(crate) const STANDBY: &str = r#"{"standby":true}"#;
 pub(crate) const DENIED: &str = r#"{"errors":["permission denied"]}"#;
 
 /// The controller's program, without environment variables that would change it.
-pub(crate) fn program() -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_kubernetes-vault"));
+pub(crate) fn program() -> Result<Command> {
+    let mut command = Command::new(programs::controller()?);
     for variable in ["KUBECONFIG", "KUBERNETES_SERVICE_HOST", "HTTP_PROXY", "HTTPS_PROXY", "NO_COLOR"] {
         command.env_remove(variable);
     }
     command.stdin(Stdio::null()).kill_on_drop(true);
-    command
+    Ok(command)
 }
 
 pub(crate) struct Printed {
@@ -103,7 +104,7 @@ impl Checked {
     pub(crate) async fn run_with(&self, flags: &[&str]) -> Result<Printed> {
         let config = format!("--config={}", self.config.display());
         let arguments = ["check", "--output=json", config.as_str()];
-        Printed::of(program().args(arguments).args(flags).env("KUBECONFIG", &self.kubeconfig).output().await?)
+        Printed::of(program()?.args(arguments).args(flags).env("KUBECONFIG", &self.kubeconfig).output().await?)
     }
 }
 
@@ -125,7 +126,7 @@ async fn check_without_findings_exits_0_and_changes_nothing(suite: &Suite) -> Re
     ensure!(suite.secret_ids(&pod.role).await?.is_empty(), "a secret_id was made");
     ensure!(!printed.text.contains(&token), "the token was printed");
 
-    let mut text = program();
+    let mut text = program()?;
     text.arg("check").arg(format!("--config={}", checked.config.display())).env("KUBECONFIG", &checked.kubeconfig);
     Printed::of(text.output().await?)?
         .says(0, &["Configuration\n", "\nKubernetes\n", "\nVault\n", "\nAppRoles\n", "0 errors, 2 warnings"])
@@ -233,7 +234,7 @@ pub(crate) async fn explained(controller: &Controller, pod: &str, kind: &str, co
     let last = RefCell::new(String::new());
     let found = poll_until(&what, LIMIT, || async {
         let arguments = ["explain", "pod", pod, "--output=json"];
-        let printed = Printed::of(controller.command(program(), &arguments).output().await?)?;
+        let printed = Printed::of(controller.command(program()?, &arguments).output().await?)?;
         let json = printed.json()?;
         if json["error"].is_string() {
             // The controller has just started.
@@ -249,7 +250,7 @@ pub(crate) async fn explained(controller: &Controller, pod: &str, kind: &str, co
     });
     let printed = found.await.with_context(|| format!("{what} {words:?}; last: {}", last.borrow()))?;
     ensure!(printed.code == Some(code), "{pod}: exit code {:?}: {}", printed.code, printed.text);
-    let text = Printed::of(controller.command(program(), &["explain", "pod", pod]).output().await?)?;
+    let text = Printed::of(controller.command(program()?, &["explain", "pod", pod]).output().await?)?;
     ensure!(text.text.lines().next().is_some_and(|first| first.contains(pod)), "{}", text.text);
     Ok(())
 }
@@ -285,7 +286,7 @@ async fn explain_names_the_cause_for_each_pod(suite: &Suite) -> Result<()> {
     let idle = Pod::pending(suite, &namespace, "idle").await?;
     takes.wait_for(1).await?;
     explained(&controller, &name("served"), "deliveredStillRuns", 0, &["attempt"]).await?;
-    let status = Printed::of(controller.command(program(), &["status", "--output=json"]).output().await?)?;
+    let status = Printed::of(controller.command(program()?, &["status", "--output=json"]).output().await?)?;
     let json = status.json()?;
     ensure!(status.code == Some(0) && json["role"] == "leader", "{}", status.text);
     ensure!(json["anotherClusterMetMs"].is_null() && json["vault"].is_null(), "{}", status.text);
@@ -332,7 +333,7 @@ async fn explain_names_missing_objects_in_vault(suite: &Suite) -> Result<()> {
     let receiver = waiting("first").await?;
     let name = format!("{namespace}/first");
     explained(&controller, &name, "vaultUnavailable", 1, &["Vault is sealed"]).await?;
-    let status = Printed::of(controller.command(program(), &["status"]).output().await?)?;
+    let status = Printed::of(controller.command(program()?, &["status"]).output().await?)?;
     status.says(1, &["! this replica cannot use Vault: Vault is sealed", "vault    not usable"])?;
     answers(429, STANDBY);
     explained(&controller, &name, "vaultUnavailable", 1, &["standby"]).await?;
@@ -348,7 +349,7 @@ async fn explain_names_missing_objects_in_vault(suite: &Suite) -> Result<()> {
 async fn commands_without_a_controller_exit_1_and_misuse_2(suite: &Suite) -> Result<()> {
     let checked = Checked::new(suite, "default", "hvs.unused")?;
     let config = format!("--config={}", checked.config.display());
-    let run = async |arguments: &[&str]| Printed::of(program().args(arguments).output().await?);
+    let run = async |arguments: &[&str]| Printed::of(program()?.args(arguments).output().await?);
     for command in [["explain", "pod", "a/b"].as_slice(), &["status"], &["recover"]] {
         let with_config = [command, &[config.as_str()]].concat();
         run(&with_config).await?.says(1, &["is the controller running"])?;
@@ -358,7 +359,7 @@ async fn commands_without_a_controller_exit_1_and_misuse_2(suite: &Suite) -> Res
         let nowhere = [command, &["--config=/nowhere.yml"]].concat();
         run(&nowhere).await?.says(2, &["cannot read the configuration file"])?;
     }
-    let mut homeless = program();
+    let mut homeless = program()?;
     homeless.args(["check", "--output=json", &config]).env("HOME", "/nowhere");
     let homeless = Printed::of(homeless.output().await?)?;
     let errors = homeless.findings("error")?;

@@ -12,11 +12,12 @@ use k8s_openapi::api::events::v1::Event;
 use kube::Api;
 use kube::api::ListParams;
 use reqwest::Client;
+use support::programs;
+use support::receivers::{Reaction, Receiver};
 use testbed::fake_pods::{self, FakePod};
 use testbed::{ControllerPolicy, poll_until};
 use tokio::process::{Child, Command};
 
-use crate::receivers::{Reaction, Receiver};
 use crate::suite::{LIMIT, Suite};
 
 /// Killed when dropped.
@@ -105,7 +106,7 @@ impl Controller {
         std::fs::write(&config, text)?;
         let file = std::fs::File::create(&log)?;
         LOGS.with_borrow_mut(|logs| logs.push(log.clone()));
-        let mut command = Command::new(env!("CARGO_BIN_EXE_kubernetes-vault"));
+        let mut command = Command::new(programs::controller()?);
         command
             .arg(format!("--config={}", config.display()))
             .args(settings.arguments)
@@ -177,7 +178,7 @@ impl Controller {
     pub(crate) async fn status(&self) -> Result<String> {
         let mut printed = String::new();
         for form in ["text", "json"] {
-            let output = Command::new(env!("CARGO_BIN_EXE_kubernetes-vault"))
+            let output = Command::new(programs::controller()?)
                 .args(["status", "--output", form, &format!("--config={}", self.config.display())])
                 .output()
                 .await?;

@@ -3,12 +3,13 @@
 use anyhow::{Context as _, Result, ensure};
 use reqwest::StatusCode;
 use serde_json::Value;
+use support::paths::repository;
+use support::receivers::Reaction;
 use testbed::poll_until;
 use tokio::process::Command;
 use url::Url;
 
 use crate::controller::{Controller, Pod};
-use crate::receivers::Reaction;
 use crate::suite::{LIMIT, Suite, cases};
 
 cases! { ALL:
@@ -76,7 +77,7 @@ async fn each_panel_of_the_dashboard_has_data(suite: &Suite) -> Result<()> {
 
 /// The title and the query of each panel, with Grafana's variables replaced.
 fn queries() -> Result<Vec<(String, String)>> {
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/deploy/monitoring/dashboard.json");
+    let path = repository().join("deploy/monitoring/dashboard.json");
     let dashboard: Value = serde_json::from_str(&std::fs::read_to_string(path)?)?;
     let mut queries = Vec::new();
     for panel in dashboard["panels"].as_array().context("no panels")? {

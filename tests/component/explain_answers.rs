@@ -1,11 +1,11 @@
 //! `explain` for each way in which an init container can answer, fail to answer or end.
 
 use anyhow::{Context as _, Result};
+use support::receivers::{Reaction, Receiver};
 use testbed::fake_pods::FakePod;
 
 use crate::commands::explained;
 use crate::controller::{Controller, Pod, namespace};
-use crate::receivers::{Reaction, Receiver};
 use crate::suite::{Suite, cases};
 
 cases! { ALL:

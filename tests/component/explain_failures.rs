@@ -1,13 +1,13 @@
 //! `explain` with a failing Vault, and with reused pod names and addresses.
 
 use anyhow::{Result, ensure};
+use support::receivers::{Reaction, Receiver};
 use testbed::fake_pods;
 use testbed::poll_until;
 
 use crate::commands::{DENIED, explained};
 use crate::controller::{Controller, Pod, Settings, create, namespace};
 use crate::fault_proxy::{Fault, FaultProxy};
-use crate::receivers::{Reaction, Receiver};
 use crate::suite::{LIMIT, Suite, cases};
 
 cases! { ALL:

@@ -1,13 +1,13 @@
 //! `explain` while watches end, after a 410, and without an API server.
 
 use anyhow::{Context as _, Result};
+use support::receivers::Reaction;
 use testbed::fake_pods::FakePod;
 use testbed::poll_until;
 
 use crate::api_proxy::ApiProxy;
 use crate::commands::{Printed, explained, program};
 use crate::controller::{Controller, Pod, Settings, create, namespace};
-use crate::receivers::Reaction;
 use crate::suite::{LIMIT, Suite, cases};
 
 cases! { PARALLEL:
@@ -21,7 +21,7 @@ cases! { ALONE:
 /// The text about the watch, if it is not up to date.
 async fn vault_error(controller: &Controller, pod: &str) -> Result<Option<String>> {
     let arguments = ["explain", "pod", pod, "--output=json"];
-    let json = Printed::of(controller.command(program(), &arguments).output().await?)?.json()?;
+    let json = Printed::of(controller.command(program()?, &arguments).output().await?)?.json()?;
     let facts = json["facts"].as_array().context("no facts")?;
     let watch = facts.iter().find(|fact| fact["name"] == "watch");
     Ok(watch.and_then(|fact| fact["text"].as_str()).map(str::to_owned))

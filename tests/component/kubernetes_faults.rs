@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use serde_json::json;
+use support::receivers::{Reaction, Receiver};
 use testbed::fake_pods::FakePod;
 use testbed::{ControllerPolicy, poll_until};
 use tokio::time::Instant;
@@ -11,7 +12,6 @@ use tokio::time::Instant;
 use crate::api_proxy::ApiProxy;
 use crate::controller::{Controller, Pod, Settings, create, namespace};
 use crate::kubernetes_watch::watcher_kubeconfig;
-use crate::receivers::{Reaction, Receiver};
 use crate::suite::{LIMIT, Suite, cases};
 
 cases! { ALL:

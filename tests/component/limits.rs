@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
+use support::receivers::{Reaction, Receiver};
 use testbed::fake_pods::{self, FakePod};
 use testbed::poll_until;
 
 use crate::controller::{Controller, Pod, Settings, namespace};
-use crate::receivers::{Reaction, Receiver};
 use crate::suite::{LIMIT, Suite, cases};
 
 cases! { ALL:

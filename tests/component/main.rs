@@ -27,7 +27,6 @@ mod push_outages;
 mod push_pods;
 mod push_start;
 mod push_unknown;
-mod receivers;
 mod secret_id_limits;
 mod secrets;
 mod suite;

@@ -9,13 +9,13 @@ use ring::hmac;
 use ring::rand::SystemRandom;
 use ring::signature::{ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair};
 use serde_json::{Value, json};
+use support::receivers::{Reaction, Receiver};
 use testbed::{fake_pods, poll_until};
 
 use crate::bindings::Files;
 use crate::commands::explained;
 use crate::controller::{Controller, Pod, Settings, namespace};
 use crate::fault_proxy::{Fault, FaultProxy};
-use crate::receivers::{Reaction, Receiver};
 use crate::suite::{LIMIT, Suite, cases};
 
 cases! { PARALLEL:

@@ -5,10 +5,10 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use reqwest::Method;
 use serde_json::json;
+use support::receivers::Reaction;
 use testbed::ControllerPolicy;
 
 use crate::controller::{Controller, Pod, Settings, namespace};
-use crate::receivers::Reaction;
 use crate::suite::{Suite, cases};
 
 cases! { ALL:

@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use serde_json::json;
+use support::receivers::{Reaction, Receiver};
 use testbed::fake_pods::NODE;
 use testbed::poll_until;
 
 use crate::controller::{Controller, Pod, Settings, namespace};
 use crate::push_pods::custom_pod;
-use crate::receivers::{Reaction, Receiver};
 use crate::suite::{LIMIT, Suite, cases};
 
 cases! { ALL:

@@ -1,12 +1,12 @@
 //! While a server is away, pods wait and get an Event; they are served once it is back.
 
 use anyhow::{Result, ensure};
+use support::receivers::{Reaction, Receiver};
 use testbed::ControllerPolicy;
 
 use crate::controller::{Controller, Pod, Settings, namespace};
 use crate::fault_proxy::{Fault, FaultProxy};
 use crate::push_unknown::settled;
-use crate::receivers::{Reaction, Receiver};
 use crate::suite::{Suite, cases};
 
 cases! { PARALLEL:

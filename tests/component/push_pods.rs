@@ -4,11 +4,11 @@ use anyhow::{Context as _, Result, ensure};
 use kube::Api;
 use kube::api::{Patch, PatchParams, PostParams};
 use serde_json::{Value, json};
+use support::receivers::{Reaction, Receiver};
 use testbed::fake_pods::{self, FakePod};
 
 use crate::controller::{Controller, Pod, Settings, namespace};
 use crate::fault_proxy::FaultProxy;
-use crate::receivers::{Reaction, Receiver};
 use crate::suite::{Suite, cases};
 
 cases! { ALL:

@@ -1,12 +1,12 @@
 //! How the controller starts: rejected by Vault, or waiting for it.
 
 use anyhow::{Result, ensure};
+use support::receivers::Reaction;
 use testbed::{ControllerPolicy, ROOT_TOKEN, poll_until};
 use tokio::net::TcpStream;
 
 use crate::controller::{Controller, Pod, Settings, namespace};
 use crate::fault_proxy::{Fault, FaultProxy};
-use crate::receivers::Reaction;
 use crate::suite::{LIMIT, Suite, cases};
 
 const RAFT: u16 = 45_679;

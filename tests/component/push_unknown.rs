@@ -4,10 +4,10 @@
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
+use support::receivers::{Reaction, Receiver};
 use tokio::time::Instant;
 
 use crate::controller::{Controller, Pod};
-use crate::receivers::{Reaction, Receiver};
 use crate::suite::{Suite, cases};
 
 cases! { ALL:

@@ -2,10 +2,10 @@
 
 use anyhow::{Result, ensure};
 use serde_json::json;
+use support::receivers::{Reaction, Receiver};
 
 use crate::bindings::{Files, first_secret_id};
 use crate::controller::{Controller, Pod, Settings, namespace};
-use crate::receivers::{Reaction, Receiver};
 use crate::suite::{Suite, cases};
 
 cases! { ALL:

@@ -13,11 +13,11 @@ use kube::api::ListParams;
 use rcgen::{CertificateParams, KeyPair};
 use reqwest::Method;
 use serde_json::Value;
+use support::receivers::{Reaction, Receiver};
 use testbed::{ControllerPolicy, KnownSecrets};
 
 use crate::controller::{Controller, Pod, Settings, namespace};
 use crate::fault_proxy::{Fault, FaultProxy};
-use crate::receivers::{Reaction, Receiver};
 use crate::suite::{Suite, cases};
 
 cases! { ALL:

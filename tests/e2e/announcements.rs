@@ -5,12 +5,12 @@ use std::sync::Arc;
 use anyhow::{Result, ensure};
 use futures::FutureExt as _;
 use serde_json::json;
+use support::installation::cluster::Cluster;
+use support::installation::controller::sample;
+use support::installation::setup::{Plan, Setup};
+use support::installation::workload::INIT;
 
-use super::cluster::Cluster;
 use super::clusters::{Case, On};
-use super::controller::sample;
-use super::setup::{Plan, Setup};
-use super::workload::INIT;
 
 pub(crate) const ALL: [(&str, On, Case); 3] = [
     ("an_unknown_role_gets_an_event_and_few_retries", On::Any, |cluster| role(cluster).boxed_local()),

@@ -8,17 +8,17 @@ use futures::FutureExt as _;
 use k8s_openapi::api::core::v1::ConfigMap;
 use kube::api::{Api, DeleteParams};
 use serde_json::{Value, json};
+use support::installation::cluster::{Cluster, LIMIT, eventually};
+use support::installation::controller::{NAME, stateful_set};
+use support::installation::replicas::Replicas;
+use support::installation::setup::{Plan, Setup};
+use support::installation::workload::{INIT, Workload};
 use tls::Channel;
 use tokio::net::TcpStream;
 use wire::limits::PORT;
 
-use super::cluster::{Cluster, LIMIT, eventually};
 use super::clusters::{Case, On};
-use super::controller::{NAME, stateful_set};
-use super::replicas::Replicas;
-use super::setup::{Plan, Setup};
 use super::unauthorized_peers::UnauthorizedPeers;
-use super::workload::{INIT, Workload};
 
 const MAP: &str = "kubernetes-vault-ca";
 

@@ -7,11 +7,11 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use futures::{FutureExt as _, StreamExt as _, TryStreamExt as _, stream};
 use kube::api::ListParams;
+use support::installation::cluster::{Cluster, eventually};
+use support::installation::setup::{Plan, Policy, Setup};
+use support::installation::workload::field;
 
-use super::cluster::{Cluster, eventually};
 use super::clusters::{Case, On};
-use super::setup::{Plan, Policy, Setup};
-use super::workload::field;
 
 const PODS: usize = 200;
 /// Parallel requests to the API server while pods are created and watched.

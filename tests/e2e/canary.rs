@@ -11,11 +11,11 @@ use k8s_openapi::api::events::v1::Event;
 use kube::Api;
 use kube::api::ListParams;
 use serde_json::{Value, json};
+use support::installation::cluster::Cluster;
+use support::installation::setup::{Plan, Setup};
 use testbed::KnownSecrets;
 
-use super::cluster::Cluster;
 use super::clusters::{Case, On};
-use super::setup::{Plan, Setup};
 
 /// A secret in the KV store that must not be in any log.
 const KV_CANARY: &str = "canary-7f3a9c51d0e84b62";

@@ -15,13 +15,13 @@ use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::server::ParsedCertificate;
 use serde_json::{Value, json};
+use support::installation::cluster::{Cluster, LIMIT, eventually};
+use support::installation::controller::{NAME, sample};
+use support::installation::setup::{Plan, Setup};
 use tokio::time::{Instant, sleep};
 
-use super::cluster::{Cluster, LIMIT, eventually};
 use super::clusters::{Case, On};
-use super::controller::{NAME, sample};
 use super::scraper::{FileCa, Folder, LIFE, PORT, Pair, VaultPki, scrape};
-use super::setup::{Plan, Setup};
 
 const ROTATIONS: usize = 2;
 /// Files are replaced this often, long before the old certificate expires.

@@ -5,9 +5,9 @@ use std::sync::{Arc, OnceLock};
 use anyhow::{Result, anyhow};
 use futures::future::LocalBoxFuture;
 use parking_lot::Mutex;
+use support::installation::cluster::{Cluster, Place};
 use tokio::runtime::Runtime;
 
-use super::cluster::{Cluster, Place};
 use super::kind;
 
 pub(crate) type Case = fn(Arc<Cluster>) -> LocalBoxFuture<'static, Result<()>>;
@@ -22,6 +22,8 @@ pub(crate) enum On {
     Kind,
     /// A kind cluster of three nodes.
     ThreeNodes,
+    /// The same, with the image of the released version on its nodes.
+    EarlierImage,
     /// A kind cluster whose pods have an IPv6 address before the IPv4 address.
     DualStack,
     /// A testbed, because the case looks into processes. These cases run in parallel.
@@ -37,6 +39,7 @@ impl On {
             Self::Node => place != Place::Attached,
             Self::Kind => place == Place::Kind,
             Self::ThreeNodes => place == Place::Kind && kind::shape() == "three-nodes",
+            Self::EarlierImage => Self::ThreeNodes.runs_at(place) && kind::has_earlier_image(),
             Self::DualStack => place == Place::Kind && kind::shape() == "dual-stack",
             Self::Testbed | Self::Breakable => place == Place::Testbed,
         }

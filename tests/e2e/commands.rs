@@ -5,11 +5,11 @@ use std::sync::Arc;
 use anyhow::{Context as _, Result, ensure};
 use futures::FutureExt as _;
 use serde_json::Value;
+use support::installation::cluster::{Cluster, LIMIT, eventually};
+use support::installation::controller::NAME;
+use support::installation::setup::{Plan, Setup};
 
-use super::cluster::{Cluster, LIMIT, eventually};
 use super::clusters::{Case, On};
-use super::controller::NAME;
-use super::setup::{Plan, Setup};
 
 pub(crate) const ALL: [(&str, On, Case); 1] =
     [("check_and_explain_work_in_the_controllers_pod", On::Node, |cluster| commands(cluster).boxed_local())];

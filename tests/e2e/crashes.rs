@@ -5,13 +5,13 @@ use std::sync::Arc;
 use anyhow::{Result, ensure};
 use futures::FutureExt as _;
 use futures::future::try_join_all;
+use support::installation::cluster::{Cluster, LIMIT, eventually};
+use support::installation::controller::sample;
+use support::installation::setup::{Plan, Policy, Setup};
+use support::installation::workload::INIT;
 
-use super::cluster::{Cluster, LIMIT, eventually};
 use super::clusters::{Case, On};
-use super::controller::sample;
 use super::rollout::ensured;
-use super::setup::{Plan, Policy, Setup};
-use super::workload::INIT;
 
 /// Pods that are being served when the controller dies.
 const PODS: usize = 10;

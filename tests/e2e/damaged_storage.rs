@@ -9,15 +9,15 @@ use std::sync::Arc;
 use anyhow::{Context as _, Result, ensure};
 use futures::FutureExt as _;
 use serde_json::json;
+use support::installation::cluster::Cluster;
+use support::installation::controller::lasting_set;
+use support::installation::replicas::Replicas;
+use support::installation::setup::Plan;
 use testbed::Signal;
 
-use super::cluster::Cluster;
 use super::clusters::{Case, On};
-use super::controller::lasting_set;
 use super::failover::{create, served};
 use super::full_disk::wait_for_lost_member;
-use super::replicas::Replicas;
-use super::setup::Plan;
 
 const FOLDER: &str = "/var/lib/damaged-storage";
 /// In the first record of RocksDB's log. More records follow it, so a crash cannot explain the damage.

@@ -8,19 +8,19 @@ use anyhow::{Context as _, Result, ensure};
 use futures::FutureExt as _;
 use futures::future::try_join_all;
 use k8s_openapi::jiff::Timestamp;
+use support::installation::cluster::{Cluster, LIMIT, eventually};
+use support::installation::controller::documents;
+use support::installation::replicas::{Replicas, check_duration};
+use support::installation::setup::{Plan, Policy, Setup};
+use support::installation::workload::Workload;
 use testbed::Signal;
 use testbed::network::BRIDGE_IP;
 use tokio::io::copy_bidirectional;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::timeout;
 
-use super::cluster::{Cluster, LIMIT, eventually};
 use super::clusters::{Case, On};
-use super::controller::documents;
-use super::replicas::{Replicas, check_duration};
 use super::rollout::roll;
-use super::setup::{Plan, Policy, Setup};
-use super::workload::Workload;
 
 const GO_VERSION: &str = include_str!("../fixtures/reference/kubernetes-vault.yaml");
 /// Pods that are being served when the leader fails.

@@ -5,13 +5,13 @@ use std::sync::Arc;
 
 use anyhow::{Context as _, Result, ensure};
 use futures::FutureExt as _;
+use support::installation::cluster::{Cluster, LIMIT, eventually};
+use support::installation::controller::{NAME, lasting_set};
+use support::installation::replicas::{Replicas, read};
+use support::installation::setup::Plan;
 
-use super::cluster::{Cluster, LIMIT, eventually};
 use super::clusters::{Case, On};
-use super::controller::{NAME, lasting_set};
 use super::failover::{create, served};
-use super::replicas::{Replicas, read};
-use super::setup::Plan;
 
 const FOLDER: &str = "/var/lib/full-disk";
 /// A replica takes 8 MiB, most of it reserved for its log. With less, the disk would be full too early.

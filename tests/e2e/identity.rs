@@ -4,11 +4,11 @@ use std::sync::Arc;
 
 use anyhow::{Result, ensure};
 use futures::FutureExt as _;
+use support::installation::cluster::{Cluster, LIMIT, eventually};
+use support::installation::setup::{Plan, Setup};
+use support::installation::workload::field;
 
-use super::cluster::{Cluster, LIMIT, eventually};
 use super::clusters::{Case, On};
-use super::setup::{Plan, Setup};
-use super::workload::field;
 
 pub(crate) const ALL: [(&str, On, Case); 3] = [
     ("same_named_pods_get_one_token_each", On::Any, |cluster| same_names(cluster).boxed_local()),

@@ -7,12 +7,12 @@ use futures::FutureExt as _;
 use k8s_openapi::api::core::v1::Pod;
 use kube::api::{Api, ApiResource, DynamicObject};
 use serde_json::{Value, json};
+use support::installation::cluster::{Cluster, LIMIT, eventually};
+use support::installation::replicas::Replicas;
+use support::installation::setup::{Plan, Setup};
+use support::installation::workload::{APP, Workload, field};
 
-use super::cluster::{Cluster, LIMIT, eventually};
 use super::clusters::{Case, On};
-use super::replicas::Replicas;
-use super::setup::{Plan, Setup};
-use super::workload::{APP, Workload, field};
 
 pub(crate) const ALL: [(&str, On, Case); 4] = [
     ("keep_replaces_token_before_max_ttl", On::Node, |cluster| replaces(cluster).boxed_local()),

@@ -11,12 +11,12 @@ use k8s_openapi::api::core::v1::{ConfigMap, ServiceAccount};
 use kube::Api;
 use kube::api::PostParams;
 use serde_json::json;
+use support::installation::cluster::{Cluster, LIMIT, eventually};
+use support::installation::controller::sample;
+use support::installation::setup::{Plan, Setup, controller_policy, controller_token};
 
-use super::cluster::{Cluster, LIMIT, eventually};
 use super::clusters::{Case, On};
-use super::controller::sample;
 use super::rollout::ensured;
-use super::setup::{Plan, Setup, controller_policy, controller_token};
 
 /// The period of the controller's token in the first case.
 const PERIOD: &str = "20s";

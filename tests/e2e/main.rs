@@ -1,6 +1,6 @@
 //! End-to-end tests: the released manifests, real pods, a real API server and a real Vault.
 //!
-//! Most cases only use a Kubernetes client and Vault's address ([`cluster`]). They run on the testbed or, with
+//! Most cases only use a Kubernetes client and Vault's address. They run on the testbed or, with
 //! `KV_E2E=attach`, on the cluster of `KUBECONFIG` and the Vault of `VAULT_ADDR` and `VAULT_TOKEN` (root). Cases that
 //! stop servers or look into processes need the testbed. `KV_E2E=kind` runs the suite on a cluster of `kind/up`
 //! (docs/kind.md), with cases that need a real kubelet; it refuses any other cluster.
@@ -12,10 +12,8 @@ mod authentication;
 mod burst;
 mod canary;
 mod certificates;
-mod cluster;
 mod clusters;
 mod commands;
-mod controller;
 mod crashes;
 mod damaged_storage;
 mod failover;
@@ -27,28 +25,23 @@ mod kind;
 mod login;
 mod membership;
 mod modes;
-mod nodes;
 mod other_clients;
 mod outages;
 mod peer_certificates;
-mod replicas;
 mod rollout;
 mod scope;
 mod scraper;
 mod secured;
-mod setup;
 mod two_clusters;
 mod unauthorized_peers;
-mod vault;
-mod workload;
 
 use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Instant;
 
-use cluster::Place;
 use clusters::{Case, Clusters, On};
 use libtest_mimic::{Arguments, Conclusion, Failed, Trial};
+use support::installation::cluster::Place;
 
 /// Cases mostly wait: twice as many as cores.
 const PARALLEL: usize = 4;

@@ -6,14 +6,14 @@ use anyhow::{Context as _, Result, ensure};
 use futures::FutureExt as _;
 use futures::future::try_join_all;
 use serde_json::json;
+use support::installation::cluster::{Cluster, LIMIT, eventually};
+use support::installation::controller::{NAME, lasting_set, sample, stateful_set};
+use support::installation::replicas::{Replicas, read};
+use support::installation::setup::Plan;
 use testbed::Signal;
 
-use super::cluster::{Cluster, LIMIT, eventually};
 use super::clusters::{Case, On};
-use super::controller::{NAME, lasting_set, sample, stateful_set};
 use super::failover::{create, served};
-use super::replicas::{Replicas, read};
-use super::setup::Plan;
 
 pub(crate) const ALL: [(&str, On, Case); 5] = [
     ("one_replica_grows_to_three_and_shrinks_to_one", On::Node, |cluster| emptied(cluster).boxed_local()),

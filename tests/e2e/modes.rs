@@ -4,11 +4,11 @@ use std::sync::Arc;
 
 use anyhow::{Result, ensure};
 use futures::FutureExt as _;
+use support::installation::cluster::Cluster;
+use support::installation::setup::{Plan, Policy, Setup};
+use support::installation::workload::field;
 
-use super::cluster::Cluster;
 use super::clusters::{Case, On};
-use super::setup::{Plan, Policy, Setup};
-use super::workload::field;
 
 pub(crate) const ALL: [(&str, On, Case); 3] = [
     ("a_pod_holds_a_token_that_reads_a_secret", On::Any, |cluster| token(cluster).boxed_local()),

@@ -6,17 +6,17 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, ensure};
 use futures::FutureExt as _;
 use serde_json::json;
+use support::installation::cluster::{Cluster, LIMIT, eventually};
+use support::installation::controller::{lone_pod, sample};
+use support::installation::replicas::Replicas;
+use support::installation::setup::{Plan, controller_token};
 use tls::Channel;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
-use super::cluster::{Cluster, LIMIT, eventually};
 use super::clusters::{Case, On};
-use super::controller::{lone_pod, sample};
 use super::failover::{create, served};
-use super::replicas::Replicas;
-use super::setup::{Plan, controller_token};
 use super::unauthorized_peers::UnauthorizedPeers;
 
 const PORTS: [(u16, Channel); 2] = [(45_678, Channel::Gossip), (45_679, Channel::Raft)];

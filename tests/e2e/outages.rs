@@ -6,11 +6,11 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, ensure};
 use futures::FutureExt as _;
 use futures::future::try_join_all;
+use support::installation::cluster::Cluster;
+use support::installation::setup::{Plan, Setup};
+use support::installation::workload::field;
 
-use super::cluster::Cluster;
 use super::clusters::{Case, On};
-use super::setup::{Plan, Setup};
-use super::workload::field;
 
 /// The length of the outage under test, not a timeout.
 const SEALED: Duration = Duration::from_secs(20);

@@ -10,17 +10,17 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, ensure};
 use futures::FutureExt as _;
 use serde_json::{Value, json};
+use support::installation::cluster::{Cluster, LIMIT, eventually};
+use support::installation::controller::{sample, stateful_set};
+use support::installation::replicas::{Replicas, read};
+use support::installation::setup::Plan;
 use testbed::Signal;
 use tokio::process::{Child, Command};
 use tokio::time::Instant;
 
-use super::cluster::{Cluster, LIMIT, eventually};
 use super::clusters::{Case, On};
-use super::controller::{sample, stateful_set};
 use super::failover::{create, served};
-use super::replicas::{Replicas, read};
 use super::scraper::{FileCa, Folder, LIFE, PORT, Pair, VaultPki, scrape};
-use super::setup::Plan;
 
 const ROTATIONS: usize = 3;
 /// Vault's certificates are renewed after half of their lifetime. Allow twice that time.

@@ -8,13 +8,13 @@ use anyhow::{Context as _, Result, ensure};
 use futures::FutureExt as _;
 use k8s_openapi::jiff::Timestamp;
 use serde_json::{Value, json};
+use support::installation::cluster::{Cluster, LIMIT, eventually};
+use support::installation::controller::{lasting_set, stateful_set, surging_deployment};
+use support::installation::replicas::Replicas;
+use support::installation::setup::{Plan, Setup};
+use support::installation::workload::{INIT, Workload};
 
-use super::cluster::{Cluster, LIMIT, eventually};
 use super::clusters::{Case, On};
-use super::controller::{lasting_set, stateful_set, surging_deployment};
-use super::replicas::Replicas;
-use super::setup::{Plan, Setup};
-use super::workload::{INIT, Workload};
 
 /// Between two new pods. All replicas are replaced within three seconds.
 const TRICKLE: Duration = Duration::from_millis(300);

@@ -4,11 +4,11 @@ use std::sync::Arc;
 
 use anyhow::{Result, ensure};
 use futures::FutureExt as _;
+use support::installation::cluster::{Cluster, LIMIT, eventually};
+use support::installation::controller::Rbac;
+use support::installation::setup::{Plan, Setup};
 
-use super::cluster::{Cluster, LIMIT, eventually};
 use super::clusters::{Case, On};
-use super::controller::Rbac;
-use super::setup::{Plan, Setup};
 
 pub(crate) const ALL: [(&str, On, Case); 3] = [
     ("a_regular_expression_selects_namespaces", On::Any, |cluster| expression(cluster).boxed_local()),

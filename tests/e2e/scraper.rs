@@ -16,13 +16,12 @@ use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::{ClientConfig, RootCertStore};
 use serde_json::json;
+use support::installation::cluster::Cluster;
+use support::installation::vault::Vault;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
-
-use super::cluster::Cluster;
-use super::vault::Vault;
 
 /// The lifetime of each certificate.
 pub(crate) const LIFE: Duration = Duration::from_secs(60);

@@ -9,15 +9,16 @@ use std::sync::Arc;
 use anyhow::{Context as _, Result, ensure};
 use futures::FutureExt as _;
 use serde_json::{Value, json};
+use support::installation::cluster::{Cluster, LIMIT, eventually};
+use support::installation::controller::stateful_set;
+use support::installation::replicas::Replicas;
+use support::installation::setup::Plan;
+use support::paths::repository;
 use tokio::process::Command;
 
-use super::cluster::{Cluster, LIMIT, eventually};
 use super::clusters::{Case, On};
-use super::controller::stateful_set;
 use super::failover::{create, served};
-use super::replicas::Replicas;
 use super::scraper::{Folder, Pair, VaultPki, scrape};
-use super::setup::Plan;
 
 const PAGE: &str = include_str!("../../docs/certificates.md");
 pub(crate) const EXTERNAL_CA_SCRIPT: &str = include_str!("../../examples/external-ca.sh");
@@ -60,7 +61,7 @@ async fn vault(cluster: Arc<Cluster>) -> Result<()> {
         .run("vault secrets enable -max-lease-ttl=87600h pki; vault write pki/config/ca pem_bundle=@bundle.pem")
         .await?;
     for script in ["setup.sh", "pki.sh"] {
-        operator.run(&format!("sh '{}/deploy/vault/{script}'", env!("CARGO_MANIFEST_DIR"))).await?;
+        operator.run(&format!(r#"sh "$REPOSITORY/deploy/vault/{script}""#)).await?;
     }
     operator.run(last_block("sh")?).await?;
     let mut plan = Plan { rules: format!("\n{PKI_POLICY}\n"), ..configured(name, PRODUCTION)? };
@@ -148,6 +149,7 @@ impl Operator {
             .env("PATH", path)
             .env("NAMESPACE", format!("{}-system", self.name))
             .env("HOME", &self.folder)
+            .env("REPOSITORY", repository())
             .env("VAULT_ADDR", &self.address)
             .env("VAULT_TOKEN", testbed::ROOT_TOKEN)
             .env("VAULT_CACERT", self.folder.join("vault-ca.pem"))

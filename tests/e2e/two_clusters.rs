@@ -7,15 +7,15 @@ use anyhow::{Context as _, Result, ensure};
 use futures::FutureExt as _;
 use kubernetes::peers::PeerDirectory;
 use serde_json::{Value, json};
+use support::installation::cluster::{Cluster, LIMIT, eventually};
+use support::installation::controller::{NAME, Rbac, SERVICE, documents, lone_pod, rename, sample};
+use support::installation::replicas::{Replicas, read};
+use support::installation::setup::Plan;
 use testbed::Signal;
 
-use super::cluster::{Cluster, LIMIT, eventually};
 use super::clusters::{Case, On};
-use super::controller::{NAME, Rbac, SERVICE, documents, lone_pod, rename, sample};
 use super::failover::{create, served};
-use super::replicas::{Replicas, read};
 use super::rollout::ensured;
-use super::setup::Plan;
 
 /// The label that the service selects pods by, also set on the separate pod.
 const LABEL: &str = "app.kubernetes.io/name";

@@ -9,6 +9,7 @@ use rustls::ClientConfig;
 use rustls::crypto::ring::default_provider;
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use secrecy::SecretString;
+use support::installation::controller::NAME;
 use tls::crypto::AnyCertificate;
 use tls::{Channel, ClusterIdentity, Scope};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, copy, duplex, split};
@@ -16,7 +17,6 @@ use tokio::net::TcpStream;
 use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
 
-use super::controller::NAME;
 use super::other_clients::CLOSE_LIMIT;
 
 const PIPE: usize = 64 << 10;

@@ -2,13 +2,14 @@
 //! with one clear line.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::Output;
 
 use anyhow::{Context as _, Result, ensure};
 use config::reference::KEYS;
 use futures::FutureExt as _;
 use serde_json::{Value, json};
+use support::paths::repository;
 
 use super::clusters::{Case, objects, printed};
 
@@ -38,7 +39,7 @@ const LABELS: [&str; 5] = [
 const SECRET: &str = "hvs.CAESIJnot-a-real-token";
 
 pub(crate) fn chart() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("charts/kubernetes-vault")
+    repository().join("charts/kubernetes-vault")
 }
 
 fn helm(arguments: &[&str]) -> Result<Output> {

@@ -1,6 +1,6 @@
 //! The clusters that cases share, the command under test, and the files of `deploy/`.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::{Command, Output};
 use std::sync::OnceLock;
 use std::time::Duration;
@@ -10,7 +10,9 @@ use futures::future::LocalBoxFuture;
 use parking_lot::Mutex;
 use serde::Deserialize as _;
 use serde_json::Value;
-use testbed::{Image, Testbed, VaultOptions, static_program};
+use support::paths::repository;
+use support::programs;
+use testbed::{Testbed, VaultOptions};
 use tokio::runtime::Runtime;
 
 pub(crate) type Case = for<'a> fn(&'a Clusters) -> LocalBoxFuture<'a, Result<()>>;
@@ -94,27 +96,22 @@ impl Clusters {
 
 async fn cluster() -> Result<Testbed> {
     // The image's entry point reads this file if a pod names no other.
-    let controller = Image::new(env!("CARGO_BIN_EXE_kubernetes-vault"))
-        .at("/app/kubernetes-vault")
-        .args(["--config=/kubernetes-vault/kubernetes-vault.yml"])
-        .env("PATH", "/app");
-    Testbed::builder()
+    let controller =
+        programs::controller_image(programs::controller()?).args(["--config=/kubernetes-vault/kubernetes-vault.yml"]);
+    programs::testbed_with_images()?
+        .image(programs::CONTROLLER_IMAGE, controller)
         .nodes(NODES)
-        .image("localhost/kubernetes-vault/controller", controller)
-        .image("localhost/kubernetes-vault/init", Image::new(static_program("KV_INIT_BIN", "kubernetes-vault-init")))
-        .image("localhost/kubernetes-vault/sample-app", Image::new(static_program("KV_SAMPLE_BIN", "sample-app")))
         .vault(VaultOptions { tls: true, lasting: false })
         .start()
         .await
-        .context("`make static` builds what the testbed runs as images")
 }
 
 pub(crate) fn deploy() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("deploy")
+    repository().join("deploy")
 }
 
 pub(crate) fn run(arguments: &[&str]) -> Result<Output> {
-    let program = env!("CARGO_BIN_EXE_kubernetes-vault");
+    let program = programs::controller()?;
     Command::new(program).arg("manifests").args(arguments).output().context("cannot start the command")
 }
 

@@ -6,6 +6,7 @@ use std::sync::LazyLock;
 use anyhow::{Context as _, Result, ensure};
 use futures::FutureExt as _;
 use regex::Regex;
+use support::paths::repository;
 
 use super::clusters::Case;
 
@@ -24,7 +25,7 @@ const MAY_BE_EMPTY: &str = r"\$[A-Za-z_]|\$\{[A-Za-z_]+\}|\$\(";
 const ASSIGNED: &str = r"(?m)^[A-Z_]+=\$\(.*";
 
 pub(crate) fn page(name: &str) -> Result<String> {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(name);
+    let path = repository().join(name);
     std::fs::read_to_string(&path).with_context(|| format!("cannot read {}", path.display()))
 }
 
@@ -79,8 +80,7 @@ fn named_tests() -> Result<()> {
     let names: Vec<String> = quoted(&page("docs/security.md")?).filter(is_test).collect();
     ensure!(names.len() > 10, "{names:?}");
     let mut sources = String::new();
-    let mut folders: Vec<PathBuf> =
-        ["tests", "crates", "src", "init"].map(|name| Path::new(env!("CARGO_MANIFEST_DIR")).join(name)).into();
+    let mut folders: Vec<PathBuf> = ["tests", "crates", "src", "init"].map(|name| repository().join(name)).into();
     while let Some(folder) = folders.pop() {
         for entry in std::fs::read_dir(folder)? {
             let path = entry?.path();
@@ -130,7 +130,7 @@ fn no_harm() -> Result<()> {
     }
     let mut pages: Vec<PathBuf> = vec!["README.md".into(), "CONTRIBUTING.md".into()];
     for folder in ["docs", "deploy/vault"] {
-        let entries = std::fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join(folder))?;
+        let entries = std::fs::read_dir(repository().join(folder))?;
         pages.extend(entries.filter_map(|entry| Some(Path::new(folder).join(entry.ok()?.file_name()))));
     }
     let variable = Regex::new(r"([^\\])\$(\w+|\{[^}]*\})")?;

@@ -2,13 +2,14 @@
 //! and Vault.
 
 use std::os::unix::fs::{PermissionsExt as _, symlink};
-use std::path::Path;
 use std::process::Stdio;
 
 use anyhow::{Context as _, Result, ensure};
 use k8s_openapi::api::core::v1::Pod;
 use kube::api::ListParams;
 use kube::{Api, ResourceExt as _};
+use support::paths::repository;
+use support::programs;
 use tempfile::TempDir;
 use testbed::{NodeAgent, Testbed};
 use tokio::process::Command;
@@ -24,7 +25,7 @@ for word; do
     --) break ;;
   esac
 done
-exec KUBECTL \"$@\"
+exec \"$REAL_KUBECTL\" \"$@\"
 ";
 
 pub(crate) struct Shell<'a> {
@@ -37,7 +38,7 @@ impl<'a> Shell<'a> {
     /// For a Vault over http, or over https with its own CA.
     pub(crate) fn new(bed: &'a Testbed, https: bool) -> Result<Self> {
         let folder = tempfile::tempdir_in(bed.directory())?;
-        let root = Path::new(env!("CARGO_MANIFEST_DIR"));
+        let root = repository();
         for name in ["deploy", "charts"] {
             symlink(root.join(name), folder.path().join(name))?;
         }
@@ -49,12 +50,11 @@ impl<'a> Shell<'a> {
         ensure!(copied.success(), "cp: {copied}");
         let bin = folder.path().join("bin");
         std::fs::create_dir(&bin)?;
-        let kubectl = bed.tools().join("kubectl");
-        std::fs::write(bin.join("kubectl"), KUBECTL.replace("KUBECTL", &kubectl.display().to_string()))?;
+        std::fs::write(bin.join("kubectl"), KUBECTL)?;
         std::fs::set_permissions(bin.join("kubectl"), std::fs::Permissions::from_mode(0o755))?;
         symlink(bed.vault()?.program(), bin.join("vault"))?;
         symlink(testbed::helm()?, bin.join("helm"))?;
-        symlink(env!("CARGO_BIN_EXE_kubernetes-vault"), bin.join("kubernetes-vault"))?;
+        symlink(programs::controller()?, bin.join("kubernetes-vault"))?;
         let vault = bed.vault()?;
         std::fs::write(folder.path().join("vault-ca.crt"), vault.ca().context("Vault serves no TLS")?)?;
         let address = if https { vault.address().to_owned() } else { vault.plain_address() };
@@ -64,6 +64,7 @@ impl<'a> Shell<'a> {
         for (name, value) in [("VAULT_ADDR", address.clone()), ("ADDR", address), ("PATH", path)] {
             environment.push((name.to_owned(), value));
         }
+        environment.push(("REAL_KUBECTL".to_owned(), bed.tools().join("kubectl").display().to_string()));
         environment.push(("HOME".to_owned(), folder.path().display().to_string()));
         Ok(Self { bed, folder, environment })
     }

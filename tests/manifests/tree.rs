@@ -12,7 +12,7 @@ use super::clusters::{Case, Clusters, DOCUMENTED, deploy, objects, printed, run}
 
 /// If set, the tree is written instead of compared.
 const UPDATE: &str = "KV_WRITE_DOCS";
-const HOW: &str = "update it with\n\n    KV_WRITE_DOCS=1 scripts/cargo test --test manifests deploy\n";
+const HOW: &str = "update it with\n\n    KV_WRITE_DOCS=1 scripts/suite manifests deploy\n";
 /// Maintained by hand: Vault's scripts and policies, the applications' NetworkPolicy, and the sources of the dashboard
 /// and the alerts.
 const BY_HAND: [&str; 5] = [

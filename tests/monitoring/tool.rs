@@ -1,11 +1,13 @@
 //! Runs `promtool`, and finds files of this repository.
 
 use std::io::Write as _;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::{Command, Stdio};
 
+use support::paths::repository;
+
 pub(crate) fn path(relative: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join(relative)
+    repository().join(relative)
 }
 
 pub(crate) fn read(relative: &str) -> String {

@@ -46,10 +46,7 @@ fn verdict(report: &Report) -> Result<(), String> {
         return Ok(());
     }
     let Report { seed, problems, tail, .. } = report;
-    Err(format!(
-        "{tail}seed {seed}:\n  {}\nreplay: scripts/cargo test --workspace --test raft-jepsen -- --seed {seed}",
-        problems.join("\n  ")
-    ))
+    Err(format!("{tail}seed {seed}:\n  {}\nreplay: scripts/suite raft-jepsen --seed {seed}", problems.join("\n  ")))
 }
 
 fn run(seed: u64) -> Result<Report, String> {

@@ -4,13 +4,13 @@ use std::sync::Arc;
 
 use anyhow::{Context as _, Result, ensure};
 use futures::FutureExt as _;
+use support::installation::cluster::Cluster;
+use support::installation::controller::stateful_set;
+use support::installation::replicas::Replicas;
+use support::installation::setup::Plan;
 
-use crate::cluster::Cluster;
 use crate::clusters::{Case, On};
-use crate::controller::stateful_set;
 use crate::failover::{create, served};
-use crate::replicas::Replicas;
-use crate::setup::Plan;
 
 const PODS: usize = 3;
 

@@ -9,15 +9,15 @@ use std::sync::Arc;
 use anyhow::{Context as _, Result, ensure};
 use futures::FutureExt as _;
 use serde_json::{Map, json};
+use support::installation::cluster::Cluster;
+use support::installation::controller::documents;
+use support::installation::replicas::Replicas;
+use support::installation::setup::Plan;
 use tokio::process::Command;
 
-use crate::cluster::Cluster;
 use crate::clusters::{Case, On};
-use crate::controller::documents;
 use crate::failover::{create, served};
-use crate::replicas::Replicas;
 use crate::secured::{EXTERNAL_CA, EXTERNAL_CA_SCRIPT, configured};
-use crate::setup::Plan;
 
 const PRIORITY_CLASS: &str = include_str!("../../../deploy/external-ca/priority-class.yaml");
 const STATEFUL_SET: &str = include_str!("../../../deploy/external-ca/statefulset.yaml");

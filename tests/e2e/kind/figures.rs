@@ -6,12 +6,13 @@ use anyhow::{Context as _, Result, ensure};
 use futures::FutureExt as _;
 use k8s_openapi::jiff::Timestamp;
 use serde_json::{Value, json};
+use support::installation::cluster::Cluster;
+use support::installation::nodes::{container_id, node_of};
+use support::installation::setup::{Plan, Setup};
+use support::installation::workload::{APP, INIT};
+use support::paths::target_directory;
 
-use crate::cluster::Cluster;
 use crate::clusters::{Case, On};
-use crate::nodes::{container_id, node_of};
-use crate::setup::{Plan, Setup};
-use crate::workload::{APP, INIT};
 
 /// One after another: this measures one pod, not a busy node.
 const PODS: usize = 15;
@@ -97,7 +98,9 @@ fn write(rows: &[Row]) -> Result<()> {
             json!({"name": name, "value": value, "unit": "ms", "target": target, "met": value <= target})
         })
         .collect();
-    let path = testbed::target_folder().join("bench-kind.json");
+    let directory = target_directory();
+    std::fs::create_dir_all(&directory).with_context(|| format!("cannot create {}", directory.display()))?;
+    let path = directory.join("bench-kind.json");
     std::fs::write(&path, serde_json::to_string_pretty(&rows)? + "\n")
         .with_context(|| format!("cannot write {}", path.display()))
 }

@@ -7,14 +7,15 @@ use std::sync::Arc;
 use anyhow::{Context as _, Result, ensure};
 use futures::FutureExt as _;
 use serde_json::{Value, json};
+use support::installation::cluster::{Cluster, LIMIT, eventually};
+use support::installation::controller::NAME;
+use support::installation::controller::{Rbac, documents};
+use support::installation::replicas::Replicas;
+use support::installation::setup::{Plan, Policy};
 
-use crate::cluster::{Cluster, LIMIT, eventually};
 use crate::clusters::{Case, On};
-use crate::controller::{Rbac, documents};
 use crate::failover::{create, served};
-use crate::replicas::Replicas;
 use crate::scraper::VaultPki;
-use crate::setup::{Plan, Policy};
 
 const RBAC: &str = include_str!("../../../deploy/reference/rbac.yaml");
 const SERVICE: &str = include_str!("../../../deploy/reference/service.yaml");
@@ -65,7 +66,7 @@ async fn quick_start(cluster: Arc<Cluster>) -> Result<()> {
     let pods = create(&replicas.setup, "second", PODS).await?;
     served(&replicas, &pods).await?;
     for pod in replicas.pods().await? {
-        let log = cluster.logs(replicas.namespace(), &pod, crate::controller::NAME).await?;
+        let log = cluster.logs(replicas.namespace(), &pod, NAME).await?;
         let warnings = log.lines().filter(|line| line.contains("WARN") && line.contains("443")).count();
         ensure!(warnings == 1, "{warnings} warnings of a port that cannot be bound in the log of {pod}:\n{log}");
     }

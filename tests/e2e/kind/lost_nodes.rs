@@ -9,14 +9,14 @@ use k8s_openapi::api::core::v1::{Node, Pod};
 use kube::ResourceExt as _;
 use kube::api::{Api, EvictParams, ListParams, Patch, PatchParams, PostParams};
 use serde_json::json;
+use support::installation::cluster::{Cluster, LIMIT, eventually};
+use support::installation::controller::stateful_set;
+use support::installation::nodes::node_of;
+use support::installation::replicas::{Replicas, check_duration};
+use support::installation::setup::Plan;
+use support::installation::workload::INIT;
 
-use crate::cluster::{Cluster, LIMIT, eventually};
 use crate::clusters::{Case, On};
-use crate::controller::stateful_set;
-use crate::nodes::node_of;
-use crate::replicas::{Replicas, check_duration};
-use crate::setup::Plan;
-use crate::workload::INIT;
 
 /// It runs the API server and etcd, so it must not be lost.
 const CONTROL_PLANE: &str = "control-plane";

@@ -17,6 +17,11 @@ pub(crate) fn shape() -> String {
     std::env::var("KV_E2E_SHAPE").unwrap_or_default()
 }
 
+/// Whether `kind/suite` has loaded the image of the released version.
+pub(crate) fn has_earlier_image() -> bool {
+    std::env::var_os("KV_E2E_EARLIER").is_some_and(|value| value == "1")
+}
+
 /// Whether a case runs on a cluster of this shape. Three nodes run all of them.
 pub(crate) fn is_for_shape(case: &str, on: On) -> bool {
     match shape().as_str() {

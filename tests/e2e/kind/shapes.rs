@@ -7,13 +7,13 @@ use futures::FutureExt as _;
 use k8s_openapi::api::core::v1::Namespace;
 use kube::api::{Api, Patch, PatchParams};
 use serde_json::{Value, json};
+use support::installation::cluster::{Cluster, LIMIT, eventually};
+use support::installation::controller::{NAME, stateful_set};
+use support::installation::replicas::Replicas;
+use support::installation::setup::{Plan, Setup};
+use support::installation::workload::{APP, field};
 
-use crate::cluster::{Cluster, LIMIT, eventually};
 use crate::clusters::{Case, On};
-use crate::controller::{NAME, stateful_set};
-use crate::replicas::Replicas;
-use crate::setup::{Plan, Setup};
-use crate::workload::{APP, field};
 
 pub(crate) const ALL: [(&str, On, Case); 4] = [
     ("all_pods_run_in_restricted_namespaces", On::Kind, |cluster| restricted(cluster).boxed_local()),

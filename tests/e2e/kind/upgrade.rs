@@ -1,25 +1,27 @@
-//! An update from the image of an earlier commit, with the storage that the earlier version wrote.
+//! An update from the image of the released version (25beebf), with the storage that it wrote.
 
 use std::sync::Arc;
 
 use anyhow::{Context as _, Result, ensure};
 use futures::FutureExt as _;
 use serde_json::{Value, json};
+use support::installation::cluster::{Cluster, LIMIT, eventually, image};
+use support::installation::controller::{NAME, lasting_set};
+use support::installation::replicas::Replicas;
+use support::installation::setup::Plan;
 
-use crate::cluster::{Cluster, LIMIT, eventually, image};
 use crate::clusters::{Case, On};
-use crate::controller::{NAME, lasting_set};
 use crate::failover::{create, served};
-use crate::replicas::Replicas;
-use crate::setup::Plan;
 
-/// The tag that `kind/suite` gives the controller's image of the earlier commit on each node.
+/// The tag that `kind/suite` gives the released controller's image on each node.
 const EARLIER: &str = "localhost/kubernetes-vault/controller:earlier";
 const REPLICAS: usize = 3;
 const PODS: usize = 3;
 
 pub(crate) const ALL: [(&str, On, Case); 1] =
-    [("an_update_keeps_the_storage_of_an_earlier_version", On::ThreeNodes, |cluster| upgraded(cluster).boxed_local())];
+    [("an_update_keeps_the_storage_of_an_earlier_version", On::EarlierImage, |cluster| {
+        upgraded(cluster).boxed_local()
+    })];
 
 async fn upgraded(cluster: Arc<Cluster>) -> Result<()> {
     let mut set = lasting_set("/var/lib/upgrade")?;

@@ -5,14 +5,14 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
 use futures::future::try_join_all;
+use support::installation::cluster::Cluster;
+use support::installation::controller::{NAME, sample};
+use support::installation::replicas::Replicas;
+use support::installation::setup::Plan;
 use testbed::Signal;
 use tokio::time::{Instant, sleep};
 
-use crate::cluster::Cluster;
-use crate::controller::{NAME, sample};
 use crate::machine::{self, Fault};
-use crate::replicas::Replicas;
-use crate::setup::Plan;
 use crate::update::run_pod;
 
 const CASE: &str = "followers";

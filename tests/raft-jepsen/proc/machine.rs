@@ -7,9 +7,9 @@ use std::process::Command;
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
-
-use crate::cluster::Cluster;
-use crate::controller::NAME;
+use support::installation::cluster::Cluster;
+use support::installation::controller::{self, NAME};
+use support::paths::repository;
 
 /// On the node, and in the replicas.
 const FOLDER: &str = "/faults";
@@ -26,13 +26,17 @@ pub(crate) fn stateful_set(cluster: &Cluster) -> Result<Value> {
     let library = folder(cluster)?.join("machine.so");
     if !library.exists() {
         std::fs::create_dir_all(folder(cluster)?)?;
-        let source = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/raft-jepsen/proc/machine.c");
-        let compiled =
-            Command::new("cc").args(["-O2", "-shared", "-fPIC", source, "-ldl", "-o"]).arg(library).status()?;
-        ensure!(compiled.success(), "cannot compile {source}");
+        let source = repository().join("tests/raft-jepsen/proc/machine.c");
+        let compiled = Command::new("cc")
+            .args(["-O2", "-shared", "-fPIC"])
+            .arg(&source)
+            .args(["-ldl", "-o"])
+            .arg(library)
+            .status()?;
+        ensure!(compiled.success(), "cannot compile {}", source.display());
     }
     (0..5).try_for_each(|n| set(cluster, &format!("{NAME}-{n}"), Fault::None))?;
-    let mut object = crate::controller::stateful_set()?;
+    let mut object = controller::stateful_set()?;
     for (list, item) in [
         ("volumes", json!({"name": "faults", "hostPath": {"path": FOLDER}})),
         ("containers/0/volumeMounts", json!({"name": "faults", "mountPath": FOLDER})),

@@ -11,55 +11,27 @@
 //!
 //! Must never happen: a run that passes although some kind of fault did not happen.
 
-#[expect(dead_code, reason = "shared with the end-to-end cases, which use all of it")]
-#[path = "../../e2e/cluster.rs"]
-mod cluster;
-#[expect(dead_code, reason = "shared with the end-to-end cases, which use all of it")]
-#[path = "../../e2e/controller.rs"]
-mod controller;
 mod followers;
 mod machine;
 mod nemesis;
-#[expect(dead_code, reason = "shared with the end-to-end cases, which use all of it")]
-#[path = "../../e2e/nodes.rs"]
-mod nodes;
 mod oracle;
 mod pods;
-#[expect(dead_code, reason = "shared with the component tests, which use all of it")]
-#[path = "../../component/receivers.rs"]
-mod receivers;
-#[expect(dead_code, reason = "shared with the end-to-end cases, which use all of it")]
-#[path = "../../e2e/replicas.rs"]
-mod replicas;
-#[expect(dead_code, reason = "shared with the end-to-end cases, which use all of it")]
-#[path = "../../e2e/setup.rs"]
-mod setup;
 mod update;
-#[expect(dead_code, reason = "shared with the end-to-end cases, which use all of it")]
-#[path = "../../e2e/vault.rs"]
-mod vault;
-#[expect(dead_code, reason = "shared with the end-to-end cases, which use all of it")]
-#[path = "../../e2e/workload.rs"]
-mod workload;
 
-/// The part of the component tests that the shared receivers need.
-mod suite {
-    /// For one wait of a receiver.
-    pub(crate) const LIMIT: std::time::Duration = std::time::Duration::from_secs(60);
-}
-
-use std::path::PathBuf;
+use std::path::Path;
 use std::process::ExitCode;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
-use cluster::Cluster;
-use replicas::Replicas;
-use setup::Plan;
+use support::installation::cluster::Cluster;
+use support::installation::replicas::Replicas;
+use support::installation::setup::Plan;
+use support::paths::repository;
 use tokio::sync::watch;
 
 const NAME: &str = "proc";
+const PARTS: [&str; 3] = ["faults", "followers", "updates"];
 const SECONDS: u64 = 90;
 /// All pods are served this long after the last fault.
 const SETTLE: Duration = Duration::from_secs(60);
@@ -68,46 +40,56 @@ fn main() -> ExitCode {
     testbed::enter();
     let list = std::env::args().any(|argument| argument == "--list");
     if list {
-        println!("faults: test\nfollowers: test\nupdates: test");
+        println!("{}", PARTS.map(|part| format!("{part}: test")).join("\n"));
         return ExitCode::SUCCESS;
     }
     let seed = number("KV_PROC_SEED").unwrap_or_else(|| u64::from(std::process::id()) ^ now());
     println!("proc: seed {seed} (KV_PROC_SEED={seed})");
-    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().expect("a runtime can be built");
-    match runtime.block_on(run(seed)) {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(error) => {
-            eprintln!("proc: seed {seed}: {error:#}");
-            ExitCode::FAILURE
-        }
+    let named: Vec<String> = std::env::args().skip(1).filter(|argument| !argument.starts_with('-')).collect();
+    let is_named = |part: &str| named.iter().any(|name| name == part);
+    let chosen: Vec<&str> = PARTS.into_iter().filter(|part| named.is_empty() || is_named(part)).collect();
+    let released = std::env::var_os("KV_RELEASED_BIN").map(|path| repository().join(path));
+    let (started, mut passed) = (Instant::now(), 0);
+    let result = testbed::block_on(async {
+        ensure!(released.is_some() || !is_named("updates"), "KV_RELEASED_BIN=$(scripts/released) is missing");
+        let cluster = Arc::new(Cluster::start(false).await?);
+        let result = run(&cluster, &chosen, seed, released.as_deref(), &mut passed).await;
+        cluster.stop().await;
+        result
+    });
+    if let Err(error) = &result {
+        eprintln!("proc: seed {seed}: {error:#}");
     }
+    // `make test` sums up the lines of this form. The parts after a failure count as ignored.
+    let (verdict, failed) = if result.is_ok() { ("ok", 0) } else { ("FAILED", 1) };
+    println!(
+        "\ntest result: {verdict}. {passed} passed; {failed} failed; {} ignored; 0 measured; {} filtered out; \
+         finished in {:.2}s\n",
+        chosen.len().saturating_sub(passed + failed),
+        PARTS.len() - chosen.len(),
+        started.elapsed().as_secs_f64()
+    );
+    if result.is_ok() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-async fn run(seed: u64) -> Result<()> {
-    let chosen: Vec<String> = std::env::args().skip(1).filter(|argument| !argument.starts_with('-')).collect();
-    let is_chosen = |part: &str| chosen.is_empty() || chosen.iter().any(|one| one == part);
-    let released = std::env::var_os("KV_RELEASED_BIN").map(PathBuf::from);
-    ensure!(
-        released.is_some() || !chosen.iter().any(|one| one == "updates"),
-        "KV_RELEASED_BIN=$(scripts/released) is missing"
-    );
-    let cluster = Arc::new(Cluster::start(false).await?);
-    let result = async {
-        testbed::fake_node::register(&cluster.client).await?;
-        if is_chosen("faults") {
-            Box::pin(rig(&cluster, seed)).await?;
+async fn run(
+    cluster: &Arc<Cluster>,
+    parts: &[&str],
+    seed: u64,
+    released: Option<&Path>,
+    passed: &mut usize,
+) -> Result<()> {
+    testbed::fake_node::register(&cluster.client).await?;
+    for part in parts {
+        match (*part, released) {
+            ("faults", _) => Box::pin(rig(cluster, seed)).await?,
+            ("followers", _) => Box::pin(followers::run(cluster)).await?,
+            ("updates", Some(released)) => Box::pin(update::run(cluster, released)).await?,
+            _ => continue,
         }
-        if is_chosen("followers") {
-            Box::pin(followers::run(&cluster)).await?;
-        }
-        match released {
-            Some(released) if is_chosen("updates") => Box::pin(update::run(&cluster, &released)).await,
-            _ => Ok(()),
-        }
-    };
-    let result = result.await;
-    cluster.stop().await;
-    result
+        *passed += 1;
+    }
+    Ok(())
 }
 
 async fn rig(cluster: &Arc<Cluster>, seed: u64) -> Result<()> {

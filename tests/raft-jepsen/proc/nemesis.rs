@@ -6,14 +6,14 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail};
 use serde_json::json;
+use support::installation::cluster::{Cluster, LIMIT, eventually};
+use support::installation::controller::NAME;
+use support::installation::replicas::Replicas;
 use testbed::{Direction, Signal};
 use tokio::time::{Instant, sleep};
 
-use crate::cluster::{Cluster, LIMIT, eventually};
-use crate::controller::NAME;
 use crate::machine::{self, Fault};
 use crate::pods::Served;
-use crate::replicas::Replicas;
 
 const KINDS: [&str; 15] = [
     "kill the leader",

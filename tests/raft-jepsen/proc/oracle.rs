@@ -5,13 +5,13 @@ use std::time::Duration;
 
 use anyhow::{Result, bail, ensure};
 use serde_json::json;
+use support::installation::replicas::logs::Delivery;
+use support::installation::replicas::{Replicas, read};
+use support::installation::vault::Vault;
+use support::receivers::Push;
 
 use crate::nemesis::Faults;
 use crate::pods::{Instance, Kind};
-use crate::receivers::Push;
-use crate::replicas::logs::Delivery;
-use crate::replicas::{Replicas, read};
-use crate::vault::Vault;
 
 /// A `secret_id` that Vault still lists.
 pub(crate) struct Secret {

@@ -10,11 +10,10 @@ use futures::stream::FuturesUnordered;
 use k8s_openapi::api::core::v1::Pod;
 use kube::{Api, Client};
 use parking_lot::Mutex;
+use support::receivers::{Push, Reaction, Receiver};
 use testbed::fake_pods::{self, FakePod, simulated_ip};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
-
-use crate::receivers::{Push, Reaction, Receiver};
 
 /// Between two pods. Gaps in the service are measured with this precision.
 const EVERY: Duration = Duration::from_millis(150);

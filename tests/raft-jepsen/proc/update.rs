@@ -4,7 +4,7 @@
 //! `KV_RELEASED_BIN` names the released controller: `scripts/released` builds it.
 
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Command;
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,21 +14,23 @@ use k8s_openapi::api::core::v1::Pod;
 use kube::api::{DeleteParams, ListParams};
 use kube::{Api, Client};
 use serde_json::{Value, json};
-use testbed::Image;
+use support::installation::cluster::{Cluster, LIMIT, eventually, image};
+use support::installation::controller::{NAME, Rbac, lasting_set, rename, stateful_set};
+use support::installation::replicas::Replicas;
+use support::installation::setup::Plan;
+use support::paths::repository;
+use support::programs::controller_image;
+use support::receivers::{Reaction, Receiver};
 use testbed::fake_pods::{self, FakePod, simulated_ip};
 use tokio::sync::{Semaphore, watch};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, MissedTickBehavior, interval};
 
-use crate::cluster::{Cluster, LIMIT, eventually, image};
-use crate::controller::{NAME, Rbac, lasting_set, rename, stateful_set};
-use crate::receivers::{Reaction, Receiver};
-use crate::replicas::Replicas;
-use crate::setup::Plan;
-
 /// The fixture's storage belongs to the service of this case.
 const CASE: &str = "upgrade";
 const RELEASED: &str = "kubernetes-vault/released";
+/// A pod may have to wait for a new leader.
+const PUSH_LIMIT: Duration = Duration::from_secs(60);
 const REPLICAS: usize = 3;
 /// 50 pods a second.
 const EVERY: Duration = Duration::from_millis(20);
@@ -48,7 +50,7 @@ const TAKE_SEED: &str = "if [ -d /seed/$POD_NAME ]; then cp -r /seed/$POD_NAME/.
 
 pub(crate) async fn run(cluster: &Arc<Cluster>, released: &Path) -> Result<()> {
     let node = cluster.bed()?.nodes().first().context("no node")?;
-    node.add_image(RELEASED, Image::new(released).at("/app/kubernetes-vault").env("PATH", "/app"))?;
+    node.add_image(RELEASED, controller_image(released))?;
     unpack(&node.host_path(&format!("{FOLDER}/{NAME}-0"))?)?;
     let mut none = lasting_set(FOLDER)?;
     none["spec"]["replicas"] = json!(0);
@@ -176,7 +178,7 @@ pub(crate) async fn run_pod(client: Client, case: &str, index: u16) -> Result<Se
     fake_pods::create_pending(&client, &pod).await?;
     let start = Instant::now();
     fake_pods::set_init_running(&client, &pod, ip, &format!("containerd://{index:064}"), 0).await?;
-    let pushes = receiver.wait_for(1).await.with_context(|| format!("{name} waits"))?;
+    let pushes = receiver.wait_within(1, PUSH_LIMIT).await.with_context(|| format!("{name} waits"))?;
     Ok(Served { name, waited: pushes[0].at.duration_since(start), receiver })
 }
 
@@ -251,7 +253,7 @@ fn seeded_set() -> Result<Value> {
 /// The fixture's next snapshot is due after a few hundred deliveries.
 fn unpack(folder: &Path) -> Result<()> {
     std::fs::create_dir_all(folder)?;
-    let archive = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/released/storage.tar.gz");
+    let archive = repository().join("tests/fixtures/released/storage.tar.gz");
     let unpacked = Command::new("tar").arg("-xzf").arg(archive).arg("-C").arg(folder).status()?;
     ensure!(unpacked.success(), "tar: {unpacked}");
     Ok(())

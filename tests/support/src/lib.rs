@@ -1,1 +1,9 @@
-//! What the suites and benchmarks share.
+//! What the suites and the benchmark share, on top of the servers and nodes of `testbed`.
+//!
+//! There are no cases here. A helper that only one suite needs stays in that suite.
+
+pub mod installation;
+pub mod paths;
+pub mod process;
+pub mod programs;
+pub mod receivers;

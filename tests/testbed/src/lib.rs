@@ -30,7 +30,6 @@ mod process;
 mod sandbox;
 mod servers;
 mod shared;
-mod target_folder;
 mod testbed;
 mod vault;
 
@@ -44,7 +43,6 @@ pub use rustix::process::Signal;
 pub use sandbox::{ROOT, enter, find_running, host_pid, is_inside, join_command};
 pub use servers::{Servers, helm, locate};
 pub use shared::Shared;
-pub use target_folder::{static_program, target_folder};
 pub use testbed::{Builder, Testbed};
 pub use vault::{ControllerPolicy, KV_MOUNT, ROOT_TOKEN, TokenRole, Vault, VaultOptions, controller_rules};
 

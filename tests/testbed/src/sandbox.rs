@@ -34,6 +34,13 @@ pub(crate) const INIT_ARG: &str = "__testbed-init";
 const SERVERS_ENV: &str = "KV_TESTBED_SERVERS";
 /// The exit code if the sandbox fails, different from those of the program (as in `env`).
 const EXIT_SANDBOX: i32 = 125;
+/// Kernel settings, each with the value that forbids user namespaces and one that allows them.
+const USER_NAMESPACE_SETTINGS: [(&str, &str, &str); 3] = [
+    ("user.max_user_namespaces", "0", "15000"),
+    ("kernel.unprivileged_userns_clone", "0", "1"),
+    ("kernel.apparmor_restrict_unprivileged_userns", "1", "0"),
+];
+
 /// Makes sure that the program runs in the private network.
 ///
 /// Call this first in `main`, before any thread starts. Outside of the sandbox it gets the servers if needed, runs
@@ -166,15 +173,19 @@ fn choose_namespaces() -> Result<Vec<OsString>> {
     if rustix::process::geteuid().is_root() && probe(&[])?.status.success() {
         return Ok(Vec::new());
     }
-    bail!(
-        "this machine does not allow a private network: {}\n\
-         Allow user namespaces, whichever of these your kernel has (as root):\n\
-         \u{20}   sysctl -w kernel.unprivileged_userns_clone=1\n\
-         \u{20}   sysctl -w kernel.apparmor_restrict_unprivileged_userns=0\n\
-         \u{20}   sysctl -w user.max_user_namespaces=15000\n\
-         or run as root; in a container, start that with --privileged",
-        String::from_utf8_lossy(&rootless.stderr).trim()
-    )
+    let read = |setting: &str| fs::read_to_string(Path::new("/proc/sys").join(setting.replace('.', "/"))).ok();
+    bail!(namespace_error(&String::from_utf8_lossy(&rootless.stderr), read))
+}
+
+/// One line with the cause and the remedy. `read` returns the value of a kernel setting.
+fn namespace_error(stderr: &str, read: impl Fn(&str) -> Option<String>) -> String {
+    let forbids = |(setting, value, _): &(&str, &str, &str)| read(setting).is_some_and(|now| now.trim() == *value);
+    let remedy = match USER_NAMESPACE_SETTINGS.into_iter().find(forbids) {
+        Some((setting, value, allows)) => format!("{setting} is {value}; run `sudo sysctl -w {setting}={allows}`"),
+        None => "run as root, or start the container with --privileged".to_owned(),
+    };
+    let cause = stderr.split_whitespace().collect::<Vec<_>>().join(" ");
+    format!("this machine does not allow unprivileged user namespaces ({cause}): {remedy}")
 }
 
 fn probe(user: &[OsString]) -> Result<Output> {
@@ -199,4 +210,19 @@ pub(crate) fn claim_directory() -> Result<(u8, PathBuf)> {
         }
     }
     bail!("255 testbeds were started in one process: start fewer, or in processes of their own")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn forbidden_namespaces_get_one_line_with_a_remedy() {
+        let stderr = "unshare: write failed /proc/self/uid_map: Operation not permitted\n";
+        // On Ubuntu 24.04, only AppArmor forbids them.
+        let ubuntu = namespace_error(stderr, |_| Some("1\n".to_owned()));
+        assert!(ubuntu.ends_with("`sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0`"), "{ubuntu}");
+        assert!(ubuntu.contains("Operation not permitted") && !ubuntu.contains('\n'), "{ubuntu}");
+        assert!(namespace_error(stderr, |_| None).ends_with("--privileged"));
+    }
 }

@@ -17,14 +17,14 @@ use tokio::time::Instant;
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
 
-use crate::suite::LIMIT;
-
+/// For the wait for pushes, on a busy machine.
+const LIMIT: Duration = Duration::from_secs(45);
 const PORT: u16 = 50000;
 /// A block of the endless answer.
 const BLOCK: usize = 1 << 20;
 
 #[derive(Clone, Debug)]
-pub(crate) enum Reaction {
+pub enum Reaction {
     /// A complete answer: status, more header lines, body.
     Answers(u16, &'static str, &'static str),
     /// 200 and `attempt=<id>`, as our init container answers.
@@ -47,37 +47,37 @@ pub(crate) enum Reaction {
 }
 
 #[derive(Clone, Debug)]
-pub(crate) struct Push {
-    pub(crate) message: Value,
-    pub(crate) at: Instant,
+pub struct Push {
+    pub message: Value,
+    pub at: Instant,
 }
 
 impl Push {
-    pub(crate) fn attempt(&self) -> &str {
+    pub fn attempt(&self) -> &str {
         self.message["attempt"].as_str().unwrap_or_default()
     }
 }
 
 /// Stops when dropped.
-pub(crate) struct Receiver {
-    pub(crate) ip: IpAddr,
+pub struct Receiver {
+    pub ip: IpAddr,
     pushes: Arc<Mutex<Vec<Push>>>,
     task: JoinHandle<()>,
 }
 
 impl Receiver {
     /// The n-th push (or connection, if there is no handshake) gets the n-th reaction, later ones the last.
-    pub(crate) async fn start(ip: IpAddr, script: &[Reaction]) -> Result<Self> {
+    pub async fn start(ip: IpAddr, script: &[Reaction]) -> Result<Self> {
         Self::listen(ip, script, usize::MAX, None).await
     }
 
     /// Shows `token` to any client, and accepts its push.
-    pub(crate) async fn showing(ip: IpAddr, token: &str) -> Result<Self> {
+    pub async fn showing(ip: IpAddr, token: &str) -> Result<Self> {
         Self::listen(ip, &[Reaction::Accepts], usize::MAX, Some(token.to_owned())).await
     }
 
     /// Stops listening after its first push.
-    pub(crate) async fn start_for_one(ip: IpAddr, reaction: Reaction) -> Result<Self> {
+    pub async fn start_for_one(ip: IpAddr, reaction: Reaction) -> Result<Self> {
         Self::listen(ip, &[reaction], 1, None).await
     }
 
@@ -103,14 +103,18 @@ impl Receiver {
         Ok(Self { ip, pushes, task })
     }
 
-    pub(crate) fn pushes(&self) -> Vec<Push> {
+    pub fn pushes(&self) -> Vec<Push> {
         self.pushes.lock().clone()
     }
 
     /// Waits until this many pushes have arrived.
-    pub(crate) async fn wait_for(&self, count: usize) -> Result<Vec<Push>> {
+    pub async fn wait_for(&self, count: usize) -> Result<Vec<Push>> {
+        self.wait_within(count, LIMIT).await
+    }
+
+    pub async fn wait_within(&self, count: usize, limit: Duration) -> Result<Vec<Push>> {
         let what = format!("{count} pushes at {}", self.ip);
-        poll_until(&what, LIMIT, || async { Ok(Some(self.pushes()).filter(|pushes| pushes.len() >= count)) }).await
+        poll_until(&what, limit, || async { Ok(Some(self.pushes()).filter(|pushes| pushes.len() >= count)) }).await
     }
 }
 

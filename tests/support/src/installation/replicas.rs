@@ -1,8 +1,6 @@
 //! The replicas that serve a case's pods: their leader, status and logs, and the faults injected into them.
 
-// By path, because the fault suite includes this file from another folder.
-#[path = "replicas/logs.rs"]
-pub(crate) mod logs;
+pub mod logs;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::process::Output;
@@ -16,15 +14,15 @@ use kube::api::{Patch, PatchParams};
 use serde_json::{Value, json};
 use testbed::{Direction, Signal};
 
-pub(crate) use self::logs::read;
+pub use self::logs::read;
 use super::cluster::{Cluster, LIMIT, eventually, tail};
 use super::controller::{NAME, stateful_set};
 use super::setup::{Plan, Setup};
 
-pub(crate) struct ReplicaStatus {
-    pub(crate) pod: String,
+pub struct ReplicaStatus {
+    pub pod: String,
     /// The output of `kubernetes-vault status --output json`.
-    pub(crate) status: Value,
+    pub status: Value,
 }
 
 impl ReplicaStatus {
@@ -38,15 +36,15 @@ impl ReplicaStatus {
     }
 }
 
-pub(crate) struct Replicas {
-    pub(crate) setup: Setup,
+pub struct Replicas {
+    pub setup: Setup,
     /// The `--config` that commands in the pod need, if any.
     config: Option<&'static str>,
 }
 
 impl Replicas {
     /// Applies the plan. Uses the StatefulSet unless the plan has other objects.
-    pub(crate) async fn up(cluster: &Arc<Cluster>, mut plan: Plan) -> Result<Self> {
+    pub async fn up(cluster: &Arc<Cluster>, mut plan: Plan) -> Result<Self> {
         let replicas = plan.replicas.get_or_insert(vec![stateful_set()?]);
         let has_directory = |object: &Value| object.pointer("/spec/template/spec/containers/0/workingDir").is_some();
         let config = (!replicas.iter().any(has_directory)).then_some("--config=/kubernetes-vault/kubernetes-vault.yml");
@@ -55,7 +53,7 @@ impl Replicas {
         Ok(Self { setup: Setup::up(cluster, plan).await?, config })
     }
 
-    pub(crate) fn namespace(&self) -> &str {
+    pub fn namespace(&self) -> &str {
         &self.setup.controller.namespace
     }
 
@@ -64,26 +62,26 @@ impl Replicas {
     }
 
     /// The names of the pods that are not terminating.
-    pub(crate) async fn pods(&self) -> Result<Vec<String>> {
+    pub async fn pods(&self) -> Result<Vec<String>> {
         let pods = self.setup.controller.pods(self.cluster()).await?;
         let stay = pods.iter().filter(|pod| pod.metadata.deletion_timestamp.is_none());
         Ok(stay.map(ResourceExt::name_any).collect())
     }
 
     /// The UIDs of all pods, also of terminating ones.
-    pub(crate) async fn uids(&self) -> Result<BTreeSet<String>> {
+    pub async fn uids(&self) -> Result<BTreeSet<String>> {
         let pods = self.setup.controller.pods(self.cluster()).await?;
         Ok(pods.iter().filter_map(|pod| pod.metadata.uid.clone()).collect())
     }
 
     /// Runs a command in a replica's pod.
-    pub(crate) async fn run(&self, pod: &str, command: &[&str]) -> Result<Output> {
+    pub async fn run(&self, pod: &str, command: &[&str]) -> Result<Output> {
         let whole = [&["kubernetes-vault"], command, self.config.as_slice()].concat();
         self.cluster().exec(self.namespace(), pod, NAME, &whole).await
     }
 
     /// A replica's status, through its control socket.
-    pub(crate) async fn status(&self, pod: &str) -> Result<Value> {
+    pub async fn status(&self, pod: &str) -> Result<Value> {
         let output = self.run(pod, &["status", "--output", "json"]).await?;
         let printed = String::from_utf8_lossy(&output.stdout);
         let status: Value = serde_json::from_str(&printed)
@@ -92,7 +90,7 @@ impl Replicas {
         Ok(status)
     }
 
-    pub(crate) async fn statuses(&self) -> Result<Vec<ReplicaStatus>> {
+    pub async fn statuses(&self) -> Result<Vec<ReplicaStatus>> {
         self.statuses_without(&[]).await
     }
 
@@ -103,14 +101,14 @@ impl Replicas {
         join_all(asked).await.into_iter().collect()
     }
 
-    pub(crate) async fn nodes(&self) -> Result<BTreeMap<String, String>> {
+    pub async fn nodes(&self) -> Result<BTreeMap<String, String>> {
         let all = self.statuses().await?.into_iter();
         let node = |seen: &ReplicaStatus| seen.status["node"].as_str().unwrap_or_default().to_owned();
         Ok(all.map(|seen| (seen.pod.clone(), node(&seen))).collect())
     }
 
     /// Checks that each replica reports its storage as ephemeral or persistent.
-    pub(crate) async fn storage_is_bound(&self, to_pod: bool) -> Result<()> {
+    pub async fn storage_is_bound(&self, to_pod: bool) -> Result<()> {
         for seen in self.statuses().await? {
             let storage = &seen.status["storage"];
             ensure!(storage["boundToPod"] == to_pod, "{}: {storage}", seen.pod);
@@ -119,7 +117,7 @@ impl Replicas {
     }
 
     /// Waits until these pods have new node IDs.
-    pub(crate) async fn restarted(&self, pods: &[&String], was: &BTreeMap<String, String>) -> Result<()> {
+    pub async fn restarted(&self, pods: &[&String], was: &BTreeMap<String, String>) -> Result<()> {
         let found = eventually("replicas with new storage", LIMIT, || async {
             let now = self.nodes().await?;
             let is_new = |pod: &&String| now.get(*pod).is_some_and(|node| Some(node) != was.get(*pod));
@@ -129,17 +127,17 @@ impl Replicas {
     }
 
     /// Waits for this many replicas, all of them voters, and one leader. Returns the leader's pod.
-    pub(crate) async fn settled(&self, replicas: usize) -> Result<String> {
+    pub async fn settled(&self, replicas: usize) -> Result<String> {
         self.settled_with(replicas, replicas).await
     }
 
     /// The same with this many voters.
-    pub(crate) async fn settled_with(&self, replicas: usize, voters: usize) -> Result<String> {
+    pub async fn settled_with(&self, replicas: usize, voters: usize) -> Result<String> {
         self.settled_without(&[], replicas, voters).await
     }
 
     /// The same without the replicas `apart`.
-    pub(crate) async fn settled_without(&self, apart: &[&str], replicas: usize, voters: usize) -> Result<String> {
+    pub async fn settled_without(&self, apart: &[&str], replicas: usize, voters: usize) -> Result<String> {
         let what = format!("{voters} voters in {replicas} replicas");
         let found = eventually(&what, LIMIT, || async {
             let all = self.statuses_without(apart).await?;
@@ -152,7 +150,7 @@ impl Replicas {
     }
 
     /// Waits until the replicas except `apart` agree on a leader. Returns its pod.
-    pub(crate) async fn led_without(&self, apart: &[&str]) -> Result<String> {
+    pub async fn led_without(&self, apart: &[&str]) -> Result<String> {
         let found = eventually("leader among those that are left", LIMIT, || async {
             let all = self.statuses_without(apart).await?;
             let leads: Vec<&ReplicaStatus> = all.iter().filter(|seen| seen.leads()).collect();
@@ -164,7 +162,7 @@ impl Replicas {
     }
 
     /// Adds the pods and the ends of all logs to an error.
-    pub(crate) async fn with_logs<T>(&self, result: Result<T>) -> Result<T> {
+    pub async fn with_logs<T>(&self, result: Result<T>) -> Result<T> {
         let error = match result {
             Ok(value) => return Ok(value),
             Err(error) => error,
@@ -198,17 +196,17 @@ impl Replicas {
         text.collect()
     }
 
-    pub(crate) fn signal(&self, pod: &str, signal: Signal) -> Result<()> {
+    pub fn signal(&self, pod: &str, signal: Signal) -> Result<()> {
         self.cluster().bed()?.node_of(self.namespace(), pod)?.signal(self.namespace(), pod, NAME, signal)
     }
 
     /// Cuts a replica off from all others, but from nothing else.
-    pub(crate) async fn isolate(&self, pod: &str) -> Result<()> {
+    pub async fn isolate(&self, pod: &str) -> Result<()> {
         self.cut(pod, &self.pods().await?).await
     }
 
     /// Drops the packets between `pod` and `others`, until `pod` is healed.
-    pub(crate) async fn cut(&self, pod: &str, others: &[String]) -> Result<()> {
+    pub async fn cut(&self, pod: &str, others: &[String]) -> Result<()> {
         let bed = self.cluster().bed()?;
         let network = |pod: &str| bed.node_of(self.namespace(), pod)?.network(self.namespace(), pod);
         let own = network(pod)?;
@@ -220,18 +218,18 @@ impl Replicas {
         Ok(())
     }
 
-    pub(crate) async fn heal(&self, pod: &str) -> Result<()> {
+    pub async fn heal(&self, pod: &str) -> Result<()> {
         let bed = self.cluster().bed()?;
         bed.node_of(self.namespace(), pod)?.network(self.namespace(), pod)?.let_packets_through().await
     }
 
     /// Patches the StatefulSet or the Deployment.
-    pub(crate) async fn patch(&self, kind: &str, patch: &Value) -> Result<()> {
+    pub async fn patch(&self, kind: &str, patch: &Value) -> Result<()> {
         self.patch_by(kind, &Patch::Merge(patch)).await
     }
 
     /// A strategic merge patch: lists are merged by name.
-    pub(crate) async fn patch_within(&self, kind: &str, patch: &Value) -> Result<()> {
+    pub async fn patch_within(&self, kind: &str, patch: &Value) -> Result<()> {
         self.patch_by(kind, &Patch::Strategic(patch)).await
     }
 
@@ -243,13 +241,13 @@ impl Replicas {
         Ok(())
     }
 
-    pub(crate) async fn scale(&self, replicas: usize) -> Result<()> {
+    pub async fn scale(&self, replicas: usize) -> Result<()> {
         self.patch("StatefulSet", &json!({"spec": {"replicas": replicas}})).await
     }
 
     /// Checks that each pod was served exactly once: one login each, and no second acceptance in the logs. A kubelet
     /// keeps no logs of deleted pods; there the logins have to suffice.
-    pub(crate) async fn served_once(&self, pods: usize) -> Result<()> {
+    pub async fn served_once(&self, pods: usize) -> Result<()> {
         let logins = self.setup.logins().await?.len();
         let mut counted: BTreeMap<String, usize> = BTreeMap::new();
         let deliveries = if self.cluster().has_log_files() { self.deliveries()? } else { Vec::new() };
@@ -292,7 +290,7 @@ fn agreed(all: &[ReplicaStatus], replicas: usize, voters: usize) -> Result<Strin
 }
 
 /// Prints a measurement and checks its limit.
-pub(crate) fn check_duration(what: &str, took: Duration, limit: Duration) -> Result<()> {
+pub fn check_duration(what: &str, took: Duration, limit: Duration) -> Result<()> {
     eprintln!("{what}: {} ms (at most {})", took.as_millis(), limit.as_millis());
     ensure!(took <= limit, "{what}: {took:?} instead of {limit:?} at most");
     Ok(())

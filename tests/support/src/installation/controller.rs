@@ -13,16 +13,16 @@ use serde_json::{Value, json};
 use super::cluster::{Cluster, LIMIT, eventually, image};
 
 /// The service account and its rights in its own namespace.
-const BASE: &str = include_str!("../../deploy/base/rbac.yaml");
-const RBAC: &str = include_str!("../../deploy/quick-start/rbac.yaml");
-const RBAC_ONE_NAMESPACE: &str = include_str!("../../deploy/one-namespace/rbac.yaml");
-const DEPLOYMENT: &str = include_str!("../../deploy/quick-start/deployment.yaml");
-const STATEFUL_SET: &str = include_str!("../../deploy/replicated/statefulset.yaml");
-pub(crate) const SERVICE: &str = include_str!("../../deploy/base/service.yaml");
-pub(crate) const NAME: &str = "kubernetes-vault";
+const BASE: &str = include_str!("../../../../deploy/base/rbac.yaml");
+const RBAC: &str = include_str!("../../../../deploy/quick-start/rbac.yaml");
+const RBAC_ONE_NAMESPACE: &str = include_str!("../../../../deploy/one-namespace/rbac.yaml");
+const DEPLOYMENT: &str = include_str!("../../../../deploy/quick-start/deployment.yaml");
+const STATEFUL_SET: &str = include_str!("../../../../deploy/replicated/statefulset.yaml");
+pub const SERVICE: &str = include_str!("../../../../deploy/base/service.yaml");
+pub const NAME: &str = "kubernetes-vault";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Rbac {
+pub enum Rbac {
     /// The ClusterRole of the quick start.
     Cluster,
     /// The same without Events, as in the Go version's manifests.
@@ -31,28 +31,28 @@ pub(crate) enum Rbac {
     OneNamespace,
 }
 
-pub(crate) struct Settings<'a> {
-    pub(crate) namespace: &'a str,
-    pub(crate) rbac: Rbac,
+pub struct Settings<'a> {
+    pub namespace: &'a str,
+    pub rbac: Rbac,
     /// The configuration file, as JSON, which is valid YAML.
-    pub(crate) config: Value,
-    pub(crate) token: &'a str,
+    pub config: Value,
+    pub token: &'a str,
     /// More volumes for the pod.
-    pub(crate) volumes: Vec<Value>,
-    pub(crate) mounts: Vec<Value>,
-    pub(crate) init_containers: Vec<Value>,
+    pub volumes: Vec<Value>,
+    pub mounts: Vec<Value>,
+    pub init_containers: Vec<Value>,
     /// Objects that replace the quick start's Deployment.
-    pub(crate) replicas: Option<Vec<Value>>,
+    pub replicas: Option<Vec<Value>>,
 }
 
-pub(crate) struct Controller {
-    pub(crate) namespace: String,
+pub struct Controller {
+    pub namespace: String,
     client: Client,
 }
 
 impl Controller {
     /// Applies all objects. Does not wait for the controller: pods do that.
-    pub(crate) async fn apply(cluster: &Cluster, settings: &Settings<'_>) -> Result<Self> {
+    pub async fn apply(cluster: &Cluster, settings: &Settings<'_>) -> Result<Self> {
         let namespace = settings.namespace;
         let rbac = if settings.rbac == Rbac::OneNamespace { RBAC_ONE_NAMESPACE } else { RBAC };
         let around = [documents(BASE)?, documents(rbac)?, documents(SERVICE)?].concat();
@@ -80,21 +80,21 @@ impl Controller {
     }
 
     /// The name of its pod, or of one of its pods.
-    pub(crate) async fn pod(&self, cluster: &Cluster) -> Result<String> {
+    pub async fn pod(&self, cluster: &Cluster) -> Result<String> {
         eventually("pod of the controller", LIMIT, || async {
             Ok(self.pods(cluster).await?.into_iter().find_map(|pod| pod.metadata.name))
         })
         .await
     }
 
-    pub(crate) async fn pods(&self, cluster: &Cluster) -> Result<Vec<Pod>> {
+    pub async fn pods(&self, cluster: &Cluster) -> Result<Vec<Pod>> {
         let all = cluster.pods(&self.namespace).list(&ListParams::default()).await?.items;
         let is_replica = |pod: &Pod| pod.spec.iter().flat_map(|spec| &spec.containers).any(|one| one.name == NAME);
         Ok(all.into_iter().filter(is_replica).collect())
     }
 
     /// Waits for a ready pod.
-    pub(crate) async fn ready(&self, cluster: &Cluster) -> Result<()> {
+    pub async fn ready(&self, cluster: &Cluster) -> Result<()> {
         let pod = self.pod(cluster).await?;
         let found = eventually("ready controller", LIMIT, || async {
             Ok(self.page(cluster, &pod, 8080, "readyz").await.ok().map(drop))
@@ -105,17 +105,17 @@ impl Controller {
         }
     }
 
-    pub(crate) async fn metrics(&self, cluster: &Cluster) -> Result<String> {
+    pub async fn metrics(&self, cluster: &Cluster) -> Result<String> {
         self.metrics_of(cluster, &self.pod(cluster).await?).await
     }
 
     /// The metrics of one replica.
-    pub(crate) async fn metrics_of(&self, cluster: &Cluster, pod: &str) -> Result<String> {
+    pub async fn metrics_of(&self, cluster: &Cluster, pod: &str) -> Result<String> {
         self.page(cluster, pod, 9090, "metrics").await
     }
 
     /// The logs since the last start, of all replicas.
-    pub(crate) async fn logs(&self, cluster: &Cluster) -> Result<String> {
+    pub async fn logs(&self, cluster: &Cluster) -> Result<String> {
         let mut pods = self.pods(cluster).await?.into_iter().filter_map(|pod| pod.metadata.name).peekable();
         ensure!(pods.peek().is_some(), "the controller has no pod");
         let mut logs = String::new();
@@ -126,7 +126,7 @@ impl Controller {
     }
 
     /// Kills its process with SIGKILL.
-    pub(crate) async fn kill(&self, cluster: &Cluster) -> Result<()> {
+    pub async fn kill(&self, cluster: &Cluster) -> Result<()> {
         cluster.kill(&self.namespace, &self.pod(cluster).await?, NAME).await
     }
 
@@ -155,14 +155,14 @@ impl Drop for Controller {
 }
 
 /// The objects of a manifest.
-pub(crate) fn documents(manifest: &str) -> Result<Vec<Value>> {
+pub fn documents(manifest: &str) -> Result<Vec<Value>> {
     serde_yaml::Deserializer::from_str(manifest)
         .map(|document| Value::deserialize(document).context("a manifest is not YAML"))
         .collect()
 }
 
 /// As `kubernetes-vault manifests --namespace` does.
-pub(crate) fn rename(object: &mut Value, namespace: &str, rbac: Rbac) {
+pub fn rename(object: &mut Value, namespace: &str, rbac: Rbac) {
     let kind = object["kind"].as_str().unwrap_or_default().to_owned();
     if kind.starts_with("ClusterRole") {
         object["metadata"]["name"] = json!(format!("{NAME}-{namespace}"));
@@ -199,14 +199,14 @@ fn deployment(settings: &Settings<'_>) -> Result<Value> {
 }
 
 /// The StatefulSet of `deploy/replicated`, with a readiness probe every second, because cases often wait for it.
-pub(crate) fn stateful_set() -> Result<Value> {
+pub fn stateful_set() -> Result<Value> {
     let mut set = documents(STATEFUL_SET)?.pop().context("no StatefulSet")?;
     set["spec"]["template"]["spec"]["containers"][0]["readinessProbe"]["periodSeconds"] = json!(1);
     Ok(set)
 }
 
 /// The same pods as a Deployment that starts a new pod before it stops an old one.
-pub(crate) fn surging_deployment() -> Result<Value> {
+pub fn surging_deployment() -> Result<Value> {
     let mut object = stateful_set()?;
     object["kind"] = json!("Deployment");
     let spec = object["spec"].as_object_mut().context("no spec")?;
@@ -217,7 +217,7 @@ pub(crate) fn surging_deployment() -> Result<Value> {
 }
 
 /// The StatefulSet with one persistent volume per pod.
-pub(crate) fn lasting_set(path: &str) -> Result<Value> {
+pub fn lasting_set(path: &str) -> Result<Value> {
     let mut set = stateful_set()?;
     let spec = &mut set["spec"]["template"]["spec"];
     let of_raft =
@@ -230,7 +230,7 @@ pub(crate) fn lasting_set(path: &str) -> Result<Value> {
 }
 
 /// A pod like the StatefulSet's, behind the same service but not part of the set.
-pub(crate) fn lone_pod(namespace: &str, name: &str) -> Result<Value> {
+pub fn lone_pod(namespace: &str, name: &str) -> Result<Value> {
     let template = stateful_set()?["spec"]["template"].take();
     let mut pod =
         json!({"apiVersion": "v1", "kind": "Pod", "metadata": template["metadata"], "spec": template["spec"]});
@@ -241,6 +241,6 @@ pub(crate) fn lone_pod(namespace: &str, name: &str) -> Result<Value> {
 }
 
 /// The value of a series (with its labels) on a metrics page.
-pub(crate) fn sample<N: FromStr>(metrics: &str, series: &str) -> Option<N> {
+pub fn sample<N: FromStr>(metrics: &str, series: &str) -> Option<N> {
     metrics.lines().find_map(|line| line.strip_prefix(series)?.trim().parse().ok())
 }

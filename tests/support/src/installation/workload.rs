@@ -9,17 +9,17 @@ use super::cluster::image;
 use super::controller::documents;
 use super::setup::Setup;
 
-const SAMPLE: &str = include_str!("../../deploy/sample-app/token/deployment.yaml");
+const SAMPLE: &str = include_str!("../../../../deploy/sample-app/token/deployment.yaml");
 /// The init container's name in that manifest.
-pub(crate) const INIT: &str = "install";
-pub(crate) const APP: &str = "sample-app";
+pub const INIT: &str = "install";
+pub const APP: &str = "sample-app";
 const ROLE: &str = "pod.boostport.com/vault-approle";
 const CONTAINER: &str = "pod.boostport.com/vault-init-container";
 
-pub(crate) struct Workload<'a> {
+pub struct Workload<'a> {
     setup: &'a Setup,
-    pub(crate) namespace: String,
-    pub(crate) name: String,
+    pub namespace: String,
+    pub name: String,
     role: String,
     container: String,
     role_id: String,
@@ -28,7 +28,7 @@ pub(crate) struct Workload<'a> {
 }
 
 impl<'a> Workload<'a> {
-    pub(crate) fn new(setup: &'a Setup, name: &str) -> Self {
+    pub fn new(setup: &'a Setup, name: &str) -> Self {
         Self {
             setup,
             namespace: setup.name.to_owned(),
@@ -41,41 +41,41 @@ impl<'a> Workload<'a> {
         }
     }
 
-    pub(crate) fn namespace(mut self, namespace: &str) -> Self {
+    pub fn namespace(mut self, namespace: &str) -> Self {
         namespace.clone_into(&mut self.namespace);
         self
     }
 
     /// The annotation that names the AppRole.
-    pub(crate) fn role(mut self, role: &str) -> Self {
+    pub fn role(mut self, role: &str) -> Self {
         role.clone_into(&mut self.role);
         self
     }
 
     /// The annotation that names the init container.
-    pub(crate) fn container(mut self, container: &str) -> Self {
+    pub fn container(mut self, container: &str) -> Self {
         container.clone_into(&mut self.container);
         self
     }
 
-    pub(crate) fn role_id(mut self, role_id: &str) -> Self {
+    pub fn role_id(mut self, role_id: &str) -> Self {
         role_id.clone_into(&mut self.role_id);
         self
     }
 
     /// Keeps the sample's volume `identity`. Without it, the pod is like those of older specs.
-    pub(crate) fn authenticating(mut self) -> Self {
+    pub fn authenticating(mut self) -> Self {
         self.authenticates = true;
         self
     }
 
     /// An environment variable of the init container.
-    pub(crate) fn init_env(mut self, name: &str, value: &str) -> Self {
+    pub fn init_env(mut self, name: &str, value: &str) -> Self {
         self.init_env.push((name.to_owned(), value.to_owned()));
         self
     }
 
-    pub(crate) async fn create(self) -> Result<Self> {
+    pub async fn create(self) -> Result<Self> {
         let pod: Pod = serde_json::from_value(self.object()?).context("the sample's pod")?;
         let created = self.setup.cluster.pods(&self.namespace).create(&PostParams::default(), &pod).await;
         created.with_context(|| format!("cannot create {}/{}", self.namespace, self.name))?;
@@ -83,7 +83,7 @@ impl<'a> Workload<'a> {
     }
 
     /// Waits until the application has read its secret. Returns its log.
-    pub(crate) async fn served(&self) -> Result<String> {
+    pub async fn served(&self) -> Result<String> {
         let cluster = &self.setup.cluster;
         let running = cluster.pod_when(&self.namespace, &self.name, "application that runs", |pod| {
             matches!(pod["status"]["phase"].as_str(), Some("Running" | "Succeeded"))
@@ -101,23 +101,23 @@ impl<'a> Workload<'a> {
     }
 
     /// Waits until the init container has started.
-    pub(crate) async fn waiting(&self) -> Result<()> {
+    pub async fn waiting(&self) -> Result<()> {
         let started = |pod: &Value| pod["status"]["initContainerStatuses"][0]["state"]["running"].is_object();
         self.setup.cluster.pod_when(&self.namespace, &self.name, "init container that runs", started).await.map(drop)
     }
 
     /// Waits for an Event with this reason. Returns its note.
-    pub(crate) async fn event(&self, reason: &str) -> Result<String> {
+    pub async fn event(&self, reason: &str) -> Result<String> {
         self.event_saying(reason, "").await
     }
 
     /// The same with these words in the note.
-    pub(crate) async fn event_saying(&self, reason: &str, words: &str) -> Result<String> {
+    pub async fn event_saying(&self, reason: &str, words: &str) -> Result<String> {
         let found = self.setup.cluster.event(&self.namespace, &self.name, reason, words).await;
         self.setup.with_logs(found).await
     }
 
-    pub(crate) async fn restarted(&self, times: u64) -> Result<()> {
+    pub async fn restarted(&self, times: u64) -> Result<()> {
         let found = self.setup.cluster.pod_when(&self.namespace, &self.name, "restart", |pod| {
             pod["status"]["initContainerStatuses"][0]["restartCount"].as_u64() >= Some(times)
         });
@@ -125,7 +125,7 @@ impl<'a> Workload<'a> {
     }
 
     /// Checks that the init container started once and accepted one push.
-    pub(crate) async fn took_one_push(&self) -> Result<()> {
+    pub async fn took_one_push(&self) -> Result<()> {
         let pod = self.setup.cluster.pods(&self.namespace).get(&self.name).await?;
         let pod = serde_json::to_value(pod)?;
         let status = &pod["status"]["initContainerStatuses"][0];
@@ -138,7 +138,7 @@ impl<'a> Workload<'a> {
     }
 
     /// The manifest of the pod.
-    pub(crate) fn object(&self) -> Result<Value> {
+    pub fn object(&self) -> Result<Value> {
         let sample = documents(SAMPLE)?.into_iter().find(|object| object["kind"] == "Deployment");
         let mut spec = sample.context("no sample")?.pointer("/spec/template/spec").context("no pod")?.clone();
         spec["initContainers"][0]["image"] = json!(image("init"));
@@ -179,7 +179,7 @@ impl<'a> Workload<'a> {
 }
 
 /// The value of a line such as `  accessor:       abc` in the sample application's log.
-pub(crate) fn field<'a>(log: &'a str, name: &str) -> Result<&'a str> {
+pub fn field<'a>(log: &'a str, name: &str) -> Result<&'a str> {
     let line = log.lines().filter_map(|line| line.trim().split_once(':')).find(|(key, _)| *key == name);
     Ok(line.with_context(|| format!("the sample application printed no {name}:\n{log}"))?.1.trim())
 }

@@ -15,28 +15,28 @@ const CALL_LIMIT: Duration = Duration::from_secs(20);
 /// Parallel lookups.
 const PARALLEL: usize = 16;
 
-pub(crate) struct Vault {
+pub struct Vault {
     address: String,
-    pub(crate) for_pods: String,
+    pub for_pods: String,
     /// The CA of its certificate, PEM.
-    pub(crate) ca: Option<String>,
+    pub ca: Option<String>,
     token: String,
     http: reqwest::Client,
 }
 
 impl Vault {
-    pub(crate) fn new(address: &str, for_pods: &str, token: &str, ca: Option<String>) -> Result<Self> {
+    pub fn new(address: &str, for_pods: &str, token: &str, ca: Option<String>) -> Result<Self> {
         let roots = ca.iter().map(|pem| Certificate::from_pem(pem.as_bytes())).collect::<Result<Vec<_>, _>>()?;
         let http = reqwest::Client::builder().no_proxy().timeout(CALL_LIMIT).tls_certs_only(roots).build()?;
         Ok(Self { address: address.to_owned(), for_pods: for_pods.to_owned(), ca, token: token.to_owned(), http })
     }
 
-    pub(crate) async fn prepare(&self) -> Result<()> {
+    pub async fn prepare(&self) -> Result<()> {
         self.enable_auth("approle", "approle").await
     }
 
     /// Mounts an auth method unless it exists.
-    pub(crate) async fn enable_auth(&self, mount: &str, kind: &str) -> Result<()> {
+    pub async fn enable_auth(&self, mount: &str, kind: &str) -> Result<()> {
         let mounts = self.read("sys/auth").await?;
         if mounts.get(format!("{mount}/")).is_none() {
             self.write(&format!("sys/auth/{mount}"), &json!({"type": kind})).await?;
@@ -44,24 +44,24 @@ impl Vault {
         Ok(())
     }
 
-    pub(crate) async fn write_policy(&self, name: &str, rules: &str) -> Result<()> {
+    pub async fn write_policy(&self, name: &str, rules: &str) -> Result<()> {
         self.write(&format!("sys/policies/acl/{name}"), &json!({"policy": rules})).await.map(drop)
     }
 
-    pub(crate) async fn write(&self, path: &str, body: &Value) -> Result<Value> {
+    pub async fn write(&self, path: &str, body: &Value) -> Result<Value> {
         self.call(Method::POST, path, Some(body)).await
     }
 
-    pub(crate) async fn read(&self, path: &str) -> Result<Value> {
+    pub async fn read(&self, path: &str) -> Result<Value> {
         self.call(Method::GET, path, None).await
     }
 
-    pub(crate) async fn delete(&self, path: &str) -> Result<()> {
+    pub async fn delete(&self, path: &str) -> Result<()> {
         self.call(Method::DELETE, path, None).await.map(drop)
     }
 
     /// The keys below a path; empty if there are none.
-    pub(crate) async fn list(&self, path: &str) -> Result<Vec<String>> {
+    pub async fn list(&self, path: &str) -> Result<Vec<String>> {
         let url = format!("{}/v1/{path}?list=true", self.address);
         let answer = self.http.get(url).header("X-Vault-Token", &self.token).send().await?;
         if answer.status().as_u16() == 404 {
@@ -73,18 +73,18 @@ impl Vault {
     }
 
     /// The accessors of a role's secret_ids.
-    pub(crate) async fn secret_ids(&self, mount: &str, role: &str) -> Result<Vec<String>> {
+    pub async fn secret_ids(&self, mount: &str, role: &str) -> Result<Vec<String>> {
         self.list(&format!("auth/{mount}/role/{role}/secret-id")).await
     }
 
     /// The accessors of the tokens issued to a role: one for each secret_id that was used.
-    pub(crate) async fn logins(&self, mount: &str, role: &str) -> Result<Vec<String>> {
+    pub async fn logins(&self, mount: &str, role: &str) -> Result<Vec<String>> {
         let path = format!("auth/{mount}/login");
         self.tokens(|data| data["path"] == path.as_str() && data["meta"]["role_name"] == role).await
     }
 
     /// The accessors of the tokens for which `is_such` holds.
-    pub(crate) async fn tokens(&self, is_such: impl Fn(&Value) -> bool) -> Result<Vec<String>> {
+    pub async fn tokens(&self, is_such: impl Fn(&Value) -> bool) -> Result<Vec<String>> {
         let accessors = self.list("auth/token/accessors").await?;
         let looked_up = stream::iter(accessors).map(|accessor| async {
             // Other cases' tokens may expire meanwhile.

@@ -14,47 +14,47 @@ use super::cluster::Cluster;
 use super::controller::{Controller, Rbac, Settings};
 use super::workload::Workload;
 
-const FULL: &str = include_str!("../../deploy/vault/kubernetes-vault.hcl");
-const MINIMAL: &str = include_str!("../../deploy/vault/kubernetes-vault-minimal.hcl");
+const FULL: &str = include_str!("../../../../deploy/vault/kubernetes-vault.hcl");
+const MINIMAL: &str = include_str!("../../../../deploy/vault/kubernetes-vault-minimal.hcl");
 
 /// The controller's policy, from `deploy/vault`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Policy {
+pub enum Policy {
     Full,
     /// The policy of the Go version's installation.
     Reference,
 }
 
 /// How a setup differs from the default.
-pub(crate) struct Plan {
-    pub(crate) name: &'static str,
+pub struct Plan {
+    pub name: &'static str,
     /// `kubernetes.watchNamespace`; by default a regular expression for the namespace `name`.
-    pub(crate) watch: Option<String>,
-    pub(crate) rbac: Rbac,
-    pub(crate) policy: Policy,
+    pub watch: Option<String>,
+    pub rbac: Rbac,
+    pub policy: Policy,
     /// Period of the controller's token.
-    pub(crate) period: &'static str,
-    pub(crate) mount: &'static str,
+    pub period: &'static str,
+    pub mount: &'static str,
     /// Uses of a secret_id; 0 means unlimited, and keeps used ones in Vault's list.
-    pub(crate) secret_id_uses: u32,
+    pub secret_id_uses: u32,
     /// The section `vault` of the configuration, instead of address and token from the environment.
-    pub(crate) vault: Value,
-    pub(crate) volumes: Vec<Value>,
-    pub(crate) mounts: Vec<Value>,
-    pub(crate) init_containers: Vec<Value>,
+    pub vault: Value,
+    pub volumes: Vec<Value>,
+    pub mounts: Vec<Value>,
+    pub init_containers: Vec<Value>,
     /// Objects that replace the quick start's Deployment.
-    pub(crate) replicas: Option<Vec<Value>>,
+    pub replicas: Option<Vec<Value>>,
     /// The section `raft` of the configuration.
-    pub(crate) raft: Value,
+    pub raft: Value,
     /// The section `prometheus` of the configuration.
-    pub(crate) prometheus: Value,
+    pub prometheus: Value,
     /// Rules in addition to the controller's policy.
-    pub(crate) rules: String,
-    pub(crate) calls: bool,
+    pub rules: String,
+    pub calls: bool,
 }
 
 impl Plan {
-    pub(crate) fn new(name: &'static str) -> Self {
+    pub fn new(name: &'static str) -> Self {
         Self {
             name,
             watch: None,
@@ -76,19 +76,19 @@ impl Plan {
     }
 }
 
-pub(crate) struct Setup {
-    pub(crate) cluster: Arc<Cluster>,
+pub struct Setup {
+    pub cluster: Arc<Cluster>,
     /// The name of the case's namespace, AppRole and secret.
-    pub(crate) name: &'static str,
-    pub(crate) mount: &'static str,
-    pub(crate) role_id: String,
-    pub(crate) controller: Controller,
-    pub(crate) token: String,
+    pub name: &'static str,
+    pub mount: &'static str,
+    pub role_id: String,
+    pub controller: Controller,
+    pub token: String,
 }
 
 impl Setup {
     /// Configures Vault, creates the namespaces and deploys the controller.
-    pub(crate) async fn up(cluster: &Arc<Cluster>, plan: Plan) -> Result<Self> {
+    pub async fn up(cluster: &Arc<Cluster>, plan: Plan) -> Result<Self> {
         let name = plan.name;
         let role_id = prepare_vault(cluster, &plan).await?;
         let token = controller_token(cluster, name).await?;
@@ -127,12 +127,12 @@ impl Setup {
     }
 
     /// A pod with the sample application and its init container, in the case's namespace.
-    pub(crate) fn pod(&self, name: &str) -> Workload<'_> {
+    pub fn pod(&self, name: &str) -> Workload<'_> {
         Workload::new(self, name)
     }
 
     /// Adds the controller's log to an error.
-    pub(crate) async fn with_logs<T>(&self, result: Result<T>) -> Result<T> {
+    pub async fn with_logs<T>(&self, result: Result<T>) -> Result<T> {
         match result {
             Ok(value) => Ok(value),
             Err(error) => {
@@ -143,12 +143,12 @@ impl Setup {
     }
 
     /// The accessors of the role's secret_ids.
-    pub(crate) async fn secret_ids(&self) -> Result<Vec<String>> {
+    pub async fn secret_ids(&self) -> Result<Vec<String>> {
         self.cluster.vault.secret_ids(self.mount, self.name).await
     }
 
     /// The accessors of the tokens that were issued to secret_ids.
-    pub(crate) async fn logins(&self) -> Result<Vec<String>> {
+    pub async fn logins(&self) -> Result<Vec<String>> {
         self.cluster.vault.logins(self.mount, self.name).await
     }
 }
@@ -171,7 +171,7 @@ impl Drop for Setup {
 }
 
 /// A token of the case's token role.
-pub(crate) async fn controller_token(cluster: &Cluster, name: &str) -> Result<String> {
+pub async fn controller_token(cluster: &Cluster, name: &str) -> Result<String> {
     let request = json!({"policies": [controller_policy(name)]});
     let answer = cluster.vault.write(&format!("auth/token/create/{}", controller_policy(name)), &request).await?;
     let token = answer["auth"]["client_token"].as_str().context("Vault's answer has no token")?;
@@ -179,7 +179,7 @@ pub(crate) async fn controller_token(cluster: &Cluster, name: &str) -> Result<St
 }
 
 /// The name of the controller's policy and token role.
-pub(crate) fn controller_policy(name: &str) -> String {
+pub fn controller_policy(name: &str) -> String {
     format!("kubernetes-vault-{name}")
 }
 

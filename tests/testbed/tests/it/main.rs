@@ -1,18 +1,11 @@
 //! Tests of the testbed: the order of pod states, the environment of containers, and the cleanup.
 
-#[path = "it/bed.rs"]
 mod bed;
-#[path = "it/cases.rs"]
 mod cases;
-#[path = "it/cleanup.rs"]
 mod cleanup;
-#[path = "it/inside.rs"]
 mod inside;
-#[path = "it/order.rs"]
 mod order;
-#[path = "it/replicas.rs"]
 mod replicas;
-#[path = "it/servers.rs"]
 mod servers;
 
 use std::process::ExitCode;

@@ -2,7 +2,6 @@
 //!
 //! Owns: waiting with a deadline, and the few operations that the testbed does differently.
 
-use std::path::PathBuf;
 use std::process::Output;
 use std::sync::LazyLock;
 use std::time::{Duration, Instant};
@@ -15,14 +14,15 @@ use kube::api::{
 };
 use kube::{Api, Client};
 use serde_json::{Value, json};
-use testbed::{Image, Signal, Testbed, VaultOptions, static_program};
+use testbed::{Image, Signal, Testbed, VaultOptions};
 
 use super::nodes::Nodes;
 use super::vault::Vault;
 use super::workload::APP;
+use crate::programs;
 
 /// For one step of a case, on two busy cores.
-pub(crate) const LIMIT: Duration = Duration::from_secs(90);
+pub const LIMIT: Duration = Duration::from_secs(90);
 const LOOK: Duration = Duration::from_millis(100);
 /// Instead of the kubelet's ten seconds, to keep crash loops short.
 const RESTART_BASE: Duration = Duration::from_millis(300);
@@ -30,7 +30,7 @@ const RESTART_BASE: Duration = Duration::from_millis(300);
 const CLUSTER_WIDE: [&str; 4] = ["Namespace", "ClusterRole", "ClusterRoleBinding", "PriorityClass"];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Place {
+pub enum Place {
     /// Testbeds that the suite starts.
     Testbed,
     /// A cluster of `kind/up`, whose nodes can be reached.
@@ -41,7 +41,7 @@ pub(crate) enum Place {
 
 impl Place {
     /// `KV_E2E`: unset, `kind` or `attach`.
-    pub(crate) fn chosen() -> Result<Self> {
+    pub fn chosen() -> Result<Self> {
         match std::env::var("KV_E2E").as_deref() {
             Err(_) | Ok("") => Ok(Self::Testbed),
             // Checked before the first case: the suite refuses a cluster that `kind/up` did not make.
@@ -54,7 +54,7 @@ impl Place {
 
 /// The full name of one of our images: by digest if `KV_E2E_DIGESTS` names the file that `make images` writes,
 /// otherwise by tag.
-pub(crate) fn image(name: &str) -> String {
+pub fn image(name: &str) -> String {
     static DIGESTS: LazyLock<Option<Value>> = LazyLock::new(|| {
         let path = std::env::var_os("KV_E2E_DIGESTS")?;
         let text = std::fs::read(&path).expect("KV_E2E_DIGESTS names a file that can be read");
@@ -66,32 +66,21 @@ pub(crate) fn image(name: &str) -> String {
     }
 }
 
-pub(crate) struct Cluster {
-    pub(crate) client: Client,
-    pub(crate) vault: Vault,
+pub struct Cluster {
+    pub client: Client,
+    pub vault: Vault,
     bed: Option<Testbed>,
     nodes: Option<Nodes>,
 }
 
 impl Cluster {
-    pub(crate) async fn start(tls: bool) -> Result<Self> {
-        // KV_CONTROLLER_BIN: a controller that was installed in another way.
-        let program = std::env::var_os("KV_CONTROLLER_BIN")
-            .map_or_else(|| env!("CARGO_BIN_EXE_kubernetes-vault").into(), PathBuf::from);
-        let controller = Image::new(program).at("/app/kubernetes-vault").env("PATH", "/app");
-        let bed = Testbed::builder()
-            .image("localhost/kubernetes-vault/controller", controller)
-            .image(
-                "localhost/kubernetes-vault/init",
-                Image::new(static_program("KV_INIT_BIN", "kubernetes-vault-init")),
-            )
-            .image("localhost/kubernetes-vault/sample-app", Image::new(static_program("KV_SAMPLE_BIN", "sample-app")))
+    pub async fn start(tls: bool) -> Result<Self> {
+        let bed = programs::testbed_with_images()?
             .image("shell", Image::new("/bin/sh"))
             .vault(VaultOptions { tls, ..VaultOptions::default() })
             .restart_base(RESTART_BASE)
             .start()
-            .await
-            .context("`make static` builds what the testbed runs as images")?;
+            .await?;
         let vault = bed.vault()?;
         let admin = Vault::new(vault.address(), vault.address(), testbed::ROOT_TOKEN, vault.ca())?;
         let cluster = Self { client: bed.client(), vault: admin, bed: Some(bed), nodes: None };
@@ -101,7 +90,7 @@ impl Cluster {
 
     /// Uses the cluster of `KUBECONFIG` and the Vault of `VAULT_ADDR`; pods reach Vault at `POD_VAULT_ADDR`. At
     /// `Place::Kind`, any cluster that `kind/up` did not make is refused.
-    pub(crate) async fn attach(place: Place) -> Result<Self> {
+    pub async fn attach(place: Place) -> Result<Self> {
         // It fails if there is a provider already.
         let _ = rustls::crypto::ring::default_provider().install_default();
         let nodes = if place == Place::Kind { Some(Nodes::of_ours()?) } else { None };
@@ -115,35 +104,35 @@ impl Cluster {
     }
 
     /// The testbed, for cases that need one.
-    pub(crate) fn bed(&self) -> Result<&Testbed> {
+    pub fn bed(&self) -> Result<&Testbed> {
         self.bed.as_ref().context("this case needs the testbed")
     }
 
     /// The nodes of a kind cluster, for cases that need them.
-    pub(crate) fn nodes(&self) -> Result<&Nodes> {
+    pub fn nodes(&self) -> Result<&Nodes> {
         self.nodes.as_ref().context("this case needs a kind cluster")
     }
 
     /// Whether the logs of all containers can be read, also of deleted ones.
-    pub(crate) fn has_log_files(&self) -> bool {
+    pub fn has_log_files(&self) -> bool {
         self.bed.is_some()
     }
 
-    pub(crate) async fn stop(&self) {
+    pub async fn stop(&self) {
         if let Some(bed) = &self.bed {
             bed.stop().await;
         }
     }
 
     /// Creates a namespace in which pods can be created.
-    pub(crate) async fn namespace(&self, name: &str) -> Result<()> {
+    pub async fn namespace(&self, name: &str) -> Result<()> {
         self.apply(&json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}})).await?;
         let accounts: Api<ServiceAccount> = Api::namespaced(self.client.clone(), name);
         eventually("default service account", LIMIT, || async { Ok(accounts.get_opt("default").await?.map(drop)) })
             .await
     }
 
-    pub(crate) async fn apply(&self, object: &Value) -> Result<()> {
+    pub async fn apply(&self, object: &Value) -> Result<()> {
         let text = |key: &str| object[key].as_str().with_context(|| format!("a manifest without {key}"));
         let (version, kind) = (text("apiVersion")?, text("kind")?);
         let (group, version) = version.split_once('/').unwrap_or(("", version));
@@ -159,12 +148,12 @@ impl Cluster {
         applied.map(drop).with_context(|| format!("cannot apply {kind} {name}"))
     }
 
-    pub(crate) fn pods(&self, namespace: &str) -> Api<Pod> {
+    pub fn pods(&self, namespace: &str) -> Api<Pod> {
         Api::namespaced(self.client.clone(), namespace)
     }
 
     /// Waits until the condition holds for a pod. Returns it as JSON.
-    pub(crate) async fn pod_when(
+    pub async fn pod_when(
         &self,
         namespace: &str,
         name: &str,
@@ -184,12 +173,12 @@ impl Cluster {
     }
 
     /// Deletes a pod without a grace period, and waits until it is gone.
-    pub(crate) async fn delete_pod(&self, namespace: &str, name: &str) -> Result<()> {
+    pub async fn delete_pod(&self, namespace: &str, name: &str) -> Result<()> {
         self.delete(namespace, name, &DeleteParams::default().grace_period(0)).await
     }
 
     /// Deletes a pod with its grace period, and waits until it is gone.
-    pub(crate) async fn delete_pod_in_order(&self, namespace: &str, name: &str) -> Result<()> {
+    pub async fn delete_pod_in_order(&self, namespace: &str, name: &str) -> Result<()> {
         self.delete(namespace, name, &DeleteParams::default()).await
     }
 
@@ -205,7 +194,7 @@ impl Cluster {
     }
 
     /// The container's log since its last start.
-    pub(crate) async fn logs(&self, namespace: &str, pod: &str, container: &str) -> Result<String> {
+    pub async fn logs(&self, namespace: &str, pod: &str, container: &str) -> Result<String> {
         if let Some(bed) = &self.bed {
             return bed.logs(namespace, pod, container);
         }
@@ -214,12 +203,12 @@ impl Cluster {
     }
 
     /// How often a container was started, also after its pod is gone. Testbed only.
-    pub(crate) fn starts(&self, namespace: &str, pod: &str, container: &str) -> Result<usize> {
+    pub fn starts(&self, namespace: &str, pod: &str, container: &str) -> Result<usize> {
         Ok(self.bed()?.node_of(namespace, pod)?.log_files(namespace, pod, container)?.len())
     }
 
     /// Kills a container's process, or deletes its pod where the process cannot be reached.
-    pub(crate) async fn kill(&self, namespace: &str, pod: &str, container: &str) -> Result<()> {
+    pub async fn kill(&self, namespace: &str, pod: &str, container: &str) -> Result<()> {
         if let Some(bed) = &self.bed {
             return bed.node_of(namespace, pod)?.signal(namespace, pod, container, Signal::KILL);
         }
@@ -231,7 +220,7 @@ impl Cluster {
     }
 
     /// Runs a command in a container. Needs access to the nodes.
-    pub(crate) async fn exec(&self, namespace: &str, pod: &str, container: &str, command: &[&str]) -> Result<Output> {
+    pub async fn exec(&self, namespace: &str, pod: &str, container: &str, command: &[&str]) -> Result<Output> {
         if let Some(bed) = &self.bed {
             return bed.node_of(namespace, pod)?.exec(namespace, pod, container, command).await;
         }
@@ -240,7 +229,7 @@ impl Cluster {
 
     /// Stops a pod's sandbox, as a node restart does: its init containers run again, at a new address. Needs access to
     /// the nodes.
-    pub(crate) async fn restart_sandbox(&self, namespace: &str, pod: &str) -> Result<()> {
+    pub async fn restart_sandbox(&self, namespace: &str, pod: &str) -> Result<()> {
         if let Some(bed) = &self.bed {
             return bed.node_of(namespace, pod)?.restart_sandbox(namespace, pod, None).await;
         }
@@ -248,7 +237,7 @@ impl Cluster {
     }
 
     /// Runs a shell script in a container. Testbed only.
-    pub(crate) async fn shell(&self, namespace: &str, pod: &str, container: &str, script: &str) -> Result<String> {
+    pub async fn shell(&self, namespace: &str, pod: &str, container: &str, script: &str) -> Result<String> {
         let node = self.bed()?.node_of(namespace, pod)?;
         // The PATH of an image may only have the image's own program.
         let script = format!("PATH=$PATH:/usr/bin:/bin; {script}");
@@ -259,11 +248,11 @@ impl Cluster {
     }
 
     /// A file that the init container wrote for the application. Testbed only.
-    pub(crate) async fn shell_file(&self, namespace: &str, pod: &str, file: &str) -> Result<String> {
+    pub async fn shell_file(&self, namespace: &str, pod: &str, file: &str) -> Result<String> {
         self.shell(namespace, pod, APP, &format!("cat /var/run/secrets/boostport.com/{file}")).await
     }
 
-    pub(crate) async fn events(&self, namespace: &str, pod: &str) -> Result<Vec<Event>> {
+    pub async fn events(&self, namespace: &str, pod: &str) -> Result<Vec<Event>> {
         let events: Api<Event> = Api::namespaced(self.client.clone(), namespace);
         let all = events.list(&ListParams::default()).await?;
         let is_wanted = |event: &Event| {
@@ -274,7 +263,7 @@ impl Cluster {
     }
 
     /// Waits for an Event with this reason and these words. Returns its note.
-    pub(crate) async fn event(&self, namespace: &str, pod: &str, reason: &str, words: &str) -> Result<String> {
+    pub async fn event(&self, namespace: &str, pod: &str, reason: &str, words: &str) -> Result<String> {
         let what = format!("Event {reason} {words}");
         let found = eventually(&what, LIMIT, || async {
             let events = self.events(namespace, pod).await?;
@@ -288,7 +277,7 @@ impl Cluster {
     }
 
     /// Status, Events and logs of a pod, for error messages.
-    pub(crate) async fn describe(&self, namespace: &str, name: &str) -> String {
+    pub async fn describe(&self, namespace: &str, name: &str) -> String {
         let mut text = String::new();
         if let Ok(pod) = self.pods(namespace).get(name).await {
             let status = serde_json::to_value(&pod.status).unwrap_or_default();
@@ -309,13 +298,13 @@ impl Cluster {
     }
 }
 
-pub(crate) fn tail(log: &str) -> String {
+pub fn tail(log: &str) -> String {
     let lines: Vec<&str> = log.lines().collect();
     lines[lines.len().saturating_sub(60)..].join("\n")
 }
 
 /// Polls until `check` returns a value. Errors count as "not yet", since servers may be down.
-pub(crate) async fn eventually<T, F, Fut>(what: &str, limit: Duration, mut check: F) -> Result<T>
+pub async fn eventually<T, F, Fut>(what: &str, limit: Duration, mut check: F) -> Result<T>
 where
     F: FnMut() -> Fut,
     Fut: Future<Output = Result<Option<T>>>,

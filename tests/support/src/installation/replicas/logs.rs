@@ -7,31 +7,31 @@ use anyhow::{Context as _, Result};
 use k8s_openapi::jiff::Timestamp;
 
 use super::Replicas;
-use crate::cluster::{LIMIT, eventually};
-use crate::controller::NAME;
+use crate::installation::cluster::{LIMIT, eventually};
+use crate::installation::controller::NAME;
 
 /// A log line `delivered`.
-pub(crate) struct Delivery {
-    pub(crate) at: Timestamp,
-    pub(crate) uid: String,
-    pub(crate) file: PathBuf,
+pub struct Delivery {
+    pub at: Timestamp,
+    pub uid: String,
+    pub file: PathBuf,
 }
 
 impl Replicas {
     /// The logs of all starts of all replicas.
-    pub(crate) fn log_files(&self) -> Result<Vec<PathBuf>> {
+    pub fn log_files(&self) -> Result<Vec<PathBuf>> {
         let nodes = self.cluster().bed()?.nodes();
         Ok(nodes.iter().flat_map(|node| node.namespace_log_files(self.namespace(), NAME)).collect())
     }
 
     /// The log of a replica's current start.
-    pub(crate) fn log_file(&self, pod: &str) -> Result<PathBuf> {
+    pub fn log_file(&self, pod: &str) -> Result<PathBuf> {
         let files = self.cluster().bed()?.node_of(self.namespace(), pod)?.log_files(self.namespace(), pod, NAME)?;
         files.last().cloned().context("no log")
     }
 
     /// All deliveries in the logs, ordered by time.
-    pub(crate) fn deliveries(&self) -> Result<Vec<Delivery>> {
+    pub fn deliveries(&self) -> Result<Vec<Delivery>> {
         let mut found = Vec::new();
         for file in self.log_files()? {
             for line in read(&file)?.lines().filter(|line| line.contains(" delivered pod=")) {
@@ -45,7 +45,7 @@ impl Replicas {
     }
 
     /// The time from a fault to the next delivery by a replica other than `victim`.
-    pub(crate) async fn gap(&self, since: Timestamp, victim: &Path) -> Result<Duration> {
+    pub async fn gap(&self, since: Timestamp, victim: &Path) -> Result<Duration> {
         let found = eventually("delivery by another replica", LIMIT, || async {
             let all = self.deliveries()?;
             Ok(all.iter().find(|one| one.at >= since && one.file != *victim).map(|one| one.at))
@@ -55,7 +55,7 @@ impl Replicas {
     }
 
     /// The time from a fault until another replica becomes the leader.
-    pub(crate) async fn taken_over(&self, since: Timestamp, victim: &Path) -> Result<Duration> {
+    pub async fn taken_over(&self, since: Timestamp, victim: &Path) -> Result<Duration> {
         let found = eventually("new leader", LIMIT, || async {
             let mut first = None;
             for file in self.log_files()?.iter().filter(|file| *file != victim) {
@@ -72,7 +72,7 @@ impl Replicas {
     }
 
     /// Waits for words in any log.
-    pub(crate) async fn wait_for_line(&self, words: &str) -> Result<()> {
+    pub async fn wait_for_line(&self, words: &str) -> Result<()> {
         let found = eventually(&format!("log line that says {words:?}"), LIMIT, || async {
             let files = self.log_files()?;
             let mut found = false;
@@ -86,7 +86,7 @@ impl Replicas {
     }
 }
 
-pub(crate) fn read(file: &Path) -> Result<String> {
+pub fn read(file: &Path) -> Result<String> {
     let text = std::fs::read(file).with_context(|| format!("cannot read {}", file.display()))?;
     Ok(String::from_utf8_lossy(&text).into_owned())
 }

@@ -21,11 +21,11 @@ const TEST_CONTEXTS: [&str; 3] =
 const COMMAND_LIMIT: Duration = Duration::from_secs(60);
 const STOP_LIMIT: &str = "45s";
 
-pub(crate) struct Nodes(());
+pub struct Nodes(());
 
 impl Nodes {
     /// The nodes of the cluster in `KUBECONFIG`; an error if `kind/up` did not make it.
-    pub(crate) fn of_ours() -> Result<Self> {
+    pub fn of_ours() -> Result<Self> {
         let file = std::env::var("KUBECONFIG").context("KUBECONFIG is not set: kind/up prints it")?;
         let config = Kubeconfig::read_from(&file).with_context(|| format!("cannot read {file}"))?;
         let context = config.current_context.unwrap_or_default();
@@ -37,7 +37,7 @@ impl Nodes {
         Ok(Self(()))
     }
 
-    pub(crate) async fn run(&self, node: &str, command: &[&str]) -> Result<String> {
+    pub async fn run(&self, node: &str, command: &[&str]) -> Result<String> {
         let output = docker(&[&["exec", node], command].concat()).await?;
         ensure!(
             output.status.success(),
@@ -48,13 +48,13 @@ impl Nodes {
     }
 
     /// Runs a command in a container, as `kubectl exec` does.
-    pub(crate) async fn exec_in(&self, pod: &Pod, container: &str, command: &[&str]) -> Result<Output> {
+    pub async fn exec_in(&self, pod: &Pod, container: &str, command: &[&str]) -> Result<Output> {
         let id = container_id(pod, container)?;
         docker(&[&["exec", node_of(pod)?, "crictl", "exec", &id], command].concat()).await
     }
 
     /// Kills a container's first process. The kubelet restarts the container.
-    pub(crate) async fn kill(&self, pod: &Pod, container: &str) -> Result<()> {
+    pub async fn kill(&self, pod: &Pod, container: &str) -> Result<()> {
         let id = container_id(pod, container)?;
         let node = node_of(pod)?;
         let template = ["crictl", "inspect", "--output", "go-template", "--template", "{{.info.pid}}", &id];
@@ -63,7 +63,7 @@ impl Nodes {
     }
 
     /// Stops a pod's sandbox without the kubelet's knowledge.
-    pub(crate) async fn stop_sandbox(&self, pod: &Pod) -> Result<()> {
+    pub async fn stop_sandbox(&self, pod: &Pod) -> Result<()> {
         let node = node_of(pod)?;
         let uid = pod.uid().context("a pod without a UID")?;
         let label = format!("io.kubernetes.pod.uid={uid}");
@@ -75,13 +75,13 @@ impl Nodes {
     }
 
     /// Kills all processes of a node at once, like a power failure.
-    pub(crate) async fn power_off(&self, node: &str) -> Result<()> {
+    pub async fn power_off(&self, node: &str) -> Result<()> {
         let output = docker(&["kill", node]).await?;
         ensure!(output.status.success(), "cannot stop {node}: {}", String::from_utf8_lossy(&output.stderr));
         Ok(())
     }
 
-    pub(crate) async fn power_on(&self, node: &str) -> Result<()> {
+    pub async fn power_on(&self, node: &str) -> Result<()> {
         let output = docker(&["start", node]).await?;
         ensure!(output.status.success(), "cannot start {node}: {}", String::from_utf8_lossy(&output.stderr));
         // Restores the routes to other nodes' pods. Our node image does that before systemd starts, kind's own image
@@ -91,13 +91,13 @@ impl Nodes {
     }
 }
 
-pub(crate) fn node_of(pod: &Pod) -> Result<&str> {
+pub fn node_of(pod: &Pod) -> Result<&str> {
     let node = pod.spec.as_ref().and_then(|spec| spec.node_name.as_deref());
     node.with_context(|| format!("{} has no node yet", pod.name_any()))
 }
 
 /// The container's ID in containerd.
-pub(crate) fn container_id(pod: &Pod, container: &str) -> Result<String> {
+pub fn container_id(pod: &Pod, container: &str) -> Result<String> {
     let status = pod.status.as_ref().context("a pod without a status")?;
     let all = status.init_container_statuses.iter().chain(&status.container_statuses).flatten();
     let found = all.into_iter().find(|one: &&ContainerStatus| one.name == container);
@@ -110,5 +110,5 @@ async fn docker(arguments: &[&str]) -> Result<Output> {
     let child = Command::new("docker").args(arguments).stdin(Stdio::null()).kill_on_drop(true).output();
     let output = timeout(COMMAND_LIMIT, child).await;
     let output = output.with_context(|| format!("docker {arguments:?}: no end after {COMMAND_LIMIT:?}"))?;
-    output.context("cannot start docker: `kind/engine up` installs it")
+    output.context("cannot start docker: install Docker")
 }
