@@ -1,29 +1,33 @@
 {
   description = "Hands every Kubernetes pod a single-use, response-wrapped AppRole secret_id from HashiCorp Vault";
 
-  # The only input. Offline, nix/ci.sh puts nix/hostpkgs in its place.
+  # The only input. Without internet, offline/nix replaces it.
   inputs.nixpkgs.url = "github:NixOS/nixpkgs/nixos-unstable";
 
   outputs =
     { self, nixpkgs }:
     let
-      systems = [
-        "x86_64-linux"
-        "aarch64-linux"
-      ];
-      forAll =
-        select:
-        builtins.listToAttrs (
-          map (system: {
-            name = system;
-            value = select (import ./nix { pkgs = nixpkgs.legacyPackages.${system}; });
-          }) systems
-        );
+      on = system: import ./nix { pkgs = nixpkgs.legacyPackages.${system}; };
+      x86_64 = on "x86_64-linux";
+      aarch64 = on "aarch64-linux";
+      needsLinux = throw "kubernetes-vault's flake needs Linux: on a Mac, `make images` builds the images with Docker";
+      # A Mac gets the same names, so that Nix prints the reason instead of "does not provide attribute".
+      forAll = output: rec {
+        x86_64-linux = x86_64.${output};
+        aarch64-linux = aarch64.${output};
+        aarch64-darwin = builtins.mapAttrs (name: value: needsLinux) x86_64-linux;
+        x86_64-darwin = aarch64-darwin;
+      };
     in
     {
-      packages = forAll (project: project.packages);
-      checks = forAll (project: project.checks);
-      apps = forAll (project: project.apps);
-      devShells = forAll (project: project.devShells);
+      packages = forAll "packages";
+      checks = forAll "checks";
+      apps = forAll "apps";
+      devShells = forAll "devShells";
+      formatter = {
+        x86_64-linux = x86_64.formatter;
+        aarch64-linux = aarch64.formatter;
+        aarch64-darwin = nixpkgs.legacyPackages.aarch64-darwin.nixfmt-tree;
+      };
     };
 }

@@ -1,21 +1,25 @@
 # shellcheck shell=bash disable=SC2034
 # Shared functions of the scripts in kind/, to be sourced.
 #
-# Owns the names of our clusters, network, cache folder and engine socket. The scripts never touch anything with another
+# Owns the names of our clusters, network and cache directory. The scripts never touch anything with another
 # name.
 
 KIND_DIR=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 REPOSITORY=$(dirname "$KIND_DIR")
 export KV_CACHE=${KV_CACHE:-$HOME/.cache/kubernetes-vault}
-# Created once per machine: programs, the engine's images, logs.
+# Kubeconfigs and logs, and what offline/ builds once per machine.
 KIND_CACHE=$KV_CACHE/kind
 # The cluster definitions in this folder. A cluster's name is the prefix and its shape.
 SHAPES=(one-node three-nodes dual-stack)
 CLUSTER_PREFIX=kubernetes-vault
 # A separate Docker network: kind's own would be shared with the user's clusters.
 NETWORK=kubernetes-vault
-# Runtime files of our engine. The scripts use our engine if its socket is here.
-ENGINE_RUN=/run/kubernetes-vault-engine
+TARGET=${CARGO_TARGET_DIR:-$REPOSITORY/target}
+# What `nix build` or `make images` gives.
+IMAGES_DIR=${KV_IMAGES:-$TARGET/images}
+VAULT_IMAGE=${KV_KIND_VAULT_IMAGE:-docker.io/hashicorp/vault:2.0.1}
+# Another run takes ten minutes for all cases, and longer on a busy or new machine.
+LOCK_PATIENCE_SECONDS=2700
 # Shared by all users and caches of a machine. The file stays empty.
 LOCK=${KV_KIND_LOCK:-/tmp/kubernetes-vault-kind.lock}
 export KIND_EXPERIMENTAL_DOCKER_NETWORK=$NETWORK
@@ -30,11 +34,17 @@ fail() {
     exit 1
 }
 
-needs_go() {
-    local found
-    found=$(cd / && go env GOVERSION 2>/dev/null | sed 's/^go//') || true
-    [[ -n $found && $(printf '%s\n' 1.26 "$found" | sort -V | head -1) == 1.26 ]] ||
-        fail "Go 1.26 or later is missing (found: ${found:-none})" "install it from https://go.dev/dl/ and put its bin folder on PATH"
+# needs PROGRAM...
+needs() {
+    local program
+    for program; do
+        command -v "$program" >/dev/null ||
+            fail "$program is not on PATH" "install it, or use \`nix run .#e2e\` or \`make e2e-kind\`, which bring it"
+    done
+}
+
+needs_shape() {
+    [[ " ${SHAPES[*]} " == *" $1 "* ]] || fail "there is no cluster definition $1" "choose one of: ${SHAPES[*]}"
 }
 
 # needs_space GB FOLDER
@@ -44,41 +54,18 @@ needs_space() {
     ((free >= $1)) || fail "$2 has $((free)) GB free, $1 are needed" "make space, or set KV_CACHE to a folder on another disk"
 }
 
-# Prints the paths of the testbed's kube-apiserver, etcd and Vault, one per line, and gets them if they are not in the
-# cache. KV_KUBERNETES and KV_VAULT select other versions.
-testbed_servers() {
-    local testbed=${CARGO_TARGET_DIR:-$REPOSITORY/target}/debug/testbed
-    [[ -x $testbed ]] || fail "the testbed is not built" "run \`make ready\`"
-    "$testbed" build --print "$@"
-}
-
-# The folder with kubectl and the Kubernetes servers.
-kubernetes_folder() {
-    dirname "$(testbed_servers | sed -n 1p)"
-}
-
 # Labels the containers that the suite starts beside a cluster.
 CONTAINER_LABEL=kubernetes-vault.suite
 # While this Docker volume exists, the cluster belongs to a run, and the next run may remove it. Other clusters were
 # made by hand or kept. It is in the engine, like the cluster, so that runs with another cache see it too.
 OF_A_RUN=$CLUSTER_PREFIX-of-a-run
 
-# Checks that an engine answers: DOCKER_HOST's, or kind/engine's if it runs, or the user's.
-reach_engine() {
-    [[ -n ${DOCKER_HOST:-} ]] || eval "$("$KIND_DIR/engine" env)"
+engine_answers() {
     command -v docker >/dev/null && timeout 10 docker version >/dev/null 2>&1
 }
 
-use_engine() {
-    reach_engine || fail "no engine answers" "kind/engine up starts one"
-}
-
-use_kind() {
-    KIND=$("$KIND_DIR/node-image/programs" kind)/kind
-}
-
-kind() {
-    "${KIND:=$("$KIND_DIR/node-image/programs" kind)/kind}" "$@"
+needs_engine() {
+    engine_answers || fail "no Docker engine answers" "start one that this user may use, or run \`make test\`, which needs none"
 }
 
 # The names of our clusters, from the label that kind sets on their nodes.
@@ -100,9 +87,13 @@ image_of() {
     tar -xOf "$1" manifest.json | jq -r '.[0].RepoTags[0]'
 }
 
-# remove_others NAME: removes earlier versions of our image, unless a container uses them.
-remove_others() {
-    docker image ls --format '{{.Repository}}:{{.Tag}}' "${1%:*}" | grep -vxF "$1" | xargs --no-run-if-empty docker rmi >/dev/null 2>&1 || true
+# copy_libraries PROGRAM ROOT: copies what a program of this machine needs to run in an empty image.
+copy_libraries() {
+    local library
+    # A static program has none.
+    { ldd "$1" 2>/dev/null || true; } | sed -nE 's#^\s*([^/]+ => )?(/.*) \(0x.*#\2#p' | while read -r library; do
+        install -D "$library" "$2$library"
+    done
 }
 
 # reference_of NAME: the name with its registry, as containerd lists it.

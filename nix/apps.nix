@@ -1,49 +1,76 @@
-# The apps for `nix run`.
+# The apps for `nix run`. They need no checkout, and install nothing.
 {
   pkgs,
   packages,
-  programs,
+  testPrograms,
 }:
 let
-  app = name: description: runtimeInputs: text: {
+  tools = import ./tools.nix pkgs;
+  source = paths: import ./source.nix { inherit paths; };
+  app = description: program: {
     type = "app";
-    program = "${pkgs.writeShellApplication { inherit name runtimeInputs text; }}/bin/${name}";
+    inherit program;
     meta = { inherit description; };
   };
-  # The script and the manifests that it applies.
-  demo = import ./source.nix {
-    paths = [
-      "deploy"
-      "scripts/demo"
-    ];
-  };
+  # Nix builds all that an app refers to before it starts the app, which takes many minutes. So this app only refers to
+  # the derivation of its script, and builds it after the command `check` has shown that the machine can run it.
+  checkedApp =
+    {
+      name,
+      description,
+      check,
+      otherwise,
+      runtimeInputs,
+      text,
+    }:
+    let
+      script = pkgs.writeShellApplication { inherit name runtimeInputs text; };
+    in
+    app description "${pkgs.writeShellScript name ''
+      if ! ${check} >/dev/null 2>&1; then
+        echo '${name}: ${otherwise}' >&2
+        exit 1
+      fi
+      script=$(nix-store --realise --no-gc-warning ${builtins.unsafeDiscardOutputDependency script.drvPath}) || exit
+      exec "$script/bin/${name}" "$@"
+    ''}";
+  demo = source [
+    "deploy"
+    "scripts/demo"
+  ];
+  e2e = source [
+    "README.md"
+    "deploy"
+    "kind"
+  ];
 in
 {
-  default = app "kubernetes-vault" "the controller" [ ] ''
-    exec ${packages.controller}/bin/kubernetes-vault "$@"
-  '';
-  # The testbed gets Vault itself: its licence keeps it out of nixpkgs' cache.
-  demo = app "demo" "the main job on a real control plane and a real Vault" ((import ./tools.nix pkgs).demo) ''
-    export KV_CONTROLLER_BIN=${packages.controller}/bin/kubernetes-vault
-    export KV_INIT_BIN=${packages.init}/bin/kubernetes-vault-init
-    export KV_SAMPLE_BIN=${packages.sample-app}/bin/sample-app
-    export KV_DEMO=1
-    exec ${programs.testbed}/bin/testbed run -- bash ${demo}/scripts/demo "$@"
-  '';
-  e2e = app "e2e" "the end-to-end suite on a kind cluster, from a checkout" ((import ./tools.nix pkgs).make) ''
-    if [[ ! -e Makefile || ! -d tests/e2e ]]; then
-      echo 'e2e runs from a checkout of kubernetes-vault: change into one, and try again' >&2
-      exit 1
-    fi
-    # As rustPlatform.bindgenHook sets it in a shell: bindgen reads RocksDB's header, which includes those of libc.
-    flags=${pkgs.clang}/nix-support
-    if [[ -e $flags/libc-cflags ]]; then
-      export LIBCLANG_PATH=${pkgs.libclang.lib}/lib
-      BINDGEN_EXTRA_CLANG_ARGS="$(cat "$flags"/{cc-cflags,libc-cflags,libcxx-cxxflags})"
-      export BINDGEN_EXTRA_CLANG_ARGS
-    fi
-    # The images are this flake's too: nix/setup.sh.
-    export KV_NIXPKGS="''${KV_NIXPKGS-pinned}"
-    exec make e2e-kind
-  '';
+  default = app "the controller" "${packages.controller}/bin/kubernetes-vault";
+  demo = checkedApp {
+    name = "demo";
+    description = "delivers tokens on a real control plane with a real Vault";
+    check = "${pkgs.util-linux}/bin/unshare --user --map-root-user --net ${pkgs.coreutils}/bin/true";
+    otherwise = "user namespaces are not allowed: on Ubuntu, run `sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0`";
+    runtimeInputs = tools.demo;
+    text = ''
+      export KV_CONTROLLER_BIN=${packages.controller}/bin/kubernetes-vault
+      export KV_INIT_BIN=${packages.init}/bin/kubernetes-vault-init
+      export KV_SAMPLE_BIN=${packages.sample-app}/bin/sample-app
+      export KV_DEMO=1
+      exec ${testPrograms.testbed}/bin/testbed run -- bash ${demo}/scripts/demo "$@"
+    '';
+  };
+  e2e = checkedApp {
+    name = "e2e";
+    description = "the end-to-end suite on kind; takes the arguments of kind/suite";
+    check = "${pkgs.coreutils}/bin/timeout 10 ${pkgs.docker-client}/bin/docker version";
+    otherwise = "no Docker engine answers: start one that this user may use, or run `nix run .#demo`, which needs none";
+    runtimeInputs = tools.e2e;
+    text = ''
+      export KV_IMAGES=${packages.images}
+      export KV_E2E_BIN=${testPrograms.e2e}/bin/e2e
+      export KV_KIND_VAULT_BIN=${testPrograms.kind-vault}/bin/kind-vault
+      exec bash ${e2e}/kind/suite "$@"
+    '';
+  };
 }

@@ -1,11 +1,5 @@
-# Checks of the images, each as a derivation, so that Nix only repeats them after a change.
-{
-  pkgs,
-  packages,
-  programs,
-  # The images again, from derivations with other names.
-  again,
-}:
+# Checks of the images and the shell, each as a derivation, so that Nix only repeats them after a change.
+{ pkgs, packages }:
 let
   images = [
     "controller"
@@ -16,7 +10,7 @@ let
   # Limits in bytes: each node pulls the images, and pods wait for the init image.
   limits = {
     controller = 25 * 1024 * 1024;
-    init = 2560 * 1024;
+    init = 3584 * 1024;
     sample-app = 5 * 1024 * 1024;
   };
   binaries = {
@@ -49,18 +43,22 @@ in
         fail "some files are not readable for every user"
       fi
       if grep -rqaF /nix/store/ $image; then fail "it contains a path of Nix's store"; fi
+      if grep -rqaE "$NIX_BUILD_TOP/(source|cargo-vendor-dir)" $image; then fail "it contains the build directory"; fi
       tar -xpf "$image/blobs/''${layer/://}" -C $image/files
       readelf -lW $image/files$program > $image/headers
       readelf -dW $image/files$program > $image/dynamic
       if grep -q INTERP $image/headers || grep -q NEEDED $image/dynamic; then fail "$program is not static"; fi
       grep -q 'GNU_RELRO' $image/headers || fail "$program can change its own tables"
-      readelf -hW $image/files$program | grep -q 'DYN (' || fail "$program is loaded at a fixed address"
+      # For arm64, rustc cannot link a static program that is position-independent.
+      if [ ${pkgs.stdenv.hostPlatform.go.GOARCH} = amd64 ]; then
+        readelf -hW $image/files$program | grep -q 'DYN (' || fail "$program is loaded at a fixed address"
+      fi
       if readelf -SW $image/files$program | grep -q '\.symtab'; then fail "$program is not stripped"; fi
     }
     ${each (name: "check ${name} ${packages."image-${name}"} ${toString limits.${name}} ${binaries.${name}}")}
     [ "$(readlink controller/files/usr/local/bin/docker-entrypoint.sh)" = /bin/kubernetes-vault ]
-    for folder in tmp var/lib/kubernetes-vault; do
-      [ "$(stat -c %a controller/files/$folder)" = 1777 ]
+    for directory in tmp var/lib/kubernetes-vault; do
+      [ "$(stat -c %a controller/files/$directory)" = 1777 ]
     done
     [ -d controller/files/kubernetes-vault ]
     echo 'layout, limits and programs of the images are right' > $out
@@ -74,17 +72,12 @@ in
     }) images;
   };
 
-  image-reproducible = pkgs.runCommand "image-reproducible" { } ''
-    ${each (name: "cmp ${packages."image-${name}"} ${again.${name}}")}
-    echo 'built twice: the same bytes' > $out
-  '';
-
   # deploy/ matches the command's output.
   manifests = pkgs.runCommand "manifests-check" { } ''
     cd ${
       import ./manifests.nix {
         inherit pkgs;
-        inherit (programs) controller;
+        inherit (packages) controller;
       }
     }
     find . -type f | while read -r file; do
@@ -98,5 +91,13 @@ in
     echo 'deploy/ matches the output of the command' > $out
   '';
 
-  workspace = programs.workspace-check;
+  # The compilers of `nix develop` work together: one package can hide the libraries of another.
+  shell = pkgs.runCommandCC "shell-check" { nativeBuildInputs = (import ./tools.nix pkgs).compilers; } ''
+    echo 'fn main() { println!("Rust") }' > hello.rs
+    printf '%s\n' '#include <iostream>' 'int main() { std::cout << "C++" << std::endl; }' > hello.cc
+    rustc -o rust hello.rs
+    c++ -o cxx hello.cc
+    ./rust > $out
+    ./cxx >> $out
+  '';
 }

@@ -1,35 +1,27 @@
-# All outputs of the flake, as a function of a package set: nixpkgs, or nix/hostpkgs without a network.
+# All outputs of the flake, as a function of a package set: nixpkgs, or offline/nixpkgs without internet.
 { pkgs }:
 let
-  platform = pkgs.stdenv.hostPlatform;
-  inherit (import ./workspace.nix) version;
   cargoDeps = pkgs.rustPlatform.importCargoLock { lockFile = ../Cargo.lock; };
-  programs = import ./programs.nix { inherit pkgs cargoDeps; };
-  # The same programs under other names.
-  again = import ./programs.nix {
-    inherit pkgs cargoDeps;
-    suffix = "-again";
-  };
+  # RocksDB's flags are only tested for x86-64; elsewhere the crate builds it.
+  hasRocksdb = pkgs.stdenv.hostPlatform.isx86_64;
+  librocksdb = import ./rocksdb.nix { inherit pkgs; };
+  rocksdbEnv =
+    if hasRocksdb then
+      {
+        ROCKSDB_LIB_DIR = "${librocksdb}";
+        ROCKSDB_STATIC = "1";
+      }
+    else
+      { };
 
-  imagesOf =
-    architecture: programs:
-    builtins.intersectAttrs programs (
-      builtins.mapAttrs (name: image: image programs.${name}) (
-        import ./image.nix {
-          inherit pkgs architecture;
-          tag = version;
-        }
-      )
-    );
-  images = imagesOf platform.go.GOARCH { inherit (programs) controller init sample-app; };
-  # Cross-compiled: only the programs without C++ code.
-  crossed = if platform.isx86_64 then imagesOf "arm64" programs.aarch64 else { };
-  index =
-    name: image:
-    import ./oci-index.nix {
-      inherit pkgs;
-      images = [ image ] ++ (if crossed ? ${name} then [ crossed.${name} ] else [ ]);
-    };
+  programs = import ./programs.nix { inherit pkgs cargoDeps rocksdbEnv; };
+  testPrograms = import ./test-programs.nix { inherit pkgs cargoDeps rocksdbEnv; };
+  images = import ./image.nix { inherit pkgs programs; };
+  manifests = import ./manifests.nix {
+    inherit pkgs;
+    inherit (programs) controller;
+    pinned = images;
+  };
   prefixed =
     prefix: set:
     builtins.listToAttrs (
@@ -39,37 +31,28 @@ let
       }) (builtins.attrNames set)
     );
 
-  manifests = import ./manifests.nix {
-    inherit pkgs;
-    inherit (programs) controller;
-    pinned = images;
-  };
-
   packages = {
-    inherit (programs) controller init sample-app;
     inherit manifests;
-    default = programs.controller;
+    default = packages.images;
     images = import ./images.nix { inherit pkgs images manifests; };
     sbom = import ./sbom.nix { inherit pkgs; };
-    testbed-servers = import ./testbed-servers.nix { inherit pkgs; };
   }
+  // programs
   // prefixed "image-" images
-  // prefixed "index-" (builtins.mapAttrs index images)
-  // (
-    if platform.isx86_64 then
-      prefixed "aarch64-" programs.aarch64 // { librocksdb = import ./rocksdb.nix { inherit pkgs; }; }
-    else
-      { }
-  );
+  // prefixed "index-" (builtins.mapAttrs (name: image: import ./oci-index.nix { inherit pkgs image; }) images)
+  // (if hasRocksdb then { inherit librocksdb; } else { });
 in
 {
   inherit packages;
-  checks = import ./checks.nix {
-    inherit pkgs packages programs;
-    again = imagesOf platform.go.GOARCH { inherit (again) controller init sample-app; };
+  checks = import ./checks.nix { inherit pkgs packages; } // {
+    workspace = import ./workspace-check.nix { inherit pkgs cargoDeps rocksdbEnv; };
   };
-  apps = import ./apps.nix { inherit pkgs packages programs; };
+  apps = import ./apps.nix { inherit pkgs packages testPrograms; };
   devShells.default = pkgs.mkShell {
-    packages = (import ./tools.nix pkgs).make ++ [ pkgs.rustPlatform.bindgenHook ];
+    packages = with import ./tools.nix pkgs; compilers ++ demo ++ e2e ++ development;
+    env = rocksdbEnv;
+    # cargo prefers the commands in ~/.cargo/bin, such as rustup's clippy, unless PATH gives that directory a place.
+    shellHook = ''export PATH=$PATH:''${CARGO_HOME:-$HOME/.cargo}/bin'';
   };
+  formatter = pkgs.nixfmt-tree;
 }

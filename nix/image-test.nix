@@ -50,6 +50,7 @@ pkgs.runCommandCC "image-test"
       pkgs.rustc
       pkgs.util-linux
     ];
+    passAsFile = [ "inside" ];
     inside = ''
       ip link set lo up
       # tmpfs, because the bind mount below may not be allowed to change its flags.
@@ -83,6 +84,6 @@ pkgs.runCommandCC "image-test"
       }
     }
     mkdir roots
-    unshare --user --map-root-user --mount --net bash -euo pipefail -c "$inside"
+    unshare --user --map-root-user --mount --net bash -euo pipefail "$insidePath"
     echo 'the programs run in an empty, read-only root, as any user, and resolve names' > $out
   ''

@@ -8,7 +8,7 @@
   name,
   tag,
   architecture,
-  # Shell commands that fill the folder `layer`.
+  # Shell commands that fill the directory `layer`.
   layer,
   config,
 }:

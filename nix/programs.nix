@@ -1,73 +1,51 @@
-# The three programs, each built for size as its image needs it.
+# The programs of the images, linked statically with glibc. It resolves names through /etc/hosts and DNS without loading
+# a library: image-test/ checks that. The Dockerfile has the same profiles and flags.
 {
   pkgs,
   cargoDeps,
-  # Appended to the names: see rust.nix.
-  suffix ? "",
+  rocksdbEnv,
 }:
 let
-  # Static, with musl. Apart from Rust they only contain ring's C and assembler code.
-  small =
-    static: package: crates:
-    import ./rust.nix {
-      inherit (static) rustPlatform;
-      inherit cargoDeps package crates;
-      name = package + suffix;
-      profile = "init";
-    };
-  # The flags are only tested for x86_64; elsewhere the crate builds RocksDB itself.
-  rocksdb =
-    if pkgs.stdenv.hostPlatform.isx86_64 then
-      {
-        ROCKSDB_LIB_DIR = import ./rocksdb.nix { inherit pkgs; };
-        ROCKSDB_STATIC = "1";
+  static =
+    arguments:
+    import ./rust.nix (
+      arguments
+      // {
+        inherit (pkgs) rustPlatform;
+        inherit cargoDeps;
+        rustflags = [
+          "-C target-feature=+crt-static"
+          # Not in buildInputs: build scripts would then be linked against libc.a, too, which fails.
+          "-L native=${pkgs.glibc.static}/lib"
+          # The controller has 75,000 addresses to adjust at its start. They take 1.7 MiB, or 30 KiB as a bitmap.
+          "-C link-arg=-Wl,-z,pack-relative-relocs"
+        ]
+        ++ arguments.rustflags or [ ];
       }
-    else
-      { };
+    );
 in
 {
-  # Static, with glibc: Debian has no C++ library for musl, and crates/heap/ configures glibc's malloc. The libraries
-  # that glibc would load at run time are not needed: it resolves names through /etc/hosts and DNS by itself
-  # (image-test/).
-  controller = import ./rust.nix {
-    inherit (pkgs) rustPlatform;
-    inherit cargoDeps;
+  controller = static {
     package = "kubernetes-vault";
-    name = "kubernetes-vault" + suffix;
     profile = "image";
-    crates = [
+    paths = [
       "src"
       "crates"
       "init"
       "deploy/monitoring"
     ];
-    rustflags = [
-      "-C target-feature=+crt-static"
-      # A position-independent static binary has 75,000 addresses to adjust at its start. They take 1.7 MiB, or 30 KiB
-      # as a bitmap.
-      "-C link-arg=-Wl,-z,pack-relative-relocs"
-      "-L native=${import ./static-cxx.nix { inherit pkgs; }}"
-    ];
+    rustflags = [ "-L native=${import ./static-cxx.nix { inherit pkgs; }}" ];
     nativeBuildInputs = [ pkgs.rustPlatform.bindgenHook ];
-    buildInputs = [ pkgs.glibc.static ];
-    env = rocksdb;
+    env = rocksdbEnv;
   };
-  init = small pkgs.pkgsStatic "kubernetes-vault-init" [ "init" ];
-  sample-app = small pkgs.pkgsStatic "sample-app" [ "sample-app" ];
-  aarch64 =
-    let
-      static = pkgs.pkgsCross.aarch64-multiplatform-musl.pkgsStatic;
-    in
-    {
-      init = small static "kubernetes-vault-init" [ "init" ];
-      sample-app = small static "sample-app" [ "sample-app" ];
-    };
-  testbed = import ./rust.nix {
-    inherit (pkgs) rustPlatform;
-    inherit cargoDeps;
-    package = "kubernetes-vault-testbed";
-    profile = "release";
-    crates = [ "tests/testbed" ];
+  init = static {
+    package = "kubernetes-vault-init";
+    profile = "init";
+    paths = [ "init" ];
   };
-  workspace-check = import ./workspace-check.nix { inherit pkgs cargoDeps rocksdb; };
+  sample-app = static {
+    package = "sample-app";
+    profile = "init";
+    paths = [ "sample-app" ];
+  };
 }

@@ -1,53 +1,47 @@
 # Builds a program of the workspace in two derivations: its dependencies, and then our crates. A change of our source
 # does not compile the dependencies again.
 {
-  # The compiler and the target platform.
   rustPlatform,
   cargoDeps,
   package,
-  # Another name gives another derivation with the same content. checks.nix uses this to build everything twice.
-  name ? package,
+  # Builds this test of the package, instead of its programs.
+  test ? null,
   profile,
-  # The workspace's crates that the program consists of.
-  crates,
+  # The crates and other files that the program is made of.
+  paths,
   rustflags ? [ ],
   nativeBuildInputs ? [ ],
-  buildInputs ? [ ],
   env ? { },
 }:
 let
   workspace = import ./workspace.nix;
   source = paths: import ./source.nix { paths = workspace.manifests ++ paths; };
+  ifTest = value: otherwise: if test == null then otherwise else value;
   common = {
     inherit (workspace) version;
-    inherit cargoDeps nativeBuildInputs buildInputs;
+    inherit cargoDeps nativeBuildInputs env;
     buildType = profile;
     cargoBuildFlags = [
       "--locked"
-      "--package"
-      package
-    ];
+      "--package=${package}"
+    ]
+    ++ ifTest [ "--test=${test}" ] [ ];
     postPatch = workspace.standIns;
+    # The flag of .cargo/config.toml, so that the images match the tested programs. The build directory, which depends on
+    # Nix's settings, is removed from the paths in the binary.
+    preBuild = ''
+      export RUSTFLAGS="--cfg tokio_unstable ${toString rustflags}"
+      RUSTFLAGS+=" --remap-path-prefix=$NIX_BUILD_TOP/source=/source"
+      RUSTFLAGS+=" --remap-path-prefix=$NIX_BUILD_TOP/cargo-vendor-dir=/vendor"
+    '';
     doCheck = false;
     # The SBOM lists the dependencies, as a separate output.
     auditable = false;
-    env = env // {
-      # The flag of .cargo/config.toml, so that the images match the tested programs. Build paths are removed from the
-      # binary.
-      RUSTFLAGS = toString (
-        [
-          "--cfg tokio_unstable"
-          "--remap-path-prefix=/build/source=/source"
-          "--remap-path-prefix=/build/cargo-vendor-dir=/vendor"
-        ]
-        ++ rustflags
-      );
-    };
   };
   dependencies = rustPlatform.buildRustPackage (
     common
     // {
-      pname = "${name}-dependencies";
+      pname = "${package}-dependencies";
       src = source [ ];
       # Without this, cargo would take the stand-ins for our crates: it compares times, and all files in the store have
       # the same.
@@ -65,12 +59,11 @@ in
 rustPlatform.buildRustPackage (
   common
   // {
-    pname = name;
-    src = source crates;
+    pname = package;
+    src = source paths;
     # With their times, by which cargo decides what is up to date. nixpkgs copies the crates, and cargo would compile
-    # the newer copies again. Files in the store all have the same time. (The stand-in links to the crates, so it is not
-    # affected.)
-    preBuild = ''
+    # the newer copies again. Files in the store all have the same time.
+    preBuild = common.preBuild + ''
       cp -r --preserve=timestamps ${dependencies}/target target
       chmod -R u+w target
       find "$NIX_BUILD_TOP/cargo-vendor-dir" ! -type l -exec touch --date=@1 {} +
@@ -78,6 +71,12 @@ rustPlatform.buildRustPackage (
     # Each node pulls this binary, so it is stripped.
     stripAllList = [ "bin" ];
     passthru = { inherit dependencies; };
-    meta.mainProgram = package;
+    meta.mainProgram = ifTest test package;
   }
+  // ifTest {
+    # cargo adds a hash to the name of a test.
+    installPhase = ''
+      install -D "$(find target/*/${profile}/deps -name '${test}-*' -executable)" $out/bin/${test}
+    '';
+  } { }
 )

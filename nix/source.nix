@@ -20,7 +20,7 @@ let
     ];
 in
 builtins.path {
-  # The build folder's name. It is part of the paths that rust.nix removes from the binaries.
+  # The build directory's name. It is part of the paths that rust.nix removes from the binaries.
   name = "source";
   path = ../.;
   filter =

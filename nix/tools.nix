@@ -1,37 +1,58 @@
-# Packages for shells and scripts, by purpose.
-pkgs: {
-  # What scripts/demo and the testbed start. The testbed downloads Vault.
-  demo = [
+# Packages for the apps and the development shell, by purpose.
+pkgs:
+let
+  shell = [
     pkgs.bash
     pkgs.coreutils
-    pkgs.curl
-    pkgs.etcd
+    pkgs.findutils
+    pkgs.gawk
     pkgs.gnugrep
     pkgs.gnused
-    pkgs.go
-    pkgs.iproute2
-    pkgs.kubectl
-    pkgs.kubernetes
-    pkgs.nftables
-    pkgs.unzip
+    pkgs.gnutar
+    pkgs.gzip
     pkgs.util-linux
   ];
-  # The tools of the Makefile's targets. Without a control plane: kind's nodes need the testbed's, and a kube-apiserver
-  # on PATH would be used instead.
-  make = [
+in
+{
+  # nixpkgs' own Rust: rustup's linker would bypass Nix's wrappers, and find no library.
+  compilers = [
+    pkgs.cargo
+    pkgs.clippy
+    pkgs.rustc
+    pkgs.rustfmt
+    pkgs.rustPlatform.bindgenHook
+  ];
+  # What scripts/demo and the testbed start. The testbed downloads Vault, whose licence keeps it out of nixpkgs' cache.
+  # For arm64 it builds Vault with Go.
+  demo =
+    shell
+    ++ [
+      pkgs.curl
+      pkgs.etcd
+      pkgs.iproute2
+      pkgs.kubernetes
+      pkgs.nftables
+      pkgs.unzip
+    ]
+    ++ (if pkgs.stdenv.hostPlatform.isx86_64 then [ ] else [ pkgs.go ]);
+  # What kind/suite and its cases start.
+  e2e = shell ++ [
     pkgs.docker-client
+    pkgs.jq
+    pkgs.kind
+    pkgs.kubectl
+    pkgs.kubernetes-helm
+    pkgs.openssl
+  ];
+  # What the Makefile's targets need besides.
+  development = [
+    pkgs.actionlint
+    pkgs.cargo-deny
     pkgs.git
     pkgs.gnumake
-    pkgs.go
-    pkgs.iproute2
-    pkgs.jq
-    pkgs.musl.dev
-    pkgs.nftables
-    pkgs.openssl
+    pkgs.prometheus
     pkgs.prometheus.cli
-    # Installs the toolchain of rust-toolchain.toml: nixpkgs' rustc has no musl target, which static programs need.
-    pkgs.rustup
-    pkgs.stdenv.cc
-    pkgs.util-linux
+    pkgs.shellcheck
+    pkgs.skopeo
   ];
 }

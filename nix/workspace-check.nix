@@ -3,7 +3,7 @@
 {
   pkgs,
   cargoDeps,
-  rocksdb,
+  rocksdbEnv,
 }:
 pkgs.rustPlatform.buildRustPackage {
   pname = "workspace-check";
@@ -21,6 +21,7 @@ pkgs.rustPlatform.buildRustPackage {
       "docs"
       "examples"
       "init"
+      "offline/servers"
       "rustfmt.toml"
       "sample-app"
       "src"
@@ -36,6 +37,9 @@ pkgs.rustPlatform.buildRustPackage {
     pkgs.clippy
     pkgs.rustfmt
     pkgs.rustPlatform.bindgenHook
+    # Unit tests start curl, mount and unshare.
+    pkgs.curl
+    pkgs.util-linux
   ];
   # The flag of .cargo/config.toml, which nixpkgs' own configuration overrides. It is not in `env`: later versions of
   # nixpkgs append to that, which would disable the lints.
@@ -47,5 +51,5 @@ pkgs.rustPlatform.buildRustPackage {
   '';
   installPhase = "echo 'format, lints and unit tests' > $out";
   dontFixup = true;
-  env = rocksdb;
+  env = rocksdbEnv;
 }

@@ -11,21 +11,19 @@ let
   patches = map (patch: patch.path) (builtins.attrValues manifest.patch.crates-io);
   ownCrates = builtins.filter (member: !builtins.elem member.path patches) members;
 
-  # Targets without a path, whose source cargo finds by name.
-  implied =
-    member: kind: folder:
-    map (target: "${member.path}/${folder}/${target.name}.rs") (
-      builtins.filter (target: !(target ? path)) (member.manifest.${kind} or [ ])
-    );
+  # The sources of a member's tests and benchmarks, and where cargo looks for those without a path.
+  targets =
+    member: kind: directory:
+    map (target: "${member.path}/${target.path or "${directory}/${target.name}.rs"}") (member.manifest.${kind} or [ ]);
   standIn = member: ''
     if [ ! -e ${member.path}/src ]; then
       mkdir -p ${member.path}/src
       : > ${member.path}/src/lib.rs
       echo 'fn main() {}' > ${member.path}/src/main.rs
     fi
-    for target in ${toString (implied member "test" "tests" ++ implied member "bench" "benches")}; do
+    for target in ${toString (targets member "test" "tests" ++ targets member "bench" "benches")}; do
       mkdir -p "$(dirname "$target")"
-      echo 'fn main() {}' > "$target"
+      [ -e "$target" ] || echo 'fn main() {}' > "$target"
     done
   '';
 in

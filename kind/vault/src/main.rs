@@ -38,6 +38,8 @@ async fn main() -> Result<()> {
     let vault = GenericImage::new(name, tag)
         // Vault and OpenBao log this after their name.
         .with_wait_for(WaitFor::message_on_stdout(" server started!"))
+        // The program in HashiCorp's image may need this capability to start.
+        .with_cap_add("IPC_LOCK")
         .with_network(network)
         .with_label(label, "vault")
         .with_startup_timeout(START_LIMIT)

@@ -25,9 +25,9 @@ pub(super) struct Module {
 macro_rules! sources {
     ($folder:literal) => {
         [
-            ("go.mod", include_str!(concat!("../../servers/", $folder, "/go.mod"))),
-            ("go.sum", include_str!(concat!("../../servers/", $folder, "/go.sum"))),
-            ("main.go", include_str!(concat!("../../servers/", $folder, "/main.go"))),
+            ("go.mod", include_str!(concat!("../../../../offline/servers/", $folder, "/go.mod"))),
+            ("go.sum", include_str!(concat!("../../../../offline/servers/", $folder, "/go.sum"))),
+            ("main.go", include_str!(concat!("../../../../offline/servers/", $folder, "/main.go"))),
         ]
     };
 }

@@ -1,0 +1,30 @@
+# shellcheck shell=bash
+# Shared functions of the scripts that replace kind's images and tools, to be sourced.
+
+OFFLINE_DIR=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
+# shellcheck source=kind/lib.sh
+source "$OFFLINE_DIR/../kind/lib.sh"
+
+needs_go() {
+    local found
+    found=$(cd / && go env GOVERSION 2>/dev/null | sed 's/^go//') || true
+    [[ -n $found && $(printf '%s\n' 1.26 "$found" | sort -V | head -1) == 1.26 ]] ||
+        fail "Go 1.26 or later is missing (found: ${found:-none})" "install it from https://go.dev/dl/ and put its bin directory on PATH"
+}
+
+# Prints the paths of the testbed's kube-apiserver, etcd and Vault, one per line, and with --helm of Helm. Gets them if
+# they are not in the cache. KV_KUBERNETES and KV_VAULT select other versions.
+testbed_servers() {
+    [[ -x $TARGET/debug/testbed ]] || fail "the testbed is not built" "run \`make ready\`"
+    KV_DEMO=1 "$TARGET/debug/testbed" build --print "$@"
+}
+
+# The directory with kubectl and the Kubernetes servers.
+kubernetes_folder() {
+    dirname "$(testbed_servers | sed -n 1p)"
+}
+
+# remove_others NAME: removes earlier versions of our image, unless a container uses them.
+remove_others() {
+    docker image ls --format '{{.Repository}}:{{.Tag}}' "${1%:*}" | grep -vxF "$1" | xargs --no-run-if-empty docker rmi >/dev/null 2>&1 || true
+}

@@ -1,0 +1,99 @@
+# nixpkgs' packages, as links to the machine's programs. Each has only some of the programs of the real package.
+{ system, machine }:
+let
+  make =
+    name: script:
+    derivation {
+      inherit name system;
+      builder = "/bin/bash";
+      args = [
+        "-euc"
+        # With `exit`, bash outlives the last program. Nix kills a builder that closes its output.
+        ''
+          PATH=/rust/bin:/usr/sbin:/usr/bin:/sbin:/bin
+          mkdir -p $out/bin
+          ${script}
+          exit
+        ''
+      ];
+    };
+  # Programs outside of the sandbox, such as kind, are only for the apps.
+  link = program: ''
+    ln -s "${machine.elsewhere.${program} or "$(type -P ${program})"}" $out/bin/${program} ||
+      { echo "this machine has no ${program}: see offline/README.md" >&2; exit 1; }
+  '';
+  links = names: builtins.concatStringsSep "" (map link (builtins.filter builtins.isString (builtins.split "[ \n]+" names)));
+  package = name: names: make name (links names);
+
+  # As in nixpkgs, the linker only finds libc.a if it is told where glibc.static is.
+  static = make "glibc-static" "mkdir $out/lib";
+  cc = builtins.toFile "cc" ''
+    #!/bin/bash
+    if [[ " $* " =~ \ -static(-pie)?\  && $* != *-glibc-static/lib* ]]; then
+      echo 'cannot find libc.a: add -L ''${pkgs.glibc.static}/lib' >&2
+      exit 1
+    fi
+    exec /usr/bin/gcc "$@"
+  '';
+in
+rec {
+  packages =
+    builtins.mapAttrs package {
+      actionlint = "actionlint";
+      bash = "bash sh";
+      cargo = "cargo";
+      cargo-deny = "cargo-deny";
+      clippy = "cargo-clippy clippy-driver";
+      coreutils = "base64 basename cat chmod comm cp cut date df dirname echo env head id install kill ln ls mkdir mkfifo
+        mktemp mv nproc od printf readlink realpath rm rmdir seq sha256sum sha512sum sleep sort stat tail tee timeout
+        touch tr true uname uniq wc";
+      curl = "curl";
+      docker-client = "docker";
+      etcd = "etcd";
+      findutils = "find xargs";
+      gawk = "awk";
+      git = "git";
+      gnugrep = "grep";
+      gnumake = "make";
+      gnused = "sed";
+      gnutar = "tar";
+      go = "go";
+      gzip = "gzip";
+      iproute2 = "ip";
+      jq = "jq";
+      kind = "kind";
+      kubectl = "kubectl";
+      kubernetes = "kube-apiserver kube-controller-manager kube-scheduler kubectl";
+      kubernetes-helm = "helm";
+      nftables = "nft";
+      nixfmt-tree = "treefmt";
+      openssl = "openssl";
+      rustc = "rustc rustdoc";
+      rustfmt = "cargo-fmt rustfmt";
+      shellcheck = "shellcheck";
+      skopeo = "skopeo";
+      unzip = "unzip";
+      util-linux = "flock mount nsenter setpriv setsid umount unshare";
+    }
+    // {
+      glibc = { inherit static; };
+      prometheus = package "prometheus" "prometheus" // {
+        cli = package "promtool" "promtool";
+      };
+    };
+
+  # What every build has.
+  stdenv = with packages; [
+    bash
+    coreutils
+    findutils
+    gawk
+    gnugrep
+    gnused
+    gnutar
+    gzip
+    (package "diffutils" "cmp diff")
+  ];
+  compiler = make "cc" "${links "ar as c++ g++ ld ranlib readelf strip"} install ${cc} $out/bin/cc";
+  bindgenHook = make "bindgen-hook" "";
+}
