@@ -12,7 +12,7 @@ use hyper_util::rt::TokioIo;
 use rustls::ClientConfig;
 use rustls::version::TLS13;
 use tokio::net::TcpStream;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 use tokio_rustls::TlsConnector;
 use wire::limits::ANSWER_BYTES_MAX;
 use wire::proof::{CALL_PATH, CALL_PORT, NOT_THE_LEADER, PROTOCOL};
@@ -20,7 +20,12 @@ use zeroize::Zeroizing;
 
 use crate::http_client::{self, CONNECT_MAX, Stream, describe};
 use crate::identity_volume::IdentityVolume;
-use crate::{body, controller_verifier, dns, entropy, log, tls};
+use crate::{body, controller_verifier, entropy, log, resolve, tls};
+
+/// glibc's two attempts at a silent name server. The next call joins a lookup that takes longer.
+const RESOLVE_MAX: Duration = Duration::from_secs(10);
+
+const CALL_REMEDY: &str = "It needs calls.address in its configuration, and no NetworkPolicy may close the port.";
 
 /// For one replica. The leader reads the pod before it answers, which may take 10 s.
 const ANSWER_MAX: Duration = Duration::from_secs(15);
@@ -41,9 +46,15 @@ enum CallError {
 /// Returns the connection over which the leader is about to push. Otherwise logs why not, and returns the least wait.
 pub(crate) async fn controller(identity: &IdentityVolume) -> Result<(Box<dyn Stream>, IpAddr), Duration> {
     let host = &identity.controller_host;
+    let cannot_call = |causes: &str, remedy: &str| {
+        log::error(&format!("Cannot call the controller at {host}:{CALL_PORT} ({causes}). Trying again. {remedy}"));
+        Duration::ZERO
+    };
+    let addresses = resolve::lookup(host, Instant::now() + RESOLVE_MAX)
+        .await
+        .map_err(|why| cannot_call(&format!("cannot resolve it: {why}"), why.remedy().unwrap_or(CALL_REMEDY)))?;
     let mut causes = Vec::new();
-    let addresses = dns::lookup(host).await.map_err(|why| causes.push(format!("cannot resolve it: {why}")));
-    for address in addresses.unwrap_or_default().into_iter().take(ADDRESSES_MAX) {
+    for address in addresses.into_iter().take(ADDRESSES_MAX) {
         match timeout(ANSWER_MAX, Box::pin(replica(identity, address))).await {
             Ok(Ok(stream)) => return Ok((stream, address)),
             Ok(Err(CallError::Refused(why, wait))) => {
@@ -54,12 +65,7 @@ pub(crate) async fn controller(identity: &IdentityVolume) -> Result<(Box<dyn Str
             Err(_) => causes.push(format!("{address}: no answer in time")),
         }
     }
-    log::error(&format!(
-        "Cannot call the controller at {host}:{CALL_PORT} ({}). Trying again. It needs calls.address in its \
-         configuration, and no NetworkPolicy may close the port.",
-        causes.join("; ")
-    ));
-    Err(Duration::ZERO)
+    Err(cannot_call(&causes.join("; "), CALL_REMEDY))
 }
 
 /// 1 s, 2 s, 4 s and so on.

@@ -2,7 +2,7 @@
 //!
 //! Errors distinguish whether the request may have reached Vault.
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -21,9 +21,10 @@ use tokio_rustls::TlsConnector;
 use wire::words;
 use zeroize::Zeroizing;
 
+use crate::body;
 use crate::endpoint::Endpoint;
 use crate::proxy::Proxy;
-use crate::{body, dns};
+use crate::resolve::{self, LookupError};
 
 /// The time limit for one address. Shorter than the limit of a request, so that the next address is tried.
 pub(crate) const CONNECT_MAX: Duration = Duration::from_secs(3);
@@ -75,6 +76,8 @@ pub(crate) enum Error {
     Lost(String),
     /// The deadline passed before or after the request was sent.
     Timeout { sent: bool },
+    /// The deadline passed while the host name was being resolved.
+    ResolveTimeout(Problem),
 }
 
 pub(crate) struct Reply {
@@ -121,8 +124,7 @@ impl Client {
 
     /// Sends one request. Never retries.
     pub(crate) async fn send(&mut self, parts: RequestParts<'_>, deadline: Instant) -> Result<Reply, Error> {
-        let connected = timeout_at(deadline, self.connected()).await;
-        let mut sender = connected.unwrap_or(Err(Error::Timeout { sent: false }))?;
+        let mut sender = self.connected(deadline).await?;
         let request = self.request(parts)?;
         let answered = timeout_at(deadline, async {
             let response = sender.send_request(request).await?;
@@ -174,16 +176,23 @@ impl Client {
     }
 
     /// Returns the open connection, or opens one.
-    async fn connected(&mut self) -> Result<Sender, Error> {
+    async fn connected(&mut self, deadline: Instant) -> Result<Sender, Error> {
+        let late = |_| Error::Timeout { sent: false };
         if let Some(mut sender) = self.connection.take()
-            && sender.ready().await.is_ok()
+            && timeout_at(deadline, sender.ready()).await.map_err(late)?.is_ok()
         {
             return Ok(sender);
         }
+        let first_hop = self.proxy.as_ref().map_or(&self.endpoint, |(proxy, _)| &proxy.endpoint);
+        let addresses = addresses(&first_hop.host, deadline).await?;
+        timeout_at(deadline, self.connect(first_hop, addresses)).await.map_err(late)?
+    }
+
+    async fn connect(&self, first_hop: &Endpoint, addresses: Vec<IpAddr>) -> Result<Sender, Error> {
+        let tcp = Box::new(dial(first_hop, addresses).await?);
         let stream: Box<dyn Stream> = match &self.proxy {
-            None => Box::new(dial(&self.endpoint).await?),
+            None => tcp,
             Some((proxy, tls)) => {
-                let tcp = Box::new(dial(&proxy.endpoint).await?);
                 let stream = secured(tcp, &proxy.endpoint, None, tls.as_ref()).await?;
                 if self.endpoint.https { tunnel(stream, proxy, &self.endpoint).await? } else { stream }
             }
@@ -193,11 +202,19 @@ impl Client {
     }
 }
 
-async fn dial(endpoint: &Endpoint) -> Result<TcpStream, Error> {
-    let host = endpoint.host.as_str();
-    let unknown = |why| Error::Connect(Problem::new(format!("cannot resolve {host}: {why}"), NAME_REMEDY));
-    let addresses = dns::lookup(host).await.map_err(unknown)?;
-    let mut last = format!("{host} has no address");
+async fn addresses(host: &str, deadline: Instant) -> Result<Vec<IpAddr>, Error> {
+    resolve::lookup(host, deadline).await.map_err(|why| {
+        let problem = Problem::new(format!("cannot resolve {host}: {why}"), why.remedy().unwrap_or(NAME_REMEDY));
+        if matches!(why, LookupError::Timeout { .. }) {
+            Error::ResolveTimeout(problem)
+        } else {
+            Error::Connect(problem)
+        }
+    })
+}
+
+async fn dial(endpoint: &Endpoint, addresses: Vec<IpAddr>) -> Result<TcpStream, Error> {
+    let mut last = format!("{} has no address", endpoint.host);
     for address in addresses {
         let address = SocketAddr::new(address, endpoint.port);
         match timeout(CONNECT_MAX, TcpStream::connect(address)).await {

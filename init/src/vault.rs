@@ -285,6 +285,7 @@ impl Vault {
             Error::Connect(why) => (VaultError::Unreachable(at(why)), false),
             Error::Certificate(why) => (VaultError::Permanent(at(why)), false),
             Error::Lost(why) => (VaultError::Unreachable(at(why.into())), true),
+            Error::ResolveTimeout(why) => (VaultError::Timeout(at(why)), false),
             Error::Timeout { sent: false } => {
                 (VaultError::Timeout(at(Problem::new("no connection in time", CONNECT_REMEDY))), false)
             }

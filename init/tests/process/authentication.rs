@@ -20,10 +20,10 @@ const URI: &str = "kubernetes-vault://system/kv/peer";
 const INIT: &str = "127.0.0.1:50000";
 const GET_PROOF: &str = "GET /proof HTTP/1.1\r\nconnection: close\r\n\r\n";
 
-struct Ca(CertifiedIssuer<'static, KeyPair>);
+pub(crate) struct Ca(CertifiedIssuer<'static, KeyPair>);
 
 impl Ca {
-    fn new() -> Self {
+    pub(crate) fn new() -> Self {
         let mut params = CertificateParams::default();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         Self(CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap())
@@ -50,14 +50,14 @@ fn token(audience: &str) -> String {
     format!("header.{}.CANARY", wire::base64_encode(claims.as_bytes()).replace('=', ""))
 }
 
-fn volume(ca: &Ca) -> TempDir {
+pub(crate) fn volume(ca: &Ca) -> TempDir {
     let volume = tempfile::tempdir().unwrap();
     std::fs::write(volume.path().join("token"), token(AUDIENCE)).unwrap();
     std::fs::write(volume.path().join("ca.crt"), ca.0.pem()).unwrap();
     volume
 }
 
-fn variable(volume: &TempDir) -> (&'static str, &str) {
+pub(crate) fn variable(volume: &TempDir) -> (&'static str, &str) {
     ("IDENTITY_PATH", volume.path().to_str().unwrap())
 }
 
@@ -153,10 +153,7 @@ sandboxed_test!(an_unusable_volume_ends_with_7, async {
 });
 
 sandboxed_test!(a_call_shows_the_token_to_the_controller_only, async {
-    std::fs::write("/dev/hosts", "127.0.0.1 kv.system.svc\n").unwrap();
-    assert!(
-        std::process::Command::new("mount").args(["--bind", "/dev/hosts", "/etc/hosts"]).status().unwrap().success()
-    );
+    std::fs::write("/etc/hosts", "127.0.0.1 kv.system.svc\n").unwrap();
     let ca = Ca::new();
     let volume = volume(&ca);
     // Its own port is taken, so it calls at once.

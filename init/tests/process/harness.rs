@@ -12,6 +12,7 @@ use hyper::body::Bytes;
 use hyper::header::{HeaderMap, HeaderName, HeaderValue};
 use hyper::{Method, Request};
 use hyper_util::rt::TokioIo;
+use rustix::process::{Pid, Signal, kill_process};
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::{ClientConfig, DigitallySignedStruct, SignatureScheme, SupportedProtocolVersion};
@@ -36,16 +37,23 @@ const CASE_TIMEOUT: Duration = Duration::from_secs(60);
 
 const INSIDE: &str = "KUBERNETES_VAULT_TEST_INSIDE";
 
-/// `/dev` is replaced, because creating the termination log in the real one needs root.
+/// Replaces `/dev`, because creating the termination log in the real one needs root. Replaces `/etc` and hides nscd, so
+/// that names resolve as in the image, and a test can write `/etc/hosts` and `/etc/resolv.conf`.
 const SCRIPT: &str = r#"set -e
-mount -t tmpfs tmpfs /mnt
-touch /mnt/null /mnt/termination-log
-mount --bind /dev/null /mnt/null
-mount --rbind /mnt /dev
+mkdir "$2/dev" "$2/etc"
+touch "$2/dev/null" "$2/dev/termination-log"
+if [ -e /etc/ld.so.cache ]; then cp /etc/ld.so.cache "$2/etc"; fi
+if [ -d /var/run/nscd ]; then mount -t tmpfs tmpfs /var/run/nscd; fi
+mount --bind /dev/null "$2/dev/null"
+mount --rbind "$2/dev" /dev
+mount --bind "$2/etc" /etc
 ip link set lo up
 ip addr add 10.9.9.9/32 dev lo
 exec "$0" --exact "$1" --nocapture
 "#;
+
+/// The programs that a minimal system may lack, with their packages in Debian and Ubuntu.
+const PROGRAMS: [(&str, &str); 3] = [("unshare", "util-linux"), ("mount", "mount"), ("ip", "iproute2")];
 
 /// A test in its own namespaces: `sandboxed_test!(name, async { ... });`
 macro_rules! sandboxed_test {
@@ -66,15 +74,30 @@ pub(crate) fn sandbox(test: &str, body: impl Future<Output = ()>) {
         return runtime.block_on(async { timeout(CASE_TIMEOUT, body).await.expect("the case hangs") });
     }
     let (_, name) = test.split_once("::").unwrap();
+    // `ip` may be in a directory that only root has in its PATH.
+    let path = format!("{}:/usr/sbin:/sbin", std::env::var("PATH").unwrap_or_default());
+    for (program, package) in PROGRAMS {
+        let found = std::env::split_paths(&path).any(|directory| directory.join(program).is_file());
+        assert!(found, "this test needs `{program}`: install the package {package}");
+    }
+    let mounts = tempfile::tempdir().unwrap();
     let output = std::process::Command::new("unshare")
         .args(["--user", "--map-root-user", "--net", "--mount", "--pid", "--fork", "--kill-child"])
-        .args(["bash", "-c", SCRIPT])
+        .args(["sh", "-c", SCRIPT])
         .arg(std::env::current_exe().unwrap())
         .arg(name)
+        .arg(mounts.path())
+        .env("PATH", path)
         .env(INSIDE, "1")
         .output()
-        .expect("unshare (util-linux) is needed");
+        .unwrap();
     let (out, err) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
+    assert!(
+        output.status.success() || !out.is_empty(),
+        "this test needs user namespaces ({}): allow them, on Ubuntu with \
+         `sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0`",
+        err.lines().next().unwrap_or_default()
+    );
     assert!(output.status.success() && out.contains("1 passed"), "{out}\n{err}");
 }
 
@@ -123,14 +146,15 @@ impl Init {
         init
     }
 
-    pub(crate) async fn wait_for_log(&mut self, text: &str) {
+    /// Returns the next line that contains `text`.
+    pub(crate) async fn wait_for_log(&mut self, text: &str) -> String {
         loop {
             let line = self.log.next_line().await.unwrap();
             let line = line.unwrap_or_else(|| panic!("no {text:?} in the log:\n{}", self.seen));
             self.seen.push_str(&line);
             self.seen.push('\n');
             if line.contains(text) {
-                return;
+                return line;
             }
         }
     }
@@ -141,8 +165,8 @@ impl Init {
 
     /// Sends SIGTERM and waits for the exit.
     pub(crate) async fn stop(self) -> End {
-        let pid = self.child.id().unwrap().to_string();
-        assert!(std::process::Command::new("kill").arg(pid).status().unwrap().success());
+        let pid = Pid::from_raw(self.child.id().unwrap().cast_signed()).unwrap();
+        kill_process(pid, Signal::TERM).unwrap();
         self.end().await
     }
 

@@ -7,7 +7,9 @@
 #![expect(clippy::unwrap_used, reason = "a test ends where its assumptions do not hold")]
 
 mod authentication;
+mod dns;
 mod environment;
+mod fake_dns;
 mod fake_vault;
 mod files;
 mod harness;
