@@ -25,15 +25,21 @@ use crate::vault::Vault;
 fn main() -> ExitCode {
     // Fails only if a provider is already installed, and ring is the only one here.
     let _ = ring::default_provider().install_default();
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    let result = runtime.context("cannot start").and_then(|runtime| runtime.block_on(run()));
-    match result {
+    match block_on(run()) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             eprintln!("sample-app: {error:#}");
             ExitCode::FAILURE
         }
     }
+}
+
+fn block_on(work: impl Future<Output = Result<()>>) -> Result<()> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().context("cannot start")?;
+    let result = runtime.block_on(work);
+    // Dropping the runtime would wait for a blocked DNS lookup, which cannot be cancelled.
+    runtime.shutdown_background();
+    result
 }
 
 async fn run() -> Result<()> {
@@ -97,4 +103,26 @@ async fn log_in(vault: &mut Vault, settings: &Settings, role_id: &str, secret_id
         println!("{line}");
     }
     Ok(login.renewable)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::mpsc::sync_channel;
+    use std::time::Duration;
+
+    use super::*;
+
+    #[test]
+    fn exit_does_not_wait_for_a_blocked_lookup() {
+        let (sender, receiver) = sync_channel(0);
+        block_on(async {
+            tokio::task::spawn_blocking(move || {
+                (0..2).try_for_each(|_| receiver.recv_timeout(Duration::from_secs(30)))
+            });
+            // Returns once the thread runs.
+            Ok(sender.send(())?)
+        })
+        .unwrap();
+        assert!(sender.send(()).is_ok(), "the runtime waited for the thread");
+    }
 }
