@@ -36,13 +36,25 @@ pub(super) fn child(test: &str, folder: &Path) -> Child {
 /// Runs `test` as a child process on an in-memory file system that `mount` mounts. It needs no root, because the child
 /// has its own namespaces.
 fn on_a_small_disk(test: &str, mount: &str) {
+    let path = std::env::var_os("PATH").unwrap_or_default();
+    for (program, package) in [("unshare", "util-linux"), ("mount", "mount")] {
+        let found = std::env::split_paths(&path).any(|directory| directory.join(program).is_file());
+        assert!(found, "this test needs `{program}`: install the package {package}");
+    }
     let folder = tempfile::tempdir().unwrap();
     let script = format!("{mount} && exec \"$0\" \"$@\"");
     let mut command = Command::new("unshare");
     command.args(["--user", "--map-root-user", "--mount", "sh", "-c", &script]);
     command.arg(std::env::current_exe().unwrap()).args(only(test)).env(CHILD, folder.path());
-    let output = command.output().expect("unshare (util-linux) is needed, as for the testbed");
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stdout));
+    let output = command.output().unwrap();
+    let (out, err) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
+    assert!(
+        output.status.success() || !out.is_empty(),
+        "this test needs user namespaces ({}): allow them, on Ubuntu with \
+         `sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0`",
+        err.lines().next().unwrap_or_default()
+    );
+    assert!(output.status.success() && out.contains(" 1 passed"), "{out}\n{err}");
 }
 
 /// The only non-empty file in `folder` with this extension.
