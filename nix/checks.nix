@@ -39,7 +39,7 @@ in
       if tar --numeric-owner -tvf "$image/blobs/''${layer/://}" | grep -v ' 0/0 .* 1970-01-01 00:00 '; then
         fail "some files have another owner or time"
       fi
-      if tar -tvf "$image/blobs/''${layer/://}" | grep -Ev '^(-r-xr-xr-x|drwxr-xr-x|drwxrwxrwt|lrwxrwxrwx) '; then
+      if tar -tvf "$image/blobs/''${layer/://}" | grep -Ev '^(-r--r--r--|-r-xr-xr-x|drwxr-xr-x|drwxrwxrwt|lrwxrwxrwx) '; then
         fail "some files are not readable for every user"
       fi
       if grep -rqaF /nix/store/ $image; then fail "it contains a path of Nix's store"; fi

@@ -62,8 +62,8 @@ pkgs.runCommandCC "image-test"
         tar -xf "$(ls -S image/blobs/sha256/* | head -n 1)" -C roots/${image.name}
         rm -rf image
       '') images)}
-      mkdir -p roots/controller/etc
-      echo '127.0.0.2 vault.hosts.test' > roots/controller/etc/hosts
+      # The server is at the second address.
+      printf '%s vault.hosts.test\n' ::1 127.0.0.2 > roots/controller/etc/hosts
       echo 'nameserver 127.0.0.1' > roots/controller/etc/resolv.conf
       ${write "kubeconfig.yml" kubeconfig}
       ${write "vault.hosts.test.yml" (configuration "vault.hosts.test")}

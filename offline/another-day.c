@@ -1,4 +1,4 @@
-// The clock of another day, for programs that are loaded with this (LD_PRELOAD, /etc/ld.so.preload): see ci.sh.
+// The clock of another day, for programs that are loaded with this (LD_PRELOAD, /etc/ld.so.preload): see test-nix.
 //
 // Not faketime: that one allocates while it starts, and rustc's allocator asks for the time while it starts.
 #define _GNU_SOURCE

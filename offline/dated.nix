@@ -1,4 +1,4 @@
-# A file that differs between days. ci.sh uses it to check that the second build has another date.
+# A file that differs between days. test-nix uses it to check that the second build has another date.
 derivation {
   name = "dated";
   system = builtins.currentSystem;

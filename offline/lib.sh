@@ -14,8 +14,9 @@ needs_go() {
 
 # Prints the paths of the testbed's kube-apiserver, etcd and Vault, one per line, and with --helm of Helm. Gets them if
 # they are not in the cache. KV_KUBERNETES and KV_VAULT select other versions.
+# shellcheck disable=SC2120 # offline/kind passes --helm
 testbed_servers() {
-    [[ -x $TARGET/debug/testbed ]] || fail "the testbed is not built" "run \`make ready\`"
+    "$REPOSITORY/scripts/prerequisites" --demo >&2 && "$REPOSITORY/scripts/programs" testbed >&2 || exit 1
     KV_DEMO=1 "$TARGET/debug/testbed" build --print "$@"
 }
 
