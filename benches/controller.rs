@@ -1,24 +1,21 @@
 //! Runs one controller as a process.
 
-use std::fs::File;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
-use std::process::Stdio;
 use std::sync::atomic::{AtomicU16, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use anyhow::{Context as _, Result};
 use serde_json::{Value, json};
-use testbed::poll_until;
-use tokio::process::{Child, Command};
+use support::controller::LocalController;
+use support::process::{LIMIT, Process};
+use tokio::process::Command;
 
 use crate::cpu;
 use crate::rig::Rig;
 
 /// Ports for metrics and health, two per controller.
 static PORT: AtomicU16 = AtomicU16::new(9_100);
-/// A start takes a fraction of a second, but both cores may be busy.
-const START_LIMIT: Duration = Duration::from_secs(60);
 
 #[derive(Clone, Default)]
 pub(crate) struct Settings {
@@ -41,22 +38,9 @@ pub(crate) struct MetricsTls {
     pub(crate) scraper: reqwest::Client,
 }
 
-#[derive(Clone, Copy)]
-pub(crate) enum Signal {
-    Kill,
-    Terminate,
-}
-
 pub(crate) struct Controller {
-    command: Command,
-    child: Child,
-    pub(crate) pid: u32,
+    pub(crate) local: LocalController,
     pub(crate) started: Instant,
-    pub(crate) metrics_address: SocketAddr,
-    metrics: String,
-    ready: String,
-    http: reqwest::Client,
-    pub(crate) log: PathBuf,
 }
 
 impl Controller {
@@ -86,42 +70,23 @@ impl Controller {
             "prometheus": {"address": metrics, "tls": tls}, "health": {"address": health},
         });
         let path = rig.bed.directory().join(format!("{user}.yml"));
-        let log = rig.bed.directory().join(format!("{user}.log"));
         std::fs::write(&path, config.to_string())?;
         let mut command = Command::new(&rig.controller);
-        command.arg("--config").arg(&path).env("KUBECONFIG", kubeconfig).stdin(Stdio::null());
-        command.stdout(Stdio::null()).stderr(File::create(&log)?).kill_on_drop(true);
+        command.arg("--config").arg(&path).env("KUBECONFIG", kubeconfig);
         let started = Instant::now();
-        let child = command.spawn().with_context(|| format!("cannot start {}", rig.controller.display()))?;
-        Ok(Self {
-            pid: child.id().context("the controller has ended")?,
-            command,
-            child,
-            started,
-            metrics_address: metrics,
-            metrics: format!("{scheme}://{metrics}/metrics"),
-            ready: format!("http://{health}/readyz"),
-            http,
-            log,
-        })
+        let process = Process::start(command)?;
+        let local =
+            LocalController { process, http, metrics_scheme: scheme, metrics_address: metrics, health_address: health };
+        Ok(Self { local, started })
     }
 
     pub(crate) async fn wait_until_ready(&mut self) -> Result<()> {
-        let (http, ready) = (&self.http, &self.ready);
-        let waited = poll_until("ready controller", START_LIMIT, || async move {
-            let answer = http.get(ready).send().await;
-            Ok(answer.ok().filter(|answer| answer.status().is_success()).map(drop))
-        });
-        waited.await.with_context(|| std::fs::read_to_string(&self.log).unwrap_or_default())
-    }
-
-    pub(crate) async fn page(&self) -> Result<String> {
-        Ok(self.http.get(&self.metrics).send().await?.text().await?)
+        self.local.wait_until_ready(LIMIT).await
     }
 
     /// The sum of a metric's series whose line contains `label`.
     pub(crate) async fn metric(&self, name: &str, label: &str) -> Result<f64> {
-        let page = self.page().await?;
+        let page = self.local.metrics().await?;
         let is_of = |line: &str| line.strip_prefix(name).is_some_and(|rest| rest.starts_with(['{', ' ']));
         let lines = page.lines().filter(|line| is_of(line) && line.contains(label));
         Ok(lines.filter_map(|line| line.rsplit_once(' ')?.1.parse::<f64>().ok()).sum())
@@ -129,31 +94,15 @@ impl Controller {
 
     /// CPU time so far, user and system.
     pub(crate) fn cpu_ms(&self) -> Result<f64> {
-        Ok(cpu::process(self.pid)?.1)
+        Ok(cpu::process(self.local.process.id()?)?.1)
     }
 
     pub(crate) fn rss_kib(&self) -> Result<f64> {
-        rss_kib(self.pid)
-    }
-
-    /// Sends a signal, and does not wait for the end.
-    pub(crate) async fn signal(&mut self, signal: Signal) -> Result<()> {
-        match signal {
-            Signal::Kill => self.child.start_kill().context("cannot kill the controller"),
-            Signal::Terminate => support::process::signal(&self.child, testbed::Signal::TERM),
-        }
-    }
-
-    /// Starts it again on its old storage, once it has ended.
-    pub(crate) async fn restart(&mut self) -> Result<()> {
-        self.child.wait().await?;
-        self.child = self.command.spawn()?;
-        self.pid = self.child.id().context("the controller has ended")?;
-        Ok(())
+        rss_kib(self.local.process.id()?)
     }
 
     pub(crate) async fn stop(mut self) -> Result<()> {
-        self.child.kill().await.context("cannot end the controller")
+        self.local.process.kill().await
     }
 }
 

@@ -31,7 +31,7 @@ pub(crate) async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Re
         report.note(format!("lease of {lease} ms: fail-over in {:.0} ms", quantile(&mut gaps, 0.5)?));
         replicas.settled().await?;
         for (limit, controller) in limits.iter().zip(replicas.all()) {
-            fs::write(limit.0.join("cgroup.procs"), controller.pid.to_string())?;
+            fs::write(limit.0.join("cgroup.procs"), controller.local.process.id()?.to_string())?;
         }
         let steady = async { delivery::latencies(rig, SECTION, 2 + round, sizes).await.map(drop) };
         report.note(format!("  with 100m, 10 pods a second: {}", losses(&replicas, steady).await?));

@@ -156,7 +156,7 @@ async fn half_open(
 
 /// The metrics port and the Raft port of a replica.
 fn ports(replicas: &Replicas, n: usize) -> [SocketAddr; 2] {
-    [replicas.all()[n].metrics_address, SocketAddr::new(Replicas::address(n), ledger::PORT)]
+    [replicas.all()[n].local.metrics_address, SocketAddr::new(Replicas::address(n), ledger::PORT)]
 }
 
 /// The replica's own counters.
@@ -217,7 +217,7 @@ async fn read(replicas: &[Controller]) -> Result<Vec<Pages>> {
     for _ in 0..SCRAPES {
         for (n, controller) in replicas.iter().enumerate() {
             let start = Instant::now();
-            largest[n] = controller.page().await?.len().max(largest[n]);
+            largest[n] = controller.local.metrics().await?.len().max(largest[n]);
             took[n].push(start.elapsed().as_secs_f64() * 1_000.0);
         }
     }

@@ -7,13 +7,11 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context as _, Result, bail, ensure};
-use rustls::ServerConfig;
-use rustls::crypto::ring;
-use rustls::pki_types::PrivateKeyDer;
-use rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
+use anyhow::{Context as _, Result, bail};
+use rustls::server::WebPkiClientVerifier;
+use support::{http1, receivers};
 use testbed::fake_pods::{self, FakePod, simulated_ip};
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::io::AsyncWriteExt as _;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
@@ -104,56 +102,16 @@ fn acceptor(controller_cas: Option<&str>) -> Result<TlsAcceptor> {
         }
         None => WebPkiClientVerifier::no_client_auth(),
     };
-    let key = rcgen::KeyPair::generate()?;
-    let certificate = rcgen::CertificateParams::new(vec!["simulated".to_owned()])?.self_signed(&key)?;
-    let private = PrivateKeyDer::try_from(key.serialize_der()).map_err(anyhow::Error::msg)?;
-    let mut config = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()))
-        .with_safe_default_protocol_versions()?
-        .with_client_cert_verifier(verifier)
-        .with_single_cert(vec![certificate.der().clone()], private)?;
-    config.alpn_protocols.extend(controller_cas.map(|_| wire::proof::PROTOCOL.into()));
-    config.session_storage = Arc::new(NoServerSessionStorage {});
-    config.send_tls13_tickets = 0;
-    Ok(TlsAcceptor::from(Arc::new(config)))
+    receivers::acceptor(verifier, controller_cas.is_some())
 }
 
 /// Handles one connection. Returns when its POST was complete.
 async fn serve(tls: TlsAcceptor, token: Option<Arc<str>>, stream: TcpStream) -> Result<Instant> {
-    // As in our init container.
-    stream.set_nodelay(true)?;
-    let mut stream = tls.accept(stream).await?;
-    let mut request = Vec::with_capacity(1_024);
-    if let Some(token) = token {
-        while !request.ends_with(b"\r\n\r\n") {
-            ensure!(stream.read_buf(&mut request).await? > 0, "the sender went");
-        }
-        request.clear();
-        stream
-            .write_all(format!("HTTP/1.1 200 OK\r\nContent-Length: {}\r\n\r\n{token}", token.len()).as_bytes())
-            .await?;
-    }
-    let body = loop {
-        ensure!(stream.read_buf(&mut request).await? > 0, "the sender went");
-        if let Some(body) = complete(&request)? {
-            break body;
-        }
-    };
+    let (mut stream, body) = receivers::read_push(&tls, token.as_deref(), stream).await?;
     let at = Instant::now();
-    let push = wire::Push::decode(body)?;
+    let push = wire::Push::decode(&body)?;
     let answer = push.attempt.as_deref().map(wire::attempt_body).unwrap_or_default();
-    let head = format!("HTTP/1.1 200 OK\r\nContent-Length: {}\r\nConnection: close\r\n\r\n", answer.len());
-    stream.write_all(format!("{head}{answer}").as_bytes()).await?;
+    http1::respond(&mut stream, 200, "connection: close\r\n", answer.as_bytes(), answer.len()).await?;
     stream.shutdown().await?;
     Ok(at)
-}
-
-/// The body, once it is complete.
-fn complete(request: &[u8]) -> Result<Option<&[u8]>> {
-    let Some(end) = request.windows(4).position(|window| window == b"\r\n\r\n") else { return Ok(None) };
-    let head = std::str::from_utf8(&request[..end])?.to_ascii_lowercase();
-    ensure!(head.starts_with("post / http/1.1"), "not a push: {head}");
-    let length = head.lines().find_map(|line| line.strip_prefix("content-length:"));
-    let length: usize = length.context("no length")?.trim().parse()?;
-    let body = &request[end + 4..];
-    Ok((body.len() >= length).then_some(body))
 }

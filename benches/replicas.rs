@@ -8,11 +8,12 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
 use futures::future::{join_all, try_join_all};
+use testbed::Signal;
 use testbed::fake_pods::{self, FakePod, simulated_ip};
 use testbed::{network, poll_until};
 use tokio::net::TcpStream;
 
-use crate::controller::{Controller, Settings, Signal};
+use crate::controller::{Controller, Settings};
 use crate::receivers::Receivers;
 use crate::report::{Report, Target, quantile};
 use crate::rig::Rig;
@@ -89,7 +90,7 @@ impl Replicas {
     }
 
     fn logs(&self) -> String {
-        self.controllers.iter().filter_map(|one| std::fs::read_to_string(&one.log).ok()).collect()
+        self.controllers.iter().map(|one| one.local.process.output.printed()).collect()
     }
 
     pub(crate) async fn sum(&self, metric: &str, label: &str) -> Result<f64> {
@@ -204,8 +205,8 @@ pub(crate) async fn gap_ms(rig: &Rig, replicas: &mut Replicas, failure: Failure,
     let pushes = replicas.controllers[leader].metric(pushed, SECTION).await?;
     let failed_at = Instant::now();
     match failure {
-        Failure::Kill => replicas.controllers[leader].signal(Signal::Kill).await?,
-        Failure::Terminate => replicas.controllers[leader].signal(Signal::Terminate).await?,
+        Failure::Kill => replicas.controllers[leader].local.process.signal(Signal::KILL)?,
+        Failure::Terminate => replicas.controllers[leader].local.process.signal(Signal::TERM)?,
         Failure::Cut => cut(leader).await?,
     }
     receivers.listen(ip).await?;
@@ -222,7 +223,7 @@ pub(crate) async fn gap_ms(rig: &Rig, replicas: &mut Replicas, failure: Failure,
         );
         restore_network().await?;
     } else {
-        replicas.controllers[leader].restart().await.context("cannot start a replica again")?;
+        replicas.controllers[leader].local.process.restart().await.context("cannot start a replica again")?;
     }
     fake_pods::set_running(&rig.client, &pod, ip, &id).await?;
     Ok(gap)

@@ -4,12 +4,13 @@ use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
 
 use anyhow::Result;
+use support::controller::LocalController;
+use support::process::{Exited, LIMIT, Process};
 use support::programs;
 use tempfile::TempDir;
 use testbed::poll_until;
 use tokio::process::Command;
 
-use crate::process::{Exited, LIMIT, Running};
 use crate::world::World;
 
 const METRICS_PORT: u16 = 9099;
@@ -52,16 +53,15 @@ impl Settings {
 }
 
 /// Starts the controller in `directory`, with only these arguments and variables.
-pub(crate) fn program(arguments: &[&str], environment: &[(&str, &str)], directory: &Path) -> Result<Running> {
+pub(crate) fn program(arguments: &[&str], environment: &[(&str, &str)], directory: &Path) -> Result<Process> {
     let mut command = Command::new(programs::controller()?);
     command.args(arguments).env_clear().envs(environment.iter().copied()).current_dir(directory);
-    Running::start(command)
+    Process::start(command)
 }
 
 pub(crate) struct Controller {
-    pub(crate) running: Running,
+    pub(crate) local: LocalController,
     _directory: TempDir,
-    ip: Ipv4Addr,
 }
 
 impl Controller {
@@ -75,42 +75,34 @@ impl Controller {
             settings.yaml(ip, &directory.path().join("raft")),
         )?;
         let environment = [("KUBECONFIG", settings.kubeconfig.to_str().unwrap_or_default())];
-        let running = program(arguments, &environment, directory.path())?;
-        Ok(Self { running, _directory: directory, ip })
+        let local = LocalController {
+            process: program(arguments, &environment, directory.path())?,
+            http: world.http.clone(),
+            metrics_scheme: "http",
+            metrics_address: (ip, METRICS_PORT).into(),
+            health_address: (ip, HEALTH_PORT).into(),
+        };
+        Ok(Self { local, _directory: directory })
     }
 
     /// Starts the controller and waits until it has logged in to Vault.
     pub(crate) async fn logged_in(world: &World, settings: &Settings) -> Result<Self> {
         let mut controller = Self::start(world, settings, &[])?;
-        controller.running.wait_for_log("logged in to Vault").await?;
+        controller.local.process.wait_for_log("logged in to Vault").await?;
         Ok(controller)
     }
 
-    pub(crate) async fn metrics(&self, world: &World) -> Result<String> {
-        let url = format!("http://{}:{METRICS_PORT}/metrics", self.ip);
-        Ok(world.http.get(url).send().await?.error_for_status()?.text().await?)
-    }
-
     /// Waits for a metric whose line starts with `start`, and returns all metrics.
-    pub(crate) async fn metrics_with(&self, world: &World, start: &str) -> Result<String> {
+    pub(crate) async fn metrics_with(&self, start: &str) -> Result<String> {
         poll_until(start, LIMIT, || async {
             // The controller may not listen yet.
-            let page = self.metrics(world).await.unwrap_or_default();
+            let page = self.local.metrics().await.unwrap_or_default();
             Ok(page.lines().any(|line| line.starts_with(start)).then_some(page))
         })
         .await
     }
 
-    pub(crate) async fn ready(&self, world: &World) -> Result<()> {
-        let url = format!("http://{}:{HEALTH_PORT}/readyz", self.ip);
-        poll_until("readiness", LIMIT, || async {
-            let answer = world.http.get(&url).send().await;
-            Ok(answer.is_ok_and(|answer| answer.status().is_success()).then_some(()))
-        })
-        .await
-    }
-
     pub(crate) async fn terminate(self) -> Result<Exited> {
-        self.running.terminate().await
+        self.local.process.terminate().await
     }
 }

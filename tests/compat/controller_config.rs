@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use anyhow::{Result, ensure};
 use serde_json::json;
+use support::process::{LIMIT, Process};
 use support::programs;
 use testbed::poll_until;
 use tokio::process::Command;
@@ -11,7 +12,6 @@ use tokio::process::Command;
 use crate::case::Case;
 use crate::controller::{Controller, Settings, program};
 use crate::controller_push::deliver;
-use crate::process::{LIMIT, Running};
 use crate::tls::BOTH;
 use crate::world::{PKI, World};
 
@@ -87,7 +87,7 @@ async fn mistakes(_: &World) -> Result<()> {
                 service: kubernetes\n";
     let directory = tempfile::tempdir()?;
     std::fs::write(directory.path().join("kubernetes-vault.yml"), yaml)?;
-    let ended = program(&[], &[], directory.path())?.end().await?;
+    let ended = program(&[], &[], directory.path())?.wait().await?;
     ended.expect(
         2,
         &[
@@ -109,7 +109,7 @@ async fn old_permissions(world: &World) -> Result<()> {
     let namespace = world.namespace().await?;
     let settings = Settings { kubeconfig: old_account(world, &namespace).await?, ..Settings::good(world, &namespace) };
     let controller = Controller::logged_in(world, &settings).await?;
-    controller.metrics_with(world, "kubernetesvault_kubernetes_discovered_nodes_total 1").await?;
+    controller.metrics_with("kubernetesvault_kubernetes_discovered_nodes_total 1").await?;
     for _ in 0..3 {
         deliver(world, &namespace, BOTH).await?;
     }
@@ -147,7 +147,7 @@ async fn old_account(world: &World, namespace: &str) -> Result<PathBuf> {
 }
 
 /// Starts the controller with only this file: metrics and health have their default addresses.
-fn start(world: &World, yaml: &str, namespace: &str, arguments: &[&str]) -> Result<Running> {
+fn start(world: &World, yaml: &str, namespace: &str, arguments: &[&str]) -> Result<Process> {
     // On the tmpfs of the test's namespaces, which is removed with them.
     let directory = tempfile::tempdir()?.keep();
     // Each controller needs its own storage.
@@ -161,5 +161,5 @@ fn start(world: &World, yaml: &str, namespace: &str, arguments: &[&str]) -> Resu
         .env("VAULT_TOKEN", &world.token)
         .env("KUBERNETES_NAMESPACE", namespace)
         .current_dir(directory);
-    Running::start(command)
+    Process::start(command)
 }

@@ -34,14 +34,14 @@ fn series(section: Section) -> Result<(&'static str, &'static str)> {
 async fn check(world: &World) -> Result<()> {
     let namespace = world.namespace().await?;
     let controller = Controller::logged_in(world, &Settings::good(world, &namespace)).await?;
-    controller.metrics_with(world, "kubernetesvault_raft_leader_changes_seen_total 1").await?;
-    let page = controller.metrics_with(world, "kubernetesvault_kubernetes_discovered_nodes_total 1").await?;
+    controller.metrics_with("kubernetesvault_raft_leader_changes_seen_total 1").await?;
+    let page = controller.metrics_with("kubernetesvault_kubernetes_discovered_nodes_total 1").await?;
     before_any_push(&page)?;
     for _ in 0..PUSHES {
         deliver(world, &namespace, BOTH).await?;
     }
     let pushes = format!("kubernetesvault_server_secret_pushes_total{{approle=\"{ROLE}\"}} {PUSHES}");
-    let page = controller.metrics_with(world, &pushes).await?;
+    let page = controller.metrics_with(&pushes).await?;
     for section in sections("metrics.txt") {
         let (name, value) = series(section)?;
         if section.title.starts_with(GOSSIP) {
@@ -81,14 +81,14 @@ async fn failures(world: &World, namespace: &str, controller: &Controller) -> Re
     let _listening = GoInit::listen(unknown.ip, BOTH).await?;
     unknown.runs(world, "containerd://1", 0).await?;
     let failed = format!("{}{{approle=\"unknown\"}} ", WITHOUT_EVENT[0]);
-    let page = controller.metrics_with(world, &failed).await?;
+    let page = controller.metrics_with(&failed).await?;
     ensure!(!page.contains("made-up-role"), "a label that a pod author made:\n{page}");
     let refusing = SimulatedPod::create(world, namespace, ROLE).await?;
     let mut init = GoInit::answering(refusing.ip, BOTH, "400 Bad Request").await?;
     refusing.runs(world, "containerd://1", 0).await?;
     init.pushed().await?;
     let failed = format!("{}{{approle=\"{ROLE}\"}} ", WITHOUT_EVENT[1]);
-    let page = controller.metrics_with(world, &failed).await?;
+    let page = controller.metrics_with(&failed).await?;
     for name in WITHOUT_EVENT {
         ensure!(page.contains(&format!("# TYPE {name} counter\n")), "{name} is no counter:\n{page}");
     }

@@ -1,11 +1,11 @@
 //! controller-start.txt: valid and invalid arguments and configuration files.
 
 use anyhow::{Result, bail, ensure};
+use support::process::Exited;
 
 use crate::case::Case;
 use crate::controller::program;
 use crate::init_environment::same_version_line;
-use crate::process::Exited;
 use crate::vectors::{Section, sections};
 
 /// Exit code for mistakes in arguments and configuration. The Go version exits with 1 or 255.
@@ -144,12 +144,12 @@ async fn log_level() -> Result<()> {
 /// Runs the controller without a configuration file.
 async fn run(arguments: &[&str]) -> Result<Exited> {
     let directory = tempfile::tempdir()?;
-    program(arguments, &[], directory.path())?.end().await
+    program(arguments, &[], directory.path())?.wait().await
 }
 
 /// Runs the controller with this configuration file.
 async fn with_file(yaml: &str) -> Result<Exited> {
     let directory = tempfile::tempdir()?;
     std::fs::write(directory.path().join("kubernetes-vault.yml"), yaml)?;
-    program(&[], &[], directory.path())?.end().await
+    program(&[], &[], directory.path())?.wait().await
 }

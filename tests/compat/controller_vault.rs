@@ -2,6 +2,7 @@
 
 use anyhow::{Context as _, Result, bail, ensure};
 use serde_json::{Value, json};
+use support::process::LIMIT;
 use testbed::ROOT_TOKEN;
 
 use crate::case::Case;
@@ -52,18 +53,19 @@ async fn check(world: &World, section: Section) -> Result<()> {
         "Vault refuses connections" => {
             let settings = Settings { vault: "http://127.0.0.1:9".to_owned(), ..good };
             let mut controller = Controller::start(world, &settings, &[])?;
-            controller.running.wait_for_log("Vault is not usable yet; trying again").await.context(WAITS)?;
-            controller.running.wait_for_log("refused").await?;
+            controller.local.process.wait_for_log("Vault is not usable yet; trying again").await.context(WAITS)?;
+            controller.local.process.wait_for_log("refused").await?;
             controller.terminate().await?.expect(0, &[]).context(WAITS)?;
         }
         "service without endpoints" => {
             let mut controller = Controller::start(world, &Settings { service: "nosuch".to_owned(), ..good }, &[])?;
             controller
-                .running
+                .local
+                .process
                 .wait_for_log("the Endpoints default/nosuch cannot be read")
                 .await
                 .context(NO_ENDPOINTS)?;
-            controller.running.wait_for_log("logged in to Vault").await?;
+            controller.local.process.wait_for_log("logged in to Vault").await?;
             let ended = controller.terminate().await?;
             ended.expect(0, &["endpoints \"nosuch\" not found"]).context(NO_ENDPOINTS)?;
             ensure!(!ended.err.contains("Status {"), "a data structure instead of words:\n{}", ended.err);
@@ -74,7 +76,7 @@ async fn check(world: &World, section: Section) -> Result<()> {
                         kubernetes: {watchNamespace: default, serviceNamespace: default, service: kubernetes}\n";
             std::fs::write(directory.path().join("kubernetes-vault.yml"), yaml)?;
             let environment = [("KUBERNETES_SERVICE_HOST", "10.96.0.1"), ("KUBERNETES_SERVICE_PORT", "443")];
-            let ended = program(&[], &environment, directory.path())?.end().await?;
+            let ended = program(&[], &environment, directory.path())?.wait().await?;
             ended.expect(1, &["service account token is mounted", "No such file or directory"])?;
         }
         "good, SIGTERM after 15 s" => {
@@ -99,7 +101,7 @@ async fn check(world: &World, section: Section) -> Result<()> {
 
 /// Expects exit code 1 and all `texts`, without the token in the output.
 async fn refused(world: &World, settings: &Settings, texts: &[&str]) -> Result<()> {
-    let ended = Controller::start(world, settings, &[])?.running.end().await?;
+    let ended = Controller::start(world, settings, &[])?.local.process.wait().await?;
     ended.expect(1, texts)?;
     ensure!(!ended.printed().contains(&settings.token), "the token got out:\n{}", ended.printed());
     Ok(())
@@ -107,8 +109,8 @@ async fn refused(world: &World, settings: &Settings, texts: &[&str]) -> Result<(
 
 /// Expects the controller to become ready, and to exit with 0 on SIGTERM.
 async fn works(world: &World, settings: &Settings) -> Result<()> {
-    let controller = Controller::logged_in(world, settings).await?;
-    controller.ready(world).await?;
+    let mut controller = Controller::logged_in(world, settings).await?;
+    controller.local.wait_until_ready(LIMIT).await?;
     let ended = controller.terminate().await?;
     ended.expect(0, &[])?;
     ensure!(!ended.printed().contains(&settings.token), "the token got out:\n{}", ended.printed());
@@ -117,9 +119,9 @@ async fn works(world: &World, settings: &Settings) -> Result<()> {
 
 /// The same at log level error, without any output.
 async fn silent(world: &World, settings: &Settings) -> Result<()> {
-    let controller = Controller::start(world, settings, &["--log-level", "error"])?;
-    controller.ready(world).await?;
-    controller.metrics_with(world, "kubernetesvault_vault_usable 1").await?;
+    let mut controller = Controller::start(world, settings, &["--log-level", "error"])?;
+    controller.local.wait_until_ready(LIMIT).await?;
+    controller.metrics_with("kubernetesvault_vault_usable 1").await?;
     let ended = controller.terminate().await?;
     ended.expect(0, &[])?;
     ensure!(ended.printed().is_empty(), "it is not silent:\n{}", ended.printed());

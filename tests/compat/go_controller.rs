@@ -4,10 +4,10 @@
 use std::net::SocketAddr;
 
 use anyhow::{Context as _, Result, ensure};
+use support::process::LIMIT;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::time::timeout;
 
-use crate::process::LIMIT;
 use crate::tls::{self, Versions};
 use crate::vectors;
 

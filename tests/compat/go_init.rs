@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use anyhow::{Context as _, Result};
+use support::process::LIMIT;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::mpsc;
@@ -15,7 +16,6 @@ use tokio_rustls::TlsAcceptor;
 
 use crate::go_controller::content_length;
 use crate::pod::PORT;
-use crate::process::LIMIT;
 use crate::tls::{self, Versions};
 
 const PUSHES: usize = 16;

@@ -45,7 +45,7 @@ async fn check(world: &World, section: Section) -> Result<()> {
     if PORT_TAKEN.contains(&section.title) {
         let mut first = pod.listening(&[]).await?;
         first.wait_for_log("Listening").await?;
-        return pod.start(&settings, &[])?.end().await?.expect(5, &["Cannot listen on port 50000"]);
+        return pod.start(&settings, &[])?.wait().await?.expect(5, &["Cannot listen on port 50000"]);
     }
     if section.title == ANY_LETTER_CASE {
         return pod.listening(&settings).await.map(drop);
@@ -57,7 +57,7 @@ async fn check(world: &World, section: Section) -> Result<()> {
         _ => &[],
     };
     let started = Instant::now();
-    let ended = pod.start(&settings, arguments)?.end().await?;
+    let ended = pod.start(&settings, arguments)?.wait().await?;
     if section.title == "version" {
         ended.expect(0, &[])?;
         return same_version_line(&ended.out, section);

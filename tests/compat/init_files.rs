@@ -30,8 +30,8 @@ async fn check(world: &World, section: Section, environment: &[(&str, &str)]) ->
     let init = pod.listening(environment).await?;
     let wrapped = world.wrap().await?;
     let reply = push(pod.address(), BOTH, &wrapped.body(&world.vault, "null")).await?;
-    ensure!(reply.status() == 200, "{reply:?}\n{}", init.printed());
-    pod.expect_done(&init.end().await?, &[section.file])?;
+    ensure!(reply.status() == 200, "{reply:?}\n{}", init.output.printed());
+    pod.expect_done(&init.wait().await?, &[section.file])?;
     let text = pod.file(section.file)?;
     ensure!(shape(&text) == shape(section.text), "{} instead of {}", shape(&text), shape(section.text));
     let (actual, recorded): (Value, Value) = (serde_json::from_str(&text)?, serde_json::from_str(section.text)?);

@@ -33,8 +33,8 @@ async fn check(world: &World, section: Section) -> Result<()> {
     }
     let good = world.wrap().await?.body(&world.vault, "null");
     let reply = push(pod.address(), BOTH, &good).await?;
-    ensure!(reply.status() == 200, "it waits no more: {reply:?}\n{}", init.printed());
-    pod.expect_done(&init.end().await?, &["vault-token"])
+    ensure!(reply.status() == 200, "it waits no more: {reply:?}\n{}", init.output.printed());
+    pod.expect_done(&init.wait().await?, &["vault-token"])
 }
 
 /// Compares the status line, the headers except for the date, and the body.

@@ -3,11 +3,11 @@
 use std::os::unix::fs::{PermissionsExt as _, symlink};
 
 use anyhow::{Result, ensure};
+use support::process::Process;
 
 use crate::case::Case;
 use crate::go_controller::{Reply, push};
 use crate::pod::Pod;
-use crate::process::Running;
 use crate::tls::{BOTH, TLS12, Versions};
 use crate::vectors::{Section, sections};
 use crate::world::{World, Wrapped};
@@ -69,7 +69,7 @@ async fn check(world: &World, section: Section, expected: Expected, versions: Ve
     let pod = Pod::new(world).await?;
     if let NeverListens(code, words, _rule) = expected {
         std::fs::remove_dir(pod.directory.path())?;
-        return pod.start(&[], &[])?.end().await?.expect(code, &[words]);
+        return pod.start(&[], &[])?.wait().await?.expect(code, &[words]);
     }
     let environment: &[_] = if section.title == "wrong-role-id" {
         &[("VAULT_ROLE_ID", "00000000-0000-0000-0000-000000000000")]
@@ -95,12 +95,12 @@ async fn check(world: &World, section: Section, expected: Expected, versions: Ve
     Ok(())
 }
 
-async fn check_result(world: &World, expected: Expected, pod: &Pod, init: Running, reply: &Reply) -> Result<()> {
+async fn check_result(world: &World, expected: Expected, pod: &Pod, init: Process, reply: &Reply) -> Result<()> {
     match expected {
         Done(files) => {
             // The body is empty as in the Go version, because this push names no attempt.
-            ensure!(reply.status() == 200 && reply.body.is_empty(), "{reply:?}\n{}", init.printed());
-            pod.expect_done(&init.end().await?, files)
+            ensure!(reply.status() == 200 && reply.body.is_empty(), "{reply:?}\n{}", init.output.printed());
+            pod.expect_done(&init.wait().await?, files)
         }
         RefusesRoleId => {
             ensure!(reply.body.contains("VAULT_ROLE_ID"), "{reply:?}");
@@ -112,7 +112,7 @@ async fn check_result(world: &World, expected: Expected, pod: &Pod, init: Runnin
             } else {
                 ensure!(reply.status() == 412, "{reply:?}");
             }
-            init.end().await?.expect(6, &["VAULT_ROLE_ID"])
+            init.wait().await?.expect(6, &["VAULT_ROLE_ID"])
         }
         NeverListens(..) => Ok(()),
         Waits(status, words) => {
@@ -120,8 +120,8 @@ async fn check_result(world: &World, expected: Expected, pod: &Pod, init: Runnin
             ensure!(pod.files()?.is_empty(), "a partial file");
             let good = world.wrap().await?.body(&world.vault, "null");
             let reply = push(pod.address(), BOTH, &good).await?;
-            ensure!(reply.status() == 200, "it waits no more: {reply:?}\n{}", init.printed());
-            let ended = init.end().await?;
+            ensure!(reply.status() == 200, "it waits no more: {reply:?}\n{}", init.output.printed());
+            let ended = init.wait().await?;
             if words.starts_with("used") {
                 // A used wrapping token is a security event.
                 ended.expect(0, &["ANOTHER CLIENT MAY HAVE UNWRAPPED"])?;
@@ -182,8 +182,8 @@ async fn over_https(world: &World) -> Result<()> {
     let init = pod.listening(&[]).await?;
     let cas = format!("\"{}\"", wire::base64_encode(bundle(world).as_bytes()));
     let reply = push(pod.address(), TLS12, &world.wrap().await?.body(&world.front.address, &cas)).await?;
-    ensure!(reply.status() == 200, "{reply:?}\n{}", init.printed());
-    pod.expect_done(&init.end().await?, &["ca.crt", "vault-token"])?;
+    ensure!(reply.status() == 200, "{reply:?}\n{}", init.output.printed());
+    pod.expect_done(&init.wait().await?, &["ca.crt", "vault-token"])?;
     ensure!(pod.file("ca.crt")? == bundle(world), "ca.crt is not the decoded vaultCAs");
     Ok(())
 }

@@ -17,7 +17,6 @@ mod init_files;
 mod init_http;
 mod init_pushes;
 mod pod;
-mod process;
 mod tls;
 mod users;
 mod vectors;

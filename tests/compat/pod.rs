@@ -5,11 +5,11 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::PathBuf;
 
 use anyhow::{Context as _, Result, ensure};
+use support::process::{Exited, Process};
 use support::programs;
 use tempfile::TempDir;
 use tokio::process::Command;
 
-use crate::process::{Exited, Running};
 use crate::world::World;
 
 pub(crate) const PORT: u16 = 50000;
@@ -54,7 +54,7 @@ impl Pod {
 
     /// Starts the init container with these variables, VAULT_ROLE_ID and CREDENTIALS_PATH. An empty value unsets a
     /// variable.
-    pub(crate) fn start(&self, environment: &[(&str, &str)], arguments: &[&str]) -> Result<Running> {
+    pub(crate) fn start(&self, environment: &[(&str, &str)], arguments: &[&str]) -> Result<Process> {
         let mut command = Command::new("ip");
         command
             .args(["netns", "exec", &self.namespace])
@@ -65,10 +65,10 @@ impl Pod {
             .env("VAULT_ROLE_ID", &self.role_id)
             .env("CREDENTIALS_PATH", self.directory.path())
             .envs(environment.iter().copied());
-        Running::start(command)
+        Process::start(command)
     }
 
-    pub(crate) async fn listening(&self, environment: &[(&str, &str)]) -> Result<Running> {
+    pub(crate) async fn listening(&self, environment: &[(&str, &str)]) -> Result<Process> {
         let mut init = self.start(environment, &[])?;
         init.wait_for_log("Listening on port").await?;
         Ok(init)

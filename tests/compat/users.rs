@@ -88,8 +88,8 @@ async fn last_slash(world: &World) -> Result<()> {
     let pod = Pod::new(world).await?;
     let init = pod.listening(&[]).await?;
     let reply = push(pod.address(), BOTH, &received.body).await?;
-    ensure!(reply.status() == 200, "{reply:?}\n{}", init.printed());
-    pod.expect_done(&init.end().await?, &["vault-token"])?;
+    ensure!(reply.status() == 200, "{reply:?}\n{}", init.output.printed());
+    pod.expect_done(&init.wait().await?, &["vault-token"])?;
     let left: Value = serde_json::from_str(&pod.file("vault-token")?)?;
     ensure!(left["vaultAddr"] == address.as_str(), "{}", left["vaultAddr"]);
     let (Some(base), Some(token)) = (left["vaultAddr"].as_str(), left["clientToken"].as_str()) else {

@@ -4,30 +4,29 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::path::PathBuf;
-use std::process::Stdio;
 use std::time::Duration;
 
-use anyhow::{Context as _, Result, bail, ensure};
+use anyhow::{Context as _, Result};
 use k8s_openapi::api::events::v1::Event;
 use kube::Api;
 use kube::api::ListParams;
 use reqwest::Client;
+use support::controller::LocalController;
+use support::installation::controller::sample;
+use support::process::{Output, Process};
 use support::programs;
 use support::receivers::{Reaction, Receiver};
 use testbed::fake_pods::{self, FakePod};
-use testbed::{ControllerPolicy, poll_until};
-use tokio::process::{Child, Command};
+use testbed::{ControllerPolicy, Signal, poll_until};
+use tokio::process::Command;
 
 use crate::suite::{LIMIT, Suite};
 
 /// Killed when dropped.
 pub(crate) struct Controller {
-    command: Command,
-    child: Child,
+    pub(crate) local: LocalController,
     config: PathBuf,
     raft_dir: PathBuf,
-    log: PathBuf,
-    address: IpAddr,
 }
 
 pub(crate) struct Settings {
@@ -77,7 +76,7 @@ impl Controller {
     /// Returns once the controller is ready.
     pub(crate) async fn start_with(suite: &Suite, namespaces: &str, settings: Settings) -> Result<Self> {
         let mut controller = Self::spawn(suite, namespaces, settings).await?;
-        controller.wait_until_ready().await?;
+        controller.local.wait_until_ready(LIMIT).await?;
         Ok(controller)
     }
 
@@ -88,7 +87,7 @@ impl Controller {
         };
         let (name, address) = (suite.name("controller"), suite.address());
         let directory = suite.bed.directory();
-        let (config, log) = (directory.join(format!("{name}.yml")), directory.join(format!("{name}.log")));
+        let config = directory.join(format!("{name}.yml"));
         let raft_dir = directory.join(format!("{name}.raft"));
         let tls = match &settings.vault {
             Some(_) => settings.vault_lines,
@@ -104,8 +103,6 @@ impl Controller {
             settings.sections
         );
         std::fs::write(&config, text)?;
-        let file = std::fs::File::create(&log)?;
-        LOGS.with_borrow_mut(|logs| logs.push(log.clone()));
         let mut command = Command::new(programs::controller()?);
         command
             .arg(format!("--config={}", config.display()))
@@ -113,13 +110,19 @@ impl Controller {
             .env("KUBECONFIG", settings.kubeconfig.unwrap_or_else(|| suite.bed.kubeconfig()))
             .env("HOSTNAME", &name)
             .env_remove("HTTP_PROXY")
-            .env_remove("HTTPS_PROXY")
-            .stdin(Stdio::null())
-            .stdout(file.try_clone()?)
-            .stderr(file)
-            .kill_on_drop(true);
-        let child = command.spawn().context("cannot start the controller")?;
-        Ok(Self { command, child, config, raft_dir, log, address })
+            .env_remove("HTTPS_PROXY");
+        let process = Process::start(command)?;
+        LOGS.with_borrow_mut(|logs| logs.push((name, process.output.clone())));
+        // Without a pool, so that no request uses a connection from before a crash.
+        let http = Client::builder().no_proxy().tls_certs_only([]).pool_max_idle_per_host(0);
+        let local = LocalController {
+            process,
+            http: http.timeout(Duration::from_secs(10)).build()?,
+            metrics_scheme: "http",
+            metrics_address: (address, 9102).into(),
+            health_address: (address, 8080).into(),
+        };
+        Ok(Self { local, config, raft_dir })
     }
 
     /// Runs `program` with these arguments and this controller's configuration.
@@ -129,49 +132,29 @@ impl Controller {
     }
 
     /// Sends SIGTERM, as Kubernetes does.
-    pub(crate) async fn terminate(&self) -> Result<()> {
-        let id = self.child.id().context("the controller has ended")?;
-        let killed = Command::new("sh").args(["-c", &format!("kill -TERM {id}")]).status().await?;
-        ensure!(killed.success(), "it cannot be signalled");
-        Ok(())
+    pub(crate) fn terminate(&self) -> Result<()> {
+        self.local.process.signal(Signal::TERM)
     }
 
     /// Sends SIGKILL, and starts it again on the same storage.
     pub(crate) async fn crash(&mut self) -> Result<()> {
-        self.child.kill().await?;
-        self.child = self.command.spawn()?;
-        self.wait_until_ready().await
+        self.local.process.kill().await?;
+        self.local.process.restart().await?;
+        self.local.wait_until_ready(LIMIT).await
     }
 
-    /// The exit code, if it has ended.
+    /// Waits for the exit.
     pub(crate) async fn exit_code(&mut self) -> Result<Option<i32>> {
-        let ended = tokio::time::timeout(LIMIT, self.child.wait()).await.context("the controller goes on")?;
-        Ok(ended?.code())
-    }
-
-    async fn wait_until_ready(&mut self) -> Result<()> {
-        let (http, url) = (client()?, format!("http://{}:8080/readyz", self.address));
-        let deadline = tokio::time::Instant::now() + LIMIT;
-        loop {
-            if http.get(&url).send().await.is_ok_and(|answer| answer.status().is_success()) {
-                return Ok(());
-            }
-            if let Some(status) = self.child.try_wait()? {
-                bail!("the controller ended ({status})");
-            }
-            ensure!(tokio::time::Instant::now() < deadline, "the controller is not ready");
-            tokio::time::sleep(Duration::from_millis(25)).await;
-        }
+        Ok(self.local.process.wait_within(LIMIT).await?.code)
     }
 
     /// The resource limits of the process, one a line.
     pub(crate) fn limits(&self) -> Result<String> {
-        let id = self.child.id().context("the controller has ended")?;
-        Ok(std::fs::read_to_string(format!("/proc/{id}/limits"))?)
+        Ok(std::fs::read_to_string(format!("/proc/{}/limits", self.local.process.id()?))?)
     }
 
     pub(crate) fn log(&self) -> String {
-        std::fs::read_to_string(&self.log).unwrap_or_default()
+        self.local.process.output.printed()
     }
 
     /// Output of `status` as text and as JSON.
@@ -209,44 +192,24 @@ impl Controller {
 
     /// The sample whose line starts so; 0 if there is none.
     pub(crate) async fn metric(&self, line: &str) -> Result<f64> {
-        let text = client()?.get(format!("http://{}:9102/metrics", self.address)).send().await?.text().await?;
-        let found = text.lines().find_map(|sample| sample.strip_prefix(line)?.trim().parse().ok());
-        Ok(found.unwrap_or_default())
-    }
-
-    /// Status and body of a health page.
-    pub(crate) async fn health(&self, page: &str) -> Result<(u16, String)> {
-        let answer = client()?.get(format!("http://{}:8080/{page}", self.address)).send().await?;
-        Ok((answer.status().as_u16(), answer.text().await?))
-    }
-
-    pub(crate) fn metrics_address(&self) -> String {
-        format!("{}:9102", self.address)
-    }
-
-    pub(crate) async fn metrics(&self) -> Result<String> {
-        Ok(client()?.get(format!("http://{}:9102/metrics", self.address)).send().await?.text().await?)
+        Ok(sample(&self.local.metrics().await?, line).unwrap_or_default())
     }
 }
 
 thread_local! {
     /// The logs of the controllers that this thread's case has started.
-    static LOGS: RefCell<Vec<PathBuf>> = const { RefCell::new(Vec::new()) };
+    static LOGS: RefCell<Vec<(String, Output)>> = const { RefCell::new(Vec::new()) };
 }
 
 /// Adds the end of each controller's log to the error of the case that this thread has just run.
 pub(crate) fn with_logs(result: Result<()>) -> Result<()> {
-    LOGS.take().iter().fold(result, |result, path| {
+    LOGS.take().iter().fold(result, |result, (name, output)| {
         result.with_context(|| {
-            let log = std::fs::read_to_string(path).unwrap_or_default();
+            let log = output.printed();
             let from = log.floor_char_boundary(log.len().saturating_sub(6_000));
-            format!("{} ends with\n{}", path.display(), &log[from..])
+            format!("the log of {name} ends with\n{}", &log[from..])
         })
     })
-}
-
-fn client() -> Result<Client> {
-    Ok(Client::builder().no_proxy().tls_certs_only([]).timeout(Duration::from_secs(10)).build()?)
 }
 
 pub(crate) struct Pod {

@@ -35,7 +35,7 @@ async fn each_panel_of_the_dashboard_has_data(suite: &Suite) -> Result<()> {
     let config = format!(
         "global: {{scrape_interval: 500ms}}\nscrape_configs:\n- job_name: kubernetes-vault\n  static_configs:\n  \
          - {{targets: ['{}'], labels: {{namespace: {namespace}}}}}\n",
-        controller.metrics_address()
+        controller.local.metrics_address
     );
     let path = folder.path().join("prometheus.yml");
     std::fs::write(&path, config)?;

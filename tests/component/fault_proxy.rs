@@ -7,8 +7,9 @@ use std::sync::Arc;
 
 use anyhow::{Context as _, Result};
 use parking_lot::Mutex;
-use reqwest::{Certificate, Client, Method};
-use tokio::io::{AsyncBufReadExt as _, AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _, BufReader};
+use reqwest::{Certificate, Client};
+use support::http1::{read_request, respond};
+use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt as _, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinHandle;
 use tokio_rustls::TlsAcceptor;
@@ -48,13 +49,6 @@ pub(crate) struct FaultProxy {
     scheme: &'static str,
     script: Arc<Mutex<Script>>,
     task: JoinHandle<()>,
-}
-
-struct Request {
-    method: Method,
-    path: String,
-    headers: Vec<(String, String)>,
-    body: Vec<u8>,
 }
 
 impl FaultProxy {
@@ -148,7 +142,7 @@ impl Connection for TlsStream<TcpStream> {
 
 async fn serve(stream: impl Connection, script: Arc<Mutex<Script>>, http: Client, upstream: String) -> Result<()> {
     let mut stream = BufReader::new(stream);
-    let request = read(&mut stream).await?;
+    let request = read_request(&mut stream).await?;
     let fault = {
         let mut script = script.lock();
         let body = String::from_utf8_lossy(&request.body).into_owned();
@@ -183,30 +177,6 @@ async fn serve(stream: impl Connection, script: Arc<Mutex<Script>>, http: Client
     }
 }
 
-async fn read(stream: &mut BufReader<impl Connection>) -> Result<Request> {
-    let mut lines = Vec::new();
-    loop {
-        let mut line = String::new();
-        stream.read_line(&mut line).await?;
-        let line = line.trim_end();
-        if line.is_empty() {
-            break;
-        }
-        lines.push(line.to_owned());
-    }
-    let mut lines = lines.into_iter();
-    let first = lines.next().context("no request")?;
-    let mut words = first.split(' ');
-    let (method, path) = (words.next().context("no method")?.parse()?, words.next().context("no path")?.to_owned());
-    let headers: Vec<(String, String)> = lines
-        .filter_map(|line| line.split_once(':').map(|(name, value)| (name.to_lowercase(), value.trim().to_owned())))
-        .collect();
-    let length = headers.iter().find(|(name, _)| name == "content-length").map_or(Ok(0), |(_, value)| value.parse())?;
-    let mut body = vec![0; length];
-    stream.read_exact(&mut body).await?;
-    Ok(Request { method, path, headers, body })
-}
-
 async fn write(
     stream: &mut BufReader<impl Connection>,
     status: u16,
@@ -214,9 +184,6 @@ async fn write(
     body: &[u8],
     length: usize,
 ) -> Result<()> {
-    let head = format!("HTTP/1.1 {status} -\r\n{head}content-length: {length}\r\nconnection: close\r\n\r\n");
-    stream.write_all(head.as_bytes()).await?;
-    stream.write_all(body).await?;
-    stream.shutdown().await?;
-    Ok(())
+    respond(stream, status, &format!("{head}connection: close\r\n"), body, length).await?;
+    Ok(stream.shutdown().await?)
 }

@@ -43,7 +43,7 @@ async fn the_controller_finishes_a_push_before_it_stops(suite: &Suite) -> Result
     let (pod, receiver) =
         Pod::running(suite, &namespace, "stops", &[Reaction::AcceptsAfter(Duration::from_secs(3))]).await?;
     receiver.wait_for(1).await?;
-    controller.terminate().await?;
+    controller.terminate()?;
     let code = controller.exit_code().await?;
     ensure!(code == Some(0), "exit code {code:?}");
     ensure!(controller.log().contains("INFO delivered"), "the answer was not awaited");

@@ -57,7 +57,7 @@ async fn a_lost_vault_answer_leaves_one_secret_id_to_expire(suite: &Suite) -> Re
     setup.receiver.wait_for(1).await?;
     setup.pod.event(suite, "SecretIdDelivered").await?;
     ensure!(suite.secret_ids(&setup.pod.role).await?.len() == 2);
-    let metrics = setup.controller.metrics().await?;
+    let metrics = setup.controller.local.metrics().await?;
     ensure!(metrics.lines().any(|l| l.contains("answer_lost") && l.ends_with(" 1")), "{metrics}");
     Ok(())
 }

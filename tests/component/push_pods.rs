@@ -206,7 +206,7 @@ async fn an_unknown_role_gets_an_event_and_few_retries(suite: &Suite) -> Result<
     ensure!(note.contains("does not exist") && note.contains(&role), "{note}");
     let (other, _other) = Pod::running(suite, &namespace, "other", &[Reaction::Accepts]).await?;
     other.event(suite, "SecretIdDelivered").await?;
-    let metrics = controller.metrics().await?;
+    let metrics = controller.local.metrics().await?;
     ensure!(!metrics.contains(&role) && metrics.contains(&other.role), "labels:\n{metrics}");
     let refusals = controller.log().matches("Vault issues no secret_id for this role").count();
     ensure!(refusals <= 4, "{refusals} requests for a role that does not exist");

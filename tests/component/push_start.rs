@@ -58,13 +58,13 @@ async fn a_failing_peer_pki_mount_is_named_and_counted(suite: &Suite) -> Result<
     poll_until("failure in the metrics", LIMIT, counted).await?;
     let named = "raft.tls.vaultCABackends: Vault gives no CA certificate for the PKI mount";
     ensure!(controller.log().contains(named), "the log does not name it");
-    let (status, body) = controller.health("readyz").await?;
+    let (status, body) = controller.local.health("readyz").await?;
     ensure!(
         status == 503 && body.contains("waits for a certificate for peers from Vault (nowhere/issue/peer)"),
         "{body}"
     );
     // A restart would not help, and would discard the log.
-    let (status, body) = controller.health("startupz").await?;
+    let (status, body) = controller.local.health("startupz").await?;
     ensure!(status == 200, "{body}");
     Ok(())
 }

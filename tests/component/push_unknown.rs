@@ -192,7 +192,7 @@ async fn a_failed_handshake_uses_no_secret_id(suite: &Suite) -> Result<()> {
         ensure!(suite.secret_ids(&pod.role).await?.is_empty(), "{}: a secret_id was made", pod.fake.name);
     }
     // Nor was any issued and then revoked.
-    let metrics = controller.metrics().await?;
+    let metrics = controller.local.metrics().await?;
     ensure!(!metrics.contains("kubernetesvault_vault_secret_id_requests_total{"), "Vault was asked:\n{metrics}");
     // It is served once it listens.
     let (pod, receiver) = &mut pods[2];

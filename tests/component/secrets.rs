@@ -56,13 +56,13 @@ async fn run(suite: &Suite, level: &'static str, format: &'static str, bad_vault
     let pods = PushedPods::up(suite, &namespace).await?;
     pods.check_events(suite).await?;
     let mut everything = vec![
-        ("the metrics".to_owned(), controller.metrics().await?),
+        ("the metrics".to_owned(), controller.local.metrics().await?),
         ("the status".to_owned(), controller.status().await?),
     ];
     for (path, content) in controller.storage()? {
         everything.push((path.display().to_string(), String::from_utf8_lossy(&content).into_owned()));
     }
-    controller.terminate().await?;
+    controller.terminate()?;
     controller.exit_code().await?;
     let events: Api<Event> = Api::namespaced(suite.bed.client(), &namespace);
     for event in events.list(&ListParams::default()).await? {

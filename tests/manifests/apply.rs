@@ -6,9 +6,10 @@ use std::collections::BTreeMap;
 use anyhow::{Context as _, Result, ensure};
 use futures::FutureExt as _;
 use serde_json::{Value, json};
+use support::installation::controller::documents;
 use testbed::{Testbed, poll_until};
 
-use super::clusters::{Case, Clusters, DOCUMENTED, LIMIT, deploy, file, objects, printed};
+use super::clusters::{Case, Clusters, DOCUMENTED, LIMIT, deploy, file, printed};
 
 /// The Prometheus operator's kinds, as far as the manifests use them.
 const KINDS: &str = include_str!("operator-kinds.yaml");
@@ -90,7 +91,7 @@ async fn state(bed: &Testbed, path: &str) -> Result<BTreeMap<String, Value>> {
 
 /// Deletes a case's objects. Its namespace stays, because deleting one takes long.
 async fn clear(bed: &Testbed, path: &str, manifest: &str) -> Result<()> {
-    let rest: Vec<String> = objects(manifest)?
+    let rest: Vec<String> = documents(manifest)?
         .into_iter()
         .filter(|object| object["kind"] != "Namespace")
         .map(|object| object.to_string())
@@ -105,7 +106,7 @@ async fn restricted(clusters: &Clusters) -> Result<()> {
     let accounts = || bed.kubectl(&["get", "serviceaccount", "default", "-n", "team-a", "-o", "name"]);
     poll_until("service account", LIMIT, || async { Ok(accounts().await.ok()) }).await?;
     for (name, manifest) in manifests()? {
-        for object in objects(&manifest)? {
+        for object in documents(&manifest)? {
             let Some(template) = object.pointer("/spec/template") else { continue };
             let mut pod =
                 json!({"apiVersion": "v1", "kind": "Pod", "metadata": template["metadata"], "spec": template["spec"]});

@@ -9,9 +9,10 @@ use anyhow::{Context as _, Result, ensure};
 use config::reference::KEYS;
 use futures::FutureExt as _;
 use serde_json::{Value, json};
+use support::installation::controller::documents;
 use support::paths::repository;
 
-use super::clusters::{Case, objects, printed};
+use super::clusters::{Case, printed};
 
 pub(crate) const ALL: &[(&str, Case)] = &[
     ("the_chart_makes_the_printed_objects", |_| async { same_objects() }.boxed_local()),
@@ -56,7 +57,7 @@ fn template(namespace: &str, arguments: &[&str]) -> Result<Output> {
 fn rendered(namespace: &str, arguments: &[&str]) -> Result<Vec<Value>> {
     let output = template(namespace, arguments)?;
     ensure!(output.status.success(), "{arguments:?}: {}", String::from_utf8_lossy(&output.stderr));
-    let all = objects(std::str::from_utf8(&output.stdout)?)?;
+    let all = documents(std::str::from_utf8(&output.stdout)?)?;
     Ok(all.into_iter().filter(|object| !object.is_null()).collect())
 }
 
@@ -84,7 +85,7 @@ fn same_objects() -> Result<()> {
         for arguments in &manifests {
             // The quick start has its own ConfigMap, so that it can run beside a StatefulSet.
             let text = printed(arguments)?.replace("kubernetes-vault-quick-start", "kubernetes-vault");
-            wanted.extend(objects(&text)?.into_iter().map(comparable));
+            wanted.extend(documents(&text)?.into_iter().map(comparable));
         }
         wanted.retain(|name, _| !name.starts_with("Namespace "));
         let made: BTreeMap<String, Value> = rendered(namespace, &values)?

@@ -8,8 +8,6 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, anyhow, ensure};
 use futures::future::LocalBoxFuture;
 use parking_lot::Mutex;
-use serde::Deserialize as _;
-use serde_json::Value;
 use support::paths::repository;
 use support::programs;
 use testbed::{Testbed, VaultOptions};
@@ -119,12 +117,6 @@ pub(crate) fn printed(arguments: &[&str]) -> Result<String> {
     let output = run(arguments)?;
     ensure!(output.status.success(), "manifests {arguments:?}: {}", String::from_utf8_lossy(&output.stderr));
     Ok(String::from_utf8(output.stdout)?)
-}
-
-pub(crate) fn objects(manifest: &str) -> Result<Vec<Value>> {
-    serde_yaml::Deserializer::from_str(manifest)
-        .map(|document| Value::deserialize(document).context("a manifest is not YAML"))
-        .collect()
 }
 
 /// Writes `text` to a file of this testbed, for kubectl.

@@ -7,8 +7,9 @@ use futures::FutureExt as _;
 use k8s_openapi::api::networking::v1::{NetworkPolicy, NetworkPolicyIngressRule};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
+use support::installation::controller::documents;
 
-use super::clusters::{Case, deploy, objects, printed};
+use super::clusters::{Case, deploy, printed};
 
 pub(crate) const ALL: &[(&str, Case)] =
     &[("only_the_controller_may_push_and_other_ports_stay_open", |_| async { pushes_only() }.boxed_local())];
@@ -30,7 +31,7 @@ fn pushes_only() -> Result<()> {
     ensure!(spec.pod_selector == Some(LabelSelector::default()), "it does not select all pods");
     let rules = spec.ingress.context("the policy has no rules")?;
 
-    let installed = objects(&printed(&["quick-start"])?)?;
+    let installed = documents(&printed(&["quick-start"])?)?;
     let workload = installed.iter().find(|object| object["kind"] == "Deployment").context("no Deployment")?;
     let named = |name: &str| Labels::from([("kubernetes.io/metadata.name".to_owned(), name.to_owned())]);
     let namespace = named(workload["metadata"]["namespace"].as_str().context("no namespace")?);

@@ -7,8 +7,9 @@ use anyhow::{Context as _, Result, ensure};
 use config::Config;
 use futures::FutureExt as _;
 use serde_json::Value;
+use support::installation::controller::documents;
 
-use super::clusters::{Case, Clusters, DOCUMENTED, deploy, objects, printed, run};
+use super::clusters::{Case, Clusters, DOCUMENTED, deploy, printed, run};
 
 /// If set, the tree is written instead of compared.
 const UPDATE: &str = "KV_WRITE_DOCS";
@@ -70,20 +71,15 @@ async fn same_objects(clusters: &Clusters) -> Result<()> {
     let bed = clusters.start_plane().await?;
     for (folder, arguments) in DOCUMENTED {
         let path = deploy().join(folder).display().to_string();
-        let built = sorted(objects(&bed.kubectl(&["kustomize", &path]).await?)?);
-        let printed = sorted(objects(&printed(arguments)?)?);
+        let built = sorted(documents(&bed.kubectl(&["kustomize", &path]).await?)?);
+        let printed = sorted(documents(&printed(arguments)?)?);
         for (from_command, from_kustomize) in printed.iter().zip(&built) {
             ensure!(
                 from_command == from_kustomize,
                 "deploy/{folder} builds {from_kustomize}\n\nwith kustomize, but the command prints {from_command}"
             );
         }
-        ensure!(
-            printed.len() == built.len(),
-            "deploy/{folder} makes {} objects, printed are {}",
-            built.len(),
-            printed.len()
-        );
+        ensure!(printed.len() == built.len(), "deploy/{folder} makes {} printed are {}", built.len(), printed.len());
     }
     one_case_of_its_own(clusters).await
 }
@@ -98,8 +94,8 @@ async fn one_case_of_its_own(clusters: &Clusters) -> Result<()> {
         let written = run(&[&arguments[..], &["--output-dir", &folder.path().display().to_string()]].concat())?;
         ensure!(written.status.success(), "{}", String::from_utf8_lossy(&written.stderr));
         let path = folder.path().join(case).display().to_string();
-        let built = sorted(objects(&bed.kubectl(&["kustomize", &path]).await?)?);
-        ensure!(built == sorted(objects(&printed(&arguments)?)?), "{case}: {built:?}");
+        let built = sorted(documents(&bed.kubectl(&["kustomize", &path]).await?)?);
+        ensure!(built == sorted(documents(&printed(&arguments)?)?), "{case}: {built:?}");
     }
     Ok(())
 }
@@ -108,7 +104,7 @@ async fn example_overlay(clusters: &Clusters) -> Result<()> {
     let bed = clusters.start_plane().await?;
     let folder = tempfile::tempdir()?;
     let overlay = deploy().join("../examples/overlay");
-    let built = objects(&bed.kubectl(&["kustomize", &overlay.display().to_string()]).await?)?;
+    let built = documents(&bed.kubectl(&["kustomize", &overlay.display().to_string()]).await?)?;
     let one = |kind: &str| built.iter().find(|object| object["kind"] == kind).with_context(|| format!("no {kind}"));
     let pod = &one("StatefulSet")?["spec"]["template"]["spec"];
     let mounted = pod["volumes"].as_array().context("no volumes")?.iter().find(|volume| volume["name"] == "config");

@@ -2,6 +2,8 @@
 //!
 //! There are no cases here. A helper that only one suite needs stays in that suite.
 
+pub mod controller;
+pub mod http1;
 pub mod installation;
 pub mod paths;
 pub mod process;

@@ -7,21 +7,29 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, ensure};
 use parking_lot::Mutex;
 use rcgen::{CertificateParams, KeyPair};
+use rustls::ServerConfig;
+use rustls::crypto::ring;
 use rustls::pki_types::PrivateKeyDer;
+use rustls::server::danger::ClientCertVerifier;
+use rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
 use serde_json::Value;
 use testbed::poll_until;
-use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
+use wire::limits::PORT;
+
+use crate::http1::{Request, read_request, respond};
 
 /// For the wait for pushes, on a busy machine.
 const LIMIT: Duration = Duration::from_secs(45);
-const PORT: u16 = 50000;
 /// A block of the endless answer.
 const BLOCK: usize = 1 << 20;
+
+pub type Connection = BufReader<TlsStream<TcpStream>>;
 
 #[derive(Clone, Debug)]
 pub enum Reaction {
@@ -82,14 +90,7 @@ impl Receiver {
     }
 
     async fn listen(ip: IpAddr, script: &[Reaction], connections: usize, token: Option<String>) -> Result<Self> {
-        let key = KeyPair::generate()?;
-        let certificate = CertificateParams::new(vec!["init".to_owned()])?.self_signed(&key)?;
-        let key = PrivateKeyDer::try_from(key.serialize_der()).map_err(anyhow::Error::msg)?;
-        let mut tls = rustls::ServerConfig::builder()
-            .with_no_client_auth()
-            .with_single_cert(vec![certificate.der().clone()], key)?;
-        tls.alpn_protocols.extend(token.as_ref().map(|_| wire::proof::PROTOCOL.into()));
-        let tls = TlsAcceptor::from(Arc::new(tls));
+        let tls = acceptor(WebPkiClientVerifier::no_client_auth(), token.is_some())?;
         let listener = TcpListener::bind(SocketAddr::new(ip, PORT)).await?;
         let pushes = Arc::new(Mutex::new(Vec::new()));
         let (script, shared) = (script.to_vec(), pushes.clone());
@@ -139,14 +140,8 @@ async fn serve(
         Some(Reaction::NoHandshake) => return std::future::pending().await,
         _ => {}
     }
-    let mut stream = BufReader::new(tls.accept(stream).await?);
-    if let Some(token) = token {
-        while stream.read_line(&mut String::new()).await? > "\r\n".len() {}
-        stream
-            .write_all(format!("HTTP/1.1 200 OK\r\ncontent-length: {}\r\n\r\n{token}", token.len()).as_bytes())
-            .await?;
-    }
-    let message = read(&mut stream).await?;
+    let (mut stream, body) = read_push(&tls, token.as_deref(), stream).await?;
+    let message: Value = serde_json::from_slice(&body)?;
     let echo = format!("{} is no token: {message}", message["token"].as_str().unwrap_or_default());
     let attempt = message["attempt"].as_str().unwrap_or_default().to_owned();
     let index = {
@@ -179,35 +174,38 @@ async fn serve(
     }
 }
 
-async fn read(stream: &mut BufReader<TlsStream<TcpStream>>) -> Result<Value> {
-    let mut length = 0;
-    loop {
-        let mut line = String::new();
-        ensure!(stream.read_line(&mut line).await? > 0, "only a handshake");
-        let line = line.trim().to_lowercase();
-        if line.is_empty() {
-            break;
-        }
-        if let Some(value) = line.strip_prefix("content-length:") {
-            length = value.trim().parse()?;
-        }
-    }
-    let mut body = vec![0; length];
-    stream.read_exact(&mut body).await?;
-    Ok(serde_json::from_slice(&body)?)
+/// The TLS server of an init container. With `shows_token`, it offers the protocol in which a pod authenticates.
+pub fn acceptor(clients: Arc<dyn ClientCertVerifier>, shows_token: bool) -> Result<TlsAcceptor> {
+    let key = KeyPair::generate()?;
+    let certificate = CertificateParams::new(vec!["init".to_owned()])?.self_signed(&key)?;
+    let key = PrivateKeyDer::try_from(key.serialize_der()).map_err(anyhow::Error::msg)?;
+    let mut config = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()))
+        .with_safe_default_protocol_versions()?
+        .with_client_cert_verifier(clients)
+        .with_single_cert(vec![certificate.der().clone()], key)?;
+    config.alpn_protocols.extend(shows_token.then(|| wire::proof::PROTOCOL.into()));
+    // Each real init container is a new server, so no session can be resumed.
+    config.session_storage = Arc::new(NoServerSessionStorage {});
+    config.send_tls13_tickets = 0;
+    Ok(TlsAcceptor::from(Arc::new(config)))
 }
 
-async fn answer(
-    stream: &mut BufReader<TlsStream<TcpStream>>,
-    status: u16,
-    head: &str,
-    body: &str,
-    length: usize,
-) -> Result<()> {
-    let head = format!("HTTP/1.1 {status} -\r\n{head}content-length: {length}\r\n\r\n");
-    stream.write_all(head.as_bytes()).await?;
-    stream.write_all(body.as_bytes()).await?;
-    stream.flush().await?;
+/// Shows the pod's token if there is one, and reads a push. Returns the connection and the body.
+pub async fn read_push(tls: &TlsAcceptor, token: Option<&str>, stream: TcpStream) -> Result<(Connection, Vec<u8>)> {
+    // As in our init container.
+    stream.set_nodelay(true)?;
+    let mut stream = BufReader::new(tls.accept(stream).await?);
+    if let Some(token) = token {
+        read_request(&mut stream).await?;
+        respond(&mut stream, 200, "", token.as_bytes(), token.len()).await?;
+    }
+    let Request { method, path, body, .. } = read_request(&mut stream).await?;
+    ensure!(method == "POST" && path == "/", "not a push: {method} {path}");
+    Ok((stream, body))
+}
+
+async fn answer(stream: &mut Connection, status: u16, head: &str, body: &str, length: usize) -> Result<()> {
+    respond(stream, status, head, body.as_bytes(), length).await?;
     // The sender closes the connection after a complete answer; a truncated one is closed here.
     if body.len() == length {
         let _ = tokio::time::timeout(Duration::from_secs(5), stream.read_u8()).await;

@@ -6,11 +6,12 @@
 mod api;
 mod setup;
 
-pub use api::ROOT_TOKEN;
+pub use api::{ROOT_TOKEN, VaultApi};
 pub use setup::{ControllerPolicy, KV_MOUNT, TokenRole, controller_rules};
 
 use std::fs;
 use std::net::Ipv4Addr;
+use std::ops::Deref;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -20,7 +21,7 @@ use rustix::process::Signal;
 use serde_json::{Value, json};
 use tokio::sync::Mutex;
 use vaultrs::api::token::requests::CreateTokenRequest;
-use vaultrs::client::{Client as _, VaultClient};
+use vaultrs::client::Client as _;
 use vaultrs::{sys, token};
 
 use self::api::typed;
@@ -48,12 +49,18 @@ pub struct VaultOptions {
 pub struct Vault {
     program: PathBuf,
     directory: PathBuf,
-    address: String,
     authority: Option<Authority>,
-    /// For typed calls, with the root token.
-    client: VaultClient,
+    api: VaultApi,
     unseal_key: String,
     process: Mutex<Option<Server>>,
+}
+
+impl Deref for Vault {
+    type Target = VaultApi;
+
+    fn deref(&self) -> &VaultApi {
+        &self.api
+    }
 }
 
 impl Vault {
@@ -70,8 +77,7 @@ impl Vault {
         let address = format!("{scheme}://{ip}:{VAULT_PORT}");
         let mut vault = Self {
             program: program.to_owned(),
-            client: api::client(&address, authority.as_ref().map(Authority::pem).as_deref())?,
-            address,
+            api: VaultApi::new(&address, ROOT_TOKEN, authority.as_ref().map(Authority::pem).as_deref())?,
             authority,
             unseal_key: String::new(),
             process: Mutex::new(None),
@@ -81,18 +87,13 @@ impl Vault {
         let mut created = typed(sys::start_initialization(&vault.client, 1, 1, None)).await?;
         vault.unseal_key = created.keys.remove(0);
         vault.unseal().await?;
-        vault.client.set_token(&created.root_token);
+        vault.api.client.set_token(&created.root_token);
         let mut known = CreateTokenRequest::builder();
         known.id(ROOT_TOKEN).policies(["root".to_owned()]).no_parent(true);
         typed(token::new(&vault.client, Some(&mut known))).await?;
-        vault.client.set_token(ROOT_TOKEN);
+        vault.api.client.set_token(ROOT_TOKEN);
         typed(sys::mount::enable(&vault.client, KV_MOUNT, "kv-v2", None)).await?;
         Ok(vault)
-    }
-
-    #[must_use]
-    pub fn address(&self) -> &str {
-        &self.address
     }
 
     /// The CA of Vault's certificate as PEM, with TLS.
@@ -133,37 +134,6 @@ impl Vault {
     #[must_use]
     pub fn program(&self) -> &Path {
         &self.program
-    }
-
-    /// Writes with the root token. Returns the JSON answer, or null if it is empty.
-    pub async fn write(&self, path: &str, body: &Value) -> Result<Value> {
-        self.call(Method::POST, path, Some(ROOT_TOKEN), Some(body)).await
-    }
-
-    pub async fn read(&self, path: &str) -> Result<Value> {
-        self.call(Method::GET, path, Some(ROOT_TOKEN), None).await
-    }
-
-    /// Lists the keys with the root token; empty if the path does not exist.
-    pub async fn list(&self, path: &str) -> Result<Vec<String>> {
-        let url = format!("{path}?list=true");
-        let answer = match self.call(Method::GET, &url, Some(ROOT_TOKEN), None).await {
-            Err(error) if error.downcast_ref::<api::StatusError>().is_some_and(|r| r.status == 404) => {
-                return Ok(Vec::new());
-            }
-            answer => answer?,
-        };
-        Ok(serde_json::from_value(answer["data"]["keys"].clone())?)
-    }
-
-    pub async fn delete(&self, path: &str) -> Result<()> {
-        self.call(Method::DELETE, path, Some(ROOT_TOKEN), None).await.map(drop)
-    }
-
-    /// Sends a request with any token or none. A status other than 2xx is an error.
-    pub async fn call(&self, method: Method, path: &str, token: Option<&str>, body: Option<&Value>) -> Result<Value> {
-        let url = format!("{}/v1/{path}", self.address);
-        api::call(&self.client.http.http, method, &url, token, body).await
     }
 
     pub async fn seal(&self) -> Result<()> {

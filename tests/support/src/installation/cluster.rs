@@ -84,7 +84,7 @@ impl Cluster {
         let vault = bed.vault()?;
         let admin = Vault::new(vault.address(), vault.address(), testbed::ROOT_TOKEN, vault.ca())?;
         let cluster = Self { client: bed.client(), vault: admin, bed: Some(bed), nodes: None };
-        cluster.vault.prepare().await?;
+        cluster.vault.enable_approle().await?;
         Ok(cluster)
     }
 
@@ -99,7 +99,7 @@ impl Cluster {
         let ca = std::env::var("VAULT_CACERT").ok().map(std::fs::read_to_string).transpose()?;
         let for_pods = std::env::var("POD_VAULT_ADDR").unwrap_or_else(|_| address.clone());
         let vault = Vault::new(&address, &for_pods, &variable("VAULT_TOKEN")?, ca)?;
-        vault.prepare().await?;
+        vault.enable_approle().await?;
         Ok(Self { client: Client::try_default().await?, vault, bed: None, nodes })
     }
 

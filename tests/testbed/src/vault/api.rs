@@ -19,8 +19,8 @@ const CALL_LIMIT: Duration = Duration::from_secs(20);
 
 /// A status other than 2xx.
 #[derive(Debug)]
-pub(super) struct StatusError {
-    pub(super) status: u16,
+struct StatusError {
+    status: u16,
     request: String,
     message: String,
 }
@@ -33,15 +33,81 @@ impl fmt::Display for StatusError {
 
 impl std::error::Error for StatusError {}
 
-pub(super) fn client(address: &str, ca: Option<&str>) -> Result<VaultClient> {
-    // Trusts only the testbed's CA. The system's roots may be missing, and `VaultClient::new` needs them.
-    let roots = ca.map(|pem| Certificate::from_pem(pem.as_bytes())).transpose()?;
-    let http = Client::builder().no_proxy().timeout(CALL_LIMIT).tls_certs_only(roots).build();
-    Ok(VaultClient {
-        http: rustify::clients::reqwest::Client::new(address, http.context("cannot make a client for Vault")?),
-        middle: EndpointMiddleware { token: ROOT_TOKEN.into(), version: "v1".into(), wrap: None, namespace: None },
-        settings: VaultClientSettingsBuilder::default().address(address).build()?,
-    })
+/// An operator's client, for the testbed's Vault or any other one.
+pub struct VaultApi {
+    pub(super) address: String,
+    pub(super) client: VaultClient,
+}
+
+impl VaultApi {
+    /// Trusts only `ca` (PEM).
+    pub fn new(address: &str, token: &str, ca: Option<&str>) -> Result<Self> {
+        // The system's roots may be missing, and `VaultClient::new` needs them.
+        let roots = ca.map(|pem| Certificate::from_pem(pem.as_bytes())).transpose()?;
+        let http = Client::builder().no_proxy().timeout(CALL_LIMIT).tls_certs_only(roots).build();
+        // The settings panic on an invalid address.
+        reqwest::Url::parse(address).with_context(|| format!("{address} is not a valid address of Vault"))?;
+        let client = VaultClient {
+            http: rustify::clients::reqwest::Client::new(address, http.context("cannot make a client for Vault")?),
+            middle: EndpointMiddleware { token: token.into(), version: "v1".into(), wrap: None, namespace: None },
+            settings: VaultClientSettingsBuilder::default().address(address).build()?,
+        };
+        Ok(Self { address: address.to_owned(), client })
+    }
+
+    #[must_use]
+    pub fn address(&self) -> &str {
+        &self.address
+    }
+
+    /// Returns the JSON answer, or null if it is empty.
+    pub async fn write(&self, path: &str, body: &Value) -> Result<Value> {
+        self.call(Method::POST, path, Some(&self.client.middle.token), Some(body)).await
+    }
+
+    pub async fn read(&self, path: &str) -> Result<Value> {
+        self.call(Method::GET, path, Some(&self.client.middle.token), None).await
+    }
+
+    /// Lists the keys; empty if the path does not exist.
+    pub async fn list(&self, path: &str) -> Result<Vec<String>> {
+        let url = format!("{path}?list=true");
+        let answer = match self.call(Method::GET, &url, Some(&self.client.middle.token), None).await {
+            Err(error) if error.downcast_ref::<StatusError>().is_some_and(|r| r.status == 404) => {
+                return Ok(Vec::new());
+            }
+            answer => answer?,
+        };
+        Ok(serde_json::from_value(answer["data"]["keys"].clone())?)
+    }
+
+    pub async fn delete(&self, path: &str) -> Result<()> {
+        self.call(Method::DELETE, path, Some(&self.client.middle.token), None).await.map(drop)
+    }
+
+    /// Sends a request with any token or none. A status other than 2xx is an error.
+    pub async fn call(&self, method: Method, path: &str, token: Option<&str>, body: Option<&Value>) -> Result<Value> {
+        let url = format!("{}/v1/{path}", self.address);
+        let name = format!("{method} {url}");
+        let mut request = self.client.http.http.request(method, url);
+        if let Some(token) = token {
+            request = request.header("X-Vault-Token", token);
+        }
+        if let Some(body) = body {
+            request = request.json(body);
+        }
+        let answer = request.send().await.with_context(|| format!("{name} failed"))?;
+        let status = answer.status();
+        let text = answer.text().await.with_context(|| format!("{name}: the answer broke off"))?;
+        if !status.is_success() {
+            let message = text.trim().to_owned();
+            return Err(StatusError { status: status.as_u16(), request: name, message }.into());
+        }
+        if text.is_empty() {
+            return Ok(Value::Null);
+        }
+        serde_json::from_str(&text).with_context(|| format!("{name}: the answer is not JSON"))
+    }
 }
 
 /// A typed call. The future is boxed because it is large. Errors have Vault's own words, which the text of
@@ -54,32 +120,4 @@ pub(super) fn typed<'a, T: 'a>(
         other => other.into(),
     };
     call.map_err(explain).boxed()
-}
-
-pub(super) async fn call(
-    http: &Client,
-    method: Method,
-    url: &str,
-    token: Option<&str>,
-    body: Option<&Value>,
-) -> Result<Value> {
-    let name = format!("{method} {url}");
-    let mut request = http.request(method, url);
-    if let Some(token) = token {
-        request = request.header("X-Vault-Token", token);
-    }
-    if let Some(body) = body {
-        request = request.json(body);
-    }
-    let answer = request.send().await.with_context(|| format!("{name} failed"))?;
-    let status = answer.status();
-    let text = answer.text().await.with_context(|| format!("{name}: the answer broke off"))?;
-    if !status.is_success() {
-        let message = text.trim().to_owned();
-        return Err(StatusError { status: status.as_u16(), request: name, message }.into());
-    }
-    if text.is_empty() {
-        return Ok(Value::Null);
-    }
-    serde_json::from_str(&text).with_context(|| format!("{name}: the answer is not JSON"))
 }

@@ -7,8 +7,7 @@ use vaultrs::api::token::requests::CreateRoleTokenRequest;
 use vaultrs::auth::approle;
 use vaultrs::{kv2, sys, token};
 
-use super::Vault;
-use super::api::typed;
+use super::api::{VaultApi, typed};
 
 /// The mount of the KV store (version 2).
 pub const KV_MOUNT: &str = "secret";
@@ -35,7 +34,7 @@ impl Default for TokenRole {
     }
 }
 
-impl Vault {
+impl VaultApi {
     /// Enables an auth method, if it is not enabled yet.
     pub async fn enable_auth(&self, mount: &str, kind: &str) -> Result<()> {
         if typed(sys::auth::list(&self.client)).await?.contains_key(&format!("{mount}/")) {
