@@ -14,7 +14,7 @@ updates:
       # Update it by hand, after hours of the fault suite.
       - dependency-name: "openraft*"
   - package-ecosystem: github-actions
-    directory: /
+    directories: [/, /.github/actions/*]
     schedule:
       interval: weekly
     cooldown:

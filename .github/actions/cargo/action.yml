@@ -1,0 +1,15 @@
+name: Prepare for cargo and the testbed
+description: Restores the crates, the servers and the build directory, and allows user namespaces.
+runs:
+  using: composite
+  steps:
+    - shell: bash
+      run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
+    - uses: actions/cache@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
+      with:
+        path: |
+          ~/.cache/kubernetes-vault
+          ~/.cargo/registry
+          target/debug
+        key: cargo-${{ github.job }}-${{ hashFiles('Cargo.lock', 'rust-toolchain.toml', 'tests/testbed/servers/versions.tsv') }}
+        restore-keys: cargo-${{ github.job }}-
