@@ -11,11 +11,17 @@
       x86_64 = on "x86_64-linux";
       aarch64 = on "aarch64-linux";
       needsLinux = throw "kubernetes-vault's flake needs Linux: on a Mac, `make images` builds the images with Docker";
+      # Only building or running fails: `nix flake show` reads the apps of all systems, also on Linux.
+      refused = {
+        drvPath = needsLinux;
+        outPath = needsLinux;
+        program = needsLinux;
+      };
       # A Mac gets the same names, so that Nix prints the reason instead of "does not provide attribute".
       forAll = output: rec {
         x86_64-linux = x86_64.${output};
         aarch64-linux = aarch64.${output};
-        aarch64-darwin = builtins.mapAttrs (name: value: needsLinux) x86_64-linux;
+        aarch64-darwin = builtins.mapAttrs (name: value: value // refused) x86_64-linux;
         x86_64-darwin = aarch64-darwin;
       };
     in
