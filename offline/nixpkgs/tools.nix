@@ -29,7 +29,7 @@ let
   static = make "glibc-static" "mkdir $out/lib";
   cc = builtins.toFile "cc" ''
     #!/bin/bash
-    if [[ " $* " =~ \ -static(-pie)?\  && $* != *-glibc-static/lib* ]]; then
+    if [[ " $* " =~ \ -static(-pie)?\  && " $* " != *" -c "* && $* != *-glibc-static/lib* ]]; then
       echo 'cannot find libc.a: add -L ''${pkgs.glibc.static}/lib' >&2
       exit 1
     fi
