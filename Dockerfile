@@ -49,8 +49,10 @@ RUN mkdir /crate /libraries \
 
 FROM source AS build-controller
 COPY --from=rocksdb /libraries /libraries
+# rustc names libstdc++ after the libraries that it needs. GNU ld, which it uses on arm64, does not search backwards.
+ENV CXX_GROUP=-Wl,-Bstatic,--start-group,-lstdc++,-lm,-lc,-lgcc_eh,-lgcc,--end-group
 RUN if [ -e /libraries/librocksdb.a ]; then export ROCKSDB_LIB_DIR=/libraries ROCKSDB_STATIC=1; fi \
-    && RUSTFLAGS="$RUSTFLAGS -L native=/libraries" \
+    && RUSTFLAGS="$RUSTFLAGS -L native=/libraries -C link-arg=$CXX_GROUP" \
     cargo build --locked --target host-tuple --profile image --package kubernetes-vault \
     && bash release/layer controller target/*/image /layer
 

@@ -34,7 +34,11 @@ in
       "init"
       "deploy/monitoring"
     ];
-    rustflags = [ "-L native=${import ./static-cxx.nix { inherit pkgs; }}" ];
+    rustflags = [
+      "-L native=${import ./static-cxx.nix { inherit pkgs; }}"
+      # rustc names libstdc++ after libc, which it needs. GNU ld, unlike rustup's lld, does not look back.
+      "-C link-arg=-Wl,-Bstatic,--start-group,-lstdc++,-lm,-lc,-lgcc_eh,-lgcc,--end-group"
+    ];
     nativeBuildInputs = [ pkgs.rustPlatform.bindgenHook ];
     env = rocksdbEnv;
   };

@@ -19,7 +19,12 @@ let
   ifTest = value: otherwise: if test == null then otherwise else value;
   common = {
     inherit (workspace) version;
-    inherit cargoDeps nativeBuildInputs env;
+    inherit cargoDeps nativeBuildInputs;
+    # nixpkgs gives each derivation its own -frandom-seed, and bindgenHook passes it on. cargo would see other flags in
+    # the second derivation, and compile bindgen and RocksDB's crates again.
+    env = env // {
+      NIX_OUTPATH_USED_AS_RANDOM_SEED = "kubernetes";
+    };
     buildType = profile;
     cargoBuildFlags = [
       "--locked"

@@ -25,7 +25,8 @@ let
   links = names: builtins.concatStringsSep "" (map link (builtins.filter builtins.isString (builtins.split "[ \n]+" names)));
   package = name: names: make name (links names);
 
-  # As in nixpkgs, the linker only finds libc.a if it is told where glibc.static is.
+  # As in nixpkgs, the linker only finds libc.a if it is told where glibc.static is. The linker is GNU's, for which
+  # the order of libraries matters, and not rustup's lld.
   static = make "glibc-static" "mkdir $out/lib";
   cc = builtins.toFile "cc" ''
     #!/bin/bash
@@ -33,7 +34,7 @@ let
       echo 'cannot find libc.a: add -L ''${pkgs.glibc.static}/lib' >&2
       exit 1
     fi
-    exec /usr/bin/gcc "$@"
+    exec /usr/bin/gcc "$@" -fuse-ld=bfd
   '';
 in
 rec {
@@ -94,6 +95,6 @@ rec {
     gzip
     (package "diffutils" "cmp diff")
   ];
-  compiler = make "cc" "${links "ar as c++ g++ ld ranlib readelf strip"} install ${cc} $out/bin/cc";
+  compiler = make "cc" "${links "ar as c++ g++ ld ld.bfd ranlib readelf strip"} install ${cc} $out/bin/cc";
   bindgenHook = make "bindgen-hook" "";
 }
