@@ -46,11 +46,10 @@ check: ## format, lints, documentation, licences and bans, scripts, workflows
 	@scripts/workflows
 
 .PHONY: test-all
-test-all: check test-newest test-rest ## `make check`, `make test`, and the images, kind, old versions and more faults
-
-.PHONY: test-newest
-test-newest: ## `make test` with the newest Kubernetes, even if that must be built
-	@KV_KUBERNETES=$${KV_KUBERNETES:-$$(awk '$$1 == "kubernetes" && $$3 == "default" { print $$2; exit }' tests/testbed/servers/versions.tsv)} $(MAKE) test
+test-all: check ## `make check`, `make test`, and the images, kind, old versions and more faults
+	@# The newest Kubernetes, even if it must be built.
+	@KV_KUBERNETES=$${KV_KUBERNETES:-default} $(MAKE) test
+	@$(MAKE) test-rest
 
 .PHONY: test-rest
 test-rest: ## only what `make test-all` adds to `make check` and `make test`

@@ -1,7 +1,8 @@
 //! Finds the server programs on PATH or in the cache, or downloads or builds them once per machine.
 //!
 //! `servers/versions.tsv` lists the versions and their sources. `KV_KUBERNETES` and `KV_VAULT` select a version
-//! (`1.31`). With `KV_DEMO`, an older version is taken if the default would have to be built.
+//! (`1.31`). With `KV_DEMO`, an older version is taken if the default would have to be built, unless
+//! the variable says `default`.
 
 mod cache;
 mod download;
@@ -81,7 +82,7 @@ impl Server {
         let version = env::var(self.variable).unwrap_or_default();
         let wanted = match version.as_str() {
             "" if env::var_os("KV_DEMO").is_some() => Wanted::Demo,
-            "" => Wanted::Default,
+            "" | "default" => Wanted::Default,
             version => Wanted::Version(version),
         };
         let releases = releases(self.name, wanted).with_context(|| self.variable.to_owned())?;
