@@ -79,9 +79,9 @@ rustPlatform.buildRustPackage (
     meta.mainProgram = ifTest test package;
   }
   // ifTest {
-    # cargo adds a hash to the name of a test.
+    # cargo adds a hash to the name of a test. The older file is the stand-in's.
     installPhase = ''
-      install -D "$(find target/*/${profile}/deps -name '${test}-*' -executable)" $out/bin/${test}
+      install -D "$(find target/*/${profile}/deps -name '${test}-*' -executable -newer ${dependencies})" $out/bin/${test}
     '';
   } { }
 )
