@@ -76,7 +76,7 @@ bench: prerequisites ## speed and memory on the testbed, as a table and target/b
 
 .PHONY: deny
 deny: ## licences, bans and sources of all dependencies
-	@scripts/tool cargo-deny --log-level error check bans licenses sources
+	@scripts/tool cargo-deny --workspace --log-level error check bans licenses sources
 
 .PHONY: images
 images: ## the images and the Helm chart, in target/images. REGISTRY=registry.example/path pushes the images

@@ -32,7 +32,7 @@ jobs:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
-      - run: scripts/tool cargo-deny check advisories bans licenses sources
+      - run: scripts/tool cargo-deny --workspace check advisories bans licenses sources
 
   test:
     runs-on: ubuntu-24.04
