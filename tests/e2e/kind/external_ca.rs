@@ -48,7 +48,9 @@ async fn from_secret(cluster: Arc<Cluster>) -> Result<()> {
         cluster.apply(&object).await?;
     }
     let set = documents(STATEFUL_SET)?.pop().context("no StatefulSet")?;
-    let plan = Plan { replicas: Some(vec![set]), ..configured(name, EXTERNAL_CA)? };
+    let mut plan = Plan { replicas: Some(vec![set]), ..configured(name, EXTERNAL_CA)? };
+    // The Vault beside kind serves plain HTTP. The testbed's case for this example covers Vault's TLS.
+    plan.vault["tls"]["required"] = false.into();
     let replicas = Replicas::up(&cluster, plan).await?;
     replicas.settled(3).await?;
     let running = replicas.setup.controller.pods(&cluster).await?;
