@@ -138,6 +138,8 @@ fn build_root(launch: &Launch) -> Result<()> {
     fs::write(root.join("etc/hostname"), format!("{}\n", launch.hostname))?;
     // An empty file, because without one the resolver would query a name server.
     fs::write(root.join("etc/resolv.conf"), "")?;
+    // As in our images. Otherwise glibc returns only the first address of a service from the hosts file.
+    fs::write(root.join("etc/host.conf"), "multi on\n")?;
     for name in ["tmp", "run", "var", "root"] {
         fs::create_dir(root.join(name))?;
     }
