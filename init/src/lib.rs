@@ -22,7 +22,7 @@ pub mod verifier;
 pub mod words;
 
 pub use base64::encode as base64_encode;
-pub use message::{DecodeError, Push, encode_cas};
+pub use message::{DecodeError, Push, PushOptions, VERIFY_TOKEN_FIELD, encode_cas};
 pub use no_proxy::NoProxy;
 
 pub use answer::{attempt_body, parse_attempt};

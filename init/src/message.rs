@@ -45,6 +45,18 @@ pub struct Push {
     pub vault_index: Option<String>,
 }
 
+/// The fields of a push that are newer than [`Push`]. Older init containers skip them.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct PushOptions {
+    /// `verifyToken`: the Vault token works only from certain addresses, which a login does not check. The init
+    /// container tries the token before it accepts the push. The sender adds it with [`VERIFY_TOKEN_FIELD`].
+    pub verify_token: bool,
+}
+
+/// Sets [`PushOptions::verify_token`]. The sender puts it between the parts of [`Push::encode`], after [`encode_cas`].
+pub const VERIFY_TOKEN_FIELD: &str = r#","verifyToken":true"#;
+
 /// Why bytes are not a push. Contains positions and field names, never a value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DecodeError {
@@ -117,6 +129,15 @@ impl Push {
     ///
     /// The bytes are not a push. An expired push is no error.
     pub fn decode(body: &[u8]) -> Result<Self, DecodeError> {
+        Self::decode_with_options(body).map(|(push, _)| push)
+    }
+
+    /// Like [`Push::decode`], with the newer fields.
+    ///
+    /// # Errors
+    ///
+    /// The bytes are not a push.
+    pub fn decode_with_options(body: &[u8]) -> Result<(Self, PushOptions), DecodeError> {
         let raw: Raw =
             serde_json::from_slice(body).map_err(|e| DecodeError::Json { line: e.line(), column: e.column() })?;
         let required = |field, value: Option<String>| value.ok_or(DecodeError::Missing(field));
@@ -131,7 +152,7 @@ impl Push {
         if raw.attempt.as_deref().is_some_and(|id| !attempt_is_valid(id)) {
             return Err(DecodeError::Invalid("attempt"));
         }
-        Ok(Self {
+        let push = Self {
             token,
             creation_time,
             ttl_secs: raw.ttl.unwrap_or(0),
@@ -144,7 +165,8 @@ impl Push {
             namespace: raw.namespace,
             vault_server_name: raw.vault_server_name,
             vault_index: raw.vault_index,
-        })
+        };
+        Ok((push, raw.options))
     }
 
     /// When the wrapping token expires. Saturates at the range of `Timestamp`.
@@ -179,6 +201,7 @@ struct Raw {
     namespace: Option<String>,
     vault_server_name: Option<String>,
     vault_index: Option<String>,
+    options: PushOptions,
 }
 
 impl<'de> Deserialize<'de> for Raw {
@@ -220,6 +243,10 @@ impl<'de> Visitor<'de> for RawVisitor {
                 "ttl" => {
                     // As in Go, null keeps the earlier value.
                     raw.ttl = map.next_value::<Option<i64>>()?.or(raw.ttl);
+                    continue;
+                }
+                "verifytoken" => {
+                    raw.options.verify_token = map.next_value::<Option<bool>>()?.unwrap_or(raw.options.verify_token);
                     continue;
                 }
                 _ => {

@@ -46,6 +46,17 @@ fn newer_fields_come_last_if_set() {
 }
 
 #[test]
+fn verify_token_fits_between_the_parts() {
+    for push in [sample(), Push { attempt: Some("a-1".into()), ..sample() }] {
+        let [head, tail] = push.encode();
+        let body = [head.as_slice(), &encode_cas(None), VERIFY_TOKEN_FIELD.as_bytes(), &tail].concat();
+        let (decoded, options) = Push::decode_with_options(&body).ok().unwrap();
+        assert!(decoded == push && options.verify_token);
+        assert!(!Push::decode_with_options(&encoded(&push)).ok().unwrap().1.verify_token);
+    }
+}
+
+#[test]
 fn push_with_the_longest_bundle_fits() {
     let long = || Some("x".repeat(253));
     let push = Push {
