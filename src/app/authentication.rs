@@ -8,13 +8,13 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use super::bind::bind_any;
+use super::ca_configmap::CaConfigMap;
 use super::error::Error;
-use super::{identity, settings};
+use super::identity;
 use crate::metrics::Metrics;
 use config::Config;
 use delivery::calls::{CallListener, Calls};
 use delivery::push::TlsPodClient;
-use kubernetes::ca::CaPublisher;
 use kubernetes::client::Client;
 use kubernetes::pod_tokens::PodTokens;
 use tls::ClusterIdentity;
@@ -25,7 +25,7 @@ pub(super) struct Authentication {
     pub(super) pod_client: Arc<TlsPodClient>,
     pub(super) calls: Calls,
     /// `None` without a certificate.
-    pub(super) ca: Option<Arc<CaPublisher>>,
+    pub(super) ca: Option<Arc<CaConfigMap>>,
 }
 
 pub(super) async fn start(
@@ -58,12 +58,6 @@ pub(super) async fn start(
         tasks.spawn(stop.clone().run_until_cancelled_owned(listener.run(socket)));
     }
     tasks.spawn(stop.clone().run_until_cancelled_owned(async move { tokens.run().await }));
-    let ca = CaPublisher {
-        client: kube.clone(),
-        watched: settings::namespaces(&config.kubernetes.watch_namespace),
-        service_namespace: scope.namespace,
-        service: scope.service,
-        cas: Box::new(move || identity.cas()),
-    };
+    let ca = CaConfigMap::new(config, identity, kube);
     Ok(Authentication { pod_client, calls, ca: Some(Arc::new(ca)) })
 }

@@ -44,16 +44,15 @@ impl Deliveries {
         let Authentication { calls, ca, .. } = self.authentication.clone();
         self.tasks.spawn(async move {
             let ended = leadership.ended.clone();
-            let feed = ports.feed.clone();
-            let delivery = Service::new(ports, leadership, limits).with_queries(questions).with_calls(calls).run();
+            let delivery = Service::new(ports.clone(), leadership, limits).with_queries(questions).with_calls(calls);
             let announced = async {
                 if let Some(ca) = ca {
-                    ended.run_until_cancelled(ca.run(feed.events())).await;
+                    ended.run_until_cancelled(ca.publish(&ports)).await;
                 }
                 ended.cancelled().await;
                 metrics.leadership_changed();
             };
-            tokio::join!(delivery, announced);
+            tokio::join!(delivery.run(), announced);
         });
     }
 
