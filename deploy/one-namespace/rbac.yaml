@@ -18,7 +18,7 @@ rules:
   - apiGroups: [""]
     resources: [configmaps]
     resourceNames: [kubernetes-vault-ca]
-    verbs: [create, patch, list]
+    verbs: [create, patch, list, watch]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

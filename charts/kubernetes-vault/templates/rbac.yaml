@@ -21,7 +21,7 @@ metadata:
     (dict "apiGroups" (list "") "resources" (list "pods") "verbs" (list "list" "watch"))
     (dict "apiGroups" (list "events.k8s.io") "resources" (list "events") "verbs" (list "create" "patch"))
     (dict "apiGroups" (list "") "resources" (list "configmaps") "resourceNames" (list (printf "%s-ca" $name))
-      "verbs" (list "create" "patch" "list"))) }}
+      "verbs" (list "create" "patch" "list" "watch"))) }}
 {{- /* To find the other replicas, and to see whether one that does not answer is running. */}}
 {{- $peers := dict
   "kind" "Role"

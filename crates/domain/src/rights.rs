@@ -89,9 +89,9 @@ pub fn ca_config_map(service: &str) -> String {
 }
 
 /// The permissions for that ConfigMap alone. The API server also checks the name for a patch that creates an object,
-/// and for a list that selects by name.
-pub fn ca_uses(watched: Option<&str>, service: &str) -> [Use; 3] {
-    ["create", "patch", "list"].map(|verb| {
+/// and for a list or watch that selects by name.
+pub fn ca_uses(watched: Option<&str>, service: &str) -> [Use; 4] {
+    ["create", "patch", "list", "watch"].map(|verb| {
         let (namespace, name) = (watched.map(str::to_owned), Some(ca_config_map(service)));
         Use { purpose: Purpose::Ca, right: Right { group: "", resource: "configmaps", verb, namespace, name } }
     })
@@ -113,6 +113,8 @@ pub fn findings(answers: &[(Use, bool)]) -> Vec<Finding> {
     };
     let asked = |purpose: Purpose| answers.iter().any(|(used, _)| used.purpose == purpose);
     let has_endpoints = missing(Purpose::Endpoints).is_empty();
+    let can_write_ca =
+        answers.iter().all(|(used, granted)| *granted || used.purpose != Purpose::Ca || used.right.verb == "watch");
     let mut findings = Vec::new();
     for (purpose, granted, without) in [
         (Purpose::Pods, "pods may be listed and watched", "the controller sees no pods, so it serves none"),
@@ -139,7 +141,11 @@ pub fn findings(answers: &[(Use, bool)]) -> Vec<Finding> {
         (
             Purpose::Ca,
             "the ConfigMap with the controller's CA may be written",
-            "pods that authenticate do not start, unless you create it with `kubernetes-vault ca`",
+            if can_write_ca {
+                "the controller polls it instead, and restores a deleted one later"
+            } else {
+                "pods that authenticate do not start, unless you create it with `kubernetes-vault ca`"
+            },
         ),
         (
             Purpose::Namespaces,
@@ -225,6 +231,18 @@ mod tests {
             matches!(found[..], [(Level::Error, cause)] if cause.contains("list pods in all namespaces")),
             "{found:?}"
         );
+    }
+
+    #[test]
+    fn ca_without_watch_is_polled() {
+        for (refused, consequence) in [("watch", "polls it instead"), ("patch", "do not start")] {
+            let answers = ca_uses(None, "kubernetes-vault").map(|used| (used.clone(), used.right.verb != refused));
+            let findings = findings(&answers);
+            assert!(
+                matches!(bad(&findings)[..], [(Level::Warning, cause)] if cause.contains(consequence)),
+                "{findings:?}"
+            );
+        }
     }
 
     #[test]
