@@ -14,6 +14,7 @@ pub(crate) fn pod(name: &str, address: &str) -> Pod {
         service_account: "default".into(),
         host_network: false,
         deleting: false,
+        grace_ends: None,
         phase: Phase::Pending,
         ips: vec![address.parse().unwrap()],
         role_request: Some(RoleRequest {

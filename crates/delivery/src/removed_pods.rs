@@ -48,6 +48,7 @@ impl Service {
                 service_account: "".into(),
                 host_network: false,
                 deleting: false,
+                grace_ends: None,
                 phase: Phase::Unknown,
                 ips: Vec::new(),
                 role_request: None,

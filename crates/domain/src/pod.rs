@@ -25,6 +25,8 @@ pub struct Pod {
     /// The pod has the address of its node.
     pub host_network: bool,
     pub deleting: bool,
+    /// `deletionTimestamp`: the end of the grace period of a pod that is being deleted.
+    pub grace_ends: Option<Timestamp>,
     pub phase: Phase,
     pub ips: Vec<IpAddr>,
     /// `None` if the pod has neither annotation.

@@ -72,6 +72,7 @@ mod tests {
             service_account: "".into(),
             host_network: false,
             deleting: false,
+            grace_ends: None,
             phase: Phase::Pending,
             ips: Vec::new(),
             role_request: Some(RoleRequest {

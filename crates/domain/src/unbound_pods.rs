@@ -89,6 +89,7 @@ mod tests {
             service_account: "web".into(),
             host_network: false,
             deleting: false,
+            grace_ends: None,
             phase: Phase::Running,
             ips: Vec::new(),
             role_request: Some(RoleRequest { role, container: None, misspelt: None, target: Target::Missing }),

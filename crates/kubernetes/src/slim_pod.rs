@@ -137,6 +137,7 @@ impl SlimPod {
             node: spec.node_name.clone().unwrap_or_default(),
             service_account: spec.service_account_name.clone().unwrap_or_default(),
             host_network: spec.host_network.unwrap_or(false),
+            grace_ends: metadata.deletion_timestamp.as_deref().and_then(timestamp),
             deleting: given(metadata.deletion_timestamp).is_some(),
             phase: phase(status.phase.as_deref()),
             ips: addresses(&status),

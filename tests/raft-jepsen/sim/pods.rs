@@ -196,6 +196,7 @@ impl Environment {
             service_account: "default".into(),
             host_network: false,
             deleting: false,
+            grace_ends: None,
             phase,
             ips: vec![*ip],
             role_request: Some(RoleRequest {

@@ -12,6 +12,7 @@ fn pod(namespace: &str, service_account: &str) -> Pod {
         service_account: service_account.into(),
         host_network: false,
         deleting: false,
+        grace_ends: None,
         phase: Phase::Pending,
         ips: Vec::new(),
         role_request: None,

@@ -26,6 +26,7 @@ fn pod(state: ContainerState, last: Option<Termination>) -> Pod {
         service_account: "default".into(),
         host_network: false,
         deleting: false,
+        grace_ends: None,
         phase: Phase::Pending,
         ips: vec!["10.0.0.7".parse().unwrap()],
         role_request: Some(RoleRequest {

@@ -8,6 +8,7 @@ fn pod(target: Target) -> Pod {
         service_account: "default".into(),
         host_network: false,
         deleting: false,
+        grace_ends: None,
         phase: Phase::Pending,
         ips: vec!["10.0.0.1".parse().unwrap()],
         role_request: Some(RoleRequest {
