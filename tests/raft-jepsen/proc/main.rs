@@ -6,24 +6,26 @@
 //! seed. The seed determines the order and length of the faults, but not the timing of real processes: it cannot replay
 //! a run. A failure prints the trace.
 //!
-//! With `KV_RELEASED_BIN`, rolling updates from that version and back follow (`update.rs`). An argument selects one
-//! part: `faults`, `followers` or `updates`.
+//! An argument selects a part: `faults`, `followers`, `sidecars`, `updates` or `installations`. The last two need a
+//! released controller: `KV_RELEASED_BIN` that of 25beebf, `KV_PREVIOUS_BIN` that of 941e476.
 //!
 //! Must never happen: a run that passes although some kind of fault did not happen.
 
 mod followers;
+mod installations;
 mod machine;
 mod nemesis;
 mod oracle;
 mod pods;
+mod sidecars;
 mod update;
 
-use std::path::Path;
+use std::path::PathBuf;
 use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result};
 use support::installation::cluster::Cluster;
 use support::installation::replicas::Replicas;
 use support::installation::setup::Plan;
@@ -31,7 +33,7 @@ use support::paths::repository;
 use tokio::sync::watch;
 
 const NAME: &str = "proc";
-const PARTS: [&str; 3] = ["faults", "followers", "updates"];
+const PARTS: [&str; 5] = ["faults", "followers", "updates", "installations", "sidecars"];
 const SECONDS: u64 = 90;
 /// All pods are served this long after the last fault.
 const SETTLE: Duration = Duration::from_secs(60);
@@ -46,17 +48,13 @@ fn main() -> ExitCode {
     let seed = number("KV_PROC_SEED").unwrap_or_else(|| u64::from(std::process::id()) ^ now());
     println!("proc: seed {seed} (KV_PROC_SEED={seed})");
     let named: Vec<String> = std::env::args().skip(1).filter(|argument| !argument.starts_with('-')).collect();
-    let is_named = |part: &str| named.iter().any(|name| name == part);
-    let chosen: Vec<&str> = PARTS.into_iter().filter(|part| named.is_empty() || is_named(part)).collect();
-    let released = std::env::var_os("KV_RELEASED_BIN").map(|path| repository().join(path));
+    let is_chosen = |part: &&str| match named.is_empty() {
+        true => released_commit(part).is_none() || released(part).is_ok(),
+        false => named.iter().any(|name| name == part),
+    };
+    let chosen: Vec<&str> = PARTS.into_iter().filter(is_chosen).collect();
     let (started, mut passed) = (Instant::now(), 0);
-    let result = testbed::block_on(async {
-        ensure!(released.is_some() || !is_named("updates"), "KV_RELEASED_BIN=$(scripts/released) is missing");
-        let cluster = Arc::new(Cluster::start(false).await?);
-        let result = run(&cluster, &chosen, seed, released.as_deref(), &mut passed).await;
-        cluster.stop().await;
-        result
-    });
+    let result = testbed::block_on(run(&chosen, seed, &mut passed));
     if let Err(error) = &result {
         eprintln!("proc: seed {seed}: {error:#}");
     }
@@ -72,24 +70,48 @@ fn main() -> ExitCode {
     if result.is_ok() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-async fn run(
-    cluster: &Arc<Cluster>,
-    parts: &[&str],
-    seed: u64,
-    released: Option<&Path>,
-    passed: &mut usize,
-) -> Result<()> {
+async fn run(parts: &[&str], seed: u64, passed: &mut usize) -> Result<()> {
+    // `sidecars` changes the CA of a Vault with TLS, which it cannot share.
+    let (with_tls, without): (Vec<&str>, Vec<&str>) = parts.iter().partition(|part| **part == "sidecars");
+    for (tls, parts) in [(false, without), (true, with_tls)] {
+        if !parts.is_empty() {
+            let cluster = Arc::new(Cluster::start(tls).await?);
+            let result = run_on(&cluster, &parts, seed, passed).await;
+            cluster.stop().await;
+            result?;
+        }
+    }
+    Ok(())
+}
+
+async fn run_on(cluster: &Arc<Cluster>, parts: &[&str], seed: u64, passed: &mut usize) -> Result<()> {
     testbed::fake_node::register(&cluster.client).await?;
-    for part in parts {
-        match (*part, released) {
-            ("faults", _) => Box::pin(rig(cluster, seed)).await?,
-            ("followers", _) => Box::pin(followers::run(cluster)).await?,
-            ("updates", Some(released)) => Box::pin(update::run(cluster, released)).await?,
-            _ => continue,
+    for &part in parts {
+        match part {
+            "faults" => Box::pin(rig(cluster, seed)).await?,
+            "followers" => Box::pin(followers::run(cluster)).await?,
+            "updates" => Box::pin(update::run(cluster, &released(part)?)).await?,
+            "installations" => Box::pin(installations::run(cluster, &released(part)?)).await?,
+            _ => Box::pin(sidecars::run(cluster, seed)).await?,
         }
         *passed += 1;
     }
     Ok(())
+}
+
+/// The commit that a part starts from, and the variable with the path of its controller.
+fn released_commit(part: &str) -> Option<(&'static str, &'static str)> {
+    match part {
+        "updates" => Some(("25beebf", "KV_RELEASED_BIN")),
+        "installations" => Some(("941e476", "KV_PREVIOUS_BIN")),
+        _ => None,
+    }
+}
+
+fn released(part: &str) -> Result<PathBuf> {
+    let (commit, variable) = released_commit(part).context("this part needs no released version")?;
+    let path = std::env::var_os(variable);
+    Ok(repository().join(path.with_context(|| format!("{variable}=$(scripts/released {commit}) is missing"))?))
 }
 
 async fn rig(cluster: &Arc<Cluster>, seed: u64) -> Result<()> {

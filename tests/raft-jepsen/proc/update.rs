@@ -93,13 +93,14 @@ async fn upgrade(replicas: &Replicas, pod: u16, refusal: &str) -> Result<()> {
 async fn serve_one(replicas: &Replicas, pod: u16) -> Result<()> {
     let client = &replicas.setup.cluster.client;
     replicas.with_logs(run_pod(client.clone(), CASE, pod).await).await?;
-    delete_pods(client).await
+    delete_pods(client, CASE).await
 }
 
 /// Otherwise the controller would serve them again after 30 s, because they do not end.
-async fn delete_pods(client: &Client) -> Result<()> {
-    let pods: Api<Pod> = Api::namespaced(client.clone(), CASE);
-    pods.delete_collection(&DeleteParams::default().grace_period(0), &ListParams::default()).await?;
+pub(crate) async fn delete_pods(client: &Client, case: &str) -> Result<()> {
+    let pods: Api<Pod> = Api::namespaced(client.clone(), case);
+    let simulated = ListParams::default().fields(&format!("spec.nodeName={}", fake_pods::NODE));
+    pods.delete_collection(&DeleteParams::default().grace_period(0), &simulated).await?;
     Ok(())
 }
 
@@ -124,7 +125,7 @@ async fn there_and_back(replicas: &Replicas, storage: &str, first: u16) -> Resul
     let (before, known) = (snapshot(replicas).await?, replicas.setup.secret_ids().await?.len());
     let client = &replicas.setup.cluster.client;
     let (stop, stopped) = watch::channel(false);
-    let workload = tokio::spawn(run_pods(client.clone(), first, stopped));
+    let workload = tokio::spawn(run_pods(client.clone(), CASE, first, stopped));
     let updated = async {
         update(replicas, &image("controller"), "").await?;
         eventually("new snapshot", LIMIT, || async { Ok((snapshot(replicas).await? > before).then_some(())) }).await?;
@@ -135,18 +136,24 @@ async fn there_and_back(replicas: &Replicas, storage: &str, first: u16) -> Resul
     replicas.with_logs(updated).await?;
     let served = replicas.with_logs(workload.await?).await?;
     replicas.with_logs(check(replicas, known, &served, storage).await).await?;
-    delete_pods(client).await
+    delete_pods(client, CASE).await
 }
 
 /// A simulated init container that has been served.
 pub(crate) struct Served {
     name: String,
+    uid: String,
     pub(crate) waited: Duration,
     receiver: Receiver,
 }
 
 /// Creates pods until `stop`, then waits until all are served.
-async fn run_pods(client: Client, first: u16, stop: watch::Receiver<bool>) -> Result<Vec<Served>> {
+pub(crate) async fn run_pods(
+    client: Client,
+    case: &'static str,
+    first: u16,
+    stop: watch::Receiver<bool>,
+) -> Result<Vec<Served>> {
     let mut every = interval(EVERY);
     every.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let waiting = Arc::new(Semaphore::new(WAITING));
@@ -158,7 +165,7 @@ async fn run_pods(client: Client, first: u16, stop: watch::Receiver<bool>) -> Re
         }
         let (permit, client) = (waiting.clone().acquire_owned().await?, client.clone());
         pods.spawn(async move {
-            let served = run_pod(client, CASE, index).await;
+            let served = run_pod(client, case, index).await;
             drop(permit);
             served
         });
@@ -175,11 +182,11 @@ pub(crate) async fn run_pod(client: Client, case: &str, index: u16) -> Result<Se
     let (name, ip) = (format!("pod-{index}"), simulated_ip(index + 1));
     let receiver = Receiver::start(ip, &[Reaction::Accepts, Reaction::Answers(410, "", "")]).await?;
     let pod = FakePod::asking_for(case, &name, case);
-    fake_pods::create_pending(&client, &pod).await?;
+    let uid = fake_pods::create_pending(&client, &pod).await?.metadata.uid.context("no UID")?;
     let start = Instant::now();
     fake_pods::set_init_running(&client, &pod, ip, &format!("containerd://{index:064}"), 0).await?;
     let pushes = receiver.wait_within(1, PUSH_LIMIT).await.with_context(|| format!("{name} waits"))?;
-    Ok(Served { name, waited: pushes[0].at.duration_since(start), receiver })
+    Ok(Served { name, uid, waited: pushes[0].at.duration_since(start), receiver })
 }
 
 /// Starts a rolling update. An empty `rollback_window` is the default.
@@ -193,12 +200,7 @@ async fn set_version(replicas: &Replicas, image: &str, rollback_window: &str) ->
 async fn update(replicas: &Replicas, image: &str, rollback_window: &str) -> Result<()> {
     let (old, since) = (replicas.uids().await?, Instant::now());
     set_version(replicas, image, rollback_window).await?;
-    eventually("three replicas of another version", LIMIT, || async {
-        let new = replicas.uids().await?;
-        Ok((new.len() == REPLICAS && new.is_disjoint(&old)).then_some(()))
-    })
-    .await?;
-    replicas.settled(REPLICAS).await?;
+    replicas.replaced(&old).await?;
     eprintln!("updated to {image} in {:?}", since.elapsed());
     Ok(())
 }
@@ -211,7 +213,7 @@ async fn snapshot(replicas: &Replicas) -> Result<u64> {
 
 /// Each init container was served once, and soon. During a change of leader, one may refuse a second push, and the
 /// controller revokes its `secret_id`. `known`: the number of earlier `secret_id`s.
-async fn check(replicas: &Replicas, known: usize, served: &[Served], storage: &str) -> Result<()> {
+pub(crate) async fn check(replicas: &Replicas, known: usize, served: &[Served], storage: &str) -> Result<()> {
     let mut waits: Vec<Duration> = served.iter().map(|pod| pod.waited).collect();
     waits.sort_unstable();
     let (half, longest) = (waits[waits.len() / 2], waits[waits.len() - 1]);
@@ -224,7 +226,7 @@ async fn check(replicas: &Replicas, known: usize, served: &[Served], storage: &s
     ensure!(late.is_empty(), "{storage}: these pods waited for more than {LONGEST_WAIT:?}: {late:?}");
     let mut delivered = BTreeMap::<String, usize>::new();
     replicas.deliveries()?.into_iter().for_each(|delivery| *delivered.entry(delivery.uid).or_default() += 1);
-    delivered.retain(|_, times| *times > 1);
+    delivered.retain(|uid, times| *times > 1 && served.iter().any(|pod| pod.uid == *uid));
     ensure!(delivered.is_empty(), "{storage}: delivered more than once: {delivered:?}");
     // These init containers do not log in, so Vault lists what they accepted.
     eventually("secret_id for each pod, and no other", LIMIT, || async {

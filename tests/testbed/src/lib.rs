@@ -44,7 +44,9 @@ pub use sandbox::{ROOT, enter, find_running, host_pid, is_inside, join_command};
 pub use servers::{Servers, helm, locate};
 pub use shared::Shared;
 pub use testbed::{Builder, Testbed};
-pub use vault::{ControllerPolicy, KV_MOUNT, ROOT_TOKEN, TokenRole, Vault, VaultApi, VaultOptions, controller_rules};
+pub use vault::{
+    ControllerPolicy, KV_MOUNT, ROOT_TOKEN, StatusError, TokenRole, Vault, VaultApi, VaultOptions, controller_rules,
+};
 
 /// Runs a future on a multi-threaded runtime, in a `main` that has called [`enter`].
 pub fn block_on<T>(future: impl Future<Output = anyhow::Result<T>>) -> anyhow::Result<T> {

@@ -6,7 +6,7 @@
 mod api;
 mod setup;
 
-pub use api::{ROOT_TOKEN, VaultApi};
+pub use api::{ROOT_TOKEN, StatusError, VaultApi};
 pub use setup::{ControllerPolicy, KV_MOUNT, TokenRole, controller_rules};
 
 use std::fs;
@@ -50,6 +50,9 @@ pub struct Vault {
     program: PathBuf,
     directory: PathBuf,
     authority: Option<Authority>,
+    /// For [`Vault::change_ca`].
+    next_authority: Authority,
+    ip: Ipv4Addr,
     api: VaultApi,
     unseal_key: String,
     process: Mutex<Option<Server>>,
@@ -75,10 +78,14 @@ impl Vault {
         write_config(options, authority.as_ref(), &directory, ip)?;
         let scheme = if options.tls { "https" } else { "http" };
         let address = format!("{scheme}://{ip}:{VAULT_PORT}");
+        let next_authority = Authority::new("testbed-vault-next")?;
+        let cas = authority.as_ref().map(|authority| authority.pem() + &next_authority.pem());
         let mut vault = Self {
             program: program.to_owned(),
-            api: VaultApi::new(&address, ROOT_TOKEN, authority.as_ref().map(Authority::pem).as_deref())?,
+            api: VaultApi::new(&address, ROOT_TOKEN, cas.as_deref())?,
             authority,
+            next_authority,
+            ip,
             unseal_key: String::new(),
             process: Mutex::new(None),
             directory,
@@ -100,6 +107,19 @@ impl Vault {
     #[must_use]
     pub fn ca(&self) -> Option<String> {
         self.authority.as_ref().map(Authority::pem)
+    }
+
+    /// The CA of Vault's certificate after [`change_ca`](Self::change_ca), as PEM.
+    #[must_use]
+    pub fn next_ca(&self) -> String {
+        self.next_authority.pem()
+    }
+
+    /// Tells Vault to show a certificate of [`next_ca`](Self::next_ca) on new connections. Needs TLS.
+    pub async fn change_ca(&self) -> Result<()> {
+        ensure!(self.authority.is_some(), "this Vault serves no TLS");
+        write_certificate(&self.next_authority, &self.directory, self.ip)?;
+        self.signal(Signal::HUP).await
     }
 
     /// The address that requires a certificate from [`Vault::client_certificate`], with TLS.
@@ -201,14 +221,20 @@ impl Vault {
     }
 }
 
+/// Returns the paths of the certificate and its key.
+fn write_certificate(authority: &Authority, directory: &Path, ip: Ipv4Addr) -> Result<(PathBuf, PathBuf)> {
+    let pair = authority.server("vault", &["vault", "vault.default.svc", "localhost"], &[ip])?;
+    let (certificate, key) = (directory.join("vault.crt"), directory.join("vault.key"));
+    fs::write(&certificate, pair.certificate)?;
+    fs::write(&key, pair.key)?;
+    Ok((certificate, key))
+}
+
 fn write_config(options: &VaultOptions, authority: Option<&Authority>, directory: &Path, ip: Ipv4Addr) -> Result<()> {
     let mut listener = json!({"address": format!("{ip}:{VAULT_PORT}")});
     let mut more = Vec::new();
     if let Some(authority) = authority {
-        let pair = authority.server("vault", &["vault", "vault.default.svc", "localhost"], &[ip])?;
-        let (certificate, key) = (directory.join("vault.crt"), directory.join("vault.key"));
-        fs::write(&certificate, pair.certificate)?;
-        fs::write(&key, pair.key)?;
+        let (certificate, key) = write_certificate(authority, directory, ip)?;
         listener["tls_cert_file"] = json!(certificate);
         listener["tls_key_file"] = json!(key);
         let client_cas = directory.join("vault-clients.crt");

@@ -41,7 +41,7 @@ pub struct Settings<'a> {
     pub volumes: Vec<Value>,
     pub mounts: Vec<Value>,
     pub init_containers: Vec<Value>,
-    /// Objects that replace the quick start's Deployment.
+    /// Objects that replace the quick start's Deployment. With an empty list, the case installs all but the Secret.
     pub replicas: Option<Vec<Value>>,
 }
 
@@ -54,6 +54,13 @@ impl Controller {
     /// Applies all objects. Does not wait for the controller: pods do that.
     pub async fn apply(cluster: &Cluster, settings: &Settings<'_>) -> Result<Self> {
         let namespace = settings.namespace;
+        let controller = Self { namespace: namespace.to_owned(), client: cluster.client.clone() };
+        let meta = json!({"name": NAME, "namespace": namespace});
+        let data = json!({"addr": cluster.vault.for_pods, "token": settings.token});
+        cluster.apply(&json!({"apiVersion": "v1", "kind": "Secret", "metadata": meta, "stringData": data})).await?;
+        if settings.replicas.as_ref().is_some_and(Vec::is_empty) {
+            return Ok(controller);
+        }
         let rbac = if settings.rbac == Rbac::OneNamespace { RBAC_ONE_NAMESPACE } else { RBAC };
         let around = [documents(BASE)?, documents(rbac)?, documents(SERVICE)?].concat();
         // Objects that include a Service are a complete installation.
@@ -63,12 +70,8 @@ impl Controller {
             cluster.apply(&object).await?;
         }
         let data = json!({"kubernetes-vault.yml": settings.config.to_string(), "ca.crt": cluster.vault.ca.as_deref().unwrap_or_default()});
-        let meta = json!({"name": NAME, "namespace": namespace});
         let map = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": meta, "data": data});
         cluster.apply(&map).await?;
-        let data = json!({"addr": cluster.vault.for_pods, "token": settings.token});
-        let secret = json!({"apiVersion": "v1", "kind": "Secret", "metadata": meta, "stringData": data});
-        cluster.apply(&secret).await?;
         for mut object in settings.replicas.clone().map_or_else(|| Ok(vec![deployment(settings)?]), Ok::<_, Error>)? {
             rename(&mut object, namespace, settings.rbac);
             if let Some(container) = object.pointer_mut("/spec/template/spec/containers/0") {
@@ -76,7 +79,7 @@ impl Controller {
             }
             cluster.apply(&object).await?;
         }
-        Ok(Self { namespace: namespace.to_owned(), client: cluster.client.clone() })
+        Ok(controller)
     }
 
     /// The name of its pod, or of one of its pods.

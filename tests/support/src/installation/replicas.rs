@@ -241,6 +241,16 @@ impl Replicas {
         Ok(())
     }
 
+    /// Waits until no replica with one of these UIDs is left, and the new ones agree on a leader.
+    pub async fn replaced(&self, old: &BTreeSet<String>) -> Result<()> {
+        let replaced = eventually("new replicas", LIMIT, || async {
+            let new = self.uids().await?;
+            Ok((new.len() == old.len() && new.is_disjoint(old)).then_some(()))
+        });
+        self.with_logs(replaced.await).await?;
+        self.settled(old.len()).await.map(drop)
+    }
+
     pub async fn scale(&self, replicas: usize) -> Result<()> {
         self.patch("StatefulSet", &json!({"spec": {"replicas": replicas}})).await
     }

@@ -42,7 +42,7 @@ pub struct Plan {
     pub volumes: Vec<Value>,
     pub mounts: Vec<Value>,
     pub init_containers: Vec<Value>,
-    /// Objects that replace the quick start's Deployment.
+    /// Objects that replace the quick start's Deployment. With an empty list, the case installs all but the Secret.
     pub replicas: Option<Vec<Value>>,
     /// The section `raft` of the configuration.
     pub raft: Value,

@@ -12,6 +12,7 @@ use super::setup::Setup;
 const SAMPLE: &str = include_str!("../../../../deploy/sample-app/token/deployment.yaml");
 /// The init container's name in that manifest.
 pub const INIT: &str = "install";
+pub const KEEP: &str = "keep";
 pub const APP: &str = "sample-app";
 const ROLE: &str = "pod.boostport.com/vault-approle";
 const CONTAINER: &str = "pod.boostport.com/vault-init-container";
@@ -135,6 +136,16 @@ impl<'a> Workload<'a> {
         let message = end["message"].as_str().unwrap_or_default();
         ensure!(message.starts_with("attempt="), "{} does not name its attempt: {status}", self.name);
         Ok(())
+    }
+
+    /// The manifest of the pod, with the sidecar `keep`.
+    pub fn with_keep(&self) -> Result<Value> {
+        let mut object = self.object()?;
+        let mut keep = object["spec"]["initContainers"][0].clone();
+        (keep["name"], keep["args"], keep["restartPolicy"]) = (json!(KEEP), json!(["keep"]), json!("Always"));
+        object["spec"]["initContainers"].as_array_mut().context("no init containers")?.push(keep);
+        object["spec"]["terminationGracePeriodSeconds"] = json!(10);
+        Ok(object)
     }
 
     /// The manifest of the pod.

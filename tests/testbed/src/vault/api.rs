@@ -19,8 +19,8 @@ const CALL_LIMIT: Duration = Duration::from_secs(20);
 
 /// A status other than 2xx.
 #[derive(Debug)]
-struct StatusError {
-    status: u16,
+pub struct StatusError {
+    pub status: u16,
     request: String,
     message: String,
 }
@@ -40,10 +40,10 @@ pub struct VaultApi {
 }
 
 impl VaultApi {
-    /// Trusts only `ca` (PEM).
+    /// Trusts only the certificates in `ca` (PEM).
     pub fn new(address: &str, token: &str, ca: Option<&str>) -> Result<Self> {
         // The system's roots may be missing, and `VaultClient::new` needs them.
-        let roots = ca.map(|pem| Certificate::from_pem(pem.as_bytes())).transpose()?;
+        let roots = Certificate::from_pem_bundle(ca.unwrap_or_default().as_bytes())?;
         let http = Client::builder().no_proxy().timeout(CALL_LIMIT).tls_certs_only(roots).build();
         // The settings panic on an invalid address.
         reqwest::Url::parse(address).with_context(|| format!("{address} is not a valid address of Vault"))?;
