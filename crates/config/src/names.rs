@@ -27,6 +27,22 @@ pub fn is_dns_label(text: &str) -> bool {
     (1..=63).contains(&text.len()) && text.bytes().all(inner) && !text.starts_with('-') && !text.ends_with('-')
 }
 
+/// Whether the API server accepts `text` as the key of a label.
+pub(super) fn is_label_key(text: &str) -> bool {
+    let is_domain = |prefix: &str| prefix.len() <= 253 && prefix.split('.').all(is_dns_label);
+    let (has_valid_prefix, name) =
+        text.split_once('/').map_or((true, text), |(prefix, name)| (is_domain(prefix), name));
+    has_valid_prefix && !name.is_empty() && is_label_value(name)
+}
+
+/// Whether the API server accepts `text` as the value of a label.
+pub(super) fn is_label_value(text: &str) -> bool {
+    const INNER: [char; 3] = ['-', '_', '.'];
+    text.len() <= 63
+        && text.chars().all(|c| c.is_ascii_alphanumeric() || INNER.contains(&c))
+        && text.trim_matches(INNER) == text
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -131,6 +131,10 @@ pub const KEYS: &[Key] = &[
         .in_go_version("the namespace of the controller's service"),
     key("kubernetes.service", Kind::Text, Fallback::Required, "kubernetes-vault")
         .in_go_version("the name of the controller's headless service"),
+    key("kubernetes.caConfigMapLabels", Kind::Texts, Fallback::Unset, "[example.com/team=platform]").new_key(
+        "more labels, each as `key=value`, for the ConfigMap with the controller's CA that it writes into the namespaces \
+         of pods",
+    ),
     key("bindings.path", Kind::Path, Fallback::Words("every pod may have every AppRole"), "/etc/kubernetes-vault/bindings")
         .new_key("a file, or a folder with `*.yaml` files, that says which pods may have which AppRoles")
         .reloaded(),

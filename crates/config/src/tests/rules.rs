@@ -258,3 +258,14 @@ fn role_in_approle_mount_is_a_warning() {
     assert!(messages.iter().any(|warning| warning.contains("name the mount alone, such as approle")), "{messages:?}");
     assert!(warnings(&with_vault("approleMount: team/roles/approle")).is_empty());
 }
+
+#[test]
+fn ca_config_map_labels_follow_kubernetes_rules() {
+    let with = |labels: &str| format!("{MINIMAL}  caConfigMapLabels: [{labels}]\n");
+    let labels = accept(&with("example.com/Team=a_B.c, empty=")).kubernetes.ca_config_map_labels;
+    assert_eq!(Vec::from_iter(labels), [("empty".into(), String::new()), ("example.com/Team".into(), "a_B.c".into())]);
+    let long = format!("a={}", "b".repeat(64));
+    for invalid in ["team", "=a", "a/=b", "/a=b", "A.com/a=b", "a/b/c=d", "a=-b", "a=b=c", "a=b c", "ok=2", &long] {
+        assert_eq!(problem_keys(&with(&format!("ok=1, {invalid}"))), ["kubernetes.caConfigMapLabels[1]"], "{invalid}");
+    }
+}
