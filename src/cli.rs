@@ -1,16 +1,20 @@
 //! The command line: commands, flags, exit codes, and the compatibility with the Go version's flags and entry point. It
 //! reads no file and starts nothing.
 
+mod pod;
+
 use std::ffi::OsString;
 use std::fmt;
 use std::path::{Path, PathBuf};
 
-use clap::{Parser, Subcommand};
+use clap::error::ErrorKind;
+use clap::{CommandFactory, Parser, Subcommand};
 use serde::Serialize;
 
+pub use self::pod::{PodArgument, PodArgumentError};
 use config::{DEFAULT_PATH, Format, IMAGE_PATH, Level, Source};
 use domain::ids::NodeId;
-use domain::pod_name::PodName;
+use domain::pod_name::is_namespace;
 use manifests::one_of;
 
 const NAME: &str = "kubernetes-vault";
@@ -57,6 +61,14 @@ pub struct Cli {
     #[arg(long, global = true, value_name = "FORMAT", value_parser = one_of(&Format::ALL))]
     pub log_format: Option<Format>,
 
+    /// For explain and check, the namespace of the pods. For the other commands, the controller's namespace.
+    #[arg(short, long, global = true, value_name = "NAME", value_parser = namespace)]
+    pub namespace: Option<String>,
+
+    /// Print the version, like the command `version`.
+    #[arg(short = 'V', long)]
+    version: bool,
+
     /// The command; without one, the controller runs.
     #[command(subcommand)]
     pub command: Option<Command>,
@@ -74,7 +86,7 @@ pub enum Command {
     #[command(after_help = EXIT_CODES)]
     Version {
         /// The output format.
-        #[arg(long, value_name = "FORMAT", default_value = "text", value_parser = one_of(&Output::ALL))]
+        #[arg(short, long, value_name = "FORMAT", default_value = "text", value_parser = one_of(&Output::ALL))]
         output: Output,
     },
     /// Check the configuration, then the rights in Kubernetes, Vault, its token, and the AppRoles that pods wait for.
@@ -87,29 +99,25 @@ pub enum Command {
         #[arg(long)]
         all_pods: bool,
         /// The output format.
-        #[arg(long, value_name = "FORMAT", default_value = "text", value_parser = one_of(&Output::ALL))]
+        #[arg(short, long, value_name = "FORMAT", default_value = "text", value_parser = one_of(&Output::ALL))]
         output: Output,
     },
     /// Show the state of this controller and its cluster.
     #[command(after_help = EXIT_CODES)]
     Status {
         /// The output format.
-        #[arg(long, value_name = "FORMAT", default_value = "text", value_parser = one_of(&Output::ALL))]
+        #[arg(short, long, value_name = "FORMAT", default_value = "text", value_parser = one_of(&Output::ALL))]
         output: Output,
     },
     /// Explain why a pod has or has not got its secret_id. Exits with 0 if the pod is served or will be.
     ///
-    /// Asks the controller in this container. The leader knows most.
+    /// Asks the controller in this container, which asks the leader.
     #[command(after_help = EXIT_CODES)]
     Explain {
-        /// The kind of object.
-        #[arg(value_parser = one_of(&Kind::ALL))]
-        kind: Kind,
-        /// The pod.
-        #[arg(value_name = "NAMESPACE/NAME")]
-        pod: PodName,
+        #[command(flatten)]
+        pod: PodArgument,
         /// The output format.
-        #[arg(long, value_name = "FORMAT", default_value = "text", value_parser = one_of(&Output::ALL))]
+        #[arg(short, long, value_name = "FORMAT", default_value = "text", value_parser = one_of(&Output::ALL))]
         output: Output,
     },
     /// Recover a cluster that has permanently lost most of its voters. Without --yes, only show what is left.
@@ -124,7 +132,7 @@ pub enum Command {
         #[arg(long, value_name = "VOTER", value_parser = voter)]
         lost: Vec<NodeId>,
         /// The output format.
-        #[arg(long, value_name = "FORMAT", default_value = "text", value_parser = one_of(&Output::ALL))]
+        #[arg(short, long, value_name = "FORMAT", default_value = "text", value_parser = one_of(&Output::ALL))]
         output: Output,
     },
     /// Print the ConfigMap with which pods verify the controller. Only needed if the controller may not write it.
@@ -137,15 +145,6 @@ pub enum Command {
     /// Needs neither a cluster nor Vault. Rejects flags that have no effect.
     #[command(after_help = EXIT_CODES)]
     Manifests(Box<manifests::Flags>),
-}
-
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Kind {
-    Pod,
-}
-
-impl Kind {
-    pub const ALL: [(&str, Self); 1] = [("pod", Self::Pod)];
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -171,7 +170,15 @@ impl Cli {
             args.drain(..if is(1, NAME) { 2 } else { 1 });
             args.insert(0, NAME.into());
         }
-        Ok(Self { entry_point, ..Self::try_parse_from(with_two_dashes(args))? })
+        let mut cli = Self { entry_point, ..Self::try_parse_from(with_two_dashes(args))? };
+        if cli.version {
+            cli.command = Some(Command::Version { output: Output::Text });
+        }
+        if cli.namespace.is_some() && matches!(cli.command, None | Some(Command::Run)) {
+            let text = "--namespace has no effect on the controller: set kubernetes.watchNamespace";
+            return Err(Self::command().error(ErrorKind::ArgumentConflict, text));
+        }
+        Ok(cli)
     }
 
     /// The configuration to read; `variable` is the value of [`LOCAL_CONFIG`](config::LOCAL_CONFIG).
@@ -205,6 +212,10 @@ impl fmt::Display for Version {
         let Self { version, commit, build_date } = self;
         write!(f, "Kubernetes-Vault controller {version} ({commit}) built on {build_date}")
     }
+}
+
+fn namespace(text: &str) -> Result<String, &'static str> {
+    is_namespace(text).then(|| text.to_owned()).ok_or("a namespace has up to 63 lower-case letters, digits and hyphens")
 }
 
 /// Parses the id of a voter, as `recover` prints it.

@@ -62,7 +62,13 @@ fn run_command(command: &Command, cli: &Cli) -> ExitCode {
         Err(error) => return fail(&format!("the async runtime cannot be started: {error}"), cli::EXIT_FAILURE),
     };
     let paint = print::Paint::of(&std::io::stdout());
-    let output = runtime.block_on(commands::run(command, &source(cli), paint));
+    let in_pod = std::env::var_os("KUBERNETES_SERVICE_HOST").is_some_and(|host| !host.is_empty());
+    let context = commands::Context {
+        config: source(cli),
+        namespace: cli.namespace.clone(),
+        is_workstation: !in_pod && cli.config.is_none(),
+    };
+    let output = runtime.block_on(commands::run(command, &context, paint));
     runtime.shutdown_timeout(LAST_WAIT);
     match output {
         Ok(output) => {

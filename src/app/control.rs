@@ -1,5 +1,7 @@
 //! Answers `status`, `explain` and `recover`: turns the state of Raft into the answers of [`crate::control`].
 
+mod leader;
+
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -8,6 +10,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use tokio::time::timeout;
 
+use self::leader::LeaderQuery;
 use super::explain::Explainer;
 use super::node::Node;
 use super::other_clusters::OtherClusters;
@@ -56,6 +59,57 @@ impl Control for Replica {
     }
 
     async fn status(&self) -> Status {
+        match tokio::join!(self.own_status(), self.ask_leader(&LeaderQuery::Status)) {
+            (own, None) => own,
+            (own, Some(Ok(leader))) => own.with_leader(leader),
+            (own, Some(Err(why))) => Status { leader_error: Some(why), ..own },
+        }
+    }
+
+    async fn explain(&self, pod: &PodName) -> Explanation {
+        match self.ask_leader::<Explanation>(&LeaderQuery::Explain { pod: pod.clone() }).await {
+            None => self.own_explanation(pod).await,
+            Some(Ok(explanation)) => explanation.relayed(),
+            Some(Err(why)) => self.own_explanation(pod).await.without_leader(why),
+        }
+    }
+
+    async fn recover(&self, confirm: bool, lost: &[NodeId]) -> Recovery {
+        match self.handle.recover(confirm, lost).await {
+            Ok(found) => recovery(&found, confirm),
+            Err(error) => {
+                let verdict = Verdict::Refused { reasons: vec![error.to_string()] };
+                Recovery { peers: Vec::new(), verdict, has_leader: false }
+            }
+        }
+    }
+}
+
+impl Replica {
+    pub(super) fn of(
+        config: &Config,
+        node: &Node,
+        other_clusters: &OtherClusters,
+        explainer: Explainer,
+        pages: Arc<ReplicaPages>,
+    ) -> Self {
+        Self {
+            handle: node.handle.clone(),
+            peers: node.directory.clone(),
+            directory: node.raft_dir.clone(),
+            bound_to_pod: node.bound_to_pod,
+            node: node.node.to_string(),
+            pod: node.uid.clone(),
+            identity: identity::description(&config.raft.identity),
+            other_clusters: other_clusters.clone(),
+            certificate: node.certificate.clone(),
+            service: config.kubernetes.service.clone(),
+            explainer,
+            pages,
+        }
+    }
+
+    async fn own_status(&self) -> Status {
         let names = self.names().await;
         let storage = Storage {
             directory: self.directory.display().to_string(),
@@ -85,6 +139,8 @@ impl Control for Replica {
             storage,
             forming: None,
             identity: self.identity.to_owned(),
+            leader_status: None,
+            leader_error: None,
             another_cluster_met_ms: self.other_clusters.recent().and_then(|ago| u64::try_from(ago.as_millis()).ok()),
         };
         match self.handle.status() {
@@ -93,43 +149,15 @@ impl Control for Replica {
         }
     }
 
-    async fn explain(&self, pod: &PodName) -> Explanation {
+    async fn own_explanation(&self, pod: &PodName) -> Explanation {
         let names = self.names().await;
-        self.explainer.explain(pod, |uid| name(&names, uid)).await
-    }
-
-    async fn recover(&self, confirm: bool, lost: &[NodeId]) -> Recovery {
-        match self.handle.recover(confirm, lost).await {
-            Ok(found) => recovery(&found, confirm),
-            Err(error) => {
-                Recovery { peers: Vec::new(), verdict: Verdict::Refused { reasons: vec![error.to_string()] } }
-            }
+        let mut explanation = self.explainer.explain(pod, |uid| name(&names, uid)).await;
+        let others: Vec<&str> = names.iter().filter(|(uid, _)| **uid != self.pod).map(|(_, name)| &**name).collect();
+        if !others.is_empty() && self.handle.status().is_none_or(|seen| seen.leader.is_none()) {
+            let advice = "This replica knows no leader. It may be cut off from one, so also run explain in these pods";
+            explanation.advice.push(format!("{advice}: {}.", others.join(", ")));
         }
-    }
-}
-
-impl Replica {
-    pub(super) fn of(
-        config: &Config,
-        node: &Node,
-        other_clusters: &OtherClusters,
-        explainer: Explainer,
-        pages: Arc<ReplicaPages>,
-    ) -> Self {
-        Self {
-            handle: node.handle.clone(),
-            peers: node.directory.clone(),
-            directory: node.raft_dir.clone(),
-            bound_to_pod: node.bound_to_pod,
-            node: node.node.to_string(),
-            pod: node.uid.clone(),
-            identity: identity::description(&config.raft.identity),
-            other_clusters: other_clusters.clone(),
-            certificate: node.certificate.clone(),
-            service: config.kubernetes.service.clone(),
-            explainer,
-            pages,
-        }
+        Explanation { answered_by: name(&names, &self.pod), ..explanation }
     }
 
     /// Empty if the API server does not answer; then UIDs are shown instead.
@@ -213,7 +241,7 @@ fn recovery(found: &quorum::Recovery, confirmed: bool) -> Recovery {
             if confirmed { Verdict::Done(plan) } else { Verdict::Possible(plan) }
         }
     };
-    Recovery { peers, verdict }
+    Recovery { peers, verdict, has_leader: found.outcome == Err(quorum::RecoverError::Leader) }
 }
 
 #[cfg(test)]
@@ -227,7 +255,7 @@ mod tests {
     use util::print::{Paint, View};
 
     #[test]
-    fn recover_names_answering_pods_and_lost_voters() {
+    fn recover_names_pods_lost_voters_or_the_leader() {
         let peer = |n: u8| Listed {
             uid: format!("uid-{n}").as_str().into(),
             name: format!("kubernetes-vault-{n}").into(),
@@ -260,5 +288,8 @@ mod tests {
         ] {
             assert!(text.contains(words), "{words}: {text}");
         }
+        let healthy = quorum::Recovery { outcome: Err(quorum::RecoverError::Leader), ..found };
+        let text = report(&Answer::Recovery(recovery(&healthy, true)), View::Text(Paint::PLAIN)).text;
+        assert!(text.ends_with("\nThe cluster has a leader, so there is nothing to recover. Nothing was changed.\n"));
     }
 }

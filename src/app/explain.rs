@@ -153,6 +153,7 @@ impl Explainer {
             events,
             events_incomplete: incomplete,
             advice: conclusion.advice(known.name),
+            answered_by: String::new(),
         }
     }
 

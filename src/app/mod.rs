@@ -199,10 +199,11 @@ async fn start_control_and_gossip(
     stop: &CancellationToken,
 ) {
     let other_clusters = OtherClusters::default();
-    let replica = control::Replica::of(config, node, &other_clusters, explainer, pages.clone());
+    let replica = Arc::new(control::Replica::of(config, node, &other_clusters, explainer, pages.clone()));
+    tasks.spawn(stop.clone().run_until_cancelled_owned(replica.clone().answer_followers()));
     match Socket::bind(&config.raft_dir).await {
         Ok(socket) => {
-            tasks.spawn(socket.serve(Arc::new(replica), stop.clone()));
+            tasks.spawn(socket.serve(replica, stop.clone()));
         }
         Err(error) => {
             tracing::warn!("there is no control socket, so `status`, `explain` and `recover` do not work: {error}");

@@ -1,7 +1,6 @@
 //! Tests of the command line.
 
 use super::*;
-use clap::CommandFactory;
 
 fn read(args: &[&str]) -> Result<Cli, clap::Error> {
     Cli::read(std::iter::once("kubernetes-vault").chain(args.iter().copied()).map(OsString::from))
@@ -110,16 +109,42 @@ fn status_and_recover() {
 }
 
 #[test]
-fn explain_requires_namespace_and_name() {
-    let output = Output::Text;
-    let pod: PodName = "team-a/web-0".parse().unwrap();
-    let explained = read(&["explain", "pod", "team-a/web-0"]).unwrap().command;
-    assert_eq!(explained, Some(Command::Explain { kind: Kind::Pod, pod, output }));
-    for args in [["explain", "pod", "web-0"], ["explain", "node", "a/b"], ["explain", "pod", "a/b,c"]] {
-        assert_eq!(read(&args).unwrap_err().exit_code(), i32::from(EXIT_USAGE), "{args:?}");
+fn explain_accepts_the_forms_of_kubectl() {
+    let pod = |line: &str| {
+        let cli = read(&line.split(' ').collect::<Vec<_>>()).unwrap();
+        let Some(Command::Explain { pod, .. }) = cli.command else { panic!("{line}") };
+        pod.resolve(cli.namespace.as_deref()).map(|pod| pod.to_string())
+    };
+    for line in [
+        "explain pod team-a/web-0",
+        "explain POD team-a/web-0 -n team-a",
+        "explain pod web-0 -n team-a -o json",
+        "explain pod/web-0 --namespace=team-a -ojson",
+        "-n team-a explain po web-0",
+        "explain -nteam-a pods web-0 -o=json",
+    ] {
+        assert_eq!(pod(line).as_deref(), Ok("team-a/web-0"), "{line}");
     }
-    assert!(read(&["explain", "pod", "web-0"]).unwrap_err().to_string().contains("NAMESPACE/NAME"));
-    assert!(read(&["explain", "pod"]).is_err() && read(&["explain"]).is_err());
+    for line in ["explain pod web-0", "explain node a/b", "explain pod", "explain a/b", "explain pod/a b -n c"] {
+        assert_eq!(pod(line), Err(PodArgumentError::Usage), "{line}");
+    }
+    assert_eq!(pod("explain pod a/b -n c"), Err(PodArgumentError::TwoNamespaces));
+    assert!(matches!(pod("explain pod a/b,c"), Err(PodArgumentError::Name(_))));
+    assert!(read(&["explain"]).is_err() && read(&["explain", "pod", "b", "-n", "../a"]).is_err());
+}
+
+#[test]
+fn short_flags_of_kubectl_work() {
+    for command in ["version", "check", "status", "recover"] {
+        let (short, long) = (read(&[command, "-o", "json"]), read(&[command, "--output=json"]));
+        assert_eq!(short.unwrap(), long.unwrap());
+    }
+    for flag in ["--version", "-V"] {
+        assert_eq!(read(&[flag]).unwrap().command, read(&["version"]).unwrap().command);
+    }
+    let Some(Command::Manifests(flags)) = read(&["-n", "a", "manifests"]).unwrap().command else { panic!() };
+    assert_eq!(flags.namespace.as_deref(), Some("a"));
+    assert!(read(&["-n", "a"]).is_err() && read(&["run", "-n", "a"]).is_err());
 }
 
 #[test]

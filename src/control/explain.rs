@@ -22,6 +22,9 @@ pub struct Explanation {
     /// Why Events may be missing; `None` if the list is complete.
     pub events_incomplete: Option<String>,
     pub advice: Vec<String>,
+    /// The pod of the replica whose knowledge this is.
+    #[serde(default)]
+    pub answered_by: String,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -42,6 +45,22 @@ pub struct Event {
 }
 
 impl Explanation {
+    /// The leader's explanation, as a follower shows it.
+    #[must_use]
+    pub fn relayed(mut self) -> Self {
+        for fact in self.facts.iter_mut().filter(|fact| fact.name == "replica") {
+            fact.text = format!("follows the leader, pod {}, which gave this answer", self.answered_by);
+        }
+        self
+    }
+
+    /// A follower's own explanation, with the reason why it has none of the leader.
+    #[must_use]
+    pub fn without_leader(mut self, why: String) -> Self {
+        self.facts.push(Fact { name: "leader".to_owned(), text: why });
+        self
+    }
+
     /// Whether the pod is served, or will be without any action.
     pub fn is_well(&self) -> bool {
         matches!(self.outlook, DeliveryStatus::Served | DeliveryStatus::OnItsWay)

@@ -38,5 +38,7 @@ pub(super) fn status() -> Status {
         forming: None,
         identity: "a key derived from vault.token".to_owned(),
         another_cluster_met_ms: None,
+        leader_status: None,
+        leader_error: None,
     }
 }

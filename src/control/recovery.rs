@@ -10,6 +10,9 @@ pub struct Recovery {
     /// All listed peers, including this one.
     pub peers: Vec<Peer>,
     pub verdict: Verdict,
+    /// The recovery was refused because the cluster works.
+    #[serde(default)]
+    pub has_leader: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

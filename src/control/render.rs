@@ -51,6 +51,7 @@ fn status(of: &Status, paint: Paint) -> String {
         text.push('\n');
     }
     let pod = of.pod.as_deref().map_or_else(String::new, |pod| format!(", pod {pod}"));
+    let leader_pod = of.leader_pod().map_or_else(String::new, |pod| format!(", pod {pod}"));
     let cluster = of.cluster.as_ref().map_or_else(|| "none yet".to_owned(), |id| format!("{id}, epoch {}", of.epoch));
     let bound = if of.storage.bound_to_pod { "goes with the pod" } else { "outlives the pod" };
     let (log, ledger) = (&of.log, &of.ledger);
@@ -62,7 +63,7 @@ fn status(of: &Status, paint: Paint) -> String {
         ("node", format!("{}{pod}", of.node)),
         ("cluster", cluster),
         ("role", format!("{}{lease}, term {}", role(of.role), of.term)),
-        ("leader", of.leader.clone().unwrap_or_else(|| "unknown".to_owned())),
+        ("leader", format!("{}{leader_pod}", of.leader.as_deref().unwrap_or("unknown"))),
         // The reason is among the problems above.
         ("vault", if of.vault.is_none() { "usable" } else { "not usable" }.to_owned()),
         ("watch", if of.watch.is_none() { "up to date" } else { "not up to date" }.to_owned()),
@@ -90,6 +91,9 @@ fn status(of: &Status, paint: Paint) -> String {
     }
     if of.members.iter().any(|member| member.progress.is_none()) {
         text += "\n? is known to the leader only.\n";
+    }
+    if let Some((pod, why)) = of.leader_pod().zip(of.leader_error.as_ref()) {
+        text += &wrap("", &format!("Run status in the pod {pod}: {why}."));
     }
     text
 }
@@ -137,8 +141,11 @@ fn recovery(of: &Recovery, paint: Paint) -> String {
     }
     text.push('\n');
     match &of.verdict {
+        Verdict::Refused { .. } if of.has_leader => {
+            text += "The cluster has a leader, so there is nothing to recover. Nothing was changed.\n";
+        }
         Verdict::Refused { reasons } => {
-            text += "Nothing was changed: the cluster cannot be formed again.\n";
+            text += "Nothing was changed: this replica must not form the cluster again now.\n";
             for reason in reasons {
                 text += &wrap("- ", reason);
             }

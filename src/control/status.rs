@@ -48,6 +48,12 @@ pub struct Status {
     /// Milliseconds since a peer of another cluster behind the same service was met; `None` if there was none recently.
     #[serde(default)]
     pub another_cluster_met_ms: Option<u64>,
+    /// The leader's own status, if this replica follows it.
+    #[serde(default)]
+    pub leader_status: Option<Box<Status>>,
+    /// Why a follower does not have the leader's status.
+    #[serde(default)]
+    pub leader_error: Option<String>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -80,7 +86,7 @@ pub struct Member {
     pub address: String,
     pub pod: Option<String>,
     pub kind: MemberKind,
-    /// Only the leader knows it.
+    /// From the leader. `None` if it does not answer.
     pub progress: Option<Progress>,
     /// `None` if this replica does not know.
     pub reachable: Option<bool>,
@@ -138,10 +144,28 @@ pub struct Storage {
 }
 
 impl Status {
+    /// Adds what only the leader knows to the status of a follower.
+    #[must_use]
+    pub fn with_leader(mut self, leader: Self) -> Self {
+        for member in &mut self.members {
+            if let Some(seen) = leader.members.iter().find(|seen| seen.node == member.node) {
+                (member.progress, member.reachable) = (seen.progress, seen.reachable);
+            }
+        }
+        Self { leader_status: Some(Box::new(leader)), ..self }
+    }
+
+    /// The leader's pod, if it is known.
+    pub fn leader_pod(&self) -> Option<&str> {
+        self.members.iter().find(|member| Some(&member.node) == self.leader.as_ref())?.pod.as_deref()
+    }
+
     /// The problems that an operator should look at. A member that is down is not one while the others have a quorum.
     pub fn problems(&self) -> Vec<String> {
         let mut problems = self.cluster_problems();
-        if self.another_cluster_met_ms.is_some() {
+        let leader = self.leader_status.as_deref();
+        problems.extend(leader.into_iter().flat_map(Self::cluster_problems));
+        if self.another_cluster_met_ms.or(leader.and_then(|leader| leader.another_cluster_met_ms)).is_some() {
             problems.push(format!(
                 "there are two clusters behind this service: a peer belongs to another one. Both deliver, and \
                  {SEVERAL_CLUSTERS_REMEDY}"
@@ -155,11 +179,16 @@ impl Status {
     fn delivery_problems(&self) -> impl Iterator<Item = String> {
         let vault = self.vault.as_ref().map(|why| format!("this replica cannot use Vault: {why}"));
         let watch = self.watch.as_ref().map(|why| format!("the watch on pods is not up to date: {why}"));
-        let oldest = self.waiting.oldest_ms;
+        let leader = self.leader_status.as_deref();
+        let leaders_vault = leader.and_then(|leader| leader.vault.as_ref());
+        let leaders_vault = leaders_vault.map(|why| format!("the leader cannot use Vault: {why}"));
+        let leaders_watch = leader.and_then(|leader| leader.watch.as_ref());
+        let leaders_watch = leaders_watch.map(|why| format!("the leader's watch on pods is not up to date: {why}"));
+        let oldest = self.waiting.oldest_ms.max(leader.map_or(0, |leader| leader.waiting.oldest_ms));
         let late = (Duration::from_millis(oldest) > WAITS_TOO_LONG).then(|| {
             format!("a pod has waited for its secret_id for {}; its Events and explain say why", short_time(oldest))
         });
-        [vault, watch, late].into_iter().flatten()
+        [vault, watch, leaders_vault, leaders_watch, late].into_iter().flatten()
     }
 
     /// Problems of this replica and its cluster.
@@ -241,9 +270,22 @@ mod tests {
     }
 
     #[test]
+    fn follower_reports_the_problems_of_its_leader() {
+        let mut own = Status { role: Role::Follower, node: "0f1e2d3c4b5a6978".to_owned(), ..fixtures::status() };
+        own.members.iter_mut().for_each(|member| (member.progress, member.reachable) = (None, None));
+        let leader = Status { vault: Some("sealed".to_owned()), watch: Some("403".to_owned()), ..fixtures::status() };
+        let merged = own.clone().with_leader(leader.clone());
+        assert_eq!(
+            merged.problems(),
+            ["the leader cannot use Vault: sealed", "the leader's watch on pods is not up to date: 403"]
+        );
+        assert_eq!(merged, Status { members: leader.members.clone(), leader_status: Some(leader.into()), ..own });
+    }
+
+    #[test]
     fn answers_of_earlier_versions_are_accepted() {
         let mut json = serde_json::to_value(fixtures::status()).unwrap();
-        for added in ["anotherClusterMetMs", "vault", "watch", "waiting"] {
+        for added in ["anotherClusterMetMs", "leaderStatus", "leaderError", "vault", "watch", "waiting"] {
             json.as_object_mut().unwrap().remove(added).unwrap();
         }
         assert_eq!(serde_json::from_value::<Status>(json).unwrap(), fixtures::status());

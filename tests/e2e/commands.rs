@@ -7,12 +7,35 @@ use futures::FutureExt as _;
 use serde_json::Value;
 use support::installation::cluster::{Cluster, LIMIT, eventually};
 use support::installation::controller::NAME;
+use support::installation::replicas::Replicas;
 use support::installation::setup::{Plan, Setup};
 
 use super::clusters::{Case, On};
 
-pub(crate) const ALL: [(&str, On, Case); 1] =
-    [("check_and_explain_work_in_the_controllers_pod", On::Node, |cluster| commands(cluster).boxed_local())];
+pub(crate) const ALL: [(&str, On, Case); 2] = [
+    ("check_and_explain_work_in_the_controllers_pod", On::Node, |cluster| commands(cluster).boxed_local()),
+    ("every_replica_gives_the_leaders_answer", On::Node, |cluster| any_replica(cluster).boxed_local()),
+];
+
+async fn any_replica(cluster: Arc<Cluster>) -> Result<()> {
+    let replicas = Replicas::up(&cluster, Plan::new("relayed")).await?;
+    replicas.settled(3).await?;
+    replicas.setup.pod("unknown").role("no-such-role").create().await?.event("AppRoleRefused").await?;
+    let agree = || async {
+        let leader = replicas.settled(3).await?;
+        for pod in replicas.pods().await? {
+            let output = replicas.run(&pod, &["explain", "pod", "unknown", "-n", "relayed", "-o", "json"]).await?;
+            let explained: Value = serde_json::from_slice(&output.stdout)?;
+            ensure!(explained["kind"] == "roleRefused" && explained["answeredBy"] == leader, "{pod}: {explained:#}");
+            let status = replicas.status(&pod).await?;
+            let knows = |member: &Value| member["reachable"] == true && member["progress"]["lag"].is_u64();
+            ensure!(status["members"].as_array().is_some_and(|all| all.iter().all(knows)), "{pod}: {status:#}");
+            ensure!(status["pod"] == pod && (pod == leader || status["leaderStatus"]["pod"] == leader), "{status:#}");
+        }
+        Ok(Some(()))
+    };
+    replicas.with_logs(eventually("the leader's answer on each replica", LIMIT, agree).await).await
+}
 
 async fn commands(cluster: Arc<Cluster>) -> Result<()> {
     let setup = Setup::up(&cluster, Plan::new("commands")).await?;

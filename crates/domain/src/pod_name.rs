@@ -38,16 +38,22 @@ impl PodName {
     }
 }
 
+pub fn is_namespace(text: &str) -> bool {
+    (1..=MAX_NAMESPACE_BYTES).contains(&text.len()) && text.chars().all(is_plain)
+}
+
+fn is_plain(c: char) -> bool {
+    c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-'
+}
+
 impl FromStr for PodName {
     type Err = InvalidPodName;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let (namespace, name) = text.split_once('/').ok_or(InvalidPodName::NoNamespace)?;
-        let plain = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-';
-        let is_namespace = (1..=MAX_NAMESPACE_BYTES).contains(&namespace.len()) && namespace.chars().all(plain);
-        let is_name = (1..=MAX_NAME_BYTES).contains(&name.len()) && name.chars().all(|c| plain(c) || c == '.');
+        let is_name = (1..=MAX_NAME_BYTES).contains(&name.len()) && name.chars().all(|c| is_plain(c) || c == '.');
         // A segment `..` would lead to another path of the API server.
-        if !is_namespace || !is_name || name.split('.').any(str::is_empty) {
+        if !is_namespace(namespace) || !is_name || name.split('.').any(str::is_empty) {
             return Err(InvalidPodName::Characters);
         }
         Ok(Self { namespace: namespace.to_owned(), name: name.to_owned() })

@@ -69,6 +69,7 @@ mod tests {
             }],
             events_incomplete: None,
             advice: vec!["Unseal it.".to_owned()],
+            answered_by: "kubernetes-vault-0".to_owned(),
         }
     }
 

@@ -20,7 +20,7 @@ version  0.1.0
 node     a1b2c3d4e5f60718, pod kubernetes-vault-7d9c5b7f4-x2k8p
 cluster  00c0ffee00c0ffee, epoch 1
 role     leader, term 7
-leader   a1b2c3d4e5f60718
+leader   a1b2c3d4e5f60718, pod kubernetes-vault-7d9c5b7f4-x2k8p
 vault    usable
 watch    up to date
 waiting  no pod
@@ -59,6 +59,13 @@ a1b2c3d4  learner    ?      ?  ?   …33:4444:5555:6666     …me-kubernetes-vau
     assert_eq!(squeezed(&table)[..7], squeezed(golden)[..7]);
     assert!(table.contains("  …") && table.contains(":6666  ") && table.contains("kubernetes-vault-0\n"), "{table}");
     assert!(table.ends_with("\n? is known to the leader only.\n"));
+}
+
+#[test]
+fn follower_without_an_answer_names_the_pod_to_ask() {
+    let status = Status { role: Role::Follower, leader_error: Some("it is old".to_owned()), ..fixtures::status() };
+    let text = text(&Answer::Status(Box::new(status)));
+    assert!(text.ends_with("Run status in the pod kubernetes-vault-7d9c5b7f4-x2k8p: it is old.\n"), "{text}");
 }
 
 #[test]
@@ -121,10 +128,11 @@ a1b2c3d4      0      7/812  10.88.0.10  kubernetes-vault-0
 #[test]
 fn refused_recovery_has_reasons() {
     let reasons = vec!["two of three voters answer: they elect a leader by themselves".to_owned()];
-    let answer = Answer::Recovery(Recovery { peers: peers(), verdict: Verdict::Refused { reasons } });
+    let answer =
+        Answer::Recovery(Recovery { has_leader: false, peers: peers(), verdict: Verdict::Refused { reasons } });
     assert!(!report(&answer, View::Text(Paint::PLAIN)).well);
     let golden = "\
-Nothing was changed: the cluster cannot be formed again.
+Nothing was changed: this replica must not form the cluster again now.
 - two of three voters answer: they elect a leader by themselves
 ";
     assert_eq!(text(&answer), format!("{TABLE}{golden}"));
@@ -134,7 +142,8 @@ Nothing was changed: the cluster cannot be formed again.
 fn possible_recovery_describes_its_effects() {
     let plan =
         Plan { survivor: "a1b2c3d4e5f60718".to_owned(), epoch: 1, unaccounted: vec!["0f1e2d3c4b5a6978".to_owned()] };
-    let possible = Answer::Recovery(Recovery { peers: peers(), verdict: Verdict::Possible(plan.clone()) });
+    let possible =
+        Answer::Recovery(Recovery { has_leader: false, peers: peers(), verdict: Verdict::Possible(plan.clone()) });
     assert!(report(&possible, View::Text(Paint::PLAIN)).well);
     let golden = "\
 Nothing was changed yet.
@@ -145,7 +154,7 @@ stored are lost, and they are rejected if they come back. Make sure that they
 are permanently lost before you continue.
 ";
     assert_eq!(text(&possible), format!("{TABLE}{golden}"));
-    let done = Answer::Recovery(Recovery { peers: peers(), verdict: Verdict::Done(plan) });
+    let done = Answer::Recovery(Recovery { has_leader: false, peers: peers(), verdict: Verdict::Done(plan) });
     let golden = "\
 Node a1b2c3d4e5f60718 has formed the cluster again, under epoch 1. The others
 join it automatically.

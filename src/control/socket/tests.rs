@@ -25,13 +25,14 @@ impl Control for Fixed {
             events: vec![],
             events_incomplete: None,
             advice: vec![],
+            answered_by: String::new(),
         }
     }
 
     async fn recover(&self, confirm: bool, _lost: &[NodeId]) -> Recovery {
         let plan = Plan { survivor: "a1".to_owned(), epoch: 1, unaccounted: vec![] };
         let verdict = if confirm { Verdict::Done(plan) } else { Verdict::Possible(plan) };
-        Recovery { peers: vec![], verdict }
+        Recovery { peers: vec![], verdict, has_leader: false }
     }
 }
 

@@ -15,6 +15,7 @@ mod open_links;
 pub mod peer_labels;
 pub mod ports;
 mod proposals;
+pub mod queries;
 mod reconcile;
 mod recover_request;
 mod reform;

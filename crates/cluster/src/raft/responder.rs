@@ -14,6 +14,7 @@ use tokio::sync::mpsc;
 use tokio::time::Instant;
 
 use super::ledger::RaftLedger;
+use super::queries::Queries;
 use super::rpc::message::{Address, MemberRequest, MemberResponse, RaftRequest, RaftResponse, Request, Response};
 use super::rpc::server::{Counts, Handler};
 use super::running::{Identity, Intent, Running, RunningNode, was_voter};
@@ -43,6 +44,7 @@ pub(super) struct Responder {
     ledger: RaftLedger,
     closed_connections: mpsc::Sender<NodeId>,
     pub(super) counts: Arc<Counts>,
+    pub(super) queries: Queries,
 }
 
 impl Responder {
@@ -53,7 +55,8 @@ impl Responder {
         standing: NodeState,
     ) -> Arc<Self> {
         let state = (me.node, Bootstrap::new(me, standing, None));
-        Arc::new(Self { state: Mutex::new(state), ledger, closed_connections, counts: Arc::default() })
+        let (counts, queries) = Default::default();
+        Arc::new(Self { state: Mutex::new(state), ledger, closed_connections, counts, queries })
     }
 
     /// Starts over as `me`.
@@ -117,7 +120,13 @@ impl Responder {
         response.map_or_else(|error| unable(&error), |response| Response::Raft(Box::new(response)))
     }
 
-    async fn member(running: &Running, source: NodeId, format: Format, request: MemberRequest) -> MemberResponse {
+    async fn member(
+        &self,
+        running: &Running,
+        source: NodeId,
+        format: Format,
+        request: MemberRequest,
+    ) -> MemberResponse {
         if !running.is_leader() {
             return MemberResponse::NotLeader(running.leader());
         }
@@ -140,6 +149,7 @@ impl Responder {
                 Err(_) => MemberResponse::NotLeader(running.leader()),
             },
             MemberRequest::Forward(_) => MemberResponse::NotLeader(None),
+            MemberRequest::Query(text) => MemberResponse::Answer(self.queries.answer(text).await.map_err(Into::into)),
         }
     }
 }
@@ -180,7 +190,7 @@ impl Handler for Responder {
                         running.format()
                     ))
                 }
-                Ok(running) => Response::Member(Self::member(&running, address.source, format, request).await),
+                Ok(running) => Response::Member(self.member(&running, address.source, format, request).await),
                 Err(misdirected) => misdirected.into(),
             },
         }

@@ -3,6 +3,7 @@
 mod clusters;
 mod elections;
 pub(super) mod formats;
+mod queries;
 mod refusals;
 mod released_storage;
 mod returns;

@@ -1,0 +1,122 @@
+//! Queries of operators, which a follower passes to its leader. This package does not read their text.
+//!
+//! A query changes nothing and is never stored, so it needs no new format. An older leader cannot decode the frame: it
+//! counts one bad frame and closes this connection, which carries nothing else.
+
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::sync::{mpsc, oneshot};
+use tokio::time::{Instant, sleep};
+
+use super::rpc::client::{CallError, Link};
+use super::rpc::frame::FrameError;
+use super::rpc::message::{Address, MemberRequest, MemberResponse, Request, Response};
+use super::running::Running;
+use super::service::Handle;
+use domain::ids::NodeId;
+
+/// The longest query names a pod, and has about 400 bytes.
+pub(super) const MAX_QUERY_BYTES: usize = 4 << 10;
+
+/// An explanation with a hundred Events has about 100 KiB.
+pub(super) const MAX_ANSWER_BYTES: usize = 512 << 10;
+
+/// Queries that wait at the leader: enough for a few users and a script on each follower.
+pub(super) const MAX_WAITING: usize = 16;
+
+/// A leader that has closed the connection is not asked again for this time, unless there is a new term. Otherwise a
+/// script that polls `status` during an upgrade would fire the alert for bad frames.
+pub(super) const CLOSED_PAUSE: Duration = Duration::from_secs(300);
+
+/// How often a follower checks that the node that it waits for still leads.
+const LEADER_POLL: Duration = Duration::from_millis(50);
+
+/// A query that this node got as the leader.
+pub struct Query {
+    pub text: String,
+    /// Dropping it refuses the query.
+    pub answer: oneshot::Sender<String>,
+}
+
+/// Why a follower has no answer of the leader.
+#[derive(Debug, thiserror::Error)]
+pub enum QueryError {
+    #[error("the leader is changing")]
+    LeaderChanges,
+    #[error("the leader closes the connection, probably because it runs an older version")]
+    Closed,
+    /// The leader's own words.
+    #[error("the leader does not answer: {0}")]
+    Unable(String),
+    #[error(transparent)]
+    Call(CallError),
+}
+
+#[derive(Default)]
+pub(super) struct Queries {
+    /// `None` until the program has started.
+    inbox: Mutex<Option<mpsc::Sender<Query>>>,
+    /// The leader and term of the last closed connection. A process that restarts leads in another term.
+    closed: Mutex<Option<((NodeId, u64), Instant)>>,
+}
+
+impl Queries {
+    /// Passes a follower's query to the program.
+    pub(super) async fn answer(&self, text: String) -> Result<String, &'static str> {
+        if text.len() > MAX_QUERY_BYTES {
+            return Err("the query is too long");
+        }
+        let inbox = self.inbox.lock().clone().ok_or("it is starting")?;
+        let (answer, answered) = oneshot::channel();
+        inbox.try_send(Query { text, answer }).map_err(|_| "it has too many queries, or is stopping")?;
+        let answer = answered.await.map_err(|_| "it does not know the query, or took too long")?;
+        if answer.len() > MAX_ANSWER_BYTES { Err("its answer is too long") } else { Ok(answer) }
+    }
+
+    async fn ask(&self, running: &Running, text: String, limit: Duration) -> Result<String, QueryError> {
+        let (target, ip) = running.leader().ok_or(QueryError::LeaderChanges)?;
+        let leadership = (target, running.metrics().current_term);
+        if self.closed.lock().is_some_and(|(by, at)| by == leadership && at.elapsed() < CLOSED_PAUSE) {
+            return Err(QueryError::Closed);
+        }
+        let links = &running.links;
+        let address = Address { cluster: links.cluster, epoch: links.epoch, source: links.node, target };
+        let request = Request::Member(address, MemberRequest::Query(text));
+        let mut link = Link::new(links.network.clone(), SocketAddr::new(ip, links.port));
+        let lost = async {
+            while running.leader().is_some_and(|(leader, _)| leader == target) {
+                sleep(LEADER_POLL).await;
+            }
+        };
+        let response = tokio::select! {
+            response = link.call(&request, limit) => response,
+            () = lost => return Err(QueryError::LeaderChanges),
+        };
+        match response {
+            Ok(Response::Member(MemberResponse::Answer(answer))) => answer.map_err(QueryError::Unable),
+            Ok(_) => Err(QueryError::LeaderChanges),
+            Err(CallError::Frame(_, FrameError::Closed | FrameError::Io(_))) => {
+                *self.closed.lock() = Some((leadership, Instant::now()));
+                Err(QueryError::Closed)
+            }
+            Err(error) => Err(QueryError::Call(error)),
+        }
+    }
+}
+
+impl Handle {
+    /// The queries that this node gets while it leads. The caller limits the time of each.
+    pub fn queries(&self) -> mpsc::Receiver<Query> {
+        let (inbox, queries) = mpsc::channel(MAX_WAITING);
+        *self.responder.queries.inbox.lock() = Some(inbox);
+        queries
+    }
+
+    /// Asks the leader, and waits at most `limit`. `None` if this node leads, or knows no leader.
+    pub async fn query_leader(&self, text: String, limit: Duration) -> Option<Result<String, QueryError>> {
+        let running = self.ledger.running().filter(|running| !running.is_leader() && running.leader().is_some())?;
+        Some(self.responder.queries.ask(&running, text, limit).await)
+    }
+}
