@@ -58,9 +58,9 @@ const PROOFS: &[Label] = &[Label {
         ("none", "the pod does not authenticate"),
         ("expired", "the token has expired, or is not valid yet"),
         ("audience", "the token is for another audience"),
-        ("signature", "this cluster's API server did not sign the token"),
+        ("signature", "this cluster's API server did not sign the token, or a TokenReview has rejected it"),
         ("unreadable", "the answer is not the token of a pod"),
-        ("no_keys", "the controller cannot read the API server's keys"),
+        ("no_keys", "the API server's published keys cannot decide, and there is no TokenReview"),
         ("another_pod", "the token is of another pod"),
     ]),
 }];
@@ -72,10 +72,10 @@ const CALLS: &[Label] = &[Label {
         ("failed", "Vault or the push failed; the pod calls again"),
         ("not_proven", "the token is not valid"),
         ("forbidden", "no binding matches, the namespace is not watched, or the address is not the pod's"),
-        ("gone", "the pod has ended, or is being deleted"),
+        ("gone", "the pod or its grace period has ended"),
         ("not_leading", "the pod tries the next replica; this is usual"),
         ("too_soon", "the pod's last call was less than a minute ago"),
-        ("unavailable", "Vault or the API server cannot be used, or too many calls are under way"),
+        ("unavailable", "Vault or the API server cannot be used, or a limit delays the call"),
     ]),
 }];
 

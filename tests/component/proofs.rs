@@ -12,6 +12,7 @@ use serde_json::{Value, json};
 use support::receivers::{Reaction, Receiver};
 use testbed::{fake_pods, poll_until};
 
+use crate::api_proxy::ApiProxy;
 use crate::bindings::Files;
 use crate::commands::explained;
 use crate::controller::{Controller, Pod, Settings, namespace};
@@ -23,6 +24,7 @@ cases! { PARALLEL:
     token_of_another_pod_is_rejected,
     invalid_tokens_are_rejected,
     a_proof_ends_with_its_leader,
+    a_review_decides_what_the_keys_cannot,
 }
 
 cases! { ALONE:
@@ -80,6 +82,25 @@ async fn token_of_another_pod_is_rejected(suite: &Suite) -> Result<()> {
     try_join_all([rejected("web", &other), rejected("same-name", &of_deleted)]).await?;
     ensure!(controller.log().contains(&format!("other={namespace}/other")));
     Ok(())
+}
+
+async fn a_review_decides_what_the_keys_cannot(suite: &Suite) -> Result<()> {
+    let served = async |replacement| {
+        let (namespace, files) = (namespace(suite, "review").await?, Files::with(REQUIRED)?);
+        let proxy = ApiProxy::start(suite, Some(replacement)).await?;
+        let settings = Settings { kubeconfig: Some(proxy.kubeconfig()), ..files.settings() };
+        let controller = Controller::start_with(suite, &namespace, settings).await?;
+        let pod = Pod::pending(suite, &namespace, "web").await?;
+        let token = token(suite, &pod).await?;
+        let receiver = Receiver::showing(pod.ip, &token).await?;
+        pod.run(suite).await?;
+        receiver.wait_for(1).await?;
+        let log = controller.log();
+        ensure!(log.contains("verified with a TokenReview") && token.split('.').all(|part| !log.contains(part)));
+        Ok(())
+    };
+    let (unknown_key, other_issuer) = ((r#""kid""#, r#""xid""#), (r#""issuer":"https"#, r#""issuer":"other"#));
+    try_join_all([unknown_key, other_issuer].map(served)).await.map(drop)
 }
 
 async fn a_proof_ends_with_its_leader(suite: &Suite) -> Result<()> {

@@ -143,8 +143,9 @@ pub enum DialError {
 
 #[async_trait]
 pub trait TokenVerifier: Send + Sync {
-    /// Verifies the service account token of a pod. Asks the API server only for a key that it does not know.
-    async fn verify(&self, token: &[u8]) -> Result<ProvenPod, TokenError>;
+    /// Verifies the service account token of a pod. Asks the API server only if the known keys cannot decide, and
+    /// limits these requests for each address `from`.
+    async fn verify(&self, token: &[u8], from: IpAddr) -> Result<ProvenPod, TokenError>;
 }
 
 #[async_trait]

@@ -30,12 +30,14 @@ pub enum TokenError {
     Expired,
     /// With the right audience.
     Audience(Arc<str>),
-    /// Also an unknown key, or another issuer.
+    /// A published key has the token's key id, and did not sign it.
     Signature,
+    /// A TokenReview has rejected it, for this reason.
+    Rejected(Arc<str>),
     /// No token, or one that is not bound to a pod.
     Unreadable,
-    /// The controller cannot verify any token of this key.
-    NoKeys(Problem),
+    /// The published keys cannot decide, and there is no TokenReview. Unlike a wrong token, this counts as no proof.
+    Unverifiable(Problem),
 }
 
 /// Why the controller sends nothing over a connection.
@@ -53,7 +55,7 @@ impl Proof {
             _ if seeded::on(Bug::ProofsIgnored) => Ok(()),
             Self::Valid(shown) if shown.pod == *pod && *shown.service_account == *service_account => Ok(()),
             Self::Valid(shown) => Err(ProofError::AnotherPod(shown.pod.clone())),
-            Self::None | Self::Invalid(TokenError::NoKeys(_)) if !required => Ok(()),
+            Self::None | Self::Invalid(TokenError::Unverifiable(_)) if !required => Ok(()),
             Self::None => Err(ProofError::NotProven(Problem::new(
                 "its binding requires a token, and the init container shows none",
                 "mount the volume of docs/authentication.md in the init container, and use its current image",
@@ -74,9 +76,9 @@ impl Proof {
             Self::Valid(_) => "another_pod",
             Self::Invalid(TokenError::Expired) => "expired",
             Self::Invalid(TokenError::Audience(_)) => "audience",
-            Self::Invalid(TokenError::Signature) => "signature",
+            Self::Invalid(TokenError::Signature | TokenError::Rejected(_)) => "signature",
             Self::Invalid(TokenError::Unreadable) => "unreadable",
-            Self::Invalid(TokenError::NoKeys(_)) => "no_keys",
+            Self::Invalid(TokenError::Unverifiable(_)) => "no_keys",
         }
     }
 }
@@ -94,8 +96,14 @@ impl TokenError {
                 format!("set the audience of the serviceAccountToken to {expected}"),
             ),
             Self::Signature => Problem::new("its token is not signed by this cluster's API server", MOUNT),
+            Self::Rejected(reason) => Problem::new(
+                format!(
+                    "its token is not signed by this cluster's API server, or is no longer valid (TokenReview: {reason})"
+                ),
+                format!("{MOUNT}, and check that the pod's ServiceAccount was not deleted"),
+            ),
             Self::Unreadable => Problem::new("it shows no service account token of a pod", MOUNT),
-            Self::NoKeys(why) => why.within("the controller cannot verify tokens: "),
+            Self::Unverifiable(why) => why.within("the controller cannot verify the token: "),
         }
     }
 }

@@ -113,7 +113,7 @@ impl CallListener {
     }
 
     async fn admit(&self, token: &[u8], from: IpAddr) -> Result<(AdmittedCall, ProvenPod), CallError> {
-        let caller = self.tokens.verify(token).await.map_err(|error| CallError::NotProven(error.problem()))?;
+        let caller = self.tokens.verify(token, from).await.map_err(|error| CallError::NotProven(error.problem()))?;
         if !(self.is_watched)(&caller.pod.namespace) {
             return Err(CallError::NotWatched);
         }

@@ -111,7 +111,9 @@ impl TlsPodClient {
             return Err(DialError::Rejected(Problem::new("the controller has no certificate", remedy)));
         };
         match timeout(PROOF_LIMIT, connection.token()).await {
-            Ok(Ok(Some(token))) => Ok(tokens.verify(&token).await.map_or_else(Proof::Invalid, Proof::Valid)),
+            Ok(Ok(Some(token))) => {
+                Ok(tokens.verify(&token, connection.peer()).await.map_or_else(Proof::Invalid, Proof::Valid))
+            }
             Ok(Ok(None)) => Ok(Proof::Invalid(TokenError::Unreadable)),
             // With TLS 1.3, a rejected certificate shows only now.
             Ok(Err(error)) => Err(DialError::Rejected(Problem::new(

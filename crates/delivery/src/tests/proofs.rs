@@ -31,15 +31,16 @@ fn started(rules: Rules, proof: Proof) -> TestEnv {
 
 #[tokio::test(start_paused = true)]
 async fn vault_is_asked_only_after_a_sufficient_proof() {
-    let no_keys = || Proof::Invalid(TokenError::NoKeys("404".into()));
+    let unverifiable = || Proof::Invalid(TokenError::Unverifiable("404".into()));
     let required = || Rules::Enforced(requiring_proofs());
     for (rules, proof, served) in [
         (required(), own(), true),
         (required(), Proof::None, false),
-        (required(), no_keys(), false),
+        (required(), unverifiable(), false),
         (Rules::Tried(requiring_proofs()), Proof::None, true),
-        (Rules::Open, no_keys(), true),
+        (Rules::Open, unverifiable(), true),
         (Rules::Open, Proof::Invalid(TokenError::Expired), false),
+        (Rules::Open, Proof::Invalid(TokenError::Rejected("invalid bearer token".into())), false),
     ] {
         let env = started(rules, proof.clone());
         env.apply(&pod("web", IP)).await;

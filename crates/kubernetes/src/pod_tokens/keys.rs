@@ -3,13 +3,13 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use jsonwebtoken::dangerous::insecure_decode_claims;
 use jsonwebtoken::errors::ErrorKind;
 use jsonwebtoken::{Algorithm, DecodingKey, Validation};
 use serde::Deserialize;
+use serde::de::IgnoredAny;
 
-use domain::ids::{PodRef, PodUid};
-use domain::problem::Problem;
-use domain::proof::{ProvenPod, TokenError};
+use domain::proof::TokenError;
 
 /// The API server's own tolerance for clocks.
 const LEEWAY_SECS: u64 = 60;
@@ -36,27 +36,15 @@ pub(super) struct Keys {
     audience: Arc<str>,
 }
 
+/// Not the library's type, which rejects the algorithm ES512.
 #[derive(Deserialize)]
-struct Claims {
-    #[serde(rename = "kubernetes.io")]
-    kubernetes: Bound,
-}
-
-#[derive(Deserialize)]
-struct Bound {
-    namespace: Arc<str>,
-    pod: Object,
-    serviceaccount: Object,
-}
-
-#[derive(Deserialize)]
-struct Object {
-    name: Arc<str>,
-    uid: String,
+struct Header {
+    #[serde(default)]
+    kid: String,
 }
 
 impl Keys {
-    pub(super) fn new(set: KeySet, issuer: &str, audience: Arc<str>) -> Result<Self, Problem> {
+    pub(super) fn new(set: KeySet, issuer: &str, audience: Arc<str>) -> Self {
         super::signatures::install();
         let usable = |key: Key| {
             let algorithm = key.alg.parse().ok()?;
@@ -74,28 +62,32 @@ impl Keys {
             validation.leeway = LEEWAY_SECS;
             Some((key.kid, (public.ok()?, validation)))
         };
-        let by_id: HashMap<_, _> = set.keys.into_iter().filter_map(usable).collect();
-        if by_id.is_empty() {
-            let remedy = "use an RSA, P-256 or P-384 key in its --service-account-signing-key-file";
-            return Err(Problem::new("the API server has no key for RS256, ES256 or ES384", remedy));
-        }
-        Ok(Self { by_id, audience })
+        let by_id = set.keys.into_iter().filter_map(usable).collect();
+        Self { by_id, audience }
     }
 
-    pub(super) fn verify(&self, token: &[u8]) -> Result<ProvenPod, TokenError> {
-        let token = token.trim_ascii();
-        let header = jsonwebtoken::decode_header(token).map_err(|_| TokenError::Unreadable)?;
-        let (key, validation) = header.kid.and_then(|id| self.by_id.get(&id)).ok_or(TokenError::Signature)?;
-        let decoded = jsonwebtoken::decode::<Claims>(token, key, validation).map_err(|error| match error.kind() {
+    /// [`TokenError::Unverifiable`] if only the API server can tell whether the token is valid.
+    pub(super) fn verify(&self, token: &[u8]) -> Result<(), TokenError> {
+        let unknown = "the API server publishes no key for RS256, ES256 or ES384 with the token's key id";
+        let (key, validation) =
+            self.by_id.get(&key_id(token)?).ok_or_else(|| TokenError::Unverifiable(unknown.into()))?;
+        let Err(error) = jsonwebtoken::decode::<IgnoredAny>(token, key, validation) else { return Ok(()) };
+        Err(match error.kind() {
             ErrorKind::ExpiredSignature | ErrorKind::ImmatureSignature => TokenError::Expired,
             ErrorKind::InvalidAudience => TokenError::Audience(self.audience.clone()),
-            ErrorKind::InvalidSignature | ErrorKind::InvalidAlgorithm | ErrorKind::InvalidIssuer => {
-                TokenError::Signature
+            ErrorKind::InvalidSignature | ErrorKind::InvalidAlgorithm => TokenError::Signature,
+            // The API server may accept several issuers, but publishes only the first.
+            ErrorKind::InvalidIssuer => {
+                TokenError::Unverifiable("the token's issuer is not the one that the API server publishes".into())
             }
             _ => TokenError::Unreadable,
-        })?;
-        let Bound { namespace, pod, serviceaccount } = decoded.claims.kubernetes;
-        let pod = PodRef { namespace, name: pod.name, uid: PodUid::from(pod.uid.as_str()) };
-        Ok(ProvenPod { pod, service_account: serviceaccount.name })
+        })
     }
+}
+
+fn key_id(token: &[u8]) -> Result<String, TokenError> {
+    let header = token.split(|byte| *byte == b'.').next().unwrap_or_default();
+    // A header is encoded like the claims, which the library reads into any type.
+    let header: Header = insecure_decode_claims([b".", header, b"."].concat()).map_err(|_| TokenError::Unreadable)?;
+    Ok(header.kid)
 }

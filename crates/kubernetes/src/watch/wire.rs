@@ -59,6 +59,7 @@ pub(super) struct PodApi {
 }
 
 #[derive(Debug)]
+#[expect(clippy::large_enum_variant, reason = "nearly all are pods, so a box would only add an allocation")]
 pub(super) enum DecodedPod {
     Pod(Pod),
     Undecodable(Undecodable),
