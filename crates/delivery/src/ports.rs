@@ -124,6 +124,8 @@ pub struct PushRequest {
     pub pod: PodRef,
     pub secret: WrappedSecretId,
     pub vault: Arc<VaultAddress>,
+    /// The pod's token works only from certain addresses. Vault does not check them at the login, so the pod must.
+    pub verify_token: bool,
 }
 
 #[async_trait]

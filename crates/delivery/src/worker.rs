@@ -95,6 +95,7 @@ pub(super) async fn attempt(
         return AttemptEnd::NotProven(error).into();
     }
     progress.binding.clone_from(&terms.binding);
+    let verify_token = !terms.limits.token_cidrs.is_empty();
     // Checked last, so that an unreachable pod never holds the probe.
     let asked = Instant::now();
     if !ctx.breakers().allow(&job.role, asked) {
@@ -119,7 +120,9 @@ pub(super) async fn attempt(
     };
     // From here on a secret_id exists, so the claim is used up.
     progress.claim = None;
-    let end = deliver(ctx, job, progress, attempt, secret, connection).await;
+    let request =
+        PushRequest { attempt, pod: job.pod.clone(), secret, vault: ctx.ports.issuer.address(), verify_token };
+    let end = deliver(ctx, job, progress, request, connection).await;
     progress.wrong_pod = matches!(end, AttemptEnd::WrongPod);
     match end {
         AttemptEnd::Settled => progress.attempt_failures = 0,
@@ -158,22 +161,20 @@ async fn deliver(
     ctx: &Context,
     job: &Job,
     progress: &mut Progress,
-    attempt: AttemptId,
-    secret: WrappedSecretId,
+    request: PushRequest,
     connection: Box<dyn PodConnection>,
 ) -> AttemptEnd {
     let issued_at = Instant::now();
-    if let Err(end) = record_issued(ctx, job, &attempt, &secret.accessors).await {
+    if let Err(end) = record_issued(ctx, job, &request.attempt, &request.secret.accessors).await {
         // Let the init container accept another connection: revoking may take long without a leader.
         drop(connection);
-        revoke_unsent(ctx, job, attempt, secret).await;
+        revoke_unsent(ctx, job, request).await;
         return end;
     }
-    let request = PushRequest { attempt, pod: job.pod.clone(), secret, vault: ctx.ports.issuer.address() };
     match send(ctx, job, request, issued_at, connection).await {
         SendResult::Answered(request, answer) => settle::by_answer(ctx, job, progress, request, &answer).await,
         SendResult::NotSent(request) => {
-            revoke_unsent(ctx, job, request.attempt, request.secret).await;
+            revoke_unsent(ctx, job, request).await;
             AttemptEnd::Retry(None)
         }
     }
@@ -298,8 +299,8 @@ async fn record_issued(ctx: &Context, job: &Job, attempt: &AttemptId, accessors:
 }
 
 /// Revokes a `secret_id` that will not be sent.
-async fn revoke_unsent(ctx: &Context, job: &Job, attempt: AttemptId, secret: WrappedSecretId) {
-    let WrappedSecretId { token, accessors, .. } = secret;
+async fn revoke_unsent(ctx: &Context, job: &Job, request: PushRequest) {
+    let PushRequest { attempt, secret: WrappedSecretId { token, accessors, .. }, .. } = request;
     let outcome = Outcome {
         key: job.key.clone(),
         verdicts: vec![(attempt, Verdict::NeverSent)],

@@ -49,8 +49,8 @@ impl CaBundle {
     }
 }
 
-/// The head of a push, the CA bundle, and the rest.
-type Body = Full<Chain<Chain<Bytes, Bytes>, Bytes>>;
+/// The head of a push, the CA bundle, its options, and the rest.
+type Body = Full<Chain<Chain<Chain<Bytes, Bytes>, Bytes>, Bytes>>;
 
 pub(super) struct TlsPodConnection {
     peer: SocketAddr,
@@ -150,7 +150,8 @@ fn encode(request: &PushRequest, cas: Bytes) -> Body {
         vault_index: secret.index.clone(),
     };
     let [head, tail] = message.encode().map(Bytes::from_owner);
-    Full::new(head.chain(cas).chain(tail))
+    let options = Bytes::from(if request.verify_token { wire::VERIFY_TOKEN_FIELD } else { "" });
+    Full::new(head.chain(cas).chain(options).chain(tail))
 }
 
 /// Removes `token` from the text, in case the answer repeats it.

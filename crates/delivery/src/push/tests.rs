@@ -36,6 +36,7 @@ fn request() -> PushRequest {
             namespace: None,
             server_name: None,
         }),
+        verify_token: false,
     }
 }
 
@@ -234,4 +235,13 @@ async fn after_a_dial_timeout_the_next_address_is_tried() {
     let before = Instant::now();
     pod_client.dial(&["127.0.0.2".parse().unwrap(), LOCAL]).await.unwrap();
     assert!(before.elapsed() >= Duration::from_millis(300));
+}
+
+#[tokio::test]
+async fn a_push_can_ask_to_verify_the_token() {
+    for verify_token in [false, true] {
+        let (_, sent) = exchange_of(&PushRequest { verify_token, ..request() }, "", false).await;
+        let (_, body) = sent.split_once("\r\n\r\n").unwrap();
+        assert_eq!(wire::Push::decode_with_options(body.as_bytes()).unwrap().1.verify_token, verify_token);
+    }
 }

@@ -74,6 +74,8 @@ pub(crate) struct State {
     /// The number of calls of `events`.
     pub(crate) subscriptions: usize,
     pub(crate) pushes_counted: usize,
+    /// Of the last push.
+    pub(crate) verify_token: Option<bool>,
 }
 
 #[derive(Clone)]

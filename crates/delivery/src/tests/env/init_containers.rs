@@ -78,6 +78,7 @@ impl PodConnection for FakeConnection {
 
     async fn push(self: Box<Self>, request: &PushRequest) -> Answer {
         let token = request.secret.token.expose_secret().to_owned();
+        self.env.with(|state| state.verify_token = Some(request.verify_token));
         self.env.record(Call::Push(self.address, token));
         if self.made.elapsed() >= HANGS_UP {
             return broken();
