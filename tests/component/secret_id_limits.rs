@@ -11,6 +11,7 @@ use crate::suite::{Suite, cases};
 cases! { ALL:
     secret_id_limits_reach_vault,
     wrong_cidrs_stop_only_their_approle,
+    a_dual_stack_pod_needs_both_families,
     limits_are_never_left_out,
 }
 
@@ -57,13 +58,31 @@ async fn wrong_cidrs_stop_only_their_approle(suite: &Suite) -> Result<()> {
     ];
     refused.run(suite).await?;
     let note = refused.event(suite, "AppRoleRefused").await?;
-    ensure!(note.contains("subset"), "{note}");
+    ensure!(note.contains("subset") && note.contains("widen the AppRole's"), "{note}");
     served.run(suite).await?;
     receivers[1].wait_for(1).await?;
     ensure!(receivers[0].pushes().is_empty() && suite.secret_ids(&refused.role).await?.is_empty());
     let status = controller.status().await?;
     ensure!(status.contains("vault    usable") && !controller.log().contains("Vault is unavailable"), "{status}");
     Ok(())
+}
+
+async fn a_dual_stack_pod_needs_both_families(suite: &Suite) -> Result<()> {
+    let namespace = namespace(suite, "dual").await?;
+    let pod = Pod::pending(suite, &namespace, "dual").await?;
+    let path = format!("auth/approle/role/{}", pod.role);
+    let ipv4 = format!("{}/32", pod.ip);
+    suite.vault()?.write(&path, &json!({"secret_id_bound_cidrs": [ipv4]})).await?;
+    let receiver = pod.run_with(suite, &[Reaction::Accepts]).await?;
+    let status = json!({"status": {"podIPs": [{"ip": pod.ip}, {"ip": "fd00::7"}]}}).to_string();
+    let patch = ["patch", "pod", "dual", "-n", &namespace, "--subresource=status", "--type=merge", "-p", &status];
+    suite.bed.kubectl(&patch).await?;
+    let files = Files::with(&limited(&namespace, &pod.role, "{cidrs: [pod]}"))?;
+    let _controller = Controller::start_with(suite, &namespace, files.settings()).await?;
+    let note = pod.event(suite, "AppRoleRefused").await?;
+    ensure!(note.contains("add a block of each family"), "{note}");
+    suite.vault()?.write(&path, &json!({"secret_id_bound_cidrs": [ipv4, "fd00::/64"]})).await?;
+    receiver.wait_for(1).await.map(drop)
 }
 
 async fn limits_are_never_left_out(suite: &Suite) -> Result<()> {

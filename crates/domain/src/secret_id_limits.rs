@@ -55,6 +55,21 @@ impl RequestedLimits {
     pub fn is_empty(&self) -> bool {
         *self == Self::default()
     }
+
+    /// What to do if Vault finds these CIDRs outside of the AppRole's.
+    pub fn cidr_remedy(&self) -> &'static str {
+        let is_dual_stack = |cidrs: &[String]| {
+            let is_v6 = |cidr: &String| cidr.contains(':');
+            cidrs.iter().any(is_v6) && !cidrs.iter().all(is_v6)
+        };
+        if is_dual_stack(&self.cidrs) || is_dual_stack(&self.token_cidrs) {
+            "the binding's CIDRs are IPv4 and IPv6, as `pod` is for a dual-stack pod: add a block of each family to the \
+             AppRole's secret_id_bound_cidrs and token_bound_cidrs, or replace `pod` in the binding with a block"
+        } else {
+            "the binding's cidrs must be within the AppRole's secret_id_bound_cidrs, and its tokenCIDRs within \
+             token_bound_cidrs: widen the AppRole's, or change the binding"
+        }
+    }
 }
 
 impl Cidr {

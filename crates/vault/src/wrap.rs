@@ -164,7 +164,7 @@ async fn read(
     response: Response,
 ) -> Result<WrappedSecretId, VaultError> {
     if !response.is_success() {
-        return Err(describe_rejection(classify(&response), &shared.mount));
+        return Err(describe_rejection(classify(&response), &shared.mount, &request.terms.limits));
     }
     let index = response.index.clone();
     let body: WrapResponse = response.read()?;
@@ -215,8 +215,8 @@ fn check_wrapping(info: &WrapInfo, path: &ApiPath, namespace: Option<&str>) -> R
     Ok(())
 }
 
-/// Distinguishes an unknown role from an unknown mount by Vault's message: both are a 404.
-fn describe_rejection(error: VaultError, mount: &str) -> VaultError {
+/// Finds the remedy by Vault's message: an unknown role and an unknown mount are both a 404.
+fn describe_rejection(error: VaultError, mount: &str, limits: &RequestedLimits) -> VaultError {
     let VaultError::Rejected { status, cause } = &error else { return error };
     let says = |words: &str| cause.cause().contains(words);
     let advised = |advice: String| VaultError::Rejected { status: *status, cause: Problem::new(cause.cause(), advice) };
@@ -229,6 +229,7 @@ fn describe_rejection(error: VaultError, mount: &str) -> VaultError {
         _ if says("no handler for route") => {
             advised("is the AppRole auth method mounted there (vault.approleMount)?".to_owned())
         }
+        _ if says("subset relationship") => advised(limits.cidr_remedy().to_owned()),
         _ => error,
     }
 }
