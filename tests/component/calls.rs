@@ -20,19 +20,20 @@ cases! { ALL:
     stolen_token_fails_from_another_address,
     calls_are_limited_to_one_a_minute,
     a_call_gets_one_secret_id_despite_crashes,
+    a_call_beyond_the_limits_gets_retry_after,
+    a_pod_may_call_during_its_grace_period,
 }
 
 /// A controller, the address of its port for calls, and a running pod.
-async fn start(suite: &Suite, vault: Option<String>) -> Result<(Controller, IpAddr, Pod)> {
+async fn start(suite: &Suite, settings: Settings) -> Result<(Controller, IpAddr, Pod)> {
     let (namespace, address) = (namespace(suite, "calls").await?, suite.address());
-    let settings =
-        Settings { vault, sections: format!("calls: {{address: '{address}:{CALL_PORT}'}}\n"), ..Settings::default() };
-    let controller = Controller::start_with(suite, &namespace, settings).await?;
-    Ok((controller, address, running(suite, &namespace).await?))
+    let sections = format!("calls: {{address: '{address}:{CALL_PORT}'}}\n{}", settings.sections);
+    let controller = Controller::start_with(suite, &namespace, Settings { sections, ..settings }).await?;
+    Ok((controller, address, running(suite, &namespace, "web").await?))
 }
 
-async fn running(suite: &Suite, namespace: &str) -> Result<Pod> {
-    let pod = Pod::pending(suite, namespace, "web").await?;
+async fn running(suite: &Suite, namespace: &str, name: &str) -> Result<Pod> {
+    let pod = Pod::pending(suite, namespace, name).await?;
     fake_pods::set_running(&suite.bed.client(), &pod.fake, pod.ip, &pod.id).await?;
     Ok(pod)
 }
@@ -69,15 +70,16 @@ async fn call(from: IpAddr, to: IpAddr, token: &str, status: u16) -> Result<Stri
 }
 
 async fn stolen_token_fails_from_another_address(suite: &Suite) -> Result<()> {
-    let (_controller, address, pod) = start(suite, None).await?;
+    let (_controller, address, pod) = start(suite, Settings::default()).await?;
     let stolen = token(suite, &pod).await?;
     ensure!(call(suite.address(), address, &stolen, 403).await?.contains("not in the pod's status"));
+    ensure!(pod.event(suite, "CallRefused").await?.contains("not in the pod's status"));
     call(pod.ip, address, "forged", 401).await?;
-    let unwatched = running(suite, &namespace(suite, "unwatched").await?).await?;
+    let unwatched = running(suite, &namespace(suite, "unwatched").await?, "web").await?;
     ensure!(call(unwatched.ip, address, &token(suite, &unwatched).await?, 403).await?.contains("watchNamespace"));
     fake_pods::delete(&suite.bed.client(), &pod.fake).await?;
     call(pod.ip, address, &stolen, 404).await?;
-    let successor = running(suite, &pod.fake.namespace).await?;
+    let successor = running(suite, &pod.fake.namespace, "web").await?;
     call(successor.ip, address, &stolen, 404).await?;
     for role in [&pod.role, &unwatched.role, &successor.role] {
         ensure!(suite.secret_ids(role).await?.is_empty());
@@ -86,7 +88,7 @@ async fn stolen_token_fails_from_another_address(suite: &Suite) -> Result<()> {
 }
 
 async fn calls_are_limited_to_one_a_minute(suite: &Suite) -> Result<()> {
-    let (_controller, address, pod) = start(suite, None).await?;
+    let (_controller, address, pod) = start(suite, Settings::default()).await?;
     // More than the port admits. They displace only each other.
     let mut idle = Vec::new();
     for _ in 0..300 {
@@ -102,7 +104,8 @@ async fn calls_are_limited_to_one_a_minute(suite: &Suite) -> Result<()> {
 
 async fn a_call_gets_one_secret_id_despite_crashes(suite: &Suite) -> Result<()> {
     let vault = FaultProxy::start(suite).await?;
-    let (mut controller, address, pod) = start(suite, Some(vault.url())).await?;
+    let (mut controller, address, pod) =
+        start(suite, Settings { vault: Some(vault.url()), ..Settings::default() }).await?;
     let token = token(suite, &pod).await?;
     vault.inject("/secret-id", Fault::Hang, 1);
     let crash = async {
@@ -117,5 +120,27 @@ async fn a_call_gets_one_secret_id_despite_crashes(suite: &Suite) -> Result<()> 
     controller.crash().await?;
     call(pod.ip, address, &token, 429).await?;
     ensure!(suite.secret_ids(&pod.role).await?.len() == 1);
+    Ok(())
+}
+
+async fn a_call_beyond_the_limits_gets_retry_after(suite: &Suite) -> Result<()> {
+    let sections = "limits: {perNamespacePerSecond: 0.01}\n".to_owned();
+    let (_controller, address, first) = start(suite, Settings { sections, ..Settings::default() }).await?;
+    let second = running(suite, &first.fake.namespace, "second").await?;
+    call(first.ip, address, &token(suite, &first).await?, 101).await?;
+    let sent = call_once(second.ip, address, &token(suite, &second).await?).await?;
+    let says = ["HTTP/1.1 503", "retry-after: 5\r\n", "limits.perNamespacePerSecond"];
+    ensure!(says.iter().all(|words| sent.contains(words)), "{:?}", sent.lines().next());
+    second.event(suite, "SecretIdDelayed").await?;
+    ensure!(suite.secret_ids(&second.role).await?.is_empty());
+    Ok(())
+}
+
+async fn a_pod_may_call_during_its_grace_period(suite: &Suite) -> Result<()> {
+    let (_controller, address, pod) = start(suite, Settings::default()).await?;
+    let token = token(suite, &pod).await?;
+    let delete = ["delete", "pod", "web", "-n", &pod.fake.namespace, "--grace-period=3600", "--wait=false"];
+    suite.bed.kubectl(&delete).await?;
+    ensure!(call(pod.ip, address, &token, 101).await?.contains("podName"));
     Ok(())
 }

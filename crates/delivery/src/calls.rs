@@ -10,25 +10,29 @@ use std::time::Duration;
 
 use futures::FutureExt;
 use parking_lot::{Mutex, MutexGuard};
-use tokio::time::{Instant, sleep};
+use tokio::sync::{mpsc, oneshot};
+use tokio::time::{Instant, sleep_until};
 
 pub use self::listener::CallListener;
-use super::context::Context;
+use super::context::{Context, permit};
 use super::job::{AttemptEnd, Job, Progress};
 use super::ports::PodConnection;
+use super::queue::Queue;
+use super::scheduler::Task;
 use super::settle;
+use super::waiting_calls::{Turn, TurnRequest};
 use super::worker;
 use domain::announcement::Announcement;
 use domain::call::{self, CallError};
-use domain::ids::PodUid;
-use domain::pod::StartOutcome;
+use domain::ids::{PodUid, RoleName};
+use domain::pod::{Pod, StartOutcome};
 use domain::proof::ProvenPod;
 
-/// Calls at once. Each pod calls once per maximum TTL, and a call takes milliseconds.
-const MAX_CALLS: usize = 64;
+/// Between two calls of a pod, so that it costs the API server one read a second.
+const CALL_PAUSE: Duration = Duration::from_secs(1);
 
-/// A call that brings no `secret_id` keeps its place this long. So one pod costs the API server one read a second.
-const FAILURE_PAUSE: Duration = Duration::from_secs(1);
+/// Requests that the service's loop has not taken yet. It never waits, so they are few.
+const MAX_TURN_REQUESTS: usize = 64;
 
 /// Passes calls to the current leadership of this replica. Clones share it.
 #[derive(Clone, Default)]
@@ -36,14 +40,18 @@ pub struct Calls(Arc<Mutex<State>>);
 
 #[derive(Default)]
 struct State {
-    leadership: Weak<Context>,
+    leadership: Option<(Weak<Context>, mpsc::Sender<TurnRequest>)>,
     calling: HashSet<PodUid>,
+    /// The callers of the last seconds, with the end of their pause. By address too, so that a client with a stolen
+    /// token does not delay the pod.
+    pauses: Queue<(PodUid, IpAddr)>,
 }
 
 /// A call that may have a `secret_id`.
 pub struct AdmittedCall {
     ctx: Arc<Context>,
     job: Job,
+    turn: Turn,
     _slot: CallSlot,
 }
 
@@ -51,35 +59,64 @@ pub struct AdmittedCall {
 struct CallSlot(Calls, PodUid);
 
 impl Calls {
-    pub(super) fn open(&self, ctx: &Arc<Context>) {
-        self.state().leadership = Arc::downgrade(ctx);
+    /// Directs all further calls to this leadership.
+    pub(super) fn open(&self, ctx: &Arc<Context>) -> mpsc::Receiver<TurnRequest> {
+        let (turns, requests) = mpsc::channel(MAX_TURN_REQUESTS);
+        self.state().leadership = Some((Arc::downgrade(ctx), turns));
+        requests
     }
 
     pub(super) fn is_calling(&self, pod: &PodUid) -> bool {
         self.state().calling.contains(pod)
     }
 
-    /// Decides on a call from the address `from`. Asks Vault for nothing.
+    fn leads(&self) -> bool {
+        self.leadership().is_some()
+    }
+
+    fn leadership(&self) -> Option<(Arc<Context>, mpsc::Sender<TurnRequest>)> {
+        let (ctx, turns) = self.state().leadership.clone()?;
+        Some((ctx.upgrade().filter(|ctx| ctx.leads())?, turns))
+    }
+
+    /// Decides on a call from the address `from`, and waits for its turn. Asks Vault for nothing.
     pub async fn admit(&self, caller: &ProvenPod, from: IpAddr) -> Result<AdmittedCall, CallError> {
-        let ctx = self.state().leadership.upgrade().filter(|ctx| ctx.leads()).ok_or(CallError::NotLeading)?;
-        let slot = self.reserve(&caller.pod.uid).filter(|_| !ctx.in_flight.are_full());
-        let slot = slot.ok_or_else(|| CallError::Unavailable("too many deliveries or calls are under way".into()))?;
-        match job(&ctx, caller, from).await {
-            Ok(job) => Ok(AdmittedCall { ctx, job, _slot: slot }),
-            Err(error) => {
-                if let CallError::Pod(refusal) = &error {
-                    ctx.ports.announcer.announce(&caller.pod, Announcement::PodRefused(refusal.clone()));
-                }
-                sleep(FAILURE_PAUSE).await;
-                Err(error)
+        let uid = &caller.pod.uid;
+        sleep_until(self.pause(uid, from).ok_or_else(another_call)?).await;
+        let (ctx, turns) = self.leadership().ok_or(CallError::NotLeading)?;
+        let admitted = async {
+            let next_key = || call::next_key(uid, ctx.ports.clock.now(), |key| ctx.ports.ledger.read(key));
+            // A call that comes too soon costs no read and no turn.
+            next_key()?;
+            let (pod, role) = authorize(&ctx, caller, from).await?;
+            let slot = self.reserve(uid).ok_or_else(another_call)?;
+            let task = Task { namespace: pod.reference.namespace.clone(), role: Some(role.clone()) };
+            let (reply, turn) = oneshot::channel();
+            turns.send(TurnRequest { pod: uid.clone(), task, reply }).await.map_err(|_| CallError::NotLeading)?;
+            let turn = turn.await.map_err(|_| CallError::NotLeading)??;
+            let job = Job::new(next_key()?, &pod, role, Duration::ZERO);
+            Ok(AdmittedCall { ctx: ctx.clone(), job, turn, _slot: slot })
+        };
+        admitted.await.inspect_err(|error: &CallError| {
+            if let Some(what) = error.announcement() {
+                ctx.ports.announcer.announce(&caller.pod, what);
             }
-        }
+        })
+    }
+
+    /// When this call may go on. `None` if another call of the pod already waits for the end of its pause.
+    fn pause(&self, pod: &PodUid, from: IpAddr) -> Option<Instant> {
+        let (now, caller, pauses) = (Instant::now(), (pod.clone(), from), &mut self.state().pauses);
+        while pauses.pop(now).is_some() {}
+        let start = Some(pauses.due(&caller).unwrap_or(now)).filter(|start| *start <= now + CALL_PAUSE)?;
+        pauses.put(caller, start + CALL_PAUSE);
+        Some(start)
     }
 
     /// One call at a time for each pod: the ledger shows a call only once it has a `secret_id`.
     fn reserve(&self, pod: &PodUid) -> Option<CallSlot> {
-        let calling = &mut self.state().calling;
-        (calling.len() < MAX_CALLS && calling.insert(pod.clone())).then(|| CallSlot(self.clone(), pod.clone()))
+        let is_first = self.state().calling.insert(pod.clone());
+        is_first.then(|| CallSlot(self.clone(), pod.clone()))
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
@@ -93,40 +130,46 @@ impl Drop for CallSlot {
     }
 }
 
-async fn job(ctx: &Context, caller: &ProvenPod, from: IpAddr) -> Result<Job, CallError> {
+fn another_call() -> CallError {
+    CallError::Unavailable("another call of this pod is under way".into())
+}
+
+/// The caller's pod and its AppRole, if it may have a `secret_id` and Vault can issue one.
+async fn authorize(ctx: &Context, caller: &ProvenPod, from: IpAddr) -> Result<(Pod, RoleName), CallError> {
     let ports = &ctx.ports;
-    let key = call::next_key(&caller.pod.uid, ports.clock.now(), |key| ports.ledger.read(key))?;
     if ports.issuer.usable().now_or_never().is_none() {
         return Err(CallError::Unavailable(ports.issuer.login_problem()));
     }
+    let reading = permit(&ctx.caller_reads).await;
     let found = ports.feed.read(&caller.pod.namespace, &caller.pod.name).await;
+    drop(reading);
     let pod = found.map_err(|error| CallError::Unavailable(error.to_string().into()))?.ok_or(CallError::Gone)?;
-    let role = call::decide(caller, from, &pod, &ports.rules.borrow())?;
+    let role = call::decide(caller, from, &pod, &ports.rules.borrow(), ports.clock.now())?;
     let blocked = ctx.breakers().blocked(&role, Instant::now());
     if let Some((Announcement::VaultUnavailable(cause) | Announcement::RoleRefused(_, cause), _)) = blocked {
         return Err(CallError::Unavailable(cause));
     }
-    Ok(Job::new(key, &pod, role, Duration::ZERO))
+    Ok((pod, role))
 }
 
 impl AdmittedCall {
     /// Pushes one `secret_id` over `connection`, and returns whether the pod accepted it.
     pub async fn deliver(self, connection: Box<dyn PodConnection>) -> bool {
         let (ctx, job) = (&*self.ctx, &self.job);
-        let (before_push, in_flight) = (ctx.before_push.acquire(), ctx.in_flight.acquire());
+        let Turn { before_push, in_flight, asked } = self.turn;
         let mut progress = Progress::default();
-        let end = worker::attempt(ctx, job, &mut progress, before_push, Some(connection)).await.end;
+        let attempted = worker::attempt(ctx, job, &mut progress, before_push, Some(connection)).await;
         drop(in_flight);
         // No status of the pod will tell more about this push. Without an answer, its secret_id is kept.
         settle::by_fate(ctx, &job.key, &StartOutcome::Lost, &mut progress.tokens).await;
         let announce = |what| ctx.ports.announcer.announce(&job.pod, what);
-        match end {
-            AttemptEnd::Settled => return true,
-            AttemptEnd::Vault(error) => announce(Announcement::of_vault_error(&job.role, &error)),
+        match &attempted.end {
+            AttemptEnd::Vault(error) => announce(Announcement::of_vault_error(&job.role, error)),
             AttemptEnd::LedgerFull => announce(Announcement::LedgerFull),
             _ => {}
         }
-        sleep(FAILURE_PAUSE).await;
-        false
+        // The service may have stopped waiting.
+        let _ = asked.send(attempted.asked);
+        matches!(attempted.end, AttemptEnd::Settled)
     }
 }

@@ -38,6 +38,9 @@ const MAX_VAULT_REQUESTS: usize = 64;
 /// them a pod of another namespace would wait longer.
 const MAX_BEFORE_PUSH: usize = 512;
 
+/// Reads of the pods that call. Each is a connection to the API server, and takes milliseconds.
+const MAX_CALLER_READS: usize = 64;
+
 /// These reads settle what an earlier leader left open. They are not urgent.
 pub(super) const MAX_READS: usize = 4;
 
@@ -52,6 +55,7 @@ pub(super) struct Context {
     pub(super) leadership: Leadership,
     pub(super) dials: Semaphore,
     pub(super) vault_requests: Semaphore,
+    pub(super) caller_reads: Semaphore,
     breakers: Mutex<CircuitBreakers>,
     /// Notified when a circuit breaker closes.
     pub(super) breaker_closed: Notify,
@@ -70,6 +74,7 @@ impl Context {
             leadership,
             dials: Semaphore::new(MAX_DIALS),
             vault_requests: Semaphore::new(MAX_VAULT_REQUESTS),
+            caller_reads: Semaphore::new(MAX_CALLER_READS),
             breakers: Mutex::new(CircuitBreakers::new(Instant::now())),
             breaker_closed: Notify::new(),
             before_push: WorkerSlots::new(MAX_BEFORE_PUSH, &slot_freed),

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use super::scheduler::Waiter;
 use super::service::Service;
 use super::tracked_pods::Delay;
 use domain::announcement::Announcement;
@@ -33,8 +34,14 @@ impl Service {
 
     /// Records the pods that a limit delays, and announces the delays that last.
     pub(super) fn announce_delays(&mut self) {
-        for (uid, limit) in self.scheduler.take_limited() {
-            self.delayed(&uid, limit);
+        for (waiter, limit) in self.scheduler.take_limited() {
+            match waiter {
+                Waiter::Push(uid) => self.delayed(&uid, limit),
+                Waiter::Call(uid) => {
+                    self.ctx.ports.meter.limited(limit);
+                    self.waiting_calls.delayed(&uid, limit);
+                }
+            }
         }
         let now = Instant::now();
         while let Some((due, uid)) = self.delays.pop_front_if(|(due, _)| *due <= now) {

@@ -3,6 +3,7 @@
 use tokio::time::Instant;
 
 use super::explain::Query;
+use super::scheduler::Waiter;
 use super::service::Service;
 use super::tracked_pods::{Conflict, Stage};
 use domain::explain::{AddressTaken, Stage as Seen, Work};
@@ -28,7 +29,7 @@ impl Service {
                 Stage::Closed => Seen::Closed,
             }),
             in_progress: tracked.has_worker,
-            next: self.scheduler.due(uid).map(|due| due.saturating_duration_since(now)),
+            next: self.scheduler.due(&Waiter::Push(uid.clone())).map(|due| due.saturating_duration_since(now)),
             seen_for: instance.map(|instance| now.duration_since(instance.seen_at)),
             dial_failures: progress.map_or(0, |progress| progress.dial_failures),
             attempt_failures: progress.map_or(0, |progress| progress.attempt_failures),

@@ -24,6 +24,7 @@ mod settle;
 #[cfg(test)]
 mod tests;
 mod tracked_pods;
+mod waiting_calls;
 mod worker;
 
 pub use context::Ports;

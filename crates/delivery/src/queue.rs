@@ -15,11 +15,13 @@ pub(super) struct Queue<K> {
     arrivals: u64,
 }
 
-impl<K: Clone + Eq + Hash> Queue<K> {
-    pub(super) fn new() -> Self {
+impl<K> Default for Queue<K> {
+    fn default() -> Self {
         Self { due: BTreeMap::new(), place: HashMap::new(), arrivals: 0 }
     }
+}
 
+impl<K: Clone + Eq + Hash> Queue<K> {
     /// Adds `key`, or moves it to `at`.
     pub(super) fn put(&mut self, key: K, at: Instant) {
         self.remove(&key);
@@ -73,7 +75,7 @@ mod tests {
     #[test]
     fn a_key_is_queued_once_at_its_latest_time() {
         let start = Instant::now();
-        let mut queue = Queue::new();
+        let mut queue = Queue::default();
         queue.put("a", start + Duration::from_secs(9));
         queue.put("b", start + Duration::from_secs(1));
         queue.put("a", start);
@@ -88,7 +90,7 @@ mod tests {
     #[test]
     fn equal_times_keep_the_order_of_insertion() {
         let start = Instant::now();
-        let mut queue = Queue::new();
+        let mut queue = Queue::default();
         for key in 0..100 {
             queue.put(key, start);
         }

@@ -9,6 +9,7 @@ use tokio::time::Instant;
 use super::job::UnsettledToken;
 use super::ports::Incident;
 use super::reports::liveness_check_after;
+use super::scheduler::Waiter;
 use super::service::Service;
 use super::tracked_pods::{MAX_TRACKED_PODS, RESYNC_BELOW, Stage, TrackedPod};
 use domain::announcement::Announcement;
@@ -63,7 +64,7 @@ impl Service {
             if instance.claimed {
                 ended.push((instance.key, start_outcome, tokens));
             }
-            self.scheduler.remove(uid);
+            self.scheduler.remove(&Waiter::Push(uid.clone()));
             self.blocked.remove(uid);
         }
         let rules = self.ctx.ports.rules.borrow().clone();
@@ -112,7 +113,7 @@ impl Service {
             Decision::Deliver(candidate) if !tracked.serves(&candidate.container_id) => {
                 let wait = tracked.start_instance(candidate, self.crash_loop, self.ctx.jitter());
                 tracked.separate_from_old_role(&*self.ctx.ports.ledger);
-                self.scheduler.put(uid.clone(), tracked.task(), Instant::now() + wait);
+                self.scheduler.put(Waiter::Push(uid.clone()), tracked.task(), Instant::now() + wait);
                 let pod = &tracked.pod.reference;
                 // The API server accepts a pod without a service account only if it is a mirror pod.
                 if tracked.pod.service_account.is_empty() {
@@ -139,7 +140,7 @@ impl Service {
                 self.resume(uid);
             }
             Decision::Ignore | Decision::Refuse(_) => {
-                self.scheduler.remove(uid);
+                self.scheduler.remove(&Waiter::Push(uid.clone()));
                 self.blocked.remove(uid);
             }
             Decision::Wait => {}

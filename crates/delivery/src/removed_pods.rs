@@ -8,6 +8,7 @@ use tokio::time::Instant;
 
 use super::context::{MAX_READS, READ_PAUSE};
 use super::ports::ReadError;
+use super::scheduler::Waiter;
 use super::service::{Report, Service};
 use super::tracked_pods::TrackedPod;
 use domain::backoff::ATTEMPT;
@@ -22,7 +23,7 @@ impl Service {
         if tracked.has_worker {
             return;
         }
-        self.scheduler.remove(uid);
+        self.scheduler.remove(&Waiter::Push(uid.clone()));
         let ledger = &self.ctx.ports.ledger;
         let served = tracked.instance.as_ref().filter(|instance| instance.claimed).map(|instance| &instance.key);
         let unsettled = |key: &&InstanceKey| {

@@ -44,7 +44,8 @@ impl Service {
             }
             Report::Read { uid, found } => self.pod_read(&uid, found),
             Report::StillRunning { uid, key, answers } => self.liveness_checked(&uid, &key, answers),
-            Report::Recorded => {}
+            Report::Called { task, asked: false } => self.scheduler.refund(&task),
+            Report::Called { asked: true, .. } | Report::Recorded => {}
         }
     }
 

@@ -12,6 +12,7 @@ mod rate_limiter;
 mod tests;
 
 use std::collections::{HashMap, VecDeque};
+use std::hash::Hash;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -22,6 +23,13 @@ use super::queue::Queue;
 use domain::fair_queue::{EntryId, FairQueue};
 use domain::ids::{PodUid, RoleName};
 use domain::limits::{Bucket, Limit, Limits};
+
+/// A pod can wait for a push and for its own call at the same time.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(super) enum Waiter {
+    Push(PodUid),
+    Call(PodUid),
+}
 
 /// What a pod is scheduled for, and whose tokens that takes.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -57,29 +65,30 @@ struct Entry {
     position: Position,
 }
 
-pub(super) struct Scheduler {
+/// `K` identifies what waits.
+pub(super) struct Scheduler<K> {
     epoch: Instant,
-    entries: HashMap<PodUid, Entry>,
-    timers: Queue<PodUid>,
-    namespaces: RateLimiters<Arc<str>>,
-    roles: RateLimiters<RoleName>,
+    entries: HashMap<K, Entry>,
+    timers: Queue<K>,
+    namespaces: RateLimiters<Arc<str>, K>,
+    roles: RateLimiters<RoleName, K>,
     vault: Bucket,
     /// Deliveries that wait for a worker and for Vault's bucket.
-    ready: FairQueue<Arc<str>, PodUid>,
-    checks: FairQueue<Arc<str>, PodUid>,
+    ready: FairQueue<Arc<str>, K>,
+    checks: FairQueue<Arc<str>, K>,
     /// Pods that entered `ready` since a limit last delayed its pods, in order. Entries of removed pods are
     /// dropped later.
-    newly_ready: VecDeque<(PodUid, EntryId)>,
+    newly_ready: VecDeque<(K, EntryId)>,
     /// Pods that a limit delayed since the last [`Scheduler::take_limited`].
-    limited: Vec<(PodUid, Limit)>,
+    limited: Vec<(K, Limit)>,
 }
 
-impl Scheduler {
+impl<K: Clone + Eq + Hash> Scheduler<K> {
     pub(super) fn new(limits: &Limits, now: Instant) -> Self {
         Self {
             epoch: now,
             entries: HashMap::new(),
-            timers: Queue::new(),
+            timers: Queue::default(),
             namespaces: RateLimiters::new(limits.namespace),
             roles: RateLimiters::new(limits.role),
             vault: Bucket::new(limits.vault, 0),
@@ -91,17 +100,17 @@ impl Scheduler {
     }
 
     /// Schedules the pod for `task` at `at`, and replaces any earlier schedule.
-    pub(super) fn put(&mut self, uid: PodUid, task: Task, at: Instant) {
-        self.remove(&uid);
-        self.timers.put(uid.clone(), at);
-        self.entries.insert(uid, Entry { task, position: Position::Timer });
+    pub(super) fn put(&mut self, key: K, task: Task, at: Instant) {
+        self.remove(&key);
+        self.timers.put(key.clone(), at);
+        self.entries.insert(key, Entry { task, position: Position::Timer });
     }
 
     /// Removes the pod and refunds its tokens.
-    pub(super) fn remove(&mut self, uid: &PodUid) {
-        let Some(Entry { task: Task { namespace, role }, position }) = self.entries.remove(uid) else { return };
+    pub(super) fn remove(&mut self, key: &K) {
+        let Some(Entry { task: Task { namespace, role }, position }) = self.entries.remove(key) else { return };
         match position {
-            Position::Timer => self.timers.remove(uid),
+            Position::Timer => self.timers.remove(key),
             Position::Namespace(place) => self.namespaces.remove(&namespace, &namespace, place),
             Position::Check(place) => drop(self.checks.remove(&namespace, place)),
             Position::Role(place) => {
@@ -118,16 +127,16 @@ impl Scheduler {
     }
 
     /// Removes and returns the next pod, if there is capacity for it.
-    pub(super) fn next(&mut self, now: Instant, capacity: Capacity) -> Option<(PodUid, Task)> {
+    pub(super) fn next(&mut self, now: Instant, capacity: Capacity) -> Option<(K, Task)> {
         self.admit(now);
-        while self.newly_ready.front().is_some_and(|(uid, place)| !self.is_ready(uid, *place)) {
+        while self.newly_ready.front().is_some_and(|(key, place)| !self.is_ready(key, *place)) {
             self.newly_ready.pop_front();
         }
         if capacity == Capacity::Busy {
             return None;
         }
-        if let Some(uid) = self.checks.pop() {
-            return self.entries.remove(&uid).map(|entry| (uid, entry.task));
+        if let Some(key) = self.checks.pop() {
+            return self.entries.remove(&key).map(|entry| (key, entry.task));
         }
         if self.ready.is_empty() {
             return None;
@@ -140,8 +149,8 @@ impl Scheduler {
             self.all_wait_for(Limit::Vault);
             return None;
         }
-        let uid = self.ready.pop()?;
-        self.entries.remove(&uid).map(|entry| (uid, entry.task))
+        let key = self.ready.pop()?;
+        self.entries.remove(&key).map(|entry| (key, entry.task))
     }
 
     /// Returns the tokens of a delivery that sent no request to Vault.
@@ -163,15 +172,15 @@ impl Scheduler {
     }
 
     /// In the past if the pod waits only for its turn.
-    pub(super) fn due(&self, uid: &PodUid) -> Option<Instant> {
-        match self.entries.get(uid)?.position {
-            Position::Timer => self.timers.due(uid),
+    pub(super) fn due(&self, key: &K) -> Option<Instant> {
+        match self.entries.get(key)?.position {
+            Position::Timer => self.timers.due(key),
             _ => Some(self.epoch),
         }
     }
 
     /// The pods that a limit delayed since the last call, once for each time they were scheduled.
-    pub(super) fn take_limited(&mut self) -> Vec<(PodUid, Limit)> {
+    pub(super) fn take_limited(&mut self) -> Vec<(K, Limit)> {
         std::mem::take(&mut self.limited)
     }
 
@@ -183,58 +192,58 @@ impl Scheduler {
     /// Moves on all pods that are due and whose bucket has a token.
     fn admit(&mut self, now: Instant) {
         let millis = self.millis(now);
-        while let Some(uid) = self.namespaces.released(millis) {
-            self.ask_role(uid, millis);
+        while let Some(key) = self.namespaces.released(millis) {
+            self.ask_role(key, millis);
         }
-        while let Some(uid) = self.roles.released(millis) {
-            self.make_ready(uid);
+        while let Some(key) = self.roles.released(millis) {
+            self.make_ready(key);
         }
-        while let Some(uid) = self.timers.pop(now) {
-            let Some(entry) = self.entries.get_mut(&uid) else { continue };
+        while let Some(key) = self.timers.pop(now) {
+            let Some(entry) = self.entries.get_mut(&key) else { continue };
             let namespace = &entry.task.namespace;
             if entry.task.role.is_none() {
-                entry.position = Position::Check(self.checks.push(namespace, uid));
+                entry.position = Position::Check(self.checks.push(namespace, key));
                 continue;
             }
-            match self.namespaces.enter(namespace, namespace, &uid, millis) {
-                None => self.ask_role(uid, millis),
+            match self.namespaces.enter(namespace, namespace, &key, millis) {
+                None => self.ask_role(key, millis),
                 Some(place) => {
                     entry.position = Position::Namespace(place);
-                    self.limited.push((uid, Limit::Namespace));
+                    self.limited.push((key, Limit::Namespace));
                 }
             }
         }
     }
 
-    fn ask_role(&mut self, uid: PodUid, millis: u64) {
-        let Some(entry) = self.entries.get_mut(&uid) else { return };
+    fn ask_role(&mut self, key: K, millis: u64) {
+        let Some(entry) = self.entries.get_mut(&key) else { return };
         let Task { namespace, role: Some(role) } = &entry.task else { return };
-        match self.roles.enter(role, namespace, &uid, millis) {
-            None => self.make_ready(uid),
+        match self.roles.enter(role, namespace, &key, millis) {
+            None => self.make_ready(key),
             Some(place) => {
                 entry.position = Position::Role(place);
-                self.limited.push((uid, Limit::Role));
+                self.limited.push((key, Limit::Role));
             }
         }
     }
 
-    fn make_ready(&mut self, uid: PodUid) {
-        let Some(entry) = self.entries.get_mut(&uid) else { return };
-        let place = self.ready.push(&entry.task.namespace, uid.clone());
+    fn make_ready(&mut self, key: K) {
+        let Some(entry) = self.entries.get_mut(&key) else { return };
+        let place = self.ready.push(&entry.task.namespace, key.clone());
         entry.position = Position::Ready(place);
-        self.newly_ready.push_back((uid, place));
+        self.newly_ready.push_back((key, place));
     }
 
     fn all_wait_for(&mut self, limit: Limit) {
-        for (uid, place) in std::mem::take(&mut self.newly_ready) {
-            if self.is_ready(&uid, place) {
-                self.limited.push((uid, limit));
+        for (key, place) in std::mem::take(&mut self.newly_ready) {
+            if self.is_ready(&key, place) {
+                self.limited.push((key, limit));
             }
         }
     }
 
-    fn is_ready(&self, uid: &PodUid, place: EntryId) -> bool {
-        self.entries.get(uid).is_some_and(|entry| matches!(entry.position, Position::Ready(at) if at == place))
+    fn is_ready(&self, key: &K, place: EntryId) -> bool {
+        self.entries.get(key).is_some_and(|entry| matches!(entry.position, Position::Ready(at) if at == place))
     }
 
     fn refund_namespace_and_role(&mut self, namespace: &Arc<str>, role: Option<&RoleName>) {

@@ -17,9 +17,10 @@ use super::explain::{self, QueryReceiver};
 use super::job::{Job, Progress, UnsettledToken};
 use super::ports::{Leadership, PodEvent, ReadError};
 use super::queue::Queue;
-use super::scheduler::{Capacity, Scheduler, Task};
+use super::scheduler::{Capacity, Scheduler, Task, Waiter};
 use super::settle;
 use super::tracked_pods::{Conflict, Stage, TrackedPods};
+use super::waiting_calls::{Turn, WaitingCalls};
 use super::worker::{self, AttemptReport};
 use domain::announcement::Announcement;
 use domain::backoff::{Backoff, CRASH_LOOP};
@@ -45,7 +46,7 @@ const LOAD_INTERVAL: Duration = Duration::from_millis(250);
 pub struct Service {
     pub(super) ctx: Arc<Context>,
     pub(super) pods: TrackedPods,
-    pub(super) scheduler: Scheduler,
+    pub(super) scheduler: Scheduler<Waiter>,
     /// Pods that a limit delays, and when to tell their authors.
     pub(super) delays: VecDeque<(Instant, PodUid)>,
     /// Pods that a circuit breaker delays. Their authors have been notified.
@@ -67,6 +68,7 @@ pub struct Service {
     pub(super) full_logged_at: Option<Instant>,
     queries: Option<QueryReceiver>,
     pub(super) calls: Calls,
+    pub(super) waiting_calls: WaitingCalls,
     /// The Vault token has passed its checks: work may be claimed.
     usable: bool,
     started_at: Instant,
@@ -91,6 +93,11 @@ pub(super) enum Report {
         key: InstanceKey,
         answers: bool,
     },
+    /// A call has had its turn. `asked`: it sent a request to Vault.
+    Called {
+        task: Task,
+        asked: bool,
+    },
     Recorded,
 }
 
@@ -105,7 +112,7 @@ impl Service {
             blocked: BTreeSet::new(),
             tasks: JoinSet::new(),
             attempts: HashMap::new(),
-            reads: Queue::new(),
+            reads: Queue::default(),
             readers: HashSet::new(),
             next_read: now,
             open_in_ledger: BTreeMap::new(),
@@ -116,6 +123,7 @@ impl Service {
             full_logged_at: None,
             queries: None,
             calls: Calls::default(),
+            waiting_calls: WaitingCalls::default(),
             usable: false,
             started_at: now,
         }
@@ -142,7 +150,7 @@ impl Service {
         for (key, _) in self.ctx.ports.ledger.open() {
             self.open_in_ledger.entry(key.pod.clone()).or_default().push(key);
         }
-        self.calls.open(&ctx);
+        let mut calls = self.calls.open(&ctx);
         let mut events = self.ctx.ports.feed.events();
         let mut queries = self.queries.take();
         let mut rules = self.ctx.ports.rules.clone();
@@ -177,6 +185,7 @@ impl Service {
                     all.iter().for_each(|uid| self.evaluate(uid));
                 }
                 _ = late_claims.tick() => self.adopt_late_claims(),
+                Some(request) = calls.recv() => self.waiting_calls.enter(request, &mut self.scheduler),
                 Some(query) = explain::next(&mut queries) => self.answer(query),
                 () = sleep_until(due.unwrap_or_else(Instant::now)), if due.is_some() => {}
             }
@@ -185,10 +194,13 @@ impl Service {
             }
             self.start_due();
             self.announce_delays();
+            self.waiting_calls.expire(&mut self.scheduler);
             self.start_reads();
             self.report_load();
         }
-        drop(events);
+        // Calls that wait are told at once to try another replica.
+        drop((events, calls));
+        self.waiting_calls = WaitingCalls::default();
         self.drain().await;
     }
 
@@ -216,7 +228,7 @@ impl Service {
 
     pub(super) fn schedule(&mut self, uid: &PodUid, at: Instant) {
         if let Some(tracked) = self.pods.by_uid.get(uid) {
-            self.scheduler.put(uid.clone(), tracked.task(), at);
+            self.scheduler.put(Waiter::Push(uid.clone()), tracked.task(), at);
         }
     }
 
@@ -235,7 +247,16 @@ impl Service {
 
     fn start_due(&mut self) {
         let now = Instant::now();
-        while let Some((uid, task)) = self.scheduler.next(now, self.capacity()) {
+        self.start_calls();
+        while let Some((waiter, task)) = self.scheduler.next(now, self.capacity()) {
+            let uid = match waiter {
+                Waiter::Push(uid) => uid,
+                Waiter::Call(uid) => {
+                    self.waiting_calls.give_turn(&uid);
+                    self.start_calls();
+                    continue;
+                }
+            };
             let tracked = self.pods.by_uid.get(&uid).filter(|tracked| !tracked.has_worker && !tracked.removed);
             let stage = tracked.and_then(|tracked| tracked.instance.as_ref()).map(|instance| instance.stage);
             match (stage, &task.role) {
@@ -244,6 +265,18 @@ impl Service {
                 // The worker's report schedules what the pod needs next.
                 _ => self.scheduler.refund(&task),
             }
+        }
+    }
+
+    /// The call's own task delivers. The task here ends with it, so that the drain waits for calls too.
+    fn start_calls(&mut self) {
+        while self.capacity() == Capacity::Free
+            && let Some((task, caller)) = self.waiting_calls.pop_ready()
+        {
+            let (turn, asked) = Turn::new(&self.ctx);
+            // If the caller is gone, this drops the turn.
+            let _ = caller.send(Ok(turn));
+            self.tasks.spawn(async move { Report::Called { task, asked: asked.await.unwrap_or(false) } });
         }
     }
 
@@ -266,7 +299,7 @@ impl Service {
             Err(again) => {
                 self.scheduler.refund(&task);
                 if let Some(at) = again {
-                    self.scheduler.put(uid, task, at);
+                    self.scheduler.put(Waiter::Push(uid), task, at);
                 }
             }
         }
@@ -323,7 +356,10 @@ impl Service {
         let work = self.scheduler.next_due(Instant::now(), self.capacity());
         let read = self.reads.next_due().filter(|_| self.readers.len() < MAX_READS);
         let announce = self.delays.front().map(|(due, _)| *due);
-        [work, read.map(|due| due.max(self.next_read)), announce].into_iter().flatten().min()
+        [work, read.map(|due| due.max(self.next_read)), announce, self.waiting_calls.next_due()]
+            .into_iter()
+            .flatten()
+            .min()
     }
 
     fn report_load(&mut self) {

@@ -29,6 +29,8 @@ pub enum Announcement {
     ControllerRejected(Problem),
     /// The init container has shown no valid token.
     NotProven(Problem),
+    /// A call with the pod's token comes from another address.
+    CallRefused(Problem),
     /// Another pod answers at the pod's address. Only the log names it, because it may be another team's.
     Impostor,
     /// The init container refused the push and accepts no other.
@@ -65,6 +67,7 @@ impl Announcement {
             Self::VaultUnavailable(_) => "VaultUnavailable",
             Self::Unreachable(_) | Self::ControllerRejected(_) => "InitContainerUnreachable",
             Self::NotProven(_) => "PodNotProven",
+            Self::CallRefused(_) => "CallRefused",
             Self::Impostor => "PodImpostor",
             Self::PushRefused(_) => "PushRefused",
             Self::Retrying(_) => "SecretIdRetrying",
@@ -98,6 +101,7 @@ impl Announcement {
                 "The init container does not answer on port 50000: {cause}. Check that no NetworkPolicy or service mesh blocks the port, and that the annotation names the kubernetes-vault init container. The controller tries again."
             ),
             Self::NotProven(cause) => format!("The pod has not proven its identity: {} The controller sends nothing, and tries again.", sentences(cause)),
+            Self::CallRefused(cause) => format!("A call for a new secret_id was refused: {}", sentences(cause)),
             Self::Impostor => "SECURITY: the process at this pod's address shows the token of another pod. The controller sends nothing, and tries again. Its log names the other pod.".into(),
             Self::ControllerRejected(cause) => format!("The init container does not trust the controller: {} The controller tries again.", sentences(cause)),
             Self::PushRefused(cause) => format!("The init container refused the push: {} The controller does not push to it again.", sentences(cause)),

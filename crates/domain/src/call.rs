@@ -6,15 +6,20 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
+use super::announcement::Announcement;
 use super::binding::Rules;
 use super::ids::{ContainerId, InstanceKey, PodUid, RoleName, Timestamp};
 use super::ledger::{AttemptState, Entry, Verdict};
+use super::limits::Limit;
 use super::pod::{Pod, PodError, ROLE_ANNOTATION};
 use super::problem::Problem;
-use super::proof::ProvenPod;
+use super::proof::{ProvenPod, TokenError};
 
 /// A container that fails in a loop, or an attacker in the pod, gets one `secret_id` in this many seconds.
 const INTERVAL_SECS: u32 = 60;
+
+/// A call that a limit delays keeps its place in the queue, so it gains nothing by coming back sooner.
+const LIMITED_RETRY_AFTER: Duration = Duration::from_secs(5);
 
 /// In place of a container in the ledger's key. No container can have this name.
 const CALL: &str = "(call)";
@@ -26,13 +31,11 @@ pub enum CallError {
     NotProven(Problem),
     #[error("kubernetes.watchNamespace does not include the pod's namespace")]
     NotWatched,
-    #[error(
-        "the call comes from {0}, which is not in the pod's status; exclude the port from any proxy or service mesh"
-    )]
-    Address(IpAddr),
+    #[error("{0}")]
+    Address(Problem),
     #[error(transparent)]
     Pod(#[from] PodError),
-    #[error("the pod has ended, or is being deleted")]
+    #[error("the pod has ended, or its grace period has")]
     Gone,
     #[error("this replica does not lead")]
     NotLeading,
@@ -40,6 +43,18 @@ pub enum CallError {
     TooSoon(Duration),
     #[error("{0}")]
     Unavailable(Problem),
+    /// Without a limit: all workers are busy, or too many calls wait.
+    #[error("the call waits for its turn: {}", .0.map_or("the controller is busy", Limit::reason))]
+    Limited(Option<Limit>),
+}
+
+impl From<TokenError> for CallError {
+    fn from(error: TokenError) -> Self {
+        match error {
+            TokenError::Unverifiable(_) => Self::Unavailable(error.problem()),
+            _ => Self::NotProven(error.problem()),
+        }
+    }
 }
 
 impl CallError {
@@ -51,20 +66,46 @@ impl CallError {
             Self::Gone => (404, "gone"),
             Self::NotLeading => (421, "not_leading"),
             Self::TooSoon(_) => (429, "too_soon"),
-            Self::Unavailable(_) => (503, "unavailable"),
+            Self::Unavailable(_) | Self::Limited(_) => (503, "unavailable"),
+        }
+    }
+
+    pub fn retry_after(&self) -> Option<Duration> {
+        match self {
+            Self::TooSoon(wait) => Some(*wait),
+            Self::Limited(_) => Some(LIMITED_RETRY_AFTER),
+            _ => None,
+        }
+    }
+
+    /// The Event for the caller's pod.
+    pub fn announcement(&self) -> Option<Announcement> {
+        match self {
+            Self::Pod(refusal) => Some(Announcement::PodRefused(refusal.clone())),
+            Self::Address(why) => Some(Announcement::CallRefused(why.clone())),
+            Self::Limited(limit) => limit.map(Announcement::Limited),
+            _ => None,
         }
     }
 }
 
 /// The AppRole of a call from the address `from`. `pod`: a fresh read of the pod with the caller's name.
-pub fn decide(caller: &ProvenPod, from: IpAddr, pod: &Pod, rules: &Rules) -> Result<RoleName, CallError> {
+pub fn decide(
+    caller: &ProvenPod,
+    from: IpAddr,
+    pod: &Pod,
+    rules: &Rules,
+    now: Timestamp,
+) -> Result<RoleName, CallError> {
     let is_caller = pod.reference == caller.pod && pod.service_account == caller.service_account;
-    if !is_caller || pod.deleting || pod.phase.is_final() {
+    // A pod on a lost node stays in the API server after its grace period.
+    let is_deleted = pod.deleting && pod.grace_ends.is_none_or(|end| end <= now);
+    if !is_caller || is_deleted || pod.phase.is_final() {
         return Err(CallError::Gone);
     }
     // So a stolen token is not enough.
     if !pod.ips.contains(&from) {
-        return Err(CallError::Address(from));
+        return Err(CallError::Address(other_address(pod, from)));
     }
     let role = pod.role_request.as_ref().and_then(|request| request.role.as_deref());
     let role = role.ok_or(PodError::AnnotationMissing(ROLE_ANNOTATION, None))?;
@@ -73,6 +114,20 @@ pub fn decide(caller: &ProvenPod, from: IpAddr, pod: &Pod, rules: &Rules) -> Res
         return Err(PodError::not_bound(pod, role).into());
     }
     Ok(role)
+}
+
+fn other_address(pod: &Pod, from: IpAddr) -> Problem {
+    let cause = format!("the call comes from {from}, which is not in the pod's status");
+    if !pod.host_network {
+        return Problem::new(cause, "exclude the port from any NAT, proxy or service mesh");
+    }
+    Problem::new(
+        format!(
+            "{cause}: the pod has hostNetwork, and its node reaches the controller from another address, such as that \
+             of an overlay network's tunnel"
+        ),
+        "set token_period on the AppRole, so that the pod needs no second token, or remove hostNetwork",
+    )
 }
 
 /// The ledger's key for a call at `now`, unless the pod has had a `secret_id` from a recent call.

@@ -32,7 +32,10 @@ use util::log_limit::LogLimit;
 /// Connections whose call is not admitted yet. Each costs 30 KiB.
 const MAX_CONNECTIONS: usize = 256;
 
-/// From the connection to the answer: 2 s for the handshake and the request, and 10 s to read the pod.
+/// From the request to the answer: to verify the token, read the pod, and wait for its turn. A pod waits for 15 s.
+const ADMIT_LIMIT: Duration = Duration::from_secs(10);
+
+/// From the connection to the answer: 2 s more for the handshake and the request.
 const ANSWER_LIMIT: Duration = Duration::from_secs(12);
 
 /// Before the next `accept` after an error, which is usually a lack of file descriptors.
@@ -84,7 +87,6 @@ impl CallListener {
         let admitted = OnceLock::new();
         let service = service_fn(|request| async { Ok::<_, Infallible>(self.answer(request, from, &admitted).await) });
         let mut builder = http1::Builder::new();
-        // A caller that disconnects does not cancel its call, and so cannot skip the pause after a failure.
         builder.half_close(true).max_buf_size(HEAD_BYTES_MAX);
         builder.serve_connection(TokioIo::new(stream), service).with_upgrades().await.ok()?;
         admitted.into_inner()
@@ -101,7 +103,8 @@ impl CallListener {
             return response(400, "close", "this port is for calls from pods".to_owned());
         }
         let token = request.headers().get(AUTHORIZATION).and_then(|value| value.as_bytes().strip_prefix(b"Bearer "));
-        match self.admit(token.unwrap_or_default(), from).await {
+        let decided = timeout(ADMIT_LIMIT, self.admit(token.unwrap_or_default(), from)).await;
+        match decided.unwrap_or_else(|_| Err(CallError::Unavailable("the API server does not answer in time".into()))) {
             Ok((call, caller)) => {
                 let _ = admitted.set(Admitted { call, caller, upgrade: hyper::upgrade::on(request) });
                 let mut response = response(101, "upgrade", String::new());
@@ -113,7 +116,11 @@ impl CallListener {
     }
 
     async fn admit(&self, token: &[u8], from: IpAddr) -> Result<(AdmittedCall, ProvenPod), CallError> {
-        let caller = self.tokens.verify(token, from).await.map_err(|error| CallError::NotProven(error.problem()))?;
+        // First, because the pod takes any other refusal for the leader's, whose keys and configuration may differ.
+        if !self.calls.leads() {
+            return Err(CallError::NotLeading);
+        }
+        let caller = self.tokens.verify(token, from).await?;
         if !(self.is_watched)(&caller.pod.namespace) {
             return Err(CallError::NotWatched);
         }
@@ -129,7 +136,7 @@ impl CallListener {
             tracing::warn!(peer = %from, omitted, "refused a call: {error}");
         }
         let mut response = response(status, "close", error.to_string());
-        if let CallError::TooSoon(wait) = error {
+        if let Some(wait) = error.retry_after() {
             response.headers_mut().insert(RETRY_AFTER, wait.as_secs().into());
         }
         response
@@ -147,4 +154,55 @@ fn response(status: u16, connection: &'static str, text: String) -> Response<Str
     *response.status_mut() = StatusCode::from_u16(status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
     response.headers_mut().insert(CONNECTION, HeaderValue::from_static(connection));
     response
+}
+
+#[cfg(test)]
+mod tests {
+    use async_trait::async_trait;
+    use tls::Scope;
+
+    use super::*;
+    use crate::fixtures::{pod, token_of};
+    use crate::tests::env::TestEnv;
+    use domain::proof::TokenError;
+
+    struct Tokens;
+
+    #[async_trait]
+    impl TokenVerifier for Tokens {
+        async fn verify(&self, token: &[u8], _: IpAddr) -> Result<ProvenPod, TokenError> {
+            match token {
+                b"unwatched" => Ok(token_of(&pod("web", "10.9.0.1"))),
+                b"unverifiable" => Err(TokenError::Unverifiable("no review".into())),
+                _ => Err(TokenError::Signature),
+            }
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn only_the_leader_judges_a_call() {
+        let env = TestEnv::new();
+        let scope = Scope { namespace: "kv".into(), service: "kv".into(), cluster: String::new() };
+        let listener = CallListener {
+            calls: env.calls.clone(),
+            identity: ClusterIdentity::derive(&scope, &"s".repeat(32).into(), None).unwrap(),
+            tokens: Arc::new(Tokens),
+            pod_client: Arc::new(TlsPodClient::new().unwrap()),
+            is_watched: Box::new(|_| false),
+            meter: Arc::new(env.clone()),
+            log_limit: LogLimit::default(),
+        };
+        let statuses = async || {
+            let mut statuses = Vec::new();
+            for token in ["wrong", "unwatched", "unverifiable"] {
+                let refusal = listener.admit(token.as_bytes(), IpAddr::from([10, 9, 0, 1])).await.err().unwrap();
+                statuses.push(refusal.status().0);
+            }
+            statuses
+        };
+        assert_eq!(statuses().await, [421; 3]);
+        env.start();
+        env.advance(1).await;
+        assert_eq!(statuses().await, [401, 403, 503]);
+    }
 }

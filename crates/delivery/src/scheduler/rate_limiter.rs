@@ -7,35 +7,34 @@ use std::hash::Hash;
 use std::sync::Arc;
 
 use domain::fair_queue::{EntryId, FairQueue};
-use domain::ids::PodUid;
 use domain::limits::{Bucket, Rate};
 
 /// Full buckets are dropped at this size, which is about 0.5 MiB.
 pub(super) const PRUNE_AT: usize = 2_048;
 
-pub(super) struct RateLimiters<N> {
+pub(super) struct RateLimiters<N, K> {
     rate: Rate,
-    by_name: HashMap<N, RateLimiter>,
+    by_name: HashMap<N, RateLimiter<K>>,
     /// The millisecond at which a bucket with waiting pods gets its next token.
     wake_times: BTreeSet<(u64, N)>,
     prune_at: usize,
 }
 
-struct RateLimiter {
+struct RateLimiter<K> {
     bucket: Bucket,
-    queue: FairQueue<Arc<str>, PodUid>,
+    queue: FairQueue<Arc<str>, K>,
     /// The key in `wake_times` while pods wait.
     wake: Option<u64>,
 }
 
-impl<N: Clone + Eq + Hash + Ord> RateLimiters<N> {
+impl<N: Clone + Eq + Hash + Ord, K: Clone> RateLimiters<N, K> {
     pub(super) fn new(rate: Rate) -> Self {
         Self { rate, by_name: HashMap::new(), wake_times: BTreeSet::new(), prune_at: PRUNE_AT }
     }
 
     /// Takes a token of `name`. If there is none, or if other pods wait already, the pod is queued and its place
     /// returned.
-    pub(super) fn enter(&mut self, name: &N, namespace: &Arc<str>, uid: &PodUid, now: u64) -> Option<EntryId> {
+    pub(super) fn enter(&mut self, name: &N, namespace: &Arc<str>, key: &K, now: u64) -> Option<EntryId> {
         if self.by_name.len() >= self.prune_at {
             self.by_name.retain(|_, limiter| limiter.wake.is_some() || !limiter.bucket.is_full(now));
             // Keeps the cost of pruning constant for each new name.
@@ -51,11 +50,11 @@ impl<N: Clone + Eq + Hash + Ord> RateLimiters<N> {
             limiter.wake = Some(now + wait);
             self.wake_times.insert((now + wait, name.clone()));
         }
-        Some(limiter.queue.push(namespace, uid.clone()))
+        Some(limiter.queue.push(namespace, key.clone()))
     }
 
     /// Removes the next pod whose token is available at `now`.
-    pub(super) fn released(&mut self, now: u64) -> Option<PodUid> {
+    pub(super) fn released(&mut self, now: u64) -> Option<K> {
         while self.next_due().is_some_and(|at| at <= now) {
             let (_, name) = self.wake_times.pop_first()?;
             let limiter = self.by_name.get_mut(&name)?;

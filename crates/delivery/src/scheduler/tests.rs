@@ -8,6 +8,8 @@ use super::rate_limiter::PRUNE_AT;
 use super::*;
 use domain::limits::Rate;
 
+type Scheduler = super::Scheduler<PodUid>;
+
 fn uid(n: usize) -> PodUid {
     PodUid::from(format!("u{n}").as_str())
 }

@@ -1,18 +1,29 @@
 use std::sync::Arc;
+use std::time::Duration;
 
-use super::env::{Call, TestEnv, broken, status};
+use futures::future::join_all;
+use tokio::time::Instant;
+
+use super::env::{Call, Receiver, TestEnv, broken, status};
 use crate::fixtures::{pod, token_of};
 use crate::ports::{LedgerPort, PodClient};
+use domain::announcement::Announcement;
 use domain::binding::{Bindings, Rules};
 use domain::call::{CallError, next_key};
+use domain::delivery::VaultError;
 use domain::ids::{BootId, RoleName, Timestamp};
 use domain::ledger::{Claim, Command, Proposer};
+use domain::limits::{Limit, Limits, Rate};
+use domain::pod::Pod;
 
 const IP: &str = "10.9.0.1";
 
 async fn started() -> TestEnv {
-    let env = TestEnv::new();
-    env.with(|state| state.found.insert("web".to_owned(), pod("web", IP)));
+    started_within(Limits::default()).await
+}
+
+async fn started_within(limits: Limits) -> TestEnv {
+    let env = TestEnv::within(limits);
     env.answers(IP, [status(200)]);
     env.start();
     env.advance(1).await;
@@ -20,9 +31,29 @@ async fn started() -> TestEnv {
 }
 
 async fn call(env: &TestEnv) -> Result<bool, CallError> {
-    let ip = IP.parse().unwrap();
-    let admitted = env.calls.admit(&token_of(&pod("web", IP)), ip).await?;
-    Ok(admitted.deliver(env.dial(&[ip]).await.unwrap()).await)
+    call_of(env, &pod("web", IP)).await
+}
+
+async fn call_of(env: &TestEnv, pod: &Pod) -> Result<bool, CallError> {
+    env.with(|state| state.found.insert(pod.reference.name.to_string(), pod.clone()));
+    let admitted = env.calls.admit(&token_of(pod), pod.ips[0]).await?;
+    Ok(admitted.deliver(env.dial(&pod.ips).await.unwrap()).await)
+}
+
+/// Pods that accept a push.
+fn crowd(env: &TestEnv, namespace: &str, count: usize) -> Vec<Pod> {
+    let accepting = |n| {
+        let address = format!("10.8.0.{n}");
+        env.answers(&address, [status(200)]);
+        let mut pod = pod(&format!("{namespace}-{n}"), &address);
+        pod.reference.namespace = namespace.into();
+        pod
+    };
+    (1..=count).map(accepting).collect()
+}
+
+fn one_in_ten_seconds() -> Rate {
+    Rate::from_thousandths(100).unwrap()
 }
 
 #[tokio::test(start_paused = true)]
@@ -30,10 +61,11 @@ async fn the_limit_on_calls_outlasts_the_leader() {
     let env = started().await;
     assert_eq!(call(&env).await, Ok(true));
     env.ended.cancel();
+    env.advance(10).await;
     assert_eq!(call(&env).await, Err(CallError::NotLeading));
     let next = env.next_leader();
     next.start();
-    next.advance(20).await;
+    next.advance(10).await;
     assert!(matches!(call(&next).await, Err(CallError::TooSoon(wait)) if wait.as_secs() == 40));
     next.advance(40).await;
     assert_eq!((call(&next).await, next.wraps()), (Ok(true), 2));
@@ -63,8 +95,9 @@ async fn a_call_during_an_outage_does_not_count() {
 #[tokio::test(start_paused = true)]
 async fn a_pod_has_one_call_at_a_time() {
     let env = started().await;
-    let _first = env.calls.admit(&token_of(&pod("web", IP)), IP.parse().unwrap()).await.unwrap();
-    assert!(matches!(call(&env).await, Err(CallError::Unavailable(_))));
+    env.with(|state| state.vault_takes = Duration::from_secs(5));
+    let (first, second) = tokio::join!(call(&env), call(&env));
+    assert!(matches!((first, second), (Ok(true), Err(CallError::Unavailable(_)))));
 }
 
 #[tokio::test(start_paused = true)]
@@ -85,4 +118,148 @@ async fn a_claim_that_commits_late_is_settled() {
     assert_eq!(env.open().len(), 1);
     env.advance(90).await;
     assert_eq!(env.open().len(), 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn calls_keep_each_limit() {
+    let (rate, default) = (one_in_ten_seconds(), Limits::default());
+    for (limits, limit) in [
+        (Limits { vault: rate, ..default }, Limit::Vault),
+        (Limits { role: rate, ..default }, Limit::Role),
+        (Limits { namespace: rate, ..default }, Limit::Namespace),
+        (Limits { in_flight: 1, ..default }, Limit::InFlight),
+    ] {
+        let env = started_within(limits).await;
+        env.with(|state| state.vault_takes = Duration::from_secs(3));
+        let ends = join_all(crowd(&env, "apps", 40).iter().map(|pod| call_of(&env, pod))).await;
+        let refused = ends.iter().filter(|end| **end == Err(CallError::Limited(Some(limit)))).count();
+        assert_eq!((env.wraps(), refused, env.announced("SecretIdDelayed")), (1, 39, 39), "{limit:?}");
+        assert_eq!(env.count(|call| *call == Call::Limited(limit)), 39);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn callers_that_come_back_are_served_at_the_rate() {
+    let env = started_within(Limits { vault: one_in_ten_seconds(), ..Limits::default() }).await;
+    let begun = Instant::now();
+    // The longest wait of a sidecar.
+    let until_served = async |pod| {
+        while call_of(&env, pod).await != Ok(true) {
+            assert!(begun.elapsed().as_secs() < 260);
+            env.advance(66).await;
+        }
+        assert!(env.wraps() as u64 <= 1 + begun.elapsed().as_secs() / 10);
+    };
+    join_all(crowd(&env, "apps", 20).iter().map(until_served)).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_call_takes_turns_with_the_pushes_of_others() {
+    let env = started_within(Limits { vault: one_in_ten_seconds(), ..Limits::default() }).await;
+    for pod in crowd(&env, "other", 50) {
+        env.apply(&pod).await;
+    }
+    env.until("a push", |env| env.pushes() == 1).await;
+    assert_eq!(call(&env).await, Err(CallError::Limited(Some(Limit::Vault))));
+    env.advance(20).await;
+    assert_eq!((call(&env).await, env.wraps()), (Ok(true), 3));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_kept_turn_still_waits_for_a_free_worker() {
+    let env = started_within(Limits { in_flight: 1, ..Limits::default() }).await;
+    env.with(|state| state.vault_takes = Duration::from_secs(3));
+    for pod in crowd(&env, "other", 50) {
+        env.apply(&pod).await;
+    }
+    env.until("a request", |env| env.wraps() == 1).await;
+    assert_eq!(call(&env).await, Err(CallError::Limited(Some(Limit::InFlight))));
+    env.until("its turn has passed", |env| env.wraps() == 4).await;
+    assert_eq!(call(&env).await, Err(CallError::Limited(None)));
+    assert_eq!((call(&env).await, env.count(|call| *call == Call::Delivered)), (Ok(true), 5));
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_unused_turn_is_refunded() {
+    let env = started_within(Limits { vault: Rate::MIN, ..Limits::default() }).await;
+    let caller = pod("gone", "10.9.0.2");
+    env.with(|state| state.found.insert("gone".to_owned(), caller.clone()));
+    drop(env.calls.admit(&token_of(&caller), caller.ips[0]).await.unwrap());
+    assert_eq!(call(&env).await, Ok(true));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_pod_that_stops_calling_loses_its_place() {
+    let env = started_within(Limits { vault: Rate::MIN, ..Limits::default() }).await;
+    join_all(crowd(&env, "apps", 10).iter().map(|pod| call_of(&env, pod))).await;
+    env.advance(100).await;
+    assert_eq!(call(&env).await, Ok(true));
+}
+
+#[tokio::test(start_paused = true)]
+async fn refused_pods_delay_only_themselves() {
+    let env = started().await;
+    let mut refused = crowd(&env, "other", 200);
+    refused.iter_mut().for_each(|pod| pod.role_request = None);
+    let calls_thrice = async |pod| {
+        for _ in 0..3 {
+            assert!(matches!(call_of(&env, pod).await, Err(CallError::Pod(_))));
+        }
+    };
+    let begun = Instant::now();
+    let (_, served) =
+        tokio::join!(join_all(refused.iter().map(calls_thrice)), async { (call(&env).await, begun.elapsed()) });
+    assert_eq!((served, begun.elapsed()), ((Ok(true), Duration::ZERO), Duration::from_secs(2)));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_pod_costs_one_read_and_one_request_a_second() {
+    let env = started().await;
+    let rejected = VaultError::Rejected { status: 400, cause: "no".into() };
+    env.with(|state| state.vault_errors.insert("web".to_owned(), rejected));
+    let begun = Instant::now();
+    join_all((0..50).map(|_| call(&env))).await;
+    assert_eq!((env.count(|call| matches!(call, Call::Read(_))), env.wraps(), begun.elapsed().as_secs()), (2, 2, 1));
+}
+
+#[tokio::test(start_paused = true)]
+async fn calls_are_served_until_the_grace_period_ends() {
+    let env = started().await;
+    let deleted = Pod { deleting: true, grace_ends: Some(Timestamp(100_000)), ..pod("web", IP) };
+    assert_eq!(call_of(&env, &deleted).await, Ok(true));
+    env.advance(100).await;
+    assert_eq!(call_of(&env, &deleted).await, Err(CallError::Gone));
+}
+
+#[tokio::test(start_paused = true)]
+async fn another_address_is_announced_with_its_cause() {
+    for (host_network, words) in [(false, "service mesh"), (true, "tunnel")] {
+        let env = started().await;
+        let caller = Pod { host_network, ..pod("web", IP) };
+        env.with(|state| state.found.insert("web".to_owned(), caller.clone()));
+        let refusal = env.calls.admit(&token_of(&caller), "10.244.1.0".parse().unwrap()).await.err().unwrap();
+        let notes: Vec<String> = env.with(|state| state.announcements.iter().map(Announcement::note).collect());
+        assert!(refusal.to_string().contains(words) && notes[0].contains(words), "{refusal} {notes:?}");
+        let begun = Instant::now();
+        assert_eq!((call(&env).await, begun.elapsed()), (Ok(true), Duration::ZERO), "the pod itself is not paused");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_drain_waits_for_a_call_but_not_for_its_turn() {
+    let env = TestEnv::within(Limits { vault: Rate::MIN, ..Limits::default() });
+    env.receiver(IP, Receiver::TakesAfter(Duration::from_secs(7)));
+    let service = env.start();
+    env.advance(1).await;
+    let waits = async {
+        env.until("a push", |env| env.pushes() == 1).await;
+        call_of(&env, &crowd(&env, "apps", 1)[0]).await
+    };
+    let stops = async {
+        env.advance(1).await;
+        env.ended.cancel();
+        service.await.unwrap();
+        (env.announced("SecretIdDelivered"), env.open().len())
+    };
+    assert_eq!(tokio::join!(call(&env), waits, stops), (Ok(true), Err(CallError::NotLeading), (1, 0)));
 }
