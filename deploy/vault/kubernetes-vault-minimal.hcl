@@ -2,7 +2,7 @@
 # grant more.
 
 # Request secret_ids of this AppRole. Add one such block for each AppRole that pods may use. Pods choose their AppRole
-# with an annotation, so only this list keeps them from other roles.
+# with an annotation, so without enforced bindings (docs/bindings.md) every watched pod may have all of them.
 path "auth/approle/role/sample-app/secret-id" {
   capabilities = ["update"]
 }

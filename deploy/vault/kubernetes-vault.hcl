@@ -1,8 +1,9 @@
 # The controller's policy. Its token also needs the policy `default`, which tokens get by default: it allows a token to
 # look itself up, to renew itself, and to read its own capabilities.
 
-# Ask for secret_ids of this AppRole. One such block, and one of the next, for each AppRole that pods may have: this
-# list is all that keeps a pod from getting another role, since the pod's own annotation says which one is asked for.
+# Request secret_ids of this AppRole. Add one such block, and one of the next, for each AppRole that pods may have. A pod
+# chooses its AppRole with an annotation. Bindings (docs/bindings.md) decide which pods may have which of these AppRoles;
+# without enforced bindings, every watched pod may have all of them.
 path "auth/approle/role/sample-app/secret-id" {
   capabilities = ["update"]
 

@@ -1,6 +1,6 @@
 # The policy kubernetes-vault-pki: what the controller needs in addition to kubernetes-vault.hcl if Vault issues its
 # certificates (deploy/production). It is separate, so that changes to the AppRoles in the other policy never remove
-# these rights.
+# these permissions. pki.sh replaces the mount `pki` with PKI_MOUNT.
 
 # A certificate for the metrics page. The role only issues server certificates, for the names of the service and the
 # pods.

@@ -60,8 +60,8 @@ async fn vault(cluster: Arc<Cluster>) -> Result<()> {
     operator
         .run("vault secrets enable -max-lease-ttl=87600h pki; vault write pki/config/ca pem_bundle=@bundle.pem")
         .await?;
-    for script in ["setup.sh", "pki.sh"] {
-        operator.run(&format!(r#"sh "$REPOSITORY/deploy/vault/{script}""#)).await?;
+    for script in ["setup.sh", "pki.sh --use-existing-mount"] {
+        operator.run(&format!(r#"sh "$REPOSITORY"/deploy/vault/{script}"#)).await?;
     }
     operator.run(last_block("sh")?).await?;
     let mut plan = Plan { rules: format!("\n{PKI_POLICY}\n"), ..configured(name, PRODUCTION)? };

@@ -1,5 +1,7 @@
 //! `deploy/vault/setup.sh`: what it creates with `--apply`, what it leaves alone, and what it says when it stops.
 
+mod pki;
+
 use anyhow::{Context as _, Result, ensure};
 use futures::FutureExt as _;
 use serde_json::{Value, json};
@@ -14,12 +16,14 @@ const FEW_COMMANDS: &str = "mkdir none only-vault
     for command in sh dirname basename; do ln -s \"$(command -v $command)\" none; done
     cp -P none/* only-vault && ln -s \"$(command -v vault)\" only-vault";
 /// What stops the script, its option, and a part of the line that it prints.
-const STOPS: [(&str, &str, &str); 7] = [
+const STOPS: [(&str, &str, &str); 9] = [
     ("-u VAULT_ADDR", "", "VAULT_ADDR is not set. Set it to"),
     ("PATH=none", "", "the command vault is missing. Install it"),
     ("PATH=only-vault", "--apply", "the command kubectl is missing. Install it"),
     ("-u VAULT_CACERT", "", "certificate signed by unknown authority). Set VAULT_CACERT to"),
     ("VAULT_TOKEN=x VAULT_NAMESPACE=team", "", "Use a VAULT_TOKEN that may administer Vault, and a VAULT_NAMESPACE"),
+    ("BAO_ADDR=https://localhost", "", "BAO_ADDR and VAULT_ADDR name different servers"),
+    ("NAMESPACE=Team", "", "NAMESPACE must be a Kubernetes name"),
     ("KUBECONFIG=missing", "--apply", "Check the cluster in your kubeconfig"),
     ("POD_VAULT_ADDR=https://localhost", "--apply", "Set POD_VAULT_ADDR to the address that they can reach"),
 ];
@@ -34,6 +38,8 @@ pub(crate) const ALL: &[(&str, Case)] = &[
     ("setup_keeps_existing_objects_in_vault", |clusters| vault_in_use(clusters).boxed_local()),
     ("setup_creates_secrets_and_passes_no_token_as_argument", |clusters| apply(clusters).boxed_local()),
     ("setup_stops_with_one_line_that_names_the_remedy", |clusters| stops(clusters).boxed_local()),
+    ("setup_takes_a_namespace_bao_and_no_sample", |clusters| options(clusters).boxed_local()),
+    ("pki_changes_a_foreign_mount_only_when_told", |clusters| pki::foreign_mount(clusters).boxed_local()),
 ];
 
 /// Existing objects under the names that setup.sh uses.
@@ -42,11 +48,13 @@ async fn vault_in_use(clusters: &Clusters) -> Result<()> {
     let vault = bed.vault()?;
     let shell = Shell::new(bed, false)?;
     vault.enable_approle().await?;
+    vault.write("sys/auth/approle/tune", &json!({"audit_non_hmac_request_keys": ["role_id", "it's"]})).await?;
     vault.write("auth/approle/role/sample-app", &json!({"token_policies": "existing", "token_period": "1h"})).await?;
     vault.write("auth/token/roles/kubernetes-vault", &json!({"allowed_policies": "existing", "period": "1h"})).await?;
     for name in ["sample-app", "kubernetes-vault"] {
         vault.write_policy(name, "path \"existing/*\" { capabilities = [\"read\"] }").await?;
     }
+    let mut last_output = String::new();
     let mut paths = vec![
         "sys/auth/approle/tune",
         "auth/approle/role/sample-app",
@@ -75,7 +83,7 @@ async fn vault_in_use(clusters: &Clusters) -> Result<()> {
         let mut kept: Vec<&str> = output.lines().filter(|line| line.starts_with("Not changed: ")).collect();
         for remedy in [
             "vault auth tune -user-lockout-disable=true approle/",
-            "vault auth tune -audit-non-hmac-request-keys=metadata approle/",
+            "vault auth tune -audit-non-hmac-request-keys=",
             remedy,
             "vault policy write sample-app deploy/vault/sample-app.hcl",
             "vault write auth/approle/role/sample-app token_policies=sample-app ",
@@ -91,7 +99,12 @@ async fn vault_in_use(clusters: &Clusters) -> Result<()> {
         ensure!(!output.contains("kubectl apply -k deploy/sample-app"), "it would print their secret:\n{output}");
         vault.delete("sys/mounts/secret").await?;
         paths.pop();
+        last_output = output;
     }
+    let advice = last_output.lines().find_map(|line| line.split_once("pod's namespace. To change that: "));
+    shell.one(advice.context("no advice for the audit log")?.1).await?;
+    let keys = vault.read("sys/auth/approle/tune").await?["data"]["audit_non_hmac_request_keys"].clone();
+    ensure!(keys == json!(["role_id", "it's", "metadata"]), "the advice leaves the audit keys {keys}");
     Ok(())
 }
 
@@ -131,6 +144,27 @@ async fn apply(clusters: &Clusters) -> Result<()> {
     let output = shell.one("POD_VAULT_ADDR='https://[::1]:8200' sh deploy/vault/setup.sh").await?;
     ensure!(output.contains("POD_VAULT_ADDR=https://ADDRESS") && !output.contains("kubectl"), "{output}");
     ensure!(!output.contains("Not changed"), "the second run finds differences:\n{output}");
+    Ok(())
+}
+
+/// The command `bao` is Vault's own here, which ignores the variables of OpenBao.
+async fn options(clusters: &Clusters) -> Result<()> {
+    let bed = empty_cluster(clusters).await?;
+    let (vault, shell) = (bed.vault()?, Shell::new(bed, false)?);
+    // An earlier release wrote the same rules with other comments.
+    let policy = shell.one("sed 's/^# /# Once: /' deploy/vault/kubernetes-vault.hcl").await?;
+    vault.write_policy("kubernetes-vault", &policy).await?;
+    shell.one("mv bin/vault bin/bao").await?;
+    let bao = "env -u VAULT_ADDR -u VAULT_TOKEN BAO_ADDR=$VAULT_ADDR BAO_TOKEN=$VAULT_TOKEN";
+    let output =
+        shell.one(&format!("{bao} NAMESPACE=vault-system sh deploy/vault/setup.sh --apply --no-sample")).await?;
+    ensure!(output.contains("manifests quick-start --namespace=vault-system |"), "{output}");
+    ensure!(output.contains("`bao policy write") && !output.contains("Not changed"), "{output}");
+    let secrets = shell.one("kubectl get secret -A --no-headers | grep -E 'kubernetes-vault|sample-app'").await?;
+    ensure!(secrets.lines().count() == 1 && secrets.starts_with("vault-system "), "{secrets}");
+    for path in ["sys/mounts/secret", "sys/policies/acl/sample-app", "auth/approle/role/sample-app"] {
+        ensure!(vault.read(path).await.is_err(), "--no-sample has written {path}");
+    }
     Ok(())
 }
 
