@@ -20,11 +20,14 @@ data:
         required: true
         caCert: /tls/vault-ca.crt
     kubernetes:
-      # A namespace, or ~ and a regular expression. Keep it narrow: every pod that is watched may ask for every AppRole
-      # that the controller's Vault policy covers.
+      # A namespace, or ~ and a regular expression. Keep it narrow: without enforced bindings, every pod that is watched
+      # may have every AppRole that the controller's Vault policy covers.
       watchNamespace: "~^team-"
-      serviceNamespace: kubernetes-vault
+      serviceNamespace: $POD_NAMESPACE
       service: kubernetes-vault
+    # Running pods call this port for another token: docs/keep.md.
+    calls:
+      address: ":45680"
     raft:
       # How replicas authenticate each other: by the URI kubernetes-vault://NAMESPACE/kubernetes-vault/peer in their
       # certificates. A renewed file is in use ten seconds after the kubelet has updated it.

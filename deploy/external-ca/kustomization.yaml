@@ -4,6 +4,8 @@
 # Like production, with certificates from a CA of your own: docs/certificates.md has the commands that create them.
 # Needs a Secret `kubernetes-vault` in kubernetes-vault with the keys `addr` and `token`, and a Secret
 # `kubernetes-vault-tls` with `ca.crt`, `vault-ca.crt`, `metrics.crt`, `metrics.key`, `peer.crt` and `peer.key`.
+#
+# It has no bindings, so every pod that is served may have every AppRole: docs/bindings.md.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:

@@ -9,7 +9,7 @@ namespace: kubernetes-vault
 resources: [service-monitor.yaml, prometheus-rule.yaml]
 configMapGenerator:
   - name: kubernetes-vault-dashboard
-    files: [dashboard.json]
+    files: [kubernetes-vault.json=dashboard.json]
     options:
       labels:
         grafana_dashboard: "1"

@@ -168,6 +168,15 @@ spec:
             description: The files of the bindings have an error, so {{ $labels.instance }} uses the earlier bindings. After a restart, the replica does not start. The log names the file and the line.
             runbook_url: docs/runbooks.md#kubernetesvaultbindingsfailing
             summary: A replica of kubernetes-vault cannot load changed bindings.
+        - alert: KubernetesVaultBindingsNotEnforced
+          expr: min by (namespace, job) (kubernetesvault_bindings_enforced) == 0
+          for: 1h
+          labels:
+            severity: warning
+          annotations:
+            description: Every pod that kubernetes-vault in {{ $labels.namespace }} serves may have every AppRole in its Vault policy.
+            runbook_url: docs/runbooks.md#kubernetesvaultbindingsnotenforced
+            summary: kubernetes-vault enforces no bindings.
         - alert: KubernetesVaultVaultCaChanged
           expr: sum by (namespace, job) (increase(kubernetesvault_vault_ca_changes_total[1h])) > 0
           labels:

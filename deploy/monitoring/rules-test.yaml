@@ -633,6 +633,34 @@ tests:
       - alertname: KubernetesVaultBindingsFailing
         eval_time: 4m
         exp_alerts: []
+  - name: 'KubernetesVaultBindingsNotEnforced fires: one replica has no bindings'
+    interval: 1m
+    input_series:
+      - series: 'kubernetesvault_bindings_enforced{namespace="vault",job="kubernetes-vault",instance="a"}'
+        values: '0x70'
+      - series: 'kubernetesvault_bindings_enforced{namespace="vault",job="kubernetes-vault",instance="b"}'
+        values: '1x70'
+    alert_rule_test:
+      - alertname: KubernetesVaultBindingsNotEnforced
+        eval_time: 65m
+        exp_alerts:
+          - exp_labels:
+              severity: warning
+              namespace: vault
+              job: kubernetes-vault
+            exp_annotations:
+              summary: 'kubernetes-vault enforces no bindings.'
+              description: 'Every pod that kubernetes-vault in vault serves may have every AppRole in its Vault policy.'
+              runbook_url: 'docs/runbooks.md#kubernetesvaultbindingsnotenforced'
+  - name: 'KubernetesVaultBindingsNotEnforced does not fire: they are enforced after a short trial'
+    interval: 1m
+    input_series:
+      - series: 'kubernetesvault_bindings_enforced{namespace="vault",job="kubernetes-vault",instance="a"}'
+        values: '0x30 1x40'
+    alert_rule_test:
+      - alertname: KubernetesVaultBindingsNotEnforced
+        eval_time: 65m
+        exp_alerts: []
   - name: 'KubernetesVaultVaultCaChanged fires: the CA has changed once'
     interval: 1m
     input_series:

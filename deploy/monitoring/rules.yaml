@@ -207,6 +207,17 @@ groups:
           description: The files of the bindings have an error, so {{ $labels.instance }} uses the earlier bindings. After a restart, the replica does not start. The log names the file and the line.
           runbook_url: docs/runbooks.md#kubernetesvaultbindingsfailing
 
+      - alert: KubernetesVaultBindingsNotEnforced
+        # An hour, so that a short trial with bindings.enforce: false does not alert.
+        expr: min by (namespace, job) (kubernetesvault_bindings_enforced) == 0
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: kubernetes-vault enforces no bindings.
+          description: Every pod that kubernetes-vault in {{ $labels.namespace }} serves may have every AppRole in its Vault policy.
+          runbook_url: docs/runbooks.md#kubernetesvaultbindingsnotenforced
+
       - alert: KubernetesVaultVaultCaChanged
         # Each change is counted once. The alert lasts an hour, so that an operator sees a possible attack.
         expr: sum by (namespace, job) (increase(kubernetesvault_vault_ca_changes_total[1h])) > 0

@@ -17,10 +17,10 @@ data:
       # How long an init container has to unwrap its secret_id.
       wrappingTTL: 60s
     kubernetes:
-      # A plain name: only this namespace is watched, and a Role in it is enough. Every pod in it may ask for every
-      # AppRole that the controller's Vault policy covers.
-      watchNamespace: team-a
-      serviceNamespace: team-a
+      # A plain name: only this namespace is watched, and a Role in it is enough. Without enforced bindings, every pod
+      # in it may have every AppRole that the controller's Vault policy covers.
+      watchNamespace: $POD_NAMESPACE
+      serviceNamespace: $POD_NAMESPACE
       service: kubernetes-vault
     prometheus:
       # The default is port 80, which an unprivileged process cannot bind everywhere.

@@ -4,6 +4,8 @@
 # Three controllers with TLS everywhere. Their certificates are issued by Vault's PKI, which deploy/vault/pki.sh sets
 # up. Needs a Secret `kubernetes-vault` in kubernetes-vault with the keys `addr` and `token`, and a Secret
 # `kubernetes-vault-tls` with `vault-ca.crt`, the CA that signed Vault's certificate.
+#
+# It has no bindings, so every pod that is served may have every AppRole: docs/bindings.md.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:

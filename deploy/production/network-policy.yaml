@@ -31,3 +31,9 @@ spec:
         - namespaceSelector:
             matchLabels:
               kubernetes.io/metadata.name: monitoring
+    # Calls of running pods. A policy cannot select namespaces by a regular expression: the controller refuses pods that
+    # it does not watch.
+    - ports:
+        - port: 45680
+      from:
+        - namespaceSelector: {}

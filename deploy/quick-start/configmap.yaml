@@ -17,10 +17,10 @@ data:
       # How long an init container has to unwrap its secret_id.
       wrappingTTL: 60s
     kubernetes:
-      # A namespace, or ~ and a regular expression. Keep it narrow: every pod that is watched may ask for every AppRole
-      # that the controller's Vault policy covers.
+      # A namespace, or ~ and a regular expression. Keep it narrow: without enforced bindings, every pod that is watched
+      # may have every AppRole that the controller's Vault policy covers.
       watchNamespace: "~^(default|sample-.*)$"
-      serviceNamespace: kubernetes-vault
+      serviceNamespace: $POD_NAMESPACE
       service: kubernetes-vault
     prometheus:
       # The default is port 80, which an unprivileged process cannot bind everywhere.

@@ -5,7 +5,7 @@ vault:
     role: kubernetes-vault
 kubernetes:
   watchNamespace: "~^team-"
-  serviceNamespace: kubernetes-vault
+  serviceNamespace: $POD_NAMESPACE
   service: kubernetes-vault
 raft:
   secrets: [$RAFT_SECRET]

@@ -22,7 +22,7 @@ async fn exactly(clusters: &Clusters) -> Result<()> {
         let made = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": namespace}}).to_string();
         bed.kubectl(&["apply", "--server-side", "-f", &file(bed, "namespace.json", &made)?]).await?;
     }
-    let plain = ["production", "--namespace=plain", "--watch-namespace=team-b"];
+    let plain = ["production", "--namespace=plain", "--watch-namespace=team-b", "--token-review"];
     for (arguments, own, watched) in [
         (&["one-namespace"][..], "team-a", Some("team-a")),
         (&plain[..], "plain", Some("team-b")),
@@ -34,7 +34,10 @@ async fn exactly(clusters: &Clusters) -> Result<()> {
             let found = listed(bed, own, "kubernetes-vault", namespace).await?;
             let usual = listed(bed, own, "default", namespace).await?;
             let found: BTreeSet<Right> = found.difference(&usual).cloned().collect();
-            let wanted = wanted(own, watched, namespace);
+            let mut wanted = wanted(own, watched, namespace);
+            if arguments.contains(&"--token-review") {
+                wanted.insert(("tokenreviews.authentication.k8s.io".to_owned(), String::new(), "create".to_owned()));
+            }
             ensure!(found == wanted, "{arguments:?}, in {namespace}: it may {found:?}\n\nand uses {wanted:?}");
         }
         // The most important promise, so it is tested explicitly.

@@ -27,6 +27,7 @@ const BY_HAND: [&str; 5] = [
 pub(crate) const ALL: &[(&str, Case)] = &[
     ("deploy_is_what_the_command_writes", |_| async { same_tree() }.boxed_local()),
     ("kustomize_builds_the_printed_objects", |clusters| same_objects(clusters).boxed_local()),
+    ("kustomize_can_move_a_profile", |clusters| moved(clusters).boxed_local()),
     ("the_documented_overlay_applies_its_changes", |clusters| example_overlay(clusters).boxed_local()),
 ];
 
@@ -100,6 +101,35 @@ async fn one_case_of_its_own(clusters: &Clusters) -> Result<()> {
     Ok(())
 }
 
+/// As Flux's `targetNamespace` does, too.
+async fn moved(clusters: &Clusters) -> Result<()> {
+    let bed = clusters.start_plane().await?;
+    let directory = tempfile::tempdir()?;
+    std::os::unix::fs::symlink(deploy(), directory.path().join("deploy"))?;
+    let overlay = directory.path().join("overlay");
+    std::fs::create_dir(&overlay)?;
+    for (profile, watched) in [("replicated", None), ("one-namespace", Some("moved"))] {
+        let kustomization = format!("namespace: moved\nresources: [../deploy/{profile}]\n");
+        std::fs::write(overlay.join("kustomization.yaml"), kustomization)?;
+        let built = documents(&bed.kubectl(&["kustomize", &overlay.display().to_string()]).await?)?;
+        let file = built.iter().find_map(|object| object["data"]["kubernetes-vault.yml"].as_str());
+        let environment = |name: &str| match name {
+            "VAULT_ADDR" => Some("https://vault.example:8200".to_owned()),
+            "VAULT_TOKEN" => Some("hvs.x".to_owned()),
+            "POD_NAMESPACE" => Some("moved".to_owned()),
+            _ => None,
+        };
+        let kubernetes = Config::parse(file.context("no configuration")?, &environment)?.0.kubernetes;
+        ensure!(
+            kubernetes.service_namespace == "moved",
+            "{profile} looks for peers in {}",
+            kubernetes.service_namespace
+        );
+        ensure!(kubernetes.watch_namespace.exact() == watched, "{profile} watches a namespace without its Role");
+    }
+    Ok(())
+}
+
 async fn example_overlay(clusters: &Clusters) -> Result<()> {
     let bed = clusters.start_plane().await?;
     let folder = tempfile::tempdir()?;
@@ -130,6 +160,7 @@ fn accepted(configuration: &str, folder: &Path) -> Result<()> {
     let configuration = configuration.replace(role, &format!("{role}    tokenPath: {}\n", token.display()));
     let environment = |name: &str| match name {
         "VAULT_ADDR" => Some("https://vault.example:8200".to_owned()),
+        "POD_NAMESPACE" => Some("kubernetes-vault".to_owned()),
         "RAFT_SECRET" => Some("6b1f0c9d2e3a4b5c6d7e8f90a1b2c3d4".to_owned()),
         _ => None,
     };

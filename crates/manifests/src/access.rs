@@ -6,7 +6,7 @@
 use k8s_openapi::api::core::v1::ServiceAccount;
 use k8s_openapi::api::rbac::v1::{ClusterRole, ClusterRoleBinding, PolicyRule, Role, RoleBinding, RoleRef, Subject};
 
-use super::builders::{cluster_wide, named};
+use super::builders::{cluster_wide, named, words};
 use super::document::Document;
 use super::settings::{NAME, Settings, Watch};
 use domain::rights::{Purpose, Use, ca_uses, uses};
@@ -54,11 +54,7 @@ pub(super) fn pods(settings: &Settings) -> [Document; 2] {
             // Each installation in a cluster needs its own ClusterRole.
             let name = format!("{NAME}-{}", settings.namespace);
             let role = ClusterRole { metadata: cluster_wide(&name), rules, ..ClusterRole::default() };
-            let binding = ClusterRoleBinding {
-                metadata: cluster_wide(&name),
-                role_ref: role_ref("ClusterRole", &name),
-                subjects: Some(vec![subject(&settings.namespace)]),
-            };
+            let binding = cluster_role_binding(&name, &settings.namespace);
             [
                 with_comments(Document::new(FILE, &role), &rights).head(
                     "A ClusterRole, since namespaces are matched by a regular expression, and Kubernetes cannot grant \
@@ -68,6 +64,22 @@ pub(super) fn pods(settings: &Settings) -> [Document; 2] {
             ]
         }
     }
+}
+
+/// A role of its own, so that an installation for one namespace gains no other permission in the cluster.
+pub(super) fn token_review(settings: &Settings) -> [Document; 2] {
+    let name = format!("{NAME}-{}:token-review", settings.namespace);
+    let rule = PolicyRule {
+        api_groups: words(&["authentication.k8s.io"]),
+        resources: words(&["tokenreviews"]),
+        verbs: vec!["create".to_owned()],
+        ..PolicyRule::default()
+    };
+    let role = ClusterRole { metadata: cluster_wide(&name), rules: Some(vec![rule]), ..ClusterRole::default() };
+    [
+        Document::new(FILE, &role).head("To verify the tokens of pods that the cluster's published keys cannot."),
+        Document::new(FILE, &cluster_role_binding(&name, &settings.namespace)),
+    ]
 }
 
 fn is_for_peers(purpose: Purpose) -> bool {
@@ -126,6 +138,14 @@ fn role_binding(namespace: &str, role: &str, of: &str) -> RoleBinding {
     RoleBinding {
         metadata: named(namespace, role),
         role_ref: role_ref("Role", role),
+        subjects: Some(vec![subject(of)]),
+    }
+}
+
+fn cluster_role_binding(role: &str, of: &str) -> ClusterRoleBinding {
+    ClusterRoleBinding {
+        metadata: cluster_wide(role),
+        role_ref: role_ref("ClusterRole", role),
         subjects: Some(vec![subject(of)]),
     }
 }

@@ -11,12 +11,12 @@ use super::bindings;
 use super::builders::named;
 use super::case::Case;
 use super::document::Document;
-use super::network::METRICS_PORT;
+use super::network::{CALL_PORT, METRICS_PORT};
 use super::settings::{NAME, Settings};
 use super::yaml;
 
-/// The PKI mount of `deploy/vault/pki.sh`.
-const PKI: &str = "pki";
+/// Unlike a name, it stays correct when Kustomize moves the objects to another namespace.
+const OWN_NAMESPACE: &str = "$POD_NAMESPACE";
 const FILE: &str = "configmap.yaml";
 /// The indentation of a file in a ConfigMap.
 const MARGIN: usize = 4;
@@ -28,6 +28,8 @@ struct Configuration {
     kubernetes: Kubernetes,
     #[serde(skip_serializing_if = "Option::is_none")]
     bindings: Option<bindings::Section>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    calls: Option<Calls>,
     #[serde(skip_serializing_if = "Option::is_none")]
     raft: Option<Raft>,
     prometheus: Prometheus,
@@ -61,6 +63,11 @@ struct Kubernetes {
 }
 
 #[derive(Serialize)]
+struct Calls {
+    address: String,
+}
+
+#[derive(Serialize)]
 struct Raft {
     tls: Certificates,
 }
@@ -86,10 +93,10 @@ enum Certificates {
     Files { cert_file: &'static str, cert_key: &'static str, ca_cert: &'static str },
     #[serde(rename_all = "camelCase")]
     Vault {
-        vault_cert_backend: &'static str,
+        vault_cert_backend: String,
         vault_cert_role: &'static str,
         #[serde(rename = "vaultCABackends", skip_serializing_if = "Option::is_none")]
-        vault_ca_backends: Option<[&'static str; 1]>,
+        vault_ca_backends: Option<[String; 1]>,
     },
 }
 
@@ -121,11 +128,12 @@ pub(super) fn go_version_config_map(settings: &Settings) -> Document {
         },
         kubernetes: Kubernetes { watch_namespace: namespace.clone(), service_namespace: namespace, service: NAME },
         bindings: None,
+        calls: None,
         raft: None,
         prometheus: Prometheus {
             address: None,
             tls: Some(Certificates::Vault {
-                vault_cert_backend: "intermediate-ca",
+                vault_cert_backend: "intermediate-ca".to_owned(),
                 vault_cert_role: NAME,
                 vault_ca_backends: None,
             }),
@@ -156,6 +164,7 @@ fn map(settings: &Settings, configuration: &Configuration, notes: &[yaml::Note])
 
 fn configuration(settings: &Settings) -> Configuration {
     let is_secured = settings.case.is_secured();
+    let watched = if settings.serves_only_its_own_namespace() { OWN_NAMESPACE } else { settings.watch.text() };
     Configuration {
         vault: Vault {
             addr: settings.vault_addr.clone().unwrap_or_else(|| "$VAULT_ADDR".to_owned()),
@@ -164,21 +173,22 @@ fn configuration(settings: &Settings) -> Configuration {
             tls: is_secured.then_some(VaultTls { required: true, ca_cert: "/tls/vault-ca.crt" }),
         },
         kubernetes: Kubernetes {
-            watch_namespace: settings.watch.text().to_owned(),
-            service_namespace: settings.namespace.clone(),
+            watch_namespace: watched.to_owned(),
+            service_namespace: OWN_NAMESPACE.to_owned(),
             service: NAME,
         },
         bindings: bindings::section(settings),
-        raft: peers(settings.case).map(|tls| Raft { tls }),
-        prometheus: Prometheus { address: Some(format!(":{METRICS_PORT}")), tls: metrics(settings.case) },
+        calls: settings.calls.then(|| Calls { address: format!(":{CALL_PORT}") }),
+        raft: peers(settings).map(|tls| Raft { tls }),
+        prometheus: Prometheus { address: Some(format!(":{METRICS_PORT}")), tls: metrics(settings) },
         log: Some(Log { level: "info" }),
     }
 }
 
-fn peers(case: Case) -> Option<Certificates> {
-    match case {
+fn peers(settings: &Settings) -> Option<Certificates> {
+    match settings.case {
         Case::Production => Some(Certificates::Vault {
-            vault_cert_backend: PKI,
+            vault_cert_backend: settings.pki_mount.clone(),
             vault_cert_role: "kubernetes-vault-peer",
             vault_ca_backends: None,
         }),
@@ -189,12 +199,12 @@ fn peers(case: Case) -> Option<Certificates> {
     }
 }
 
-fn metrics(case: Case) -> Option<Certificates> {
-    match case {
+fn metrics(settings: &Settings) -> Option<Certificates> {
+    match settings.case {
         Case::Production => Some(Certificates::Vault {
-            vault_cert_backend: PKI,
+            vault_cert_backend: settings.pki_mount.clone(),
             vault_cert_role: "kubernetes-vault-metrics",
-            vault_ca_backends: Some([PKI]),
+            vault_ca_backends: Some([settings.pki_mount.clone()]),
         }),
         Case::ExternalCa => Some(Certificates::Files {
             cert_file: "/tls/metrics.crt",
@@ -207,11 +217,11 @@ fn metrics(case: Case) -> Option<Certificates> {
 
 fn notes(settings: &Settings) -> Vec<yaml::Note> {
     let watched = if settings.watch.one().is_some() {
-        "A plain name: only this namespace is watched, and a Role in it is enough. Every pod in it may ask for every \
-         AppRole that the controller's Vault policy covers."
+        "A plain name: only this namespace is watched, and a Role in it is enough. Without enforced bindings, every \
+         pod in it may have every AppRole that the controller's Vault policy covers."
     } else {
-        "A namespace, or ~ and a regular expression. Keep it narrow: every pod that is watched may ask for every \
-         AppRole that the controller's Vault policy covers."
+        "A namespace, or ~ and a regular expression. Keep it narrow: without enforced bindings, every pod that is \
+         watched may have every AppRole that the controller's Vault policy covers."
     };
     let addr = if settings.case.is_secured() {
         "Pods get this address exactly as written, so it must be one that they can reach."
@@ -258,6 +268,9 @@ fn notes(settings: &Settings) -> Vec<yaml::Note> {
             "/prometheus/address",
             "The default is port 80, which an unprivileged process cannot bind everywhere.",
         )),
+    }
+    if settings.calls {
+        notes.push(("/calls", "Running pods call this port for another token: docs/keep.md."));
     }
     if settings.bindings {
         notes.push((

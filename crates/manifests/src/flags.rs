@@ -17,7 +17,7 @@ pub struct Flags {
     pub output_dir: Option<PathBuf>,
 
     /// The namespace to install into [default: depends on CASE, usually kubernetes-vault].
-    #[arg(long, value_name = "NAME")]
+    #[arg(long, short = 'n', value_name = "NAME")]
     pub namespace: Option<String>,
 
     /// The namespaces whose pods are served: one name, for which a Role is sufficient, or "~" and a regular expression
@@ -53,6 +53,18 @@ pub struct Flags {
     /// Add a ConfigMap with bindings, which say which pods may have which AppRoles, and its mount.
     #[arg(long)]
     pub bindings: bool,
+
+    /// Let running pods call for another token, as the sidecar `keep` does [default: on for production and external-ca].
+    #[arg(long)]
+    pub calls: bool,
+
+    /// Add a ClusterRole for TokenReviews, to verify the tokens of pods that the cluster's published keys cannot.
+    #[arg(long)]
+    pub token_review: bool,
+
+    /// The PKI mount that pki.sh has set up for production [default: pki].
+    #[arg(long, value_name = "PATH")]
+    pub pki_mount: Option<String>,
 
     /// The namespace of the controller to which sample-app authenticates [default: kubernetes-vault; with --namespace
     /// alone, the pod does not authenticate].

@@ -172,5 +172,10 @@ fn head(settings: &Settings, folder: &str) -> String {
              with the key `role-id`."
         ),
     };
-    format!("  kubectl apply -k deploy/{folder}\n\n{what}")
+    let warning = if settings.case.is_secured() && !settings.bindings {
+        "\n\nIt has no bindings, so every pod that is served may have every AppRole: docs/bindings.md."
+    } else {
+        ""
+    };
+    format!("  kubectl apply -k deploy/{folder}\n\n{what}{warning}")
 }

@@ -16,6 +16,8 @@ use super::settings::{NAME, Settings};
 const DASHBOARD: &str = include_str!("../../../deploy/monitoring/dashboard.json");
 const RULES: &str = include_str!("../../../deploy/monitoring/rules.yaml");
 const DASHBOARD_FILE: &str = "dashboard.json";
+/// Grafana's sidecar writes the keys of all ConfigMaps into one directory, so the key must be unique.
+const DASHBOARD_KEY: &str = "kubernetes-vault.json";
 const DASHBOARD_NAME: &str = "kubernetes-vault-dashboard";
 const API: &str = "monitoring.coreos.com/v1";
 /// Also the name of the file when it is a patch.
@@ -29,7 +31,7 @@ pub(super) const SCRAPER_SECRET: &str = "kubernetes-vault-scraper";
 #[derive(Serialize)]
 pub(super) struct Generated {
     name: &'static str,
-    files: [&'static str; 1],
+    files: [String; 1],
     options: GeneratorOptions,
 }
 
@@ -42,7 +44,7 @@ struct GeneratorOptions {
 
 impl Generated {
     /// Without a hash in the name, and with one label.
-    pub(super) fn new(name: &'static str, file: &'static str, label: (&'static str, &'static str)) -> Self {
+    pub(super) fn new(name: &'static str, file: String, label: (&'static str, &'static str)) -> Self {
         let options = GeneratorOptions { disable_name_suffix_hash: true, labels: BTreeMap::from([label]) };
         Self { name, files: [file], options }
     }
@@ -179,7 +181,7 @@ pub(super) fn dashboard(settings: &Settings) -> Document {
     metadata.labels = Some(BTreeMap::from([(DASHBOARD_LABEL.0.to_owned(), DASHBOARD_LABEL.1.to_owned())]));
     let map = ConfigMap {
         metadata,
-        data: Some(BTreeMap::from([(DASHBOARD_FILE.to_owned(), DASHBOARD.to_owned())])),
+        data: Some(BTreeMap::from([(DASHBOARD_KEY.to_owned(), DASHBOARD.to_owned())])),
         ..ConfigMap::default()
     };
     Document::new("dashboard.yaml", &map).head("Grafana's sidecar loads ConfigMaps with this label.")
@@ -187,7 +189,7 @@ pub(super) fn dashboard(settings: &Settings) -> Document {
 
 /// The dashboard as a file, from which Kustomize generates the ConfigMap.
 pub(super) fn generated_dashboard() -> (Generated, (&'static str, &'static str)) {
-    let generated = Generated::new(DASHBOARD_NAME, DASHBOARD_FILE, DASHBOARD_LABEL);
+    let generated = Generated::new(DASHBOARD_NAME, format!("{DASHBOARD_KEY}={DASHBOARD_FILE}"), DASHBOARD_LABEL);
     (generated, (DASHBOARD_FILE, DASHBOARD))
 }
 

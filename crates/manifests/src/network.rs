@@ -19,6 +19,7 @@ pub(super) const HEALTH_PORT: i32 = 8080;
 /// Between replicas; the same ports as in the Go version.
 pub(super) const GOSSIP_PORT: i32 = 45678;
 pub(super) const RAFT_PORT: i32 = 45679;
+pub(super) const CALL_PORT: i32 = 45680;
 const NAMESPACE_NAME: &str = "kubernetes.io/metadata.name";
 
 pub(super) fn service(namespace: &str) -> Document {
@@ -56,8 +57,12 @@ pub(super) fn service(namespace: &str) -> Document {
 pub(super) fn policy(settings: &Settings) -> Document {
     let port = |port| NetworkPolicyPort { port: Some(IntOrString::Int(port)), ..NetworkPolicyPort::default() };
     let own = NetworkPolicyPeer { pod_selector: Some(selector(labels(NAME))), ..NetworkPolicyPeer::default() };
-    let name = BTreeMap::from([(NAMESPACE_NAME.to_owned(), settings.prometheus_namespace.clone())]);
-    let prometheus = NetworkPolicyPeer { namespace_selector: Some(selector(name)), ..NetworkPolicyPeer::default() };
+    let namespaces = |name: Option<&str>| {
+        let by_name = name.map(|name| selector(BTreeMap::from([(NAMESPACE_NAME.to_owned(), name.to_owned())])));
+        NetworkPolicyPeer { namespace_selector: Some(by_name.unwrap_or_default()), ..NetworkPolicyPeer::default() }
+    };
+    let prometheus = namespaces(Some(&settings.prometheus_namespace));
+    let callers = namespaces(settings.watch.one());
     let policy = NetworkPolicy {
         metadata: named(&settings.namespace, NAME),
         spec: Some(NetworkPolicySpec {
@@ -69,6 +74,7 @@ pub(super) fn policy(settings: &Settings) -> Document {
                     ports: Some(vec![port(GOSSIP_PORT), port(RAFT_PORT)]),
                 },
                 NetworkPolicyIngressRule { from: Some(vec![prometheus]), ports: Some(vec![port(METRICS_PORT)]) },
+                NetworkPolicyIngressRule { from: Some(vec![callers]), ports: Some(vec![port(CALL_PORT)]) },
             ]),
             ..NetworkPolicySpec::default()
         }),
@@ -87,4 +93,9 @@ pub(super) fn policy(settings: &Settings) -> Document {
         )
         .note("/spec/ingress/0", "Gossip and Raft: replicas only.")
         .note("/spec/ingress/1", "Metrics: from this namespace only. Name the one that your Prometheus runs in.")
+        .note(
+            "/spec/ingress/2",
+            "Calls of running pods. A policy cannot select namespaces by a regular expression: the controller refuses \
+             pods that it does not watch.",
+        )
 }

@@ -38,6 +38,9 @@ pub(super) fn own(settings: &Settings) -> Vec<Document> {
     }
     let mut documents = Vec::from_iter(availability::namespace(settings));
     documents.extend(access::pods(settings));
+    if settings.token_review {
+        documents.extend(access::token_review(settings));
+    }
     documents.push(configuration::config_map(settings));
     documents.extend(bindings::config_map(settings));
     if settings.case.is_secured() {

@@ -173,7 +173,7 @@ fn with_comments(document: Document, settings: &Settings) -> Document {
         .notes(
             &init,
             &[
-                ("/env/0", "The other half of the login: useless without a secret_id."),
+                ("/env/0", "An identifier, not a secret: a login also needs a secret_id."),
                 ("/env/1", "With these three, a push for another pod is refused."),
                 ("/ports/0", "The controller connects to this port. Block all other clients."),
                 (

@@ -21,6 +21,8 @@ const GO_VERSION_NAMESPACE: &str = "default";
 const TRIAL_WATCH: &str = "~^(default|sample-.*)$";
 /// The namespaces that production installations serve: an example, to be replaced with --watch-namespace.
 const TEAM_WATCH: &str = "~^team-";
+/// The default mount of `deploy/vault/pki.sh`.
+const PKI_MOUNT: &str = "pki";
 /// More than five do not vote.
 const REPLICAS: [u32; 3] = [1, 3, 5];
 
@@ -62,6 +64,9 @@ pub(super) struct Settings {
     pub(super) prometheus_namespace: String,
     pub(super) mode: Mode,
     pub(super) bindings: bool,
+    pub(super) calls: bool,
+    pub(super) token_review: bool,
+    pub(super) pki_mount: String,
     /// `None`: the sample application does not authenticate.
     pub(super) controller_namespace: Option<String>,
     images: BTreeMap<Image, String>,
@@ -88,6 +93,9 @@ impl Settings {
             prometheus_namespace: "monitoring".to_owned(),
             mode,
             bindings: false,
+            calls: case.is_secured(),
+            token_review: false,
+            pki_mount: PKI_MOUNT.to_owned(),
             controller_namespace: Some(NAME.to_owned()),
             images,
         }
@@ -135,7 +143,12 @@ impl Settings {
         if let Some(namespace) = &flags.controller_namespace {
             settings.controller_namespace = Some(label("--controller-namespace", namespace)?);
         }
+        if let Some(mount) = &flags.pki_mount {
+            settings.pki_mount = pki_mount(mount)?;
+        }
         settings.bindings = flags.bindings;
+        settings.calls |= flags.calls;
+        settings.token_review = flags.token_review;
         Ok(settings)
     }
 
@@ -223,8 +236,11 @@ fn check_reference(name: &str, reference: &str) -> Result<(), Error> {
 fn reject_unused_flags(case: Case, flags: &Flags) -> Result<(), Error> {
     use Case::{ExternalCa, GoVersion, Monitoring, OneNamespace, Production, QuickStart, Replicated, SampleApp};
     let controllers: &[Case] = &[QuickStart, Replicated, Production, ExternalCa, OneNamespace];
-    let table: [(&str, bool, &[Case]); 9] = [
+    let table: [(&str, bool, &[Case]); 12] = [
         ("--bindings", flags.bindings, controllers),
+        ("--calls", flags.calls, controllers),
+        ("--token-review", flags.token_review, controllers),
+        ("--pki-mount", flags.pki_mount.is_some(), &[Production]),
         ("--watch-namespace", flags.watch_namespace.is_some(), controllers),
         (
             "--vault-addr",
@@ -304,6 +320,15 @@ fn vault_addr(case: Case, text: &str) -> Result<String, Error> {
         ));
     }
     Ok(text.to_owned())
+}
+
+fn pki_mount(text: &str) -> Result<String, Error> {
+    let is_word = |c: char| c.is_ascii_alphanumeric() || c == '_';
+    let is_valid = |part: &str| part.starts_with(is_word) && part.chars().all(|c| is_word(c) || "-.".contains(c));
+    if text.split('/').all(is_valid) {
+        return Ok(text.to_owned());
+    }
+    usage(format!("--pki-mount {text:?} is not a valid mount: give a path such as kubernetes-vault-pki or team/pki"))
 }
 
 fn count(replicas: u32) -> Result<u32, Error> {

@@ -82,7 +82,7 @@ fn the_controller_accepts_every_configuration() {
     let environment = |name: &str| match name {
         "VAULT_ADDR" => given("https://vault.example:8200"),
         "VAULT_TOKEN" => given("hvs.x"),
-        "KUBERNETES_NAMESPACE" => given("default"),
+        "KUBERNETES_NAMESPACE" | "POD_NAMESPACE" => given("default"),
         _ => None,
     };
     for (_, case) in Case::ALL.into_iter().filter(|(_, case)| case.has_controller()) {
@@ -309,6 +309,11 @@ fn invalid_flags_are_rejected_with_a_remedy() {
         (Flags { secret: given("a..b"), ..flags(Production) }, "not a valid name of a Secret", "a to z"),
         (Flags { tls_secret: given("t"), ..flags(QuickStart) }, "--tls-secret has no effect", "monitoring"),
         (Flags { prometheus_namespace: given("p"), ..flags(Replicated) }, "has no effect", "production or external-ca"),
+        (Flags { pki_mount: given("a/../b"), ..flags(Production) }, "not a valid mount", "team/pki"),
+        (Flags { pki_mount: given("$HOME"), ..flags(Production) }, "not a valid mount", "team/pki"),
+        (Flags { pki_mount: given("a"), ..flags(ExternalCa) }, "--pki-mount has no effect", "choose production"),
+        (Flags { calls: true, ..flags(SampleApp) }, "--calls has no effect", "leave it out"),
+        (Flags { token_review: true, ..flags(GoVersion) }, "--token-review has no effect", "leave it out"),
         (Flags { mode: Some(Mode::Token), ..flags(Production) }, "--mode has no effect", "choose sample-app"),
         (Flags { secret: given("s"), ..flags(Monitoring) }, "--secret has no effect for monitoring", "leave it out"),
         (Flags { images: vec!["init=a:1".into(), "init=a:2".into()], ..flags(SampleApp) }, "given twice", "once"),

@@ -34,7 +34,7 @@ spec:
           image: localhost/kubernetes-vault/init:0.1.0
           imagePullPolicy: IfNotPresent
           env:
-            # The other half of the login: useless without a secret_id.
+            # An identifier, not a secret: a login also needs a secret_id.
             - name: VAULT_ROLE_ID
               valueFrom:
                 secretKeyRef:
