@@ -8,10 +8,19 @@ vault:
   existingSecret: kubernetes-vault
   # The CA certificate that verifies Vault: --set-file vault.caCert=ca.crt. If empty, the public CAs.
   caCert: ""
+  # The PKI_MOUNT of vault/pki.sh. It replaces the mount `pki` in config.raft.tls and config.prometheus.tls.
+  pkiMount: pki
 
-# Which pods may have which AppRoles: docs/bindings.md. Changes apply without a restart. If empty, each pod that is served
-# may have each AppRole in the controller's Vault policy.
-bindings: []
+# Which pods may have which AppRoles: docs/bindings.md. Changes apply without a restart. A list, or a map by name:
+# Helm merges the maps of several values files, and `null` removes an entry. A map applies in the order of its names.
+bindings: {}
+# What happens without any binding. true: all pods are refused. false: each pod that is served may have each AppRole in
+# the controller's Vault policy. Not set: like false, but an upgrade that removes the last binding fails.
+bindingsRequired:
+
+# The ConfigMap with the controller's CA, which the controller writes into the pods' namespaces.
+caConfigMap:
+  labels: {}
 
 # Opens port 45680, at which running pods ask for another secret_id: docs/keep.md.
 calls:
@@ -25,17 +34,18 @@ tls:
   # A Secret with certificates, which is mounted at /tls.
   existingSecret: ""
 
-# 1, 3 or 5. With `persistence`, read "Scale" in docs/operations.md before you reduce it.
+# 1, 3 or 5; 0 stops the controller. With `persistence`, read "Scale" in docs/operations.md before you reduce it.
 replicaCount: 1
 
 image:
   repository: localhost/kubernetes-vault/controller
   # If empty, the chart's appVersion.
   tag: ""
-  # Overrides the tag: sha256:...
+  # sha256:... To use `tag` instead, set this to "".
   digest: ""
   pullPolicy: IfNotPresent
 imagePullSecrets: []
+# As in other charts, `global.imageRegistry` replaces the registry of the image, and `global.imagePullSecrets` are added.
 
 # The name of all objects. Change it only for a second installation in the same namespace.
 fullnameOverride: kubernetes-vault
@@ -51,6 +61,8 @@ serviceAccount:
   annotations: {}
 rbac:
   create: true
+  # A ClusterRole for TokenReviews, to verify the tokens that the cluster's published keys cannot: docs/authentication.md.
+  tokenReview: false
 
 # Without user and group ids: OpenShift chooses them, and elsewhere the image names them.
 podSecurityContext:
@@ -72,12 +84,13 @@ resources:
 
 nodeSelector: {}
 tolerations: []
-# If empty, replicas prefer different nodes.
+# If empty, replicas prefer different nodes. In these two, "{name}" stands for fullnameOverride.
 affinity: {}
 topologySpreadConstraints: []
 priorityClassName: ""
 priorityClass:
   # Creates `priorityClassName`, or a class with the name of the other objects. It belongs to the whole cluster.
+  # A class named system-* is never created, because Kubernetes has it.
   create: false
 
 extraEnv: []
@@ -104,7 +117,7 @@ networkPolicy:
 serviceMonitor:
   enabled: false
   labels: {}
-  # The Secret with `ca.crt`, `tls.crt` and `tls.key` of Prometheus, if metrics are served over https.
+  # The Secret with `ca.crt`, `tls.crt` and `tls.key` of Prometheus. Required if metrics are served over https.
   tlsSecret: ""
 prometheusRule:
   enabled: false

@@ -17,17 +17,16 @@ use super::clusters::{Case, printed};
 pub(crate) const ALL: &[(&str, Case)] = &[
     ("the_chart_makes_the_printed_objects", |_| async { same_objects() }.boxed_local()),
     ("bad_values_get_one_clear_line", |_| async { bad_values() }.boxed_local()),
-    ("the_chart_mounts_the_bindings", |_| async { bindings() }.boxed_local()),
-    ("only_bindings_that_read_namespaces_get_the_right", |_| async { namespace_rights() }.boxed_local()),
     ("the_chart_keeps_what_kubernetes_cannot_change", |_| async { unchangeable() }.boxed_local()),
     ("openshift_chooses_the_group_of_volumes", |_| async { openshift() }.boxed_local()),
     ("helm_lint_accepts_the_chart", |_| async { lint() }.boxed_local()),
     ("values_and_schema_have_equal_keys", |_| async { equal_keys() }.boxed_local()),
 ];
 
-const PRODUCTION: &str = "--values=cases/production.yaml";
-const EXTERNAL_CA: &str = "--values=cases/external-ca.yaml";
-const MONITORING: &str = "--set=serviceMonitor.enabled=true,prometheusRule.enabled=true,grafanaDashboard.enabled=true";
+pub(crate) const PRODUCTION: &str = "--values=cases/production.yaml";
+pub(crate) const EXTERNAL_CA: &str = "--values=cases/external-ca.yaml";
+pub(crate) const MONITORING: &str =
+    "--set=serviceMonitor.enabled=true,prometheusRule.enabled=true,grafanaDashboard.enabled=true";
 /// Labels that only the chart sets on its objects.
 const LABELS: [&str; 5] = [
     "app.kubernetes.io/name",
@@ -43,18 +42,18 @@ pub(crate) fn chart() -> PathBuf {
     repository().join("charts/kubernetes-vault")
 }
 
-fn helm(arguments: &[&str]) -> Result<Output> {
+pub(crate) fn helm(arguments: &[&str]) -> Result<Output> {
     let home = tempfile::tempdir()?;
     let mut command = std::process::Command::new(testbed::helm()?);
     command.args(arguments).current_dir(chart()).env("HOME", home.path()).env_remove("KUBECONFIG");
     command.output().context("cannot start helm")
 }
 
-fn template(namespace: &str, arguments: &[&str]) -> Result<Output> {
+pub(crate) fn template(namespace: &str, arguments: &[&str]) -> Result<Output> {
     helm(&[&["template", "kubernetes-vault", ".", "--namespace", namespace], arguments].concat())
 }
 
-fn rendered(namespace: &str, arguments: &[&str]) -> Result<Vec<Value>> {
+pub(crate) fn rendered(namespace: &str, arguments: &[&str]) -> Result<Vec<Value>> {
     let output = template(namespace, arguments)?;
     ensure!(output.status.success(), "{arguments:?}: {}", String::from_utf8_lossy(&output.stderr));
     let all = documents(std::str::from_utf8(&output.stdout)?)?;
@@ -74,6 +73,12 @@ fn same_objects() -> Result<()> {
         (vec![&["production"], secured], "kubernetes-vault", vec![teams, PRODUCTION, MONITORING, scraper]),
         (vec![&["external-ca"]], "kubernetes-vault", vec![teams, EXTERNAL_CA]),
         (
+            vec![&["production", "--pki-mount=team/pki", "--token-review", "--watch-namespace=team-b"]],
+            "kubernetes-vault",
+            vec![PRODUCTION, "--set=vault.pkiMount=team/pki,rbac.tokenReview=true,watchNamespace=team-b"],
+        ),
+        (vec![&["quick-start", "--calls"]], "kubernetes-vault", vec![trial, "--set=calls.enabled=true"]),
+        (
             vec![&["replicated", "--vault-addr=https://vault.example:8200", "--secret=s", "--watch-namespace=team-b"]],
             "kubernetes-vault",
             vec![
@@ -85,54 +90,16 @@ fn same_objects() -> Result<()> {
         for arguments in &manifests {
             // The quick start has its own ConfigMap, so that it can run beside a StatefulSet.
             let text = printed(arguments)?.replace("kubernetes-vault-quick-start", "kubernetes-vault");
+            // Helm knows the namespace.
+            let text = text.replace("$POD_NAMESPACE", namespace);
             wanted.extend(documents(&text)?.into_iter().map(comparable));
         }
         wanted.retain(|name, _| !name.starts_with("Namespace "));
-        let made: BTreeMap<String, Value> = rendered(namespace, &values)?
-            .into_iter()
-            .filter(|object| object.pointer("/metadata/annotations/helm.sh~1hook").is_none())
-            .map(comparable)
-            .collect();
+        let made: BTreeMap<String, Value> = rendered(namespace, &values)?.into_iter().map(comparable).collect();
         ensure!(made.keys().eq(wanted.keys()), "{manifests:?}: {:?} instead of {:?}", made.keys(), wanted.keys());
         for (name, object) in &wanted {
             ensure!(made.get(name) == Some(object), "{manifests:?}: the chart makes {}\n\nnot {object}", made[name]);
         }
-    }
-    Ok(())
-}
-
-fn bindings() -> Result<()> {
-    let list = json!([{"name": "teams", "approles": ["{namespace}.*"], "namespaces": ["*"]}]);
-    let value = format!("--set-json=bindings={list}");
-    let objects = rendered("kubernetes-vault", &["--set=watchNamespace=default", &value])?;
-    let find = |kind: &str, name: &str| {
-        let found = objects.iter().find(|object| object["kind"] == kind && object["metadata"]["name"] == name);
-        found.with_context(|| format!("no {kind} {name}"))
-    };
-    let files = find("ConfigMap", "kubernetes-vault-bindings")?;
-    let file: Value = serde_yaml::from_str(files["data"]["bindings.yaml"].as_str().context("no file")?)?;
-    ensure!(file["bindings"] == list, "{file}");
-    let map = find("ConfigMap", "kubernetes-vault")?;
-    let configuration: Value = serde_yaml::from_str(map["data"]["kubernetes-vault.yml"].as_str().context("no file")?)?;
-    let pod = &find("StatefulSet", "kubernetes-vault")?["spec"]["template"]["spec"];
-    let named = |list: &Value| list.as_array().into_iter().flatten().find(|item| item["name"] == "bindings").cloned();
-    let (volume, mount) = (named(&pod["volumes"]), named(&pod["containers"][0]["volumeMounts"]));
-    let (volume, mount) = (volume.context("no volume")?, mount.context("no mount")?);
-    ensure!(volume["configMap"]["name"] == files["metadata"]["name"], "{volume}");
-    ensure!(configuration["bindings"]["path"] == mount["mountPath"], "{configuration} and {mount}");
-    Ok(())
-}
-
-fn namespace_rights() -> Result<()> {
-    for (binding, needed) in [
-        (json!({"name": "a", "approles": ["a"], "namespaces": ["*"]}), false),
-        (json!({"name": "a", "approles": ["{annotation}"], "namespaces": ["*"]}), true),
-        (json!({"name": "a", "approles": ["a"], "namespaces": ["*"], "namespaceLabels": {"tier": "a"}}), true),
-    ] {
-        let value = format!("--set-json=bindings=[{binding}]");
-        let objects = rendered("kubernetes-vault", &["--set=watchNamespace=default", &value])?;
-        let granted = objects.iter().any(|role| role["rules"][0]["resources"] == json!(["namespaces"]));
-        ensure!(granted == needed, "{binding}: granted is {granted}");
     }
     Ok(())
 }
@@ -189,10 +156,11 @@ fn sort_by_name(value: &mut Value) {
 }
 
 fn bad_values() -> Result<()> {
+    const AUTHENTICATED: &str = "bindings.a.approles={a},bindings.a.namespaces={a},bindings.a.authenticated=true";
     let long = "a".repeat(60);
     for (values, words) in [
         ("repicaCount=3".to_owned(), "additional properties 'repicaCount' not allowed"),
-        ("replicaCount=2".to_owned(), "at '/replicaCount': value must be one of 1, 3, 5"),
+        ("replicaCount=2".to_owned(), "at '/replicaCount': value must be one of 0, 1, 3, 5"),
         (format!("fullnameOverride={long}"), "at '/fullnameOverride'"),
         ("watchNamespace=".to_owned(), "such as --set watchNamespace=default"),
         ("watchNamespace=~^$HOME".to_owned(), "use \"$\" at the end only"),
@@ -209,6 +177,16 @@ fn bad_values() -> Result<()> {
         (format!("config.raft.secrets={SECRET}"), "set the variable with extraEnv, from a Secret"),
         (format!("extraEnv[0].name=RAFT_SECRET,extraEnv[0].value={SECRET}"), "use valueFrom.secretKeyRef"),
         ("replicaCount=3,config.vault.kubernetesAuth.role=a".to_owned(), "need config.raft.secrets or config.raft.tls"),
+        (format!("{AUTHENTICATED},config.vault.kubernetesAuth.role=a"), "no certificate for pods; set config.raft"),
+        (format!("{AUTHENTICATED},config.vault.tokenFile=/a"), "no certificate for pods; set config.raft"),
+        ("config.bindings.enforce=false".to_owned(), "needs bindings: add one"),
+        ("bindingsRequired=true,config.bindings.path=".to_owned(), "turns the bindings off"),
+        ("vault.pkiMount=other".to_owned(), "add cases/production.yaml"),
+        ("vault.pkiMount=a/../b".to_owned(), "at '/vault/pkiMount'"),
+        ("caConfigMap.labels.a=$HOME".to_owned(), "at '/caConfigMap/labels/a'"),
+        ("serviceMonitor.enabled=true,config.prometheus.tls.certFile=/a".to_owned(), "tlsSecret is missing"),
+        ("serviceMonitor.enabled=true,serviceMonitor.tlsSecret=a".to_owned(), "metrics are served over http;"),
+        (format!("image.tag=new,image.digest=sha256:{}", "0".repeat(64)), "add --set image.digest= to use the tag"),
     ] {
         let output = template("kubernetes-vault", &["--set=watchNamespace=default", "--set", &values])?;
         let error = String::from_utf8(output.stderr)?;
@@ -228,7 +206,7 @@ fn unchangeable() -> Result<()> {
     // An upgrade fails if one of these changes.
     ensure!(spec["selector"] == json!({"matchLabels": {"app.kubernetes.io/name": "kubernetes-vault"}}), "{spec}");
     ensure!(spec["serviceName"] == "kubernetes-vault" && spec["podManagementPolicy"] == "Parallel", "{spec}");
-    let claim = json!({"metadata": {"name": "raft"}, "spec": {
+    let claim = json!({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "raft"}, "spec": {
         "accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}});
     ensure!(spec["volumeClaimTemplates"] == json!([claim]), "{spec}");
     ensure!(spec["template"]["metadata"]["labels"] == spec["selector"]["matchLabels"], "{spec}");
@@ -244,7 +222,7 @@ fn unchangeable() -> Result<()> {
     Ok(())
 }
 
-fn stateful_set(arguments: &[&str]) -> Result<Value> {
+pub(crate) fn stateful_set(arguments: &[&str]) -> Result<Value> {
     let mut all = rendered("kubernetes-vault", arguments)?.into_iter();
     all.find(|object| object["kind"] == "StatefulSet").context("no StatefulSet")
 }

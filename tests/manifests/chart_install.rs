@@ -37,12 +37,15 @@ async fn documented(clusters: &Clusters) -> Result<()> {
     let mut secrets = steps(PAGE, "## 4. Secrets")?;
     secrets.retain(|command| !command.contains("peer.crt"));
     shell.all(&secrets).await?;
-    // The testbed has local images, and does not serve logs to Helm.
-    let commands = replaced(steps(PAGE, "## With Helm")?, "registry.example/", "localhost/")?;
-    let (remove, install): (Vec<String>, Vec<String>) =
-        replaced(commands, " --logs", "")?.into_iter().partition(|command| command.starts_with("helm uninstall"));
+    // The testbed does not serve logs to Helm.
+    let commands = steps(PAGE, "## With Helm")?;
+    let (remove, install): (Vec<String>, Vec<String>) = replaced(commands, " --logs", "")?
+        .into_iter()
+        .partition(|command| command.contains("uninstall") || command.contains("delete"));
     let printed = shell.all(&install).await?;
     ensure!(printed.contains("Phase:          Succeeded"), "helm test has not passed:\n{printed}");
+    let kept = shell.one("kubectl -n kubernetes-vault get pod kubernetes-vault-test").await;
+    kept.context("Helm 3 cannot show the log of a test whose pod is deleted")?;
     let sample = steps(PAGE, "## 5. Apply, and check")?;
     let sample: Vec<String> = sample.into_iter().filter(|command| command.contains("team-a")).collect();
     let printed = shell.all(&sample).await?;
@@ -65,16 +68,17 @@ async fn documented(clusters: &Clusters) -> Result<()> {
     .await
 }
 
-async fn helm(bed: &Testbed, arguments: &[&str]) -> Result<Output> {
+pub(crate) async fn helm(bed: &Testbed, arguments: &[&str]) -> Result<Output> {
     let mut command = Command::new(testbed::helm()?);
     command.args(arguments).current_dir(chart()).env("HOME", bed.directory()).env("KUBECONFIG", bed.kubeconfig());
     command.kill_on_drop(true).output().await.context("cannot start helm")
 }
 
-async fn done(bed: &Testbed, arguments: &[&str]) -> Result<()> {
+/// Runs Helm, which must succeed, and returns its output.
+pub(crate) async fn done(bed: &Testbed, arguments: &[&str]) -> Result<String> {
     let output = helm(bed, arguments).await?;
     ensure!(output.status.success(), "helm {arguments:?}: {}", String::from_utf8_lossy(&output.stderr));
-    Ok(())
+    Ok(String::from_utf8(output.stdout)?)
 }
 
 async fn taken_over(clusters: &Clusters) -> Result<()> {

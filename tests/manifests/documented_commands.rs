@@ -9,6 +9,7 @@ use kube::{Api, ResourceExt as _};
 use testbed::{Testbed, poll_until};
 
 use super::clusters::{Case, Clusters, LIMIT};
+use super::documented_pod;
 use super::pages::{commands, page, section};
 use super::shell::Shell;
 
@@ -97,6 +98,7 @@ async fn readme(clusters: &Clusters) -> Result<()> {
     shell.all(&steps("README.md", "### 2. ")?).await?;
     let printed = shell.all(&steps("README.md", "### 3. ")?).await?;
     ensure!(printed.contains(READ), "the sample has read no secret:\n{printed}");
+    documented_pod::run(bed, &shell).await?;
     let printed = shell.all(&steps("README.md", "### 4. ")?).await?;
     ensure!(printed.contains("kubernetes-vault-2"), "status does not show three replicas:\n{printed}");
     shell.one("helm uninstall kubernetes-vault -n kubernetes-vault").await?;

@@ -6,10 +6,13 @@
 
 mod apply;
 mod chart;
+mod chart_bindings;
 mod chart_install;
+mod chart_values;
 mod clusters;
 mod command;
 mod documented_commands;
+mod documented_pod;
 mod install;
 mod network_policy;
 mod pages;
@@ -17,6 +20,7 @@ mod rights;
 mod setup;
 mod shell;
 mod tree;
+mod upgrade;
 
 use std::process::ExitCode;
 use std::sync::Arc;
@@ -32,9 +36,10 @@ fn main() -> ExitCode {
     testbed::enter();
     let arguments = Arguments::from_args();
     let clusters = Arc::new(Clusters::default());
-    let parts: [&[(&'static str, Case)]; 11] = [
+    let parts: [&[(&'static str, Case)]; 15] = [
         install::ALL,
         documented_commands::ALL,
+        documented_pod::ALL,
         setup::ALL,
         apply::ALL,
         rights::ALL,
@@ -43,7 +48,10 @@ fn main() -> ExitCode {
         pages::ALL,
         network_policy::ALL,
         chart::ALL,
+        chart_bindings::ALL,
+        chart_values::ALL,
         chart_install::ALL,
+        upgrade::ALL,
     ];
     let trials = parts.concat().into_iter().map(|(name, case)| {
         let clusters = clusters.clone();

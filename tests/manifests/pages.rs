@@ -12,6 +12,7 @@ use super::clusters::Case;
 
 pub(crate) const ALL: &[(&str, Case)] = &[
     ("no_command_does_harm_when_a_variable_is_empty", |_| async { no_harm() }.boxed_local()),
+    ("helm_commands_keep_the_users_image", |_| async { one_chart() }.boxed_local()),
     ("the_security_page_names_existing_tests", |_| async { named_tests() }.boxed_local()),
 ];
 
@@ -71,6 +72,22 @@ fn quoted(text: &str) -> impl Iterator<Item = String> {
         .filter(|line| !line.starts_with("    "))
         .flat_map(|line| line.split('`').skip(1).step_by(2))
         .map(Into::into)
+}
+
+/// The chart in `charts/` names the image `localhost/...`, which only the node that built it has.
+fn one_chart() -> Result<()> {
+    for name in ["README.md", "docs/install.md", "docs/operations.md"] {
+        let text = page(name)?;
+        let is_helm = |command: &String| command.starts_with("helm install") || command.starts_with("helm upgrade k");
+        let all: Vec<String> = commands(&text).into_iter().chain(quoted(&text)).filter(is_helm).collect();
+        ensure!(!all.is_empty(), "{name} has no such commands");
+        for command in all {
+            ensure!(!command.contains("charts/"), "{name} names another chart than `make images` writes: {command}");
+            let has_image = command.contains("/image.yaml") || command.contains("reuse-values");
+            ensure!(has_image, "{name} leaves the image out of the release's values: {command}");
+        }
+    }
+    Ok(())
 }
 
 fn named_tests() -> Result<()> {

@@ -1,6 +1,10 @@
 # Three controllers with TLS everywhere. Their certificates are issued by Vault's PKI. Needs a Secret
 # `kubernetes-vault-tls` with `vault-ca.crt`, the CA that signed Vault's certificate.
+#
+# This file has no bindings. Add your own, or teams.yaml: without them, every pod that is served may have every AppRole.
 replicaCount: 3
+calls:
+  enabled: true
 config:
   vault:
     tls: {required: true, caCert: /tls/vault-ca.crt}
@@ -19,9 +23,9 @@ affinity:
   podAntiAffinity:
     requiredDuringSchedulingIgnoredDuringExecution:
       - topologyKey: kubernetes.io/hostname
-        labelSelector: {matchLabels: {app.kubernetes.io/name: kubernetes-vault}}
+        labelSelector: {matchLabels: {app.kubernetes.io/name: "{name}"}}
 topologySpreadConstraints:
   - maxSkew: 1
     topologyKey: topology.kubernetes.io/zone
     whenUnsatisfiable: ScheduleAnyway
-    labelSelector: {matchLabels: {app.kubernetes.io/name: kubernetes-vault}}
+    labelSelector: {matchLabels: {app.kubernetes.io/name: "{name}"}}

@@ -1,5 +1,6 @@
 # For the sample application. Only pods that prove their identity get a token, and only of the AppRoles below.
 watchNamespace: default
+bindingsRequired: true
 bindings:
   - name: sample-app
     approles: [sample-app]
@@ -7,3 +8,5 @@ bindings:
     authenticated: true
 calls:
   enabled: true
+rbac:
+  tokenReview: true

@@ -37,17 +37,34 @@
 {{- fail (printf "extraEnv: Helm would store the value of %s in the cluster; use valueFrom.secretKeyRef" .name) -}}
 {{- end -}}
 {{- end -}}
-{{- $config := include "kubernetes-vault.config" . | fromYaml -}}
-{{- $raft := $config.raft | default dict -}}
-{{- if and (gt (int .Values.replicaCount) 1) (not (or $config.vault.token $raft.secrets $raft.tls)) -}}
+{{- if and (gt (int .Values.replicaCount) 1) (not (include "kubernetes-vault.hasIdentity" .)) -}}
 {{- fail "replicaCount: without vault.token, replicas need config.raft.secrets or config.raft.tls to authenticate each other" -}}
+{{- end -}}
+{{- include "kubernetes-vault.checkBindings" . -}}
+{{- $config := include "kubernetes-vault.lowerConfig" . | fromJson -}}
+{{- $metrics := $config.prometheus.tls | default dict -}}
+{{- $mount := .Values.vault.pkiMount | default "pki" | lower -}}
+{{- if not (has $mount (list "pki" $metrics.vaultcertbackend (($config.raft).tls).vaultcertbackend)) -}}
+{{- fail "vault.pkiMount has no effect, because no certificate comes from that mount: add cases/production.yaml, or remove this value" -}}
+{{- end -}}
+{{- if .Values.serviceMonitor.enabled -}}
+{{- $servesTls := or $metrics.certfile $metrics.vaultcertbackend -}}
+{{- if and $servesTls (not .Values.serviceMonitor.tlsSecret) -}}
+{{- fail "serviceMonitor.tlsSecret is missing: metrics are served over https, so name the Secret with ca.crt, tls.crt and tls.key of Prometheus" -}}
+{{- end -}}
+{{- if and .Values.serviceMonitor.tlsSecret (not $servesTls) -}}
+{{- fail "serviceMonitor.tlsSecret: metrics are served over http; remove this value, or set a certificate in config.prometheus.tls" -}}
+{{- end -}}
+{{- end -}}
+{{- if and .Values.image.digest .Values.image.tag (ne .Values.image.tag .Chart.AppVersion) -}}
+{{- fail "image.tag has no effect beside image.digest, which a packed chart sets: add --set image.digest= to use the tag, or remove the tag" -}}
 {{- end -}}
 {{- $name := .Values.fullnameOverride -}}
 {{- include "kubernetes-vault.owner" (list . "v1" "Service" .Release.Namespace $name "set fullnameOverride to another name") -}}
 {{- if .Values.rbac.create -}}
 {{- include "kubernetes-vault.owner" (list . "rbac.authorization.k8s.io/v1" "Role" .Values.watchNamespace $name "set fullnameOverride to another name") -}}
 {{- end -}}
-{{- if .Values.priorityClass.create -}}
+{{- if include "kubernetes-vault.createsPriorityClass" . -}}
 {{- $name := include "kubernetes-vault.priorityClass" . -}}
 {{- include "kubernetes-vault.owner" (list . "scheduling.k8s.io/v1" "PriorityClass" "" $name (printf "set priorityClass.create=false and priorityClassName=%s to use it" $name)) -}}
 {{- end -}}

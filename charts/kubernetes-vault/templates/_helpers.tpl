@@ -1,3 +1,6 @@
+{{/* `helm upgrade --reuse-values` ignores this chart's values.yaml. So a value that an earlier chart lacks may be
+missing, together with its parent. */}}
+
 {{/* Never change the selector: Kubernetes rejects that for an existing StatefulSet. */}}
 {{- define "kubernetes-vault.selector" -}}
 app.kubernetes.io/name: {{ .Values.fullnameOverride }}
@@ -31,6 +34,24 @@ labels:
 {{- .Values.priorityClassName | default (ternary .Values.fullnameOverride "" .Values.priorityClass.create) -}}
 {{- end }}
 
+{{/* Not empty if the chart creates the PriorityClass. */}}
+{{- define "kubernetes-vault.createsPriorityClass" -}}
+{{- if and .Values.priorityClass.create (not (hasPrefix "system-" (.Values.priorityClassName | default ""))) }}true{{ end -}}
+{{- end }}
+
+{{- define "kubernetes-vault.image" -}}
+{{- $repository := .Values.image.repository -}}
+{{- with (.Values.global).imageRegistry -}}
+{{- $registry := printf "%s/" (trimSuffix "/" .) -}}
+{{- if not (hasPrefix $registry $repository) -}}
+{{- /* The first part names a registry if it is localhost, or has a period or a port. */ -}}
+{{- $repository = print $registry (regexReplaceAll "^(localhost|[^/]*[.:][^/]*)/" $repository "") -}}
+{{- end -}}
+{{- end -}}
+{{- $repository -}}
+{{- if .Values.image.digest }}@{{ .Values.image.digest }}{{ else }}:{{ .Values.image.tag | default .Chart.AppVersion }}{{ end -}}
+{{- end }}
+
 {{- define "kubernetes-vault.config" -}}
 {{- $given := .Values.config.vault | default dict -}}
 {{- $vault := dict "addr" (.Values.vault.addr | default "$VAULT_ADDR") "wrappingTTL" "60s" -}}
@@ -45,20 +66,49 @@ labels:
   "watchNamespace" .Values.watchNamespace
   "serviceNamespace" .Release.Namespace
   "service" .Values.fullnameOverride) -}}
-{{- if .Values.bindings -}}
+{{- range $key, $value := (.Values.caConfigMap).labels -}}
+{{- $labels := append ($own.kubernetes.caConfigMapLabels | default list) (printf "%s=%s" $key $value) -}}
+{{- $_ := set $own.kubernetes "caConfigMapLabels" $labels -}}
+{{- end -}}
+{{- if include "kubernetes-vault.bindings" . -}}
 {{- $_ := set $own "bindings" (dict "path" "/etc/kubernetes-vault/bindings") -}}
 {{- end -}}
 {{- if .Values.calls.enabled -}}
 {{- $_ := set $own "calls" (dict "address" ":45680") -}}
 {{- end -}}
-{{- mergeOverwrite $own (deepCopy .Values.config) | toYaml -}}
+{{- $config := mergeOverwrite $own (deepCopy .Values.config) -}}
+{{- $mount := .Values.vault.pkiMount | default "pki" -}}
+{{- range $tls := list ($config.raft).tls $config.prometheus.tls -}}
+{{- if eq (toString ($tls).vaultCertBackend) "pki" -}}
+{{- $_ := set $tls "vaultCertBackend" $mount -}}
+{{- end -}}
+{{- if and (ne $mount "pki") (kindIs "slice" ($tls).vaultCABackends) (has "pki" $tls.vaultCABackends) -}}
+{{- $_ := set $tls "vaultCABackends" (prepend (without $tls.vaultCABackends "pki") $mount) -}}
+{{- end -}}
+{{- end -}}
+{{- toYaml $config -}}
+{{- end }}
+
+{{/* The configuration as JSON in lower case, for checks: the controller ignores the letter case of keys. */}}
+{{- define "kubernetes-vault.lowerConfig" -}}
+{{- include "kubernetes-vault.config" . | fromYaml | toJson | lower -}}
+{{- end }}
+
+{{/* Not empty if replicas have a certificate for each other and for pods. */}}
+{{- define "kubernetes-vault.hasIdentity" -}}
+{{- $config := include "kubernetes-vault.lowerConfig" . | fromJson -}}
+{{- if or $config.vault.token ($config.raft).secrets ($config.raft).tls }}true{{ end -}}
 {{- end }}
 
 {{/* What the replicas and the pod of `helm test` have in common. `volumes` and `volumeMounts` come last, so that the
 StatefulSet can add one. */}}
 {{- define "kubernetes-vault.pod" -}}
 serviceAccountName: {{ include "kubernetes-vault.account" . }}
-{{- with .Values.imagePullSecrets }}
+{{- $pullSecrets := .Values.imagePullSecrets | default list }}
+{{- range (.Values.global).imagePullSecrets }}
+{{- $pullSecrets = append $pullSecrets (kindIs "string" . | ternary (dict "name" .) .) | uniq }}
+{{- end }}
+{{- with $pullSecrets }}
 imagePullSecrets:
   {{- toYaml . | nindent 2 }}
 {{- end }}
@@ -74,7 +124,7 @@ volumes:
   - name: config
     configMap:
       name: {{ .Values.fullnameOverride }}
-  {{- if .Values.bindings }}
+  {{- if include "kubernetes-vault.bindings" . }}
   - name: bindings
     configMap:
       name: {{ .Values.fullnameOverride }}-bindings
@@ -92,8 +142,7 @@ volumes:
 {{- define "kubernetes-vault.container" -}}
 {{- $config := include "kubernetes-vault.config" . | fromYaml -}}
 name: kubernetes-vault
-image: {{ .Values.image.repository }}
-{{- if .Values.image.digest }}@{{ .Values.image.digest }}{{ else }}:{{ .Values.image.tag | default .Chart.AppVersion }}{{ end }}
+image: {{ include "kubernetes-vault.image" . | quote }}
 imagePullPolicy: {{ .Values.image.pullPolicy }}
 # `kubectl exec POD -- kubernetes-vault status` looks for the configuration here.
 workingDir: /kubernetes-vault
@@ -131,7 +180,7 @@ volumeMounts:
   - name: config
     mountPath: /kubernetes-vault
     readOnly: true
-  {{- if .Values.bindings }}
+  {{- if include "kubernetes-vault.bindings" . }}
   - name: bindings
     mountPath: /etc/kubernetes-vault/bindings
     readOnly: true

@@ -9,7 +9,7 @@ spec:
     matchLabels:
       {{- include "kubernetes-vault.selector" . | nindent 6 }}
 {{- end }}
-{{- if .Values.priorityClass.create }}
+{{- if include "kubernetes-vault.createsPriorityClass" . }}
 ---
 apiVersion: scheduling.k8s.io/v1
 kind: PriorityClass

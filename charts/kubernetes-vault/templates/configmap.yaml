@@ -10,7 +10,7 @@ data:
   vault-ca.crt: |
     {{- . | nindent 4 }}
   {{- end }}
-{{- with .Values.bindings }}
+{{- with include "kubernetes-vault.bindings" . }}
 ---
 apiVersion: v1
 kind: ConfigMap
@@ -18,5 +18,5 @@ metadata:
   {{- include "kubernetes-vault.metadata" (dict "root" $ "name" (printf "%s-bindings" $.Values.fullnameOverride)) | nindent 2 }}
 data:
   bindings.yaml: |
-    {{- dict "bindings" . | toYaml | nindent 4 }}
+    {{- . | nindent 4 }}
 {{- end }}

@@ -39,5 +39,6 @@ kind: ConfigMap
 metadata:
   {{- include "kubernetes-vault.metadata" (dict "root" . "name" (printf "%s-dashboard" .Values.fullnameOverride) "labels" .Values.grafanaDashboard.labels) | nindent 2 }}
 data:
-  dashboard.json: {{ .Files.Get "monitoring/dashboard.json" | toJson }}
+  # Grafana's sidecar writes the keys of all ConfigMaps into one directory.
+  kubernetes-vault.json: {{ .Files.Get "monitoring/dashboard.json" | toJson }}
 {{- end }}

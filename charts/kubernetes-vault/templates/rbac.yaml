@@ -39,6 +39,13 @@ metadata:
   "namespace" ""
   "rules" (list (dict "apiGroups" (list "") "resources" (list "namespaces") "verbs" (list "list" "watch")))) }}
 {{- end }}
+{{- if .Values.rbac.tokenReview }}
+{{- $roles = append $roles (dict
+  "kind" "ClusterRole"
+  "name" (printf "%s-%s:token-review" $name .Release.Namespace)
+  "namespace" ""
+  "rules" (list (dict "apiGroups" (list "authentication.k8s.io") "resources" (list "tokenreviews") "verbs" (list "create")))) }}
+{{- end }}
 {{- range $role := $roles }}
 {{- range $kind := list $role.kind (printf "%sBinding" $role.kind) }}
 ---

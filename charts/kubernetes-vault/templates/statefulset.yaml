@@ -32,7 +32,7 @@ spec:
         {{- end }}
       affinity:
         {{- with .Values.affinity }}
-        {{- toYaml . | nindent 8 }}
+        {{- toYaml . | replace "{name}" $.Values.fullnameOverride | nindent 8 }}
         {{- else }}
         podAntiAffinity:
           preferredDuringSchedulingIgnoredDuringExecution:
@@ -45,7 +45,7 @@ spec:
         {{- end }}
       {{- with .Values.topologySpreadConstraints }}
       topologySpreadConstraints:
-        {{- toYaml . | nindent 8 }}
+        {{- toYaml . | replace "{name}" $.Values.fullnameOverride | nindent 8 }}
       {{- end }}
       containers:
         - command: [kubernetes-vault]
@@ -85,7 +85,10 @@ spec:
           emptyDir: {}
       {{- else }}
   volumeClaimTemplates:
-    - metadata:
+    # The API server adds apiVersion and kind. Without them here, Argo CD reports a difference.
+    - apiVersion: v1
+      kind: PersistentVolumeClaim
+      metadata:
         name: raft
       spec:
         accessModes: [ReadWriteOnce]

@@ -1,3 +1,5 @@
+{{- /* `lookup` finds nothing in `helm template`, whose output is applied as a whole: the pod would run at once. */}}
+{{- if or .Release.IsUpgrade (lookup "v1" "Service" .Release.Namespace "") }}
 {{- $name := printf "%s-test" .Values.fullnameOverride }}
 apiVersion: v1
 kind: Pod
@@ -9,7 +11,8 @@ metadata:
     {{- merge (dict "app.kubernetes.io/name" $name) (include "kubernetes-vault.labels" . | fromYaml) | toYaml | nindent 4 }}
   annotations:
     helm.sh/hook: test
-    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    # Not hook-succeeded: Helm 3 would delete the pod before `helm test --logs` reads its log.
+    helm.sh/hook-delete-policy: before-hook-creation
 spec:
   restartPolicy: Never
   securityContext:
@@ -19,3 +22,4 @@ spec:
       args: ["--config=/kubernetes-vault/kubernetes-vault.yml"]
       {{- include "kubernetes-vault.container" . | nindent 6 }}
   {{- include "kubernetes-vault.pod" . | nindent 2 }}
+{{- end }}

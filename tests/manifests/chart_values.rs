@@ -1,0 +1,97 @@
+//! Values that operators combine have the effect that they expect, also through GitOps tools.
+
+use anyhow::{Context as _, Result, ensure};
+use futures::FutureExt as _;
+use serde_json::{Value, json};
+
+use super::chart::{EXTERNAL_CA, MONITORING, PRODUCTION, rendered, stateful_set};
+use super::clusters::Case;
+
+pub(crate) const ALL: &[(&str, Case)] = &[
+    ("secured_profiles_accept_calls", |_| async { calls() }.boxed_local()),
+    ("another_mount_replaces_pki_everywhere", |_| async { mount() }.boxed_local()),
+    ("labels_of_the_ca_reach_the_configuration", |_| async { ca_labels() }.boxed_local()),
+    ("a_system_priority_class_is_not_created", |_| async { system_class() }.boxed_local()),
+    ("renamed_replicas_avoid_each_other", |_| async { renamed() }.boxed_local()),
+    ("global_values_apply_to_the_image", |_| async { global() }.boxed_local()),
+    ("the_templates_output_can_be_applied_as_a_whole", |_| async { gitops() }.boxed_local()),
+];
+
+const WATCH: &str = "--set=watchNamespace=team-a";
+
+fn objects(arguments: &[&str]) -> Result<Vec<Value>> {
+    rendered("kubernetes-vault", &[&[WATCH], arguments].concat())
+}
+
+fn configuration(objects: &[Value]) -> Result<Value> {
+    let file = objects.iter().find_map(|object| object["data"]["kubernetes-vault.yml"].as_str());
+    Ok(serde_yaml::from_str(file.context("no configuration")?)?)
+}
+
+fn pod(arguments: &[&str]) -> Result<Value> {
+    Ok(stateful_set(&[&[WATCH], arguments].concat())?["spec"]["template"]["spec"].take())
+}
+
+fn calls() -> Result<()> {
+    for profile in [PRODUCTION, EXTERNAL_CA] {
+        let objects = objects(&[profile])?;
+        ensure!(configuration(&objects)?["calls"]["address"] == ":45680", "{profile} has no calls");
+        let rules = objects.iter().find_map(|object| object["spec"]["ingress"].as_array()).context("no policy")?;
+        ensure!(rules.iter().any(|rule| rule["ports"] == json!([{"port": 45680}])), "{profile}: {rules:?}");
+    }
+    Ok(())
+}
+
+fn mount() -> Result<()> {
+    let found = configuration(&objects(&[PRODUCTION, "--set=vault.pkiMount=own"])?)?;
+    for path in ["/raft/tls/vaultCertBackend", "/prometheus/tls/vaultCertBackend", "/prometheus/tls/vaultCABackends/0"]
+    {
+        ensure!(found.pointer(path) == Some(&json!("own")), "{path}: {found}");
+    }
+    Ok(())
+}
+
+fn ca_labels() -> Result<()> {
+    let found = configuration(&objects(&[r#"--set-json=caConfigMap.labels={"example.com/a": "b", "c": ""}"#])?)?;
+    ensure!(found["kubernetes"]["caConfigMapLabels"] == json!(["c=", "example.com/a=b"]), "{found}");
+    Ok(())
+}
+
+fn system_class() -> Result<()> {
+    let values = [PRODUCTION, "--set=priorityClassName=system-cluster-critical"];
+    ensure!(objects(&values)?.iter().all(|object| object["kind"] != "PriorityClass"), "it is created again");
+    ensure!(pod(&values)?["priorityClassName"] == "system-cluster-critical");
+    Ok(())
+}
+
+fn renamed() -> Result<()> {
+    let selector = json!({"matchLabels": {"app.kubernetes.io/name": "kv"}});
+    for profile in [PRODUCTION, EXTERNAL_CA] {
+        let pod = pod(&[profile, "--set=fullnameOverride=kv"])?;
+        let term = &pod["affinity"]["podAntiAffinity"]["requiredDuringSchedulingIgnoredDuringExecution"][0];
+        ensure!(term["labelSelector"] == selector, "{profile}: {term}");
+        ensure!(pod["topologySpreadConstraints"][0]["labelSelector"] == selector, "{profile}: {pod}");
+    }
+    Ok(())
+}
+
+fn global() -> Result<()> {
+    let secrets = r#"--set-json=global.imagePullSecrets=["a", {"name": "b"}],imagePullSecrets=[{"name": "a"}]"#;
+    for repository in ["localhost/kv/a", "registry.example:5000/kv/a", "kv/a", "mirror.example/all/kv/a"] {
+        let image = format!("--set=global.imageRegistry=mirror.example/all,image.repository={repository},image.tag=v1");
+        let pod = pod(&[&image, secrets])?;
+        ensure!(pod["containers"][0]["image"] == "mirror.example/all/kv/a:v1", "{repository}: {pod}");
+        ensure!(pod["imagePullSecrets"] == json!([{"name": "a"}, {"name": "b"}]), "{pod}");
+    }
+    Ok(())
+}
+
+fn gitops() -> Result<()> {
+    let objects = objects(&[MONITORING, "--set=replicaCount=0"])?;
+    ensure!(objects.iter().all(|object| object["kind"] != "Pod"), "the pod of `helm test` would run at once");
+    ensure!(objects.iter().any(|object| object["spec"]["replicas"] == 0), "the controller is not stopped");
+    // Grafana's sidecar writes the keys of all ConfigMaps into one directory.
+    let dashboard = objects.iter().find_map(|object| object["data"]["kubernetes-vault.json"].as_str());
+    ensure!(dashboard.is_some_and(|json| json.contains("\"panels\"")), "no dashboard has a key of its own");
+    Ok(())
+}

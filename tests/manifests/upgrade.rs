@@ -1,0 +1,125 @@
+//! An installation of the released chart, or of the released `deploy/`, upgrades to today's and rolls back.
+//!
+//! Only the API server takes part: it refuses changes of immutable fields.
+
+use std::collections::BTreeMap;
+use std::process::Command;
+
+use anyhow::{Context as _, Result, ensure};
+use futures::FutureExt as _;
+use serde_json::{Value, json};
+use support::paths::repository;
+use tempfile::TempDir;
+use testbed::Testbed;
+
+use super::chart_install::done;
+use super::clusters::{Case, Clusters, deploy, file};
+
+pub(crate) const ALL: &[(&str, Case)] = &[
+    ("the_released_chart_upgrades_and_rolls_back", |clusters| chart(clusters).boxed_local()),
+    ("released_profiles_upgrade_and_roll_back", |clusters| profiles(clusters).boxed_local()),
+];
+
+/// The first release with a chart.
+const RELEASED: &str = "941e476";
+const KINDS: &str = "statefulset,deployment,service,configmap,serviceaccount,role,rolebinding,networkpolicy,\
+                     poddisruptionbudget,clusterrole,clusterrolebinding,priorityclass";
+
+/// Objects by kind and name: each with its UID, and without the fields that every write changes.
+type Objects = BTreeMap<String, Value>;
+
+/// `charts/` and `deploy/` of the release. `None` if this clone lacks it.
+fn released() -> Result<Option<TempDir>> {
+    let directory = tempfile::tempdir()?;
+    let archive = directory.path().join("released.tar");
+    let mut git = Command::new("git");
+    git.current_dir(repository()).args(["archive", "--output"]).arg(&archive).args([RELEASED, "charts", "deploy"]);
+    if !git.output().is_ok_and(|output| output.status.success()) {
+        println!("LEFT OUT: the upgrade of the released manifests, because this is not a git clone with its history");
+        return Ok(None);
+    }
+    let status = Command::new("tar").arg("-xf").arg(&archive).current_dir(&directory).status()?;
+    ensure!(status.success(), "tar: {status}");
+    Ok(Some(directory))
+}
+
+async fn objects(bed: &Testbed, selection: &[&str]) -> Result<Objects> {
+    let list: Value = serde_json::from_str(&bed.kubectl(&[&["get", "-o=json"], selection].concat()).await?)?;
+    let mut found = Objects::new();
+    for mut object in list["items"].as_array().cloned().context("no list")? {
+        let name = format!("{} {}", object["kind"], object["metadata"]["name"]).replace('"', "");
+        object["metadata"] = json!({"uid": object["metadata"]["uid"], "labels": object["metadata"]["labels"]});
+        object["status"].take();
+        found.insert(name, object);
+    }
+    ensure!(found.len() > 5, "{selection:?} finds only {:?}", found.keys());
+    Ok(found)
+}
+
+/// No object was replaced or removed, and the same bindings apply.
+fn ensure_upgraded(before: &Objects, after: &Objects) -> Result<()> {
+    let bindings = |object: &Value| -> Result<Value> {
+        let file: Value = serde_yaml::from_str(object["data"]["kubernetes-vault.yml"].as_str().unwrap_or("{}"))?;
+        Ok(json!([file["bindings"], object["data"]["bindings.yaml"]]))
+    };
+    for (name, old) in before {
+        let new = after.get(name).with_context(|| format!("{name} was removed"))?;
+        ensure!(new["metadata"]["uid"] == old["metadata"]["uid"], "{name} was replaced");
+        ensure!(bindings(new)? == bindings(old)?, "the bindings of {name} have changed: {new}");
+    }
+    ensure!(before != after, "the upgrade has changed nothing");
+    Ok(())
+}
+
+fn ensure_rolled_back(before: &Objects, after: &Objects) -> Result<()> {
+    ensure!(before.keys().eq(after.keys()), "the rollback leaves {:?}, not {:?}", after.keys(), before.keys());
+    for (name, old) in before {
+        ensure!(after[name] == *old, "the rollback leaves {}\n\nnot {old}", after[name]);
+    }
+    Ok(())
+}
+
+async fn chart(clusters: &Clusters) -> Result<()> {
+    const NAMESPACE: &str = "--namespace=released";
+    let Some(released) = released()? else { return Ok(()) };
+    let old = released.path().join("charts/kubernetes-vault").display().to_string();
+    let bed = clusters.start_plane().await?;
+    let selection = [KINDS, NAMESPACE, "--selector=app.kubernetes.io/instance=released"];
+    // Other cases leave a PriorityClass with the usual name in the shared control plane.
+    let own = "--set=watchNamespace=released,persistence.enabled=true,priorityClassName=released";
+    for profile in ["cases/sample.yaml", "cases/production.yaml"] {
+        let (old_values, new_values) = (format!("--values={old}/{profile}"), format!("--values={profile}"));
+        done(bed, &["install", "released", &old, NAMESPACE, "--create-namespace", &old_values, own]).await?;
+        let before = objects(bed, &selection).await?;
+        for values in ["--reuse-values", &new_values] {
+            done(bed, &["upgrade", "released", ".", NAMESPACE, values, own]).await?;
+            ensure_upgraded(&before, &objects(bed, &selection).await?).context(format!("{profile} {values}"))?;
+        }
+        done(bed, &["rollback", "released", "1", NAMESPACE]).await?;
+        ensure_rolled_back(&before, &objects(bed, &selection).await?).context(profile)?;
+        done(bed, &["uninstall", "released", NAMESPACE]).await?;
+    }
+    bed.kubectl(&["delete", "namespace", "released", "--wait=false"]).await.map(drop)
+}
+
+async fn profiles(clusters: &Clusters) -> Result<()> {
+    let Some(released) = released()? else { return Ok(()) };
+    let bed = clusters.start_plane().await?;
+    let namespace = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "team-a"}}).to_string();
+    bed.kubectl(&["apply", "--server-side", "-f", &file(bed, "namespace.json", &namespace)?]).await?;
+    for profile in ["quick-start", "replicated", "production", "external-ca", "one-namespace"] {
+        let [old, new] =
+            [released.path().join("deploy"), deploy()].map(|root| root.join(profile).display().to_string());
+        let apply = async |directory: &str| {
+            bed.kubectl(&["apply", "--server-side", "--force-conflicts", "-k", directory]).await?;
+            objects(bed, &["-k", &new, "--ignore-not-found"]).await
+        };
+        let before = apply(&old).await?;
+        ensure_upgraded(&before, &apply(&new).await?).context(profile)?;
+        ensure_rolled_back(&before, &apply(&old).await?).context(profile)?;
+        // The namespace stays, because deleting one takes long.
+        let others = "--selector=!pod-security.kubernetes.io/enforce";
+        bed.kubectl(&["delete", "--wait=false", others, "-k", &new]).await?;
+    }
+    Ok(())
+}
