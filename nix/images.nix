@@ -11,7 +11,6 @@ let
   chart = import ./source.nix {
     paths = [
       "charts"
-      "deploy"
       "release/chart"
     ];
   };

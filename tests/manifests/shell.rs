@@ -44,9 +44,8 @@ impl<'a> Shell<'a> {
         }
         let images = folder.path().join("target/images");
         std::fs::create_dir_all(&images)?;
-        // Copies the files that links lead to, as `make images` does.
         let chart = root.join("charts/kubernetes-vault");
-        let copied = std::process::Command::new("cp").arg("-rL").arg(chart).arg(images).status()?;
+        let copied = std::process::Command::new("cp").arg("-r").arg(chart).arg(images).status()?;
         ensure!(copied.success(), "cp: {copied}");
         let bin = folder.path().join("bin");
         std::fs::create_dir(&bin)?;

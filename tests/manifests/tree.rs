@@ -1,4 +1,4 @@
-//! `deploy/` is the command's output, as files and through kustomize.
+//! `deploy/` is the command's output, as files and through kustomize. The chart has copies of some of its files.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -9,6 +9,7 @@ use futures::FutureExt as _;
 use serde_json::Value;
 use support::installation::controller::documents;
 
+use super::chart::chart;
 use super::clusters::{Case, Clusters, DOCUMENTED, deploy, printed, run};
 
 /// If set, the tree is written instead of compared.
@@ -22,6 +23,13 @@ const BY_HAND: [&str; 5] = [
     "monitoring/dashboard.json",
     "monitoring/rules.yaml",
     "monitoring/rules-test.yaml",
+];
+
+/// Files of `deploy/`, and their copies in the chart, which also has all of `vault/`. Flux drops symbolic links.
+const COPIES: [(&str, &str); 3] = [
+    ("monitoring/dashboard.json", "monitoring/dashboard.json"),
+    ("monitoring/rules.yaml", "monitoring/rules.yaml"),
+    ("sample-app/token/deployment.yaml", "examples/sample-app.yaml"),
 ];
 
 pub(crate) const ALL: &[(&str, Case)] = &[
@@ -46,6 +54,27 @@ fn same_tree() -> Result<()> {
     );
     for (name, text) in made {
         ensure!(kept.get(&name) == Some(&text), "deploy/{name} is not what is written; {HOW}");
+    }
+    same_copies()
+}
+
+fn same_copies() -> Result<()> {
+    let scripts: Vec<String> =
+        files(&deploy().join("vault"))?.into_keys().map(|name| format!("vault/{name}")).collect();
+    for (source, copy) in scripts.iter().map(|name| (name.as_str(), name.as_str())).chain(COPIES) {
+        let (from, to) = (deploy().join(source), chart().join(copy));
+        if std::env::var_os(UPDATE).is_some() {
+            std::fs::copy(&from, &to)?;
+        }
+        ensure!(
+            std::fs::read(&to).ok() == Some(std::fs::read(&from)?),
+            "the chart's {copy} is not deploy/{source}; {HOW}"
+        );
+    }
+    let root = chart().canonicalize()?;
+    for name in files(&root)?.into_keys() {
+        ensure!(root.join(&name).canonicalize()? == root.join(&name), "the chart's {name} is behind a symbolic link");
+        ensure!(!name.starts_with("vault/") || scripts.contains(&name), "delete the chart's {name}: deploy/ has none");
     }
     Ok(())
 }

@@ -1,0 +1,150 @@
+# shellcheck shell=sh disable=SC2154
+# Shared functions of setup.sh and pki.sh, which set $here to this directory.
+#
+# Both scripts only add to Vault. Existing objects may belong to another application, so they are not changed.
+
+# stop TEXT: ends the script with one line.
+stop() {
+  echo "$(basename "$0"): $1" >&2
+  exit 1
+}
+
+# left_alone WHAT COMMAND: says what the script did not change and why, and the command that does.
+left_alone() {
+  echo "Not changed: $1. To change that: $2" >&2
+}
+
+# run COMMAND...: runs vault or kubectl, and ends the script with the cause and a remedy if it fails. It prints nothing
+# if Vault has nothing at a path, or if a secret exists that -cas=0 must not overwrite. In $(...) it only ends the
+# subshell, so assign the output: then `set -e` ends the script.
+run() {
+  { error=$("$@" 2>&1 >&3) && status=0 || status=$?; } 3>&1
+  if [ "$status" = 0 ]; then
+    [ -z "$error" ] || echo "$error" >&2
+    return 0
+  fi
+  # The cause is in the last line, after the URL.
+  cause=$(echo "$error" | sed 's/^[[:space:]*]*//; s/^Error .*"http[^"]*": //; s/[.?]$//; /^$/d' | tail -n 1)
+  case "$1: $error" in
+    kubectl:*) stop "\`$*\` failed: $cause. Check the cluster in your kubeconfig, and your rights there." ;;
+    *"No value found"* | *"check-and-set parameter did not match"*) return 0 ;;
+    *"Vault is sealed"*) stop "Vault at $VAULT_ADDR is sealed. Unseal it: $vault operator unseal" ;;
+    *x509:* | *"CA File"* | *"CA cert"*)
+      stop "Vault's certificate is not trusted ($cause). Set ${prefix}_CACERT to a file with the CA that signed it." ;;
+    *"HTTP response to HTTPS"* | *"HTTP request to an HTTPS"*)
+      stop "$VAULT_ADDR has the wrong scheme ($cause). Correct http:// or https:// in ${prefix}_ADDR." ;;
+    *"Code: 40"[34]*)
+      stop "Vault refuses \`$*\`: $cause. Use a ${prefix}_TOKEN that may administer Vault${VAULT_NAMESPACE:+, \
+and a ${prefix}_NAMESPACE that exists ($VAULT_NAMESPACE)}." ;;
+    *"Code: "*) stop "Vault refuses \`$*\`: $cause" ;;
+    *) stop "\`$*\` failed: $cause. Check that ${prefix}_ADDR=$VAULT_ADDR is right and that Vault runs." ;;
+  esac
+}
+
+# mount_of auth|secrets PATH: prints the JSON of a mount, or nothing if it does not exist.
+mount_of() {
+  mounts=$(run "$vault" "$1" list -format=json) || exit
+  printf '%s\n' "$mounts" | awk -v first="  \"$2/\": {" '$0 == first, /^  }/'
+}
+
+# rules_of POLICY: prints a policy without its comments, which differ between releases.
+rules_of() {
+  printf '%s\n' "$1" | sed '/^ *#/d; /^ *$/d'
+}
+
+# write_policy NAME POLICY COMMAND: adds a policy. COMMAND would replace an existing one.
+write_policy() {
+  policy=$(run "$vault" read -field=policy "sys/policies/acl/$1")
+  if [ -z "$policy" ]; then
+    printf '%s\n' "$2" | run "$vault" policy write "$1" -
+  elif [ "$(rules_of "$policy")" != "$(rules_of "$2")" ]; then
+    left_alone "the policy $1, which has other rules" "$3"
+  fi
+}
+
+# write_policy_file NAME: adds the policy in NAME.hcl.
+write_policy_file() {
+  content=$(cat "$here/$1.hcl")
+  write_policy "$1" "$content" "$vault policy write $1 $here/$1.hcl"
+}
+
+# write_role PATH KEY=VALUE...: adds a role.
+write_role() {
+  role=$(run "$vault" read "$1")
+  if [ -z "$role" ]; then run "$vault" write "$@" && return; fi
+  # Vault prints "key   [a b]" for key=a,b.
+  role=$(echo "$role" | sed 's/  */=/; s/[][]//g; y/ /,/')
+  write="$vault write $*"
+  path=$1
+  shift
+  for setting; do
+    echo "$role" | grep -qxF "$setting" || { left_alone "$path, which exists without $setting" "$write" && return; }
+  done
+}
+
+# check_name VARIABLE VALUE: the value goes into commands and YAML, so it must be an RFC 1123 label.
+check_name() {
+  case $2 in *[!abcdefghijklmnopqrstuvwxyz0-9-]* | -* | *-) ;; *) [ ${#2} -gt 63 ] || return 0 ;; esac
+  stop "$1 must be a Kubernetes name: at most 63 of a to z, 0 to 9 and '-', with a letter or digit first and last."
+}
+
+# Whether pods cannot reach $addr, because it names this machine.
+is_local() {
+  case $addr in
+    *://127.* | *://localhost | *://localhost[:/]* | *://\[::1\]* | *://0.0.0.0* | unix:*) ;;
+    *) return 1 ;;
+  esac
+}
+
+# Ends the script, with the next step, if pods cannot reach Vault.
+stop_if_local() {
+  is_local || return 0
+  cat <<EOF
+
+Vault is set up, but pods cannot reach it at $addr. Run this again with the address that they can reach, to see the
+next commands:
+
+  POD_VAULT_ADDR=https://ADDRESS:8200 ${variables}sh $0$options
+EOF
+  exit 0
+}
+
+# needs_namespace: says what the controller needs for a namespace of Vault Enterprise. Returns 1 if there is none.
+needs_namespace() {
+  [ -n "${VAULT_NAMESPACE:-}" ] || return 1
+  cat <<EOF
+
+Vault's namespace $VAULT_NAMESPACE is ready. The directories in deploy/ do not name it. Add this to the controller's
+configuration, as in docs/install.md, "Your own configuration":
+
+  vault: {namespace: $VAULT_NAMESPACE}
+EOF
+}
+
+# OpenBao's command is bao, and its variables start with BAO_. The rest of the scripts reads those of Vault.
+vault=vault
+prefix=VAULT
+if [ -n "${BAO_ADDR:-}" ] || ! command -v vault > /dev/null; then
+  [ "${BAO_ADDR:-${VAULT_ADDR:-}}" = "${VAULT_ADDR:-${BAO_ADDR:-}}" ] ||
+    stop "BAO_ADDR and VAULT_ADDR name different servers. Unset one of them."
+  ! command -v bao > /dev/null || vault=bao
+  [ -z "${BAO_ADDR:-}" ] || prefix=BAO
+  for name in ADDR TOKEN NAMESPACE CACERT CAPATH CACERT_BYTES SKIP_VERIFY; do
+    eval "[ -z \"\${BAO_$name:-}\" ] || export VAULT_$name=\"\$BAO_$name\""
+  done
+fi
+command -v "$vault" > /dev/null ||
+  stop "the command vault is missing. Install it: https://developer.hashicorp.com/vault/install (for OpenBao: bao)"
+[ -n "${VAULT_ADDR:-}${POD_VAULT_ADDR:-}" ] ||
+  stop "${prefix}_ADDR is not set. Set it to Vault's address, for example https://vault.example:8200"
+export VAULT_ADDR="${VAULT_ADDR:-https://127.0.0.1:8200}" # the default of the command vault
+unset VAULT_FORMAT BAO_FORMAT                             # the scripts read the default format
+
+namespace=${NAMESPACE:-kubernetes-vault}
+check_name NAMESPACE "$namespace"
+# The variables that a printed command needs to run a script again.
+variables=
+[ "$namespace" = kubernetes-vault ] || variables="NAMESPACE=$namespace "
+
+# The address at which pods reach Vault.
+addr=${POD_VAULT_ADDR:-$VAULT_ADDR}

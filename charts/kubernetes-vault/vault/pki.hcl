@@ -1,0 +1,15 @@
+# The policy kubernetes-vault-pki: what the controller needs in addition to kubernetes-vault.hcl if Vault issues its
+# certificates (deploy/production). It is separate, so that changes to the AppRoles in the other policy never remove
+# these permissions. pki.sh replaces the mount `pki` with PKI_MOUNT.
+
+# A certificate for the metrics page. The role only issues server certificates, for the names of the service and the
+# pods.
+path "pki/issue/kubernetes-vault-metrics" {
+  capabilities = ["update"]
+}
+
+# A peer certificate for replicas. The role only allows their URI, so that no other certificate of this mount can pass
+# as a replica's.
+path "pki/issue/kubernetes-vault-peer" {
+  capabilities = ["update"]
+}

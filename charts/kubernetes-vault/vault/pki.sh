@@ -1,0 +1,180 @@
+#!/bin/sh
+# Sets up Vault's PKI for deploy/production, after setup.sh: a CA for the metrics page, for replicas and for Prometheus.
+# Existing objects stay as they are (common.sh), so you can run it again.
+#
+# Vault's own certificate may come from this CA or from another one. If it comes from this one, let pods reach Vault by
+# name: the role for the metrics page allows any IP address.
+set -eu
+
+usage() {
+  cat <<EOF
+usage: sh $0 [--use-existing-mount]
+
+Creates a PKI mount with a root CA for ten years, three roles and a policy, and prints the commands that install
+deploy/production. Run setup.sh first.
+
+  --use-existing-mount   add the roles to a mount that this script did not create. The mount must have a CA. The
+                         controller can then get server certificates for any IP address from this CA
+
+  PKI_MOUNT        the path of the mount; default: pki
+  VAULT_ADDR       Vault's address
+  VAULT_TOKEN      a token that may administer Vault
+  POD_VAULT_ADDR   the address at which pods reach Vault, if it is another one
+  NAMESPACE        the controller's namespace in Kubernetes; default: kubernetes-vault
+  SERVICE          the name of its service, if the Helm chart's fullnameOverride changes it
+
+For OpenBao, set BAO_ADDR and BAO_TOKEN. The script then uses the command bao.
+EOF
+}
+
+use_existing=
+options=
+for option; do
+  case $option in
+    --use-existing-mount) use_existing=yes ;;
+    -h | --help) usage && exit ;;
+    *) echo "$(basename "$0"): unknown option $option" >&2 && usage >&2 && exit 2 ;;
+  esac
+  options="$options $option"
+done
+
+here=$(dirname "$0")
+. "$here/common.sh"
+service=${SERVICE:-kubernetes-vault}
+check_name SERVICE "$service"
+[ "$service" = kubernetes-vault ] || variables="${variables}SERVICE=$service "
+uri=kubernetes-vault://$namespace/$service/peer
+mount=${PKI_MOUNT:-pki}
+mount=${mount%/}
+case /$mount/ in *[!A-Za-z0-9_./-]* | *//* | */./* | */../* | /-*)
+  stop "PKI_MOUNT must be a path such as pki or team/pki, with only letters, digits, '-', '_' and '.' in each part."
+esac
+[ "$mount" = pki ] || variables="${variables}PKI_MOUNT=$mount "
+
+case $addr in https://*) ;; *)
+  stop "deploy/production needs a Vault that pods reach over https://, and this is $addr. Have Vault serve TLS, or name its \
+https:// address in POD_VAULT_ADDR."
+esac
+
+# Whether the mount has all roles, so that there is nothing to add. Earlier releases did not mark their mount.
+has_roles() {
+  roles=$(run "$vault" list "$mount/roles") || exit
+  [ "$(echo "$roles" | grep -cxE 'kubernetes-vault-(metrics|peer)|prometheus')" = 3 ]
+}
+
+has_ca() {
+  "$vault" read -field=certificate "$mount/cert/ca" 2> /dev/null | grep -q CERTIFICATE
+}
+
+# The description marks a mount as this script's own.
+description="Created by pki.sh of kubernetes-vault"
+choose_another="Set PKI_MOUNT to a new path, such as kubernetes-vault-pki"
+found=$(mount_of secrets "$mount")
+is_own=yes
+case $found in
+  '') run "$vault" secrets enable -path="$mount" -description="$description" -max-lease-ttl=87600h pki ;;
+  *"\"description\": \"$description\""*) ;;
+  *'"type": "pki"'*)
+    is_own=
+    [ -n "$use_existing" ] || has_roles ||
+      stop "$mount/ exists, and this script did not create it. With its roles there, the controller could get server \
+certificates for any IP address from that CA. $choose_another, or pass --use-existing-mount."
+    ;;
+  *) stop "$mount/ exists, and is not a PKI mount. $choose_another." ;;
+esac
+
+# The CA, valid for ten years. Its key never leaves Vault. A mount with a key but no CA waits for its intermediate
+# certificate, and a new root would become its default issuer.
+if ! has_ca; then
+  keys=$(run "$vault" list "$mount/keys")
+  [ -n "$is_own" ] && [ -z "$keys" ] ||
+    stop "$mount/ has no CA certificate yet. $choose_another, or import the certificate first."
+  run "$vault" write "$mount/root/generate/internal" common_name=kubernetes-vault ttl=87600h > /dev/null
+fi
+
+# One role per purpose, so that a certificate for one purpose cannot be used for another.
+# The metrics page: the service's name and the pods' names.
+#  client_flag=false  it is for a server only, so it opens no other metrics page
+#  max_ttl=24h        the controller renews it by itself, at half of its life
+write_role "$mount/roles/kubernetes-vault-metrics" \
+  allow_bare_domains=true allow_glob_domains=true allow_localhost=false \
+  allowed_domains="$service,$service-*" client_flag=false max_ttl=24h > /dev/null
+# Replicas: only their peer URI, and no other name.
+#  max_ttl=72h  how long Vault may be sealed before replicas lose each other; they renew it at half of its life
+write_role "$mount/roles/kubernetes-vault-peer" \
+  require_cn=false allow_ip_sans=false allow_localhost=false max_ttl=72h allowed_uri_sans="$uri" > /dev/null
+# Prometheus: only clients with such a certificate may read metrics.
+#  server_flag=false  it is for a client only
+#  max_ttl=2160h      90 days: it goes into a Secret, and you renew it (docs/install.md, "Monitoring")
+write_role "$mount/roles/prometheus" \
+  allow_bare_domains=true allowed_domains=prometheus server_flag=false max_ttl=2160h > /dev/null
+
+# A separate policy, so that neither a script nor a new AppRole removes the permissions of the other. setup.sh has already
+# added its name to the controller's token: no restart is needed.
+to_mount="s|\"pki/|\"$mount/|"
+content=$(sed "$to_mount" "$here/pki.hcl")
+write_policy kubernetes-vault-pki "$content" "sed '$to_mount' $here/pki.hcl | $vault policy write kubernetes-vault-pki -"
+
+# An object that was kept may belong to another installation, or be older than setup.sh.
+must_have() { # must_have PATH FIELD TEXT
+  "$vault" read -field="$2" "$1" | grep -qF "$3" || {
+    echo "$1 was kept, and its $2 lacks $3: add it, or deploy/production does not work." >&2
+    exit 1
+  }
+}
+must_have "$mount/roles/kubernetes-vault-peer" allowed_uri_sans "$uri"
+must_have sys/policies/acl/kubernetes-vault-pki policy "\"$mount/"
+must_have auth/token/roles/kubernetes-vault allowed_policies kubernetes-vault-pki
+stop_if_local
+
+create="create namespace $namespace"
+if [ -f "$here/../Chart.yaml" ]; then
+  chart=$(cd "$here/.." && pwd)
+  what="the Helm chart's profile production"
+  apply="helm upgrade --install kubernetes-vault $chart -n $namespace --values $chart/image.yaml"
+  apply="$apply --values $chart/cases/production.yaml --values $chart/cases/teams.yaml"
+  [ "$mount" = pki ] || apply="$apply --set vault.pkiMount=$mount"
+  [ "$service" = kubernetes-vault ] || apply="$apply --set fullnameOverride=$service"
+  [ -z "${VAULT_NAMESPACE:-}" ] || apply="$apply --set config.vault.namespace=$VAULT_NAMESPACE"
+  scope="To change that or its bindings, use a copy of
+$chart/cases/teams.yaml."
+else
+  needs_namespace || true
+  what=deploy/production
+  flags=
+  if [ "$namespace" = kubernetes-vault ]; then
+    create="apply -f deploy/production/namespace.yaml"
+  else
+    flags=" --namespace=$namespace"
+  fi
+  [ "$mount" = pki ] || flags="$flags --pki-mount=$mount"
+  apply="kubectl apply -k deploy/production"
+  [ -z "$flags" ] || apply="kubernetes-vault manifests production$flags | kubectl apply --server-side -f -"
+  scope="For others, print your own manifests:
+docs/install.md, \"Manifests\". It has no bindings, so each of their pods may have every AppRole of the controller's
+policy: docs/bindings.md."
+  if [ "$service" != kubernetes-vault ]; then
+    printf '\n%s\n' "Vault's PKI is ready. Only the Helm chart can rename the service. Install it with:" \
+      "  --set fullnameOverride=$service --set vault.pkiMount=$mount"
+    exit 0
+  fi
+fi
+cat <<EOF
+
+Vault's PKI is ready. These commands install $what, also in place of the quick start.
+${VAULT_CACERT:-vault-ca.crt} must be the CA that signed Vault's certificate.
+
+  kubectl $create
+  TOKEN=\$($vault token create -role=kubernetes-vault -field=token) &&
+    kubectl -n $namespace create secret generic kubernetes-vault --from-literal=addr=$addr \\
+      --from-literal=token="\${TOKEN:?}" --dry-run=client -o yaml | kubectl apply -f -
+  kubectl -n $namespace create secret generic kubernetes-vault-tls \\
+    --from-file=vault-ca.crt=${VAULT_CACERT:-vault-ca.crt} --dry-run=client -o yaml | kubectl apply -f -
+  kubectl -n $namespace delete --ignore-not-found deployment kubernetes-vault
+  $apply
+
+It serves the namespaces that begin with team-, and default no longer. $scope
+
+The PKI mount is $mount/. To name it: PKI_MOUNT=$mount for this script, --set vault.pkiMount=$mount for the Helm chart,
+--pki-mount=$mount for \`kubernetes-vault manifests\`.
+EOF
