@@ -10,6 +10,7 @@ use rustls::pki_types::ServerName;
 use wire::{Push, duration};
 use zeroize::Zeroizing;
 
+use crate::ca_file::CaFile;
 use crate::endpoint::{Endpoint, EndpointError};
 use crate::exit::{Cause, Failure};
 use crate::identity::Identity;
@@ -19,11 +20,11 @@ use crate::proxy::Proxies;
 const CREDENTIALS_PATH: &str = "/var/run/secrets/boostport.com";
 const TIMEOUT: &str = "5m";
 
-/// The longest CA bundle that is read from a file: the limit for a push.
-const CA_BYTES_MAX: u64 = wire::limits::BODY_BYTES_MAX as u64;
+/// One request to Vault for each pod in this time. It is also the longest that a revoked token stays in the file.
+const TOKEN_CHECK_INTERVAL: Duration = Duration::from_secs(300);
 
-/// Some Windows editors put it at the start of a text file.
-const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
+/// A shorter interval would only load Vault.
+const TOKEN_CHECK_INTERVAL_MIN: Duration = Duration::from_secs(1);
 
 /// Which credentials are written for the application.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -51,8 +52,8 @@ pub(crate) struct Config {
     pub(crate) vault_addr: Option<Address>,
     /// VAULT_TLS_SERVER_NAME: the name that Vault's certificate must have; overrides the push.
     pub(crate) server_name: Option<String>,
-    /// The content of VAULT_CACERT: overrides the push.
-    pub(crate) vault_cas: Option<Vec<u8>>,
+    /// VAULT_CACERT: overrides the push.
+    ca_file: Option<CaFile>,
     /// VAULT_NAMESPACE: overrides the push.
     pub(crate) vault_namespace: Option<String>,
     pub(crate) identity: Identity,
@@ -64,6 +65,8 @@ pub(crate) struct Config {
     pub(crate) bare_token: bool,
     /// REVOKE_TOKEN: `keep` revokes the token when it is stopped.
     pub(crate) revoke_token: bool,
+    /// TOKEN_CHECK_INTERVAL: how often `keep` asks whether the token was revoked.
+    pub(crate) check_interval: Duration,
     pub(crate) proxies: Proxies,
     /// SSL_CERT_FILE: replaces the built-in public roots.
     pub(crate) public_roots: Option<PathBuf>,
@@ -108,7 +111,7 @@ impl Config {
         if server_name.as_deref().is_some_and(|name| ServerName::try_from(name).is_err()) {
             return Err(invalid("Invalid VAULT_TLS_SERVER_NAME: it is neither a host name nor an address."));
         }
-        let vault_cas = get("VAULT_CACERT").map(|path| read_bundle(&path)).transpose()?;
+        let ca_file = get("VAULT_CACERT").map(CaFile::open).transpose().map_err(|e| invalid(e.to_string()))?;
         let proxies = Proxies::read(&get);
         if let (Some(address), false) = (&vault_addr, mode == Mode::WrappedSecretId) {
             // Vault will certainly be called at this address, so an unusable proxy is reported now.
@@ -128,16 +131,23 @@ impl Config {
             timeout,
             vault_addr,
             server_name,
-            vault_cas,
+            ca_file,
             vault_namespace: get("VAULT_NAMESPACE"),
             identity: Identity { name: get("POD_NAME"), namespace: get("POD_NAMESPACE"), uid },
             identity_volume,
             call_after,
             bare_token: flag(get, "BARE_TOKEN", false)?,
             revoke_token: flag(get, "REVOKE_TOKEN", true)?,
+            check_interval: get("TOKEN_CHECK_INTERVAL")
+                .map_or(Ok(TOKEN_CHECK_INTERVAL), |text| check_interval(&text))?,
             proxies,
             public_roots: get("SSL_CERT_FILE").map(PathBuf::from),
         })
+    }
+
+    /// What VAULT_CACERT contains now.
+    pub(crate) fn vault_cas(&self) -> Option<Vec<u8>> {
+        self.ca_file.as_ref().map(CaFile::current)
     }
 
     /// Vault's address, and the name in its certificate if that is not the host.
@@ -162,7 +172,7 @@ impl Config {
         if let Some(name) = &self.server_name {
             lines.push(format!("VAULT_TLS_SERVER_NAME is set: Vault's certificate must be for {name}."));
         }
-        if self.vault_cas.is_some() {
+        if self.ca_file.is_some() {
             lines.push("VAULT_CACERT is set: it overrides the push.".to_owned());
         }
         if let Some(namespace) = &self.vault_namespace {
@@ -194,25 +204,15 @@ fn call_after(text: &str) -> Result<Duration, Failure> {
     Ok(Duration::try_from(after).unwrap_or_default())
 }
 
-fn invalid(what: impl Into<String>) -> Failure {
-    Failure::new(Cause::Configuration, what)
+fn check_interval(text: &str) -> Result<Duration, Failure> {
+    let interval =
+        duration::parse(text).map_err(|e| invalid(format!("Invalid TOKEN_CHECK_INTERVAL ({text}): {e}.")))?;
+    let interval = Duration::try_from(interval).ok().filter(|interval| *interval >= TOKEN_CHECK_INTERVAL_MIN);
+    interval.ok_or_else(|| invalid(format!("Invalid TOKEN_CHECK_INTERVAL ({text}): it must be 1s or more.")))
 }
 
-fn read_bundle(path: &str) -> Result<Vec<u8>, Failure> {
-    use std::io::Read as _;
-    let mut pem = Vec::new();
-    std::fs::File::open(path)
-        .and_then(|file| file.take(CA_BYTES_MAX + 1).read_to_end(&mut pem))
-        .map_err(|e| invalid(format!("Cannot read VAULT_CACERT ({path}): {e}.")))?;
-    if pem.len() as u64 > CA_BYTES_MAX {
-        return Err(invalid(format!("VAULT_CACERT ({path}) is longer than {CA_BYTES_MAX} bytes.")));
-    }
-    if pem.starts_with(BYTE_ORDER_MARK) {
-        // The byte order mark would hide the first certificate from the application.
-        pem.drain(..BYTE_ORDER_MARK.len());
-    }
-    wire::verifier::certificates(&pem).map_err(|e| invalid(format!("VAULT_CACERT ({path}): {e}.")))?;
-    Ok(pem)
+fn invalid(what: impl Into<String>) -> Failure {
+    Failure::new(Cause::Configuration, what)
 }
 
 #[cfg(test)]
@@ -237,6 +237,7 @@ mod tests {
         assert_eq!(config.mode, Mode::Token);
         assert_eq!(config.timeout, SignedDuration::from_mins(5));
         assert_eq!(config.credentials_path, PathBuf::from("/var/run/secrets/boostport.com"));
+        assert_eq!(config.check_interval, Duration::from_secs(300));
         assert!(config.overrides().is_empty());
     }
 
@@ -264,7 +265,7 @@ mod tests {
         let file = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(file.path(), format!("\u{feff}{pem}")).unwrap();
         let config = read(&[ROLE, ("VAULT_CACERT", file.path().to_str().unwrap())]).ok().unwrap();
-        assert_eq!(config.vault_cas, Some(pem.into_bytes()));
+        assert_eq!(config.vault_cas(), Some(pem.into_bytes()));
     }
 
     #[test]
@@ -293,6 +294,9 @@ mod tests {
             assert_eq!(error(&[ROLE, ("TIMEOUT", timeout)]), expected);
         }
         assert!(error(&[ROLE, ("REVOKE_TOKEN", "no")]).starts_with("Invalid REVOKE_TOKEN"));
+        for interval in ["5", "0s", "999ms", "-1m"] {
+            assert!(error(&[ROLE, ("TOKEN_CHECK_INTERVAL", interval)]).starts_with("Invalid TOKEN_CHECK_INTERVAL"));
+        }
         assert!(error(&[ROLE, ("CALL_AFTER", "10")]).starts_with("Invalid CALL_AFTER"));
         assert!(error(&[ROLE, ("CALL_AFTER", "10s")]).contains("IDENTITY_PATH"));
         assert!(error(&[ROLE, ("VAULT_ADDR", "vault:8200")]).contains("VAULT_ADDR"));

@@ -8,13 +8,17 @@ use std::io::{self, Read as _, Write as _};
 use std::path::Path;
 
 use rustix::fd::OwnedFd;
-use rustix::fs::{AtFlags, Dir, Mode, OFlags, fchmod, openat, renameat, unlinkat};
+use rustix::fs::{AtFlags, Dir, Mode, OFlags, fchmod, openat, renameat, statat, unlinkat};
+use rustix::io::Errno;
 use zeroize::Zeroizing;
 
 use crate::exit::{Cause, Failure};
 
 /// All containers of the pod can read the files, whatever their user, and none can change them.
 const FILE_MODE: Mode = Mode::from_raw_mode(0o444);
+
+/// Only the user of this container can read the file.
+const PRIVATE_MODE: Mode = Mode::RUSR;
 
 /// The prefix of temporary files. Tools that list credentials skip names with a dot.
 const TEMPORARY: &str = ".kubernetes-vault-init.";
@@ -51,20 +55,46 @@ impl Directory {
 
     /// Writes a file, and replaces an existing one or a symbolic link.
     pub(crate) fn write(&self, name: &str, content: &[u8]) -> Result<(), Failure> {
-        self.replace(name, content).map_err(|e| unwritable(&self.path, &format!("{name}: {e}")))
+        self.replace(name, content, FILE_MODE).map_err(|e| self.error(name, &e))
+    }
+
+    pub(crate) fn write_private(&self, name: &str, content: &[u8]) -> Result<(), Failure> {
+        self.replace(name, content, PRIVATE_MODE).map_err(|e| self.error(name, &e))
     }
 
     /// Removes a file, if it exists.
-    pub(crate) fn remove(&self, name: &str) {
-        let _ = unlinkat(&self.fd, name, AtFlags::empty());
+    pub(crate) fn remove(&self, name: &str) -> Result<(), Failure> {
+        match unlinkat(&self.fd, name, AtFlags::empty()) {
+            Ok(()) | Err(Errno::NOENT) => Ok(()),
+            Err(e) => Err(self.error(name, &e.into())),
+        }
     }
 
-    fn replace(&self, name: &str, content: &[u8]) -> io::Result<()> {
+    /// Checks that an existing file can be replaced. In a sticky directory, such as a memory volume, only its owner can.
+    pub(crate) fn check_replaceable(&self, name: &str) -> Result<(), Failure> {
+        let Ok(file) = statat(&self.fd, name, AtFlags::SYMLINK_NOFOLLOW) else { return Ok(()) };
+        let (owner, user) = (file.st_uid, rustix::process::geteuid().as_raw());
+        // This cannot remove a file, but the kernel checks the permission before the type.
+        if owner == user || unlinkat(&self.fd, name, AtFlags::REMOVEDIR) != Err(Errno::PERM) {
+            return Ok(());
+        }
+        let why = format!(
+            "{name} belongs to user {owner}, this container runs as user {user}, and in this volume only the owner can \
+             replace a file. Give `keep` and the init container the same runAsUser"
+        );
+        Err(unwritable(&self.path, &why))
+    }
+
+    fn error(&self, name: &str, error: &io::Error) -> Failure {
+        unwritable(&self.path, &format!("{name}: {error}"))
+    }
+
+    fn replace(&self, name: &str, content: &[u8], mode: Mode) -> io::Result<()> {
         let (mut file, temporary) = self.make_temporary()?;
         let placed = file
             .write_all(content)
             // The umask does not apply to fchmod.
-            .and_then(|()| Ok(fchmod(&file, FILE_MODE)?))
+            .and_then(|()| Ok(fchmod(&file, mode)?))
             // DURABILITY: after a crash of the node the name must not exist without the content.
             .and_then(|()| file.sync_all())
             .and_then(|()| Ok(renameat(&self.fd, &temporary, &self.fd, name)?));

@@ -11,6 +11,7 @@
 //! | 6 | Vault refuses VAULT_ROLE_ID |
 //! | 7 | IDENTITY_PATH cannot be used |
 //! | 8 | `keep` or `ready` finds no token |
+//! | 9 | Vault does not accept the token from the pod's address |
 //! | 143 | SIGTERM |
 //!
 //! The termination message never contains a secret: every user who may read the pod can read it.
@@ -37,6 +38,7 @@ pub(crate) enum Cause {
     RoleId,
     Identity,
     NoToken,
+    TokenAddress,
     Terminated,
 }
 
@@ -51,6 +53,7 @@ impl Cause {
             Self::RoleId => 6,
             Self::Identity => 7,
             Self::NoToken => 8,
+            Self::TokenAddress => 9,
             // 128 + SIGTERM, as a shell reports it.
             Self::Terminated => 143,
         }
@@ -67,6 +70,7 @@ impl Cause {
             Self::RoleId => "role-id",
             Self::Identity => "identity",
             Self::NoToken => "no-token",
+            Self::TokenAddress => "token-address",
             Self::Terminated => "terminated",
         }
     }
@@ -96,6 +100,10 @@ impl Cause {
             Self::NoToken => {
                 "Start `keep` after the init container that logs in, with the same volumes. It can replace a token only \
                  with the volume at IDENTITY_PATH; without it, delete the pod."
+            }
+            Self::TokenAddress => {
+                "Behind a proxy or NAT, Vault does not see the pod's address: its audit log shows which one it sees. Add \
+                 that address to tokenCIDRs of the binding, remove tokenCIDRs, or let pods reach Vault directly."
             }
             Self::Terminated => "No credentials were written.",
         }

@@ -3,6 +3,7 @@
 #![forbid(unsafe_code)]
 
 mod body;
+mod ca_file;
 mod call;
 mod cert;
 mod clock;
@@ -79,11 +80,9 @@ fn variable(name: &str) -> Option<String> {
 
 /// For a readiness probe.
 fn ready() -> ExitCode {
-    let path = config::credentials_path(variable).join(token_file::NAME);
-    if path.exists() {
-        return ExitCode::SUCCESS;
-    }
-    println!("There is no {}. The log of `keep` says why.", path.display());
+    let directory = config::credentials_path(variable);
+    let Err(e) = token_file::read(&directory) else { return ExitCode::SUCCESS };
+    println!("Cannot use {}: {e}. The log of `keep` says why.", directory.join(token_file::NAME).display());
     ExitCode::from(Cause::NoToken.code())
 }
 
@@ -99,21 +98,16 @@ fn start(keeps: bool) -> Result<(), Failure> {
         let sigterm = signal(SignalKind::terminate())
             .map_err(|e| Failure::new(Cause::Internal, format!("Cannot listen for signals: {e}.")))?;
         let directory = directory::Directory::open(&config.credentials_path)?;
-        let handler = Arc::new(PushHandler::new(config, directory));
+        let handler = Arc::new(PushHandler::new(config, directory, keeps));
         if keeps { keep_token(handler, sigterm).await } else { wait_for_push(handler, sigterm, started).await }
     })
 }
 
-async fn keep_token(handler: Arc<PushHandler>, mut sigterm: Signal) -> Result<(), Failure> {
+async fn keep_token(handler: Arc<PushHandler>, sigterm: Signal) -> Result<(), Failure> {
     if handler.config().mode != Mode::Token {
         return Err(Failure::new(Cause::Configuration, "`keep` needs a token, so RETRIEVE_TOKEN cannot be false."));
     }
-    tokio::select! {
-        result = keep::run(&handler) => return result,
-        _ = sigterm.recv() => {}
-    }
-    keep::stop(&handler).await;
-    Ok(())
+    keep::run(handler, sigterm).await
 }
 
 async fn wait_for_push(handler: Arc<PushHandler>, mut sigterm: Signal, started: Instant) -> Result<(), Failure> {

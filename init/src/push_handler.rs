@@ -10,7 +10,7 @@ use tokio::time::Instant;
 use wire::answer::{self, TokenFault, attempt_body, with_remedy};
 use wire::gojson::{self, Value};
 use wire::limits::{LOOKUP_MAX, WORK_MAX};
-use wire::{Push, duration, words};
+use wire::{Push, PushOptions, duration, words};
 
 use crate::config::{Config, Mode};
 use crate::directory::Directory;
@@ -50,6 +50,8 @@ impl Outcome {
 pub(crate) struct PushHandler {
     config: Config,
     directory: Directory,
+    /// This process is `keep`.
+    keeps: bool,
     /// Vault has refused a login without saying which id is wrong.
     refused_before: AtomicBool,
 }
@@ -62,16 +64,20 @@ enum PushError {
 }
 
 impl PushHandler {
-    pub(crate) fn new(config: Config, directory: Directory) -> Self {
-        Self { config, directory, refused_before: AtomicBool::new(false) }
+    pub(crate) fn new(config: Config, directory: Directory, keeps: bool) -> Self {
+        Self { config, directory, keeps, refused_before: AtomicBool::new(false) }
     }
 
     pub(crate) fn config(&self) -> &Config {
         &self.config
     }
 
-    pub(crate) async fn handle(&self, push: &Push) -> Outcome {
-        let outcome = match self.process(push, Instant::now()).await {
+    pub(crate) fn directory(&self) -> &Directory {
+        &self.directory
+    }
+
+    pub(crate) async fn handle(&self, push: &Push, options: PushOptions) -> Outcome {
+        let outcome = match self.process(push, options, Instant::now()).await {
             Ok(()) => Outcome {
                 status: answer::DONE,
                 body: push.attempt.as_deref().map(attempt_body).unwrap_or_default(),
@@ -86,7 +92,7 @@ impl PushHandler {
             // The last log line contains the advice.
             let what = outcome.failure.as_ref().map_or_else(|| outcome.body.replace('\n', " "), |end| end.what.clone());
             let line = format!("Push not accepted ({}): {what} {next}", outcome.status);
-            if outcome.status == answer::TOKEN_REFUSED {
+            if outcome.status == answer::TOKEN_REFUSED || (self.keeps && outcome.failure.is_none()) {
                 log::error(&line);
             } else {
                 log::debug(&line);
@@ -95,7 +101,7 @@ impl PushHandler {
         outcome
     }
 
-    async fn process(&self, push: &Push, started: Instant) -> Result<(), PushError> {
+    async fn process(&self, push: &Push, wanted: PushOptions, started: Instant) -> Result<(), PushError> {
         // Checked before unwrapping, so that the push stays usable.
         self.directory.check()?;
         // Vault checks the expiry, because this node's clock may be wrong.
@@ -104,7 +110,8 @@ impl PushHandler {
             return Err(PushError::Token(TokenFault::Expired, text, None));
         }
         let address = self.config.vault_addr.as_ref().map_or(push.vault_addr.as_str(), |a| a.text.as_str());
-        let bundle = self.config.vault_cas.as_deref().or(push.vault_cas.as_deref());
+        let own_cas = self.config.vault_cas();
+        let bundle = own_cas.as_deref().or(push.vault_cas.as_deref());
         if self.config.mode == Mode::WrappedSecretId {
             let content = gojson::object(&[
                 ("roleId", Value::String(&self.config.role_id)),
@@ -131,15 +138,12 @@ impl PushHandler {
             return Ok(self.write(bundle, "vault-secret-id", &content)?);
         }
         let login = self.login(&mut vault, &mount, &secret_id, started).await?;
+        if wanted.verify_token {
+            verify(&mut vault, &login, started).await?;
+        }
         let written = self.write_token(bundle, &login, address, &options);
         if let Err(failure) = written {
-            let deadline = (started + WORK_MAX).min(Instant::now() + REVOKE_MAX);
-            if vault.revoke_self(&login.client_token.0, deadline).await.is_err() {
-                log::error(&format!(
-                    "The token with accessor {} could not be written and could not be revoked; it expires by itself in {} seconds.",
-                    login.accessor, login.lease_duration
-                ));
-            }
+            discard(&mut vault, &login, started).await;
             return Err(PushError::Fatal(failure));
         }
         Ok(())
@@ -160,14 +164,13 @@ impl PushHandler {
         address: &str,
         options: &VaultOptions,
     ) -> Result<(), Failure> {
-        if let Some(pem) = bundle {
-            self.directory.write(token_file::CA, pem)?;
+        match bundle {
+            Some(pem) => self.directory.write(token_file::CA, pem)?,
+            // Vault now has a public certificate, which the bundle of an earlier push would reject.
+            None if self.keeps => self.directory.remove(token_file::CA)?,
+            None => {}
         }
         token_file::write(&self.directory, login, address, options, self.config.bare_token)
-    }
-
-    pub(crate) fn remove_token(&self) {
-        token_file::remove(&self.directory, self.config.bare_token);
     }
 
     fn namespace<'a>(&'a self, push: &'a Push) -> Option<&'a str> {
@@ -245,6 +248,38 @@ impl PushHandler {
             ),
             error => PushError::Unavailable(text, error.remedy(), error.retry_after()),
         })
+    }
+}
+
+/// Tries a token that is bound to addresses, because the login does not check them.
+async fn verify(vault: &mut Vault, login: &Login, started: Instant) -> Result<(), PushError> {
+    match vault.accepts_new(&login.client_token.0, started + WORK_MAX).await {
+        Ok(Some(true)) => Ok(()),
+        Ok(None) => {
+            log::error("Cannot check that the token works from this pod: sys/internal/ui/mounts is not served.");
+            Ok(())
+        }
+        // Vault would refuse to revoke it, too.
+        Ok(Some(false)) => Err(PushError::Fatal(Failure::new(
+            Cause::TokenAddress,
+            "Vault does not accept the new token from this pod: the address that Vault sees is not in tokenCIDRs.",
+        ))),
+        Err(error) => {
+            discard(vault, login, started).await;
+            let text = format!("check of the new token: {}", error.text());
+            Err(PushError::Unavailable(text, error.remedy(), error.retry_after()))
+        }
+    }
+}
+
+/// Revokes a token that is not written.
+async fn discard(vault: &mut Vault, login: &Login, started: Instant) {
+    let deadline = (started + WORK_MAX).min(Instant::now() + REVOKE_MAX);
+    if vault.revoke_self(&login.client_token.0, deadline).await.is_err() {
+        log::error(&format!(
+            "The token with accessor {} could not be written and could not be revoked; it expires by itself in {} seconds.",
+            login.accessor, login.lease_duration
+        ));
     }
 }
 

@@ -23,7 +23,7 @@ use tokio::time::{Instant, sleep_until, timeout};
 use wire::answer::{self, attempt_body};
 use wire::limits::{BODY_BYTES_MAX, HEAD_BYTES_MAX, HEADERS_MAX, PATH};
 use wire::proof::PROOF_PATH;
-use wire::{Push, duration};
+use wire::{Push, PushOptions, duration};
 
 use crate::connections::Connections;
 use crate::exit::{Cause, Failure};
@@ -260,7 +260,7 @@ impl State {
         let discard = (!request.headers().contains_key(EXPECT)).then_some(DISCARD_BYTES_MAX);
         let read = timeout(BODY_MAX, body::read(request.into_body(), BODY_BYTES_MAX, discard)).await;
         let push = match read {
-            Ok(Ok(body)) => Push::decode(&body),
+            Ok(Ok(body)) => Push::decode_with_options(&body),
             Ok(Err(body::Error::TooLarge)) => {
                 log::debug_limited(&format!("Push from {peer} refused: longer than {BODY_BYTES_MAX} bytes."));
                 return response(answer::TOO_LARGE, format!("At most {BODY_BYTES_MAX} bytes."));
@@ -275,7 +275,7 @@ impl State {
             }
         };
         match push {
-            Ok(push) => self.handle_push(push, id, peer, last).await,
+            Ok((push, options)) => self.handle_push(push, options, id, peer, last).await,
             Err(e) => {
                 log::debug_limited(&format!("Error decoding wrapped secret from {peer}: {e}."));
                 response(answer::NOT_A_PUSH, answer::NOT_A_PUSH_TEXT.to_owned())
@@ -286,6 +286,7 @@ impl State {
     async fn handle_push(
         self: Arc<Self>,
         push: Push,
+        options: PushOptions,
         id: u64,
         peer: IpAddr,
         last: &AtomicBool,
@@ -308,7 +309,7 @@ impl State {
         log::debug(&format!("Received a push from {peer}, attempt id: {}.", push.attempt.as_deref().unwrap_or("none")));
         // In its own task: a sender that disconnects must not cancel the push halfway.
         let (result, outcome) = oneshot::channel();
-        tokio::spawn(Arc::clone(&self).process(push, result));
+        tokio::spawn(Arc::clone(&self).process(push, options, result));
         match outcome.await {
             Ok(outcome) => {
                 last.store(outcome.is_final(), Ordering::Relaxed);
@@ -323,8 +324,8 @@ impl State {
         }
     }
 
-    async fn process(self: Arc<Self>, push: Push, result: oneshot::Sender<Outcome>) {
-        let outcome = self.handler.handle(&push).await;
+    async fn process(self: Arc<Self>, push: Push, options: PushOptions, result: oneshot::Sender<Outcome>) {
+        let outcome = self.handler.handle(&push, options).await;
         let end = outcome.is_final().then(|| outcome.failure.clone().map_or(Ok(()), Err));
         self.slot().release(outcome.result.clone());
         let Some(end) = end else {

@@ -20,6 +20,8 @@ const BARE: &str = "token";
 /// Not part of `vault-token`, which has the bytes of the Go version.
 const OPTIONS: &str = ".vault-options";
 
+pub(crate) const NAMES: [&str; 4] = [NAME, CA, BARE, OPTIONS];
+
 /// A Vault token has some hundred bytes.
 const BYTES_MAX: usize = 64 << 10;
 
@@ -31,10 +33,6 @@ pub(crate) struct TokenFile {
     pub(crate) lease_duration: u32,
     pub(crate) renewable: bool,
     pub(crate) vault_addr: String,
-    #[serde(skip)]
-    pub(crate) options: VaultOptions,
-    #[serde(skip)]
-    pub(crate) cas: Option<Zeroizing<Vec<u8>>>,
     /// The time from the login until the file was read.
     #[serde(skip)]
     pub(crate) age: Duration,
@@ -49,7 +47,7 @@ pub(crate) fn write(
     bare: bool,
 ) -> Result<(), Failure> {
     match [&options.namespace, &options.server_name].map(|text| text.as_deref().map_or(Value::Null, Value::String)) {
-        [Value::Null, Value::Null] => directory.remove(OPTIONS),
+        [Value::Null, Value::Null] => directory.remove(OPTIONS)?,
         [namespace, name] => {
             directory.write(OPTIONS, &gojson::object(&[("namespace", namespace), ("serverName", name)]))?;
         }
@@ -70,22 +68,26 @@ fn content(login: &Login, address: &str) -> Zeroizing<Vec<u8>> {
     ])
 }
 
-pub(crate) fn remove(directory: &Directory, bare: bool) {
-    directory.remove(NAME);
-    if bare {
-        directory.remove(BARE);
-    }
+pub(crate) fn remove(directory: &Directory, bare: bool) -> Result<(), Failure> {
+    directory.remove(NAME)?;
+    if bare { directory.remove(BARE) } else { Ok(()) }
 }
 
-pub(crate) fn read(folder: &Path) -> io::Result<TokenFile> {
-    let path = folder.join(NAME);
+pub(crate) fn read_options(directory: &Path) -> io::Result<VaultOptions> {
+    let Ok(options) = read_file(&directory.join(OPTIONS), BYTES_MAX) else { return Ok(VaultOptions::default()) };
+    serde_json::from_slice(&options)
+        .map_err(|_| io::Error::other(format!("the init container did not write {OPTIONS}")))
+}
+
+pub(crate) fn read_cas(directory: &Path) -> Option<Vec<u8>> {
+    read_file(&directory.join(CA), BODY_BYTES_MAX).ok().map(|pem| pem.to_vec())
+}
+
+pub(crate) fn read(directory: &Path) -> io::Result<TokenFile> {
+    let path = directory.join(NAME);
     // The parser's error may quote the content.
     let invalid = |_| io::Error::other("the init container did not write it");
     let mut file: TokenFile = serde_json::from_slice(&read_file(&path, BYTES_MAX)?).map_err(invalid)?;
-    if let Ok(options) = read_file(&folder.join(OPTIONS), BYTES_MAX) {
-        file.options = serde_json::from_slice(&options).map_err(invalid)?;
-    }
-    file.cas = read_file(&folder.join(CA), BODY_BYTES_MAX).ok();
     let written = path.metadata()?.modified()?;
     file.age = std::time::SystemTime::from(clock::now()).duration_since(written).unwrap_or_default();
     Ok(file)

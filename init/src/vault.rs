@@ -1,16 +1,17 @@
-//! The requests to Vault: look up and unwrap the wrapping token, log in, renew and revoke a token.
+//! The requests to Vault: look up and unwrap the wrapping token, and log in.
 //!
 //! Errors never contain a secret, and a token is never sent to another host.
 
 mod response;
+mod token;
 
 use std::time::Duration;
 
 use hyper::Method;
 use hyper::header::{CONTENT_TYPE, HeaderMap, HeaderName, HeaderValue};
 use jiff::Timestamp;
-use serde::Deserialize;
 use serde::de::{DeserializeOwned, Deserializer, IgnoredAny};
+use serde::{Deserialize, Serialize, Serializer};
 use tokio::time::Instant;
 use wire::gojson::{self, Value};
 use wire::words;
@@ -18,6 +19,7 @@ use zeroize::Zeroizing;
 
 pub(crate) use self::response::{CallError, VaultError};
 use self::response::{classify, date, same_server_path, unexpected, wait_before_retry};
+pub(crate) use self::token::seconds;
 use crate::config::Config;
 use crate::endpoint::Endpoint;
 use crate::http_client::{CONNECT_REMEDY, Client, Error, Problem, RequestParts};
@@ -56,6 +58,12 @@ pub(crate) struct Secret(pub(crate) Zeroizing<String>);
 impl<'de> Deserialize<'de> for Secret {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         String::deserialize(deserializer).map(|text| Self(Zeroizing::new(text)))
+    }
+}
+
+impl Serialize for Secret {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_str(&self.0)
     }
 }
 
@@ -112,6 +120,7 @@ pub(crate) struct Vault {
 }
 
 struct Call<'a> {
+    method: Method,
     path: &'a str,
     token: Option<&'a str>,
     body: Zeroizing<Vec<u8>>,
@@ -153,6 +162,7 @@ impl Vault {
     /// Returns the creation path of the wrapping token.
     pub(crate) async fn lookup(&mut self, token: &str, deadline: Instant) -> Result<String, CallError> {
         let call = Call {
+            method: Method::PUT,
             path: "sys/wrapping/lookup",
             token: Some(token),
             body: gojson::object(&[("token", Value::String(token))]),
@@ -166,6 +176,7 @@ impl Vault {
     /// Unwraps the token. The token is used up afterwards, even if this fails.
     pub(crate) async fn unwrap(&mut self, token: &str, deadline: Instant) -> Result<Zeroizing<Vec<u8>>, CallError> {
         let call = Call {
+            method: Method::PUT,
             path: "sys/wrapping/unwrap",
             token: Some(token),
             body: Zeroizing::default(),
@@ -183,6 +194,7 @@ impl Vault {
         deadline: Instant,
     ) -> Result<Login, CallError> {
         let call = Call {
+            method: Method::PUT,
             path: &format!("auth/{mount}/login"),
             token: None,
             body: gojson::object(&[("role_id", Value::String(role_id)), ("secret_id", Value::String(secret_id))]),
@@ -196,30 +208,6 @@ impl Vault {
             (true, Some(_)) => Err(CallError { error: VaultError::MfaRequired, lost: false }),
             (true, None) => Err(CallError { error: VaultError::Permanent(unexpected("login")), lost: true }),
         }
-    }
-
-    /// Returns the new lease. Tries once, because `keep` has its own schedule.
-    pub(crate) async fn renew_self(&mut self, token: &str, deadline: Instant) -> Result<Duration, CallError> {
-        let call = Call {
-            path: "auth/token/renew-self",
-            token: Some(token),
-            body: Zeroizing::default(),
-            secrets: &[token],
-            try_max: None,
-        };
-        let seconds = parse::<Auth>(&self.once(&call, deadline).await?, "renewal")?.auth.lease_duration;
-        Ok(Duration::from_secs(seconds.clamp(0, u32::MAX.into()).unsigned_abs()))
-    }
-
-    pub(crate) async fn revoke_self(&mut self, token: &str, deadline: Instant) -> Result<(), CallError> {
-        let call = Call {
-            path: "auth/token/revoke-self",
-            token: Some(token),
-            body: Zeroizing::default(),
-            secrets: &[token],
-            try_max: None,
-        };
-        self.call(&call, deadline).await.map(drop)
     }
 
     /// Sends a request, and retries until `deadline` if that can help.
@@ -259,7 +247,7 @@ impl Vault {
         let mut path = format!("{}/v1/{}", self.client.endpoint().base, call.path);
         for _ in 0..=REDIRECTS_MAX {
             let headers = self.headers(call.token).map_err(seen)?;
-            let ask = RequestParts { method: Method::PUT, path: &path, headers, body: call.body.clone() };
+            let ask = RequestParts { method: call.method.clone(), path: &path, headers, body: call.body.clone() };
             let reply = self.client.send(ask, deadline).await.map_err(|error| self.no_answer(error))?;
             self.time = date(&reply.headers);
             self.index = reply.headers.get(X_VAULT_INDEX).cloned().or(self.index.take());
@@ -283,7 +271,7 @@ impl Vault {
         let at = |why: Problem| Problem { text: words::unreachable(&own, &why.text), remedy: why.remedy };
         let (error, lost) = match error {
             Error::Connect(why) => (VaultError::Unreachable(at(why)), false),
-            Error::Certificate(why) => (VaultError::Permanent(at(why)), false),
+            Error::Certificate(why) => (VaultError::Untrusted(at(why)), false),
             Error::Lost(why) => (VaultError::Unreachable(at(why.into())), true),
             Error::ResolveTimeout(why) => (VaultError::Timeout(at(why)), false),
             Error::Timeout { sent: false } => {

@@ -35,9 +35,35 @@ pub fn mfa_remedy(mount: &str) -> String {
     format!("take auth/{mount} out of the login enforcement (vault list identity/mfa/login-enforcement)")
 }
 
+/// Whether a word of an error seems to contain a token of Vault or OpenBao, or a JWT such as a service account token.
+#[must_use]
+pub fn has_token(word: &str) -> bool {
+    const FORMS: [&str; 4] = ["hvs.", "hvb.", "hvr.", "eyJ"];
+    // OpenBao and Vault before 1.10. Host names contain these prefixes too, so an id of 24 characters must follow.
+    const SHORT_FORMS: [&str; 3] = ["s.", "b.", "r."];
+    let is_id = |byte: &u8| byte.is_ascii_alphanumeric() || b"-_".contains(byte);
+    let has_id = |(at, form): (usize, &str)| {
+        let id = word.as_bytes()[at + form.len()..].iter().take_while(|byte| is_id(byte));
+        id.clone().count() >= 24 && id.clone().any(u8::is_ascii_uppercase)
+    };
+    (word.len() >= 20 && FORMS.iter().any(|form| word.contains(form)))
+        || SHORT_FORMS.iter().any(|form| word.match_indices(form).any(has_id))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn tokens_of_vault_and_openbao_are_recognised() {
+        let id = "zcRGGjMGDpYdaYbhRdrEcoxC";
+        for token in ["hvs.ID", "s.ID", "s.ID.yAfmm1", "token=\"s.ID\",", "b.AAAAAQ-_ID", "r.ID", "eyJID"] {
+            assert!(has_token(&token.replace("ID", id)), "{token}");
+        }
+        for word in ["tokens.", "s.short", "pods.kubernetes-vault-production-eu.svc", "é.s.é"] {
+            assert!(!has_token(word), "{word}");
+        }
+    }
 
     #[test]
     fn servers_that_expect_tls_are_recognised() {

@@ -56,8 +56,11 @@ impl Response {
         let line = line.collect::<Vec<_>>().join(" ");
         let line = line.strip_prefix("* ").unwrap_or(&line);
         let line = self.asked_with.as_ref().map_or_else(|| line.to_owned(), |token| token.redact(line));
-        let line =
-            line.split(' ').map(|word| if is_token(word) { "[token]" } else { word }).collect::<Vec<_>>().join(" ");
+        let line = line
+            .split(' ')
+            .map(|word| if wire::words::has_token(word) { "[token]" } else { word })
+            .collect::<Vec<_>>()
+            .join(" ");
         Some(line.chars().take(MAX_WORDS).collect())
     }
 
@@ -86,12 +89,6 @@ impl Response {
             VaultError::WrongAnswer(text.into())
         })
     }
-}
-
-/// Whether a word looks like a token: one of Vault, or a JWT such as a service account token.
-fn is_token(word: &str) -> bool {
-    const FORMS: [&str; 4] = ["hvs.", "hvb.", "hvr.", "eyJ"];
-    word.len() >= 20 && FORMS.iter().any(|form| word.contains(form))
 }
 
 #[derive(Deserialize)]
@@ -218,7 +215,9 @@ mod tests {
         assert_eq!(nested.errors().unwrap(), "permission denied");
         let echo = mk_response(400, r#"{"errors":["bad token hvs.canary","\u001b[31mred"]}"#);
         assert_eq!(echo.errors().unwrap(), "bad token [token]; [31mred");
-        for foreign in ["hvs.CAESIP77sUE9RJibh5Q", "jwt=eyJhbGciOiJSUzI1NiIsImtpZCI6Ikx"] {
+        for foreign in
+            ["hvs.CAESIP77sUE9RJibh5Q", "s.zcRGGjMGDpYdaYbhRdrEcoxC.yAfmm1", "jwt=eyJhbGciOiJSUzI1NiIsImtpZCI6Ikx"]
+        {
             let echo = mk_response(500, &format!(r#"{{"errors":["bad {foreign}; refused"]}}"#));
             assert_eq!(echo.errors().unwrap(), "bad [token] refused");
         }

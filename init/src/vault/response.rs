@@ -35,8 +35,10 @@ pub(crate) enum VaultError {
     Unreachable(Problem),
     /// The time limit of the try passed.
     Timeout(Problem),
-    /// A retry cannot help until an operator changes something: a rejected certificate, a redirect to another host,
-    /// or an answer that is not from Vault.
+    /// Vault's certificate was rejected.
+    Untrusted(Problem),
+    /// A retry cannot help until an operator changes something: a redirect to another host, or an answer that is not
+    /// from Vault.
     Permanent(Problem),
     /// Vault is sealed, overloaded or failing. Without `words` the answer is not from Vault.
     Unavailable {
@@ -55,7 +57,9 @@ pub(crate) enum VaultError {
 impl VaultError {
     pub(crate) fn text(&self) -> String {
         match self {
-            Self::Unreachable(why) | Self::Timeout(why) | Self::Permanent(why) => why.text.clone(),
+            Self::Unreachable(why) | Self::Timeout(why) | Self::Untrusted(why) | Self::Permanent(why) => {
+                why.text.clone()
+            }
             Self::Unavailable { status, words: None, .. } => not_from_vault(*status),
             Self::Unavailable { status, words: Some(words), .. } | Self::Refused { status, words } => {
                 format!("Vault answered {status}: {words}")
@@ -66,7 +70,7 @@ impl VaultError {
 
     pub(crate) fn remedy(&self) -> Option<&'static str> {
         match self {
-            Self::Unreachable(why) | Self::Timeout(why) | Self::Permanent(why) => why.remedy,
+            Self::Unreachable(why) | Self::Timeout(why) | Self::Untrusted(why) | Self::Permanent(why) => why.remedy,
             Self::Unavailable { words: None, .. } => Some(PROXY_REMEDY),
             Self::Unavailable { .. } => Some("Check Vault. This pod is not the cause."),
             Self::Refused { .. } | Self::MfaRequired => None,
@@ -110,7 +114,9 @@ struct Errors {
 /// The wait before the next try, or `None` if there is none.
 pub(super) fn wait_before_retry(error: &VaultError, tries: u32, jitter: u64, left: Duration) -> Option<Duration> {
     match error {
-        VaultError::Permanent(_) | VaultError::Refused { .. } | VaultError::MfaRequired => return None,
+        VaultError::Untrusted(_) | VaultError::Permanent(_) | VaultError::Refused { .. } | VaultError::MfaRequired => {
+            return None;
+        }
         VaultError::Unreachable(_) | VaultError::Timeout(_) | VaultError::Unavailable { .. } => {}
     }
     let ceiling = RETRY_WAIT_MIN.saturating_mul(1 << tries.min(10)).min(RETRY_WAIT_MAX);
@@ -173,7 +179,8 @@ fn one_line(errors: &[String], secrets: &[&str]) -> String {
         text = text.replace(secret, "(withheld)");
     }
     let text: String = text.trim().chars().map(|c| if c.is_control() { ' ' } else { c }).collect();
-    let text: String = text.chars().take(WORDS_CHARS_MAX).collect();
+    let words: Vec<_> = text.split(' ').map(|word| if words::has_token(word) { "(withheld)" } else { word }).collect();
+    let text: String = words.join(" ").chars().take(WORDS_CHARS_MAX).collect();
     if text.is_empty() { "no reason given".to_owned() } else { text }
 }
 

@@ -44,6 +44,11 @@ fn secrets_are_removed_from_vault_errors() {
     let body = r#"{"errors":["bad token hvs.CANARY here\nand there"]}"#;
     let text = classify(&reply(400, &[], body), &own(), &["hvs.CANARY", ""]).error.text();
     assert_eq!(text, "Vault answered 400: bad token (withheld) here and there");
+    let other = r#"{"errors":["bad token s.CANARYjMGDpYdaYbhRdrEcox.yAfmm1 here"]}"#;
+    assert_eq!(
+        classify(&reply(400, &[], other), &own(), &[]).error.text(),
+        "Vault answered 400: bad token (withheld) here"
+    );
     let long = format!(r#"{{"errors":["{}"]}}"#, "x".repeat(9999));
     assert!(classify(&reply(400, &[], &long), &own(), &[]).error.text().len() < 400);
 }

@@ -1,0 +1,64 @@
+//! The file in VAULT_CACERT. The kubelet updates a mounted file, so it is read again for each use.
+
+use std::io::Read as _;
+use std::sync::{Mutex, PoisonError};
+
+use crate::log;
+
+/// The limit for a push.
+const BYTES_MAX: u64 = wire::limits::BODY_BYTES_MAX as u64;
+
+/// Some Windows editors put it at the start of a text file.
+const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
+
+pub(crate) struct CaFile {
+    path: String,
+    /// The last valid content, and whether an error was logged since.
+    last: Mutex<(Vec<u8>, bool)>,
+}
+
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum CaFileError {
+    #[error("Cannot read VAULT_CACERT ({0}): {1}.")]
+    Read(String, #[source] std::io::Error),
+    #[error("VAULT_CACERT ({0}) is longer than {BYTES_MAX} bytes.")]
+    TooLong(String),
+    #[error("VAULT_CACERT ({0}): {1}.")]
+    Content(String, &'static str),
+}
+
+impl CaFile {
+    pub(crate) fn open(path: String) -> Result<Self, CaFileError> {
+        Ok(Self { last: Mutex::new((read(&path)?, false)), path })
+    }
+
+    /// The bundle as PEM. While the file is missing or invalid, the last valid one applies.
+    pub(crate) fn current(&self) -> Vec<u8> {
+        let mut last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
+        match read(&self.path) {
+            Ok(pem) => *last = (pem, false),
+            Err(_) if last.1 => {}
+            Err(error) => {
+                log::error(&format!("{error} Using its earlier content."));
+                last.1 = true;
+            }
+        }
+        last.0.clone()
+    }
+}
+
+fn read(path: &str) -> Result<Vec<u8>, CaFileError> {
+    let mut pem = Vec::new();
+    std::fs::File::open(path)
+        .and_then(|file| file.take(BYTES_MAX + 1).read_to_end(&mut pem))
+        .map_err(|e| CaFileError::Read(path.to_owned(), e))?;
+    if pem.len() as u64 > BYTES_MAX {
+        return Err(CaFileError::TooLong(path.to_owned()));
+    }
+    if pem.starts_with(BYTE_ORDER_MARK) {
+        // The byte order mark would hide the first certificate from the application.
+        pem.drain(..BYTE_ORDER_MARK.len());
+    }
+    wire::verifier::certificates(&pem).map_err(|why| CaFileError::Content(path.to_owned(), why))?;
+    Ok(pem)
+}
