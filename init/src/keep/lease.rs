@@ -22,7 +22,7 @@ pub(super) struct Lease {
     pub(super) renew_at: Option<Time>,
     /// Whether a renewal is expected to give the full length.
     pub(super) extends: bool,
-    /// The lease may last this long: another process may have renewed it, and Vault has not answered yet.
+    /// The lease may last this long. For example, another process may have renewed it, and Vault has not answered yet.
     unconfirmed_until: Time,
 }
 
@@ -44,11 +44,12 @@ impl Lease {
     }
 
     /// `is_capped`: the maximum TTL has cut the lease. Otherwise a shorter lease means a lowered TTL or period.
-    pub(super) fn renewed(&mut self, asked: Time, granted: Duration, is_capped: bool, jitter: &mut Jitter) {
+    pub(super) fn renewed(&mut self, asked: Time, now: Time, granted: Duration, is_capped: bool, jitter: &mut Jitter) {
         let is_capped = is_capped || (seeded::on(Bug::ShortLeaseIsCapped) && granted < self.length / 2);
         self.length = if is_capped { self.length.max(granted) } else { granted };
-        (self.expires, self.unconfirmed_until, self.extends) = (asked + granted, Time::ZERO, !is_capped);
-        self.schedule(asked, jitter);
+        (self.expires, self.extends) = (asked + granted, !is_capped);
+        self.confirm(asked, now, granted);
+        self.schedule(asked, granted, jitter);
     }
 
     pub(super) fn refused(&mut self, asked: Time, jitter: &mut Jitter) {
@@ -56,21 +57,25 @@ impl Lease {
         if asked < self.expires {
             self.unconfirmed_until = Time::ZERO;
         }
-        self.schedule(asked, jitter);
+        self.schedule(asked, self.end().saturating_sub(asked), jitter);
     }
 
     /// Vault says what is left. The application may have renewed the lease too, also for a shorter time.
-    pub(super) fn observed(&mut self, asked: Time, left: Duration) {
-        self.unconfirmed_until = Time::ZERO;
+    pub(super) fn observed(&mut self, asked: Time, now: Time, left: Duration) {
+        self.confirm(asked, now, left);
         if self.expires.abs_diff(asked + left) > ROUNDING || self.expires <= asked {
             self.expires = asked + left;
             self.renew_at = self.renew_at.map(|at| at.min(asked + left / 2));
         }
     }
 
+    /// If the answer came late, for example after a suspension, it is unknown when Vault started to count.
+    fn confirm(&mut self, asked: Time, now: Time, left: Duration) {
+        self.unconfirmed_until = if now > asked + ROUNDING { now + left } else { Time::ZERO };
+    }
+
     /// Also a lease that was not extended is renewed again, because an operator may change the policy or the role.
-    fn schedule(&mut self, asked: Time, jitter: &mut Jitter) {
-        let left = self.end().saturating_sub(asked);
+    fn schedule(&mut self, asked: Time, left: Duration, jitter: &mut Jitter) {
         self.renew_at = (self.extends || left >= LAST_RENEWAL).then(|| asked + jitter.apply(left / 2));
     }
 }

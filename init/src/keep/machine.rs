@@ -196,7 +196,7 @@ impl Machine {
         // A token that no call has brought is from the init container. After it, the application starts.
         let is_first = !self.calls.is_running() || self.tokens.is_empty();
         let mut token = Token::new(Record { is_first, ..record }, now);
-        token.was_called_for = self.tokens.iter().any(|old| old.is_untrusted);
+        token.was_called_for = self.calls.is_running();
         self.tokens.iter_mut().for_each(Token::retry_after_call);
         self.tokens.push(token);
         self.current = Some(record.id);
@@ -227,7 +227,7 @@ impl Machine {
     }
 
     fn lose(&mut self, id: TokenId, loss: Loss, now: Time) {
-        self.tokens.retain(|token| token.id() != id);
+        self.tokens.retain(|token| token.id() != id || (loss == Loss::Expired && token.is_waiting()));
         if self.current != Some(id) {
             self.actions.extend((loss != Loss::Stopped).then_some(Action::Log(Notice::ReplacedTokenEnded)));
             return;
@@ -272,8 +272,7 @@ impl Machine {
         }
         if let Some((_, expires)) = self.next_call().filter(|(at, _)| *at <= now) {
             // If this call hangs, the current token may need the next one.
-            let current = self.tokens.iter().find(|token| Some(token.id()) == self.current);
-            let expires = expires.into_iter().chain(current.map(|token| token.lease.expires)).min();
+            let expires = expires.into_iter().chain(self.current_token().map(|token| token.lease.expires)).min();
             self.actions.push(Action::Call(self.calls.start(now, expires, CALL_MAX)));
         }
     }
@@ -287,7 +286,11 @@ impl Machine {
             || (is_latest_replaced && !seeded::on(Bug::DropsReplacedToken))
     }
 
-    /// A request under way may still save a replaced token. The token in the file must be removed on time.
+    fn current_token(&self) -> Option<&Token> {
+        self.tokens.iter().find(|token| Some(token.id()) == self.current)
+    }
+
+    /// A request under way may still save a token for the application's memory. The file must be removed on time.
     fn end_of(&self, token: &Token) -> Option<Time> {
         (self.current == Some(token.id()) || !token.is_waiting()).then(|| token.lease.end())
     }
@@ -300,9 +303,11 @@ impl Machine {
     /// Each reason for a call: from when it applies, and the expiry that the call must prevent.
     fn needs(&self) -> impl Iterator<Item = (Time, Option<Time>)> {
         let renewed = (0..self.tokens.len()).filter(|index| self.is_renewed(*index));
-        let of_tokens = renewed.filter_map(|index| {
+        // If Vault has not answered since the last call, another call would not help either.
+        let may_help = self.current_token().is_none_or(|token| !token.was_called_for);
+        let of_tokens = renewed.filter_map(move |index| {
             let token = &self.tokens[index];
-            Some((token.needs_call_from(self.current == Some(token.id()))?, Some(token.lease.expires)))
+            Some((token.needs_call_from(self.current == Some(token.id()), may_help)?, Some(token.lease.expires)))
         });
         of_tokens.chain(self.current.is_none().then_some((Time::ZERO, None)))
     }

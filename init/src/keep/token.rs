@@ -83,8 +83,8 @@ pub(super) struct Token {
     is_in_doubt: bool,
     pub(super) has_worked: bool,
     may_renew: bool,
-    pub(super) is_untrusted: bool,
-    /// A call was made for the current error, so another call would not fix it.
+    is_untrusted: bool,
+    /// Vault has not answered for this token since a call, so another call would not fix its error.
     pub(super) was_called_for: bool,
 }
 
@@ -117,9 +117,9 @@ impl Token {
     }
 
     /// From when the token needs a call: for its replacement, or for a new address or CA of Vault.
-    pub(super) fn needs_call_from(&self, is_current: bool) -> Option<Time> {
+    pub(super) fn needs_call_from(&self, is_current: bool, may_help: bool) -> Option<Time> {
         let is_failing = self.retry.is_failing() && !seeded::on(Bug::NoCallAfterError);
-        let is_new_error = is_failing && (!self.was_called_for || seeded::on(Bug::CallsForSameError));
+        let is_new_error = is_failing && ((may_help && !self.was_called_for) || seeded::on(Bug::CallsForSameError));
         if is_new_error && self.is_untrusted {
             return Some(Time::ZERO);
         }
@@ -180,7 +180,7 @@ impl Token {
         (self.check_at, self.was_called_for) = (asked + jitter.apply(check_interval), false);
         match (answer, self.request) {
             (Answer::Renewed { granted, is_capped }, _) => {
-                self.lease.renewed(asked, granted, is_capped, jitter);
+                self.lease.renewed(asked, now, granted, is_capped, jitter);
                 (self.record.was_renewed, self.has_worked, self.may_renew) = (true, true, true);
                 None
             }
@@ -196,7 +196,7 @@ impl Token {
             }
             (Answer::Valid(left), _) => {
                 self.has_worked = true;
-                left.into_iter().for_each(|left| self.lease.observed(asked, left));
+                left.into_iter().for_each(|left| self.lease.observed(asked, now, left));
                 self.lacks_permission(was_in_doubt)
             }
             (Answer::Forbidden, _) if self.record.was_renewed && was_in_doubt => Some(Finding::Revoked),
