@@ -3,6 +3,11 @@
 #
 # They are valid for 90 days. To renew them, run it again in the same folder: it keeps the CA that it finds there.
 set -eu
+case $* in
+  '') ;;
+  -h | --help) exec sed -n '1d; /^#/!q; s/^# \{0,1\}//p' "$0" ;;
+  *) echo "$0 takes no arguments. See $0 --help" >&2 && exit 2 ;;
+esac
 umask 077
 
 [ -e ca.key ] || openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 3650 \

@@ -36,12 +36,14 @@ let
     ''}";
   demo = source [
     "deploy"
+    "scripts/arguments.sh"
     "scripts/demo"
   ];
   e2e = source [
     "README.md"
     "deploy"
     "kind"
+    "scripts/arguments.sh"
   ];
 in
 {

@@ -2,6 +2,7 @@
 # Shared functions of the tests of our scripts, to be sourced. They run in the root of the repository, and end with a
 # line like that of Rust's test runner.
 set -euo pipefail
+source "$(dirname "$0")/../../scripts/arguments.sh" '' "$@"
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 
 work=$(mktemp -d)
