@@ -2,25 +2,30 @@
 //!
 //! These files are read strictly, unlike the configuration: a misread binding could give a secret to the wrong pod.
 
+mod files;
 mod limits;
 
 use std::collections::HashMap;
 use std::fmt::Write as _;
-use std::io;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use domain::binding::{Binding, Bindings, MAX_BINDINGS, Pattern, RolePattern, Rules};
 
+pub use self::files::BindingContents;
 use super::section::{Context, Section};
 use super::text;
-use super::tree::{self, Node, Value, line_of};
+use super::tree::{self, Budget, Node, Value, duplicates, line_of};
+use super::ttl::WrappingTtl;
 
-/// All files together. A ConfigMap holds no more.
-const MAX_BYTES: usize = 1024 * 1024;
+/// All files together. A replica then holds the old and the new bindings within half of the chart's 256 MiB.
+const LIMIT: Budget = Budget { nodes: 500_000, bytes: 8 * 1024 * 1024 };
 
-/// More do not help, and each costs time.
+/// For errors, and for warnings. More do not help, and each costs time.
 const MAX_PROBLEMS: usize = 20;
+
+/// A message repeats keys and values, which can be as long as the file.
+const MAX_MESSAGE_BYTES: usize = 1024;
 
 const KEYS: [&str; 7] =
     ["name", "approles", "namespaces", "namespaceLabels", "serviceAccounts", "authenticated", "secretID"];
@@ -52,37 +57,59 @@ pub(super) fn read(section: &Section<'_>, cx: &mut Context<'_>) -> Option<Bindin
 }
 
 impl BindingFiles {
-    /// Reads the files.
+    /// Reads and parses the files.
     pub fn load(&self) -> Result<Rules, BindingsError> {
-        let bindings = load(&self.path)?;
-        Ok(if self.enforce { Rules::Enforced(bindings) } else { Rules::Tried(bindings) })
+        self.load_with_warnings(&WrappingTtl::default()).map(|(rules, _)| rules)
+    }
+
+    /// Like [`Self::load`], with a sentence for each binding that is valid but probably wrong.
+    pub fn load_with_warnings(&self, wrapping_ttl: &WrappingTtl) -> Result<(Rules, Vec<String>), BindingsError> {
+        self.parse(&self.read()?, wrapping_ttl)
+    }
+
+    /// Reads the files. This is cheap, unlike [`Self::parse`].
+    pub fn read(&self) -> Result<BindingContents, BindingsError> {
+        files::read(&self.path).map_err(|problem| BindingsError(vec![problem]))
+    }
+
+    /// The rules in `contents`, and their warnings.
+    pub fn parse(
+        &self,
+        contents: &BindingContents,
+        wrapping_ttl: &WrappingTtl,
+    ) -> Result<(Rules, Vec<String>), BindingsError> {
+        let mut reader = Reader { wrapping_ttl: wrapping_ttl.clone(), ..Reader::default() };
+        for (name, content) in &contents.0 {
+            if reader.problems.len() < MAX_PROBLEMS && reader.used.is_within(LIMIT) {
+                reader.read(name, &text::decode(content));
+            }
+        }
+        let Reader { bindings, mut problems, warnings, .. } = reader;
+        if bindings.is_empty() && problems.is_empty() {
+            problems.push(format!(
+                "{}: no binding at all. To let every pod have every AppRole, remove bindings.path",
+                self.path.display()
+            ));
+        }
+        if bindings.len() > MAX_BINDINGS {
+            problems.push(format!("more than {MAX_BINDINGS} bindings: use patterns"));
+        }
+        if !problems.is_empty() {
+            return Err(BindingsError(problems));
+        }
+        let bindings = Bindings::new(bindings);
+        Ok((if self.enforce { Rules::Enforced(bindings) } else { Rules::Tried(bindings) }, warnings))
     }
 }
 
-fn load(path: &Path) -> Result<Bindings, BindingsError> {
-    let unreadable = |path: &Path, cause: io::Error| BindingsError(vec![format!("{}: {cause}", path.display())]);
-    let files = util::files::yaml_files(path).map_err(|cause| unreadable(path, cause))?;
-    let mut reader = Reader::default();
-    let mut bytes = 0;
-    for file in &files {
-        let content = util::files::read(file).map_err(|cause| unreadable(file, cause))?;
-        bytes += content.len();
-        if bytes > MAX_BYTES {
-            return Err(BindingsError(vec![format!("{}: more than {MAX_BYTES} bytes of bindings", path.display())]));
-        }
-        let name = file.file_name().unwrap_or(file.as_os_str()).display().to_string();
-        reader.read(&name, &text::decode(&content));
+fn shortened(mut message: String) -> String {
+    if message.len() > MAX_MESSAGE_BYTES {
+        // The end says what is wrong.
+        let kept = MAX_MESSAGE_BYTES / 2;
+        let middle = message.floor_char_boundary(kept)..message.floor_char_boundary(message.len() - kept);
+        message.replace_range(middle, "...");
     }
-    if reader.bindings.is_empty() && reader.problems.is_empty() {
-        reader.problems.push(format!(
-            "{}: no binding at all. To let every pod have every AppRole, remove bindings.path",
-            path.display()
-        ));
-    }
-    if reader.bindings.len() > MAX_BINDINGS {
-        reader.problems.push(format!("more than {MAX_BINDINGS} bindings: use patterns"));
-    }
-    if reader.problems.is_empty() { Ok(Bindings::new(reader.bindings)) } else { Err(BindingsError(reader.problems)) }
+    message
 }
 
 /// Whether the pattern of a namespace may have this character.
@@ -96,6 +123,9 @@ struct Reader {
     /// The file that uses each name.
     names: HashMap<String, Arc<str>>,
     problems: Vec<String>,
+    warnings: Vec<String>,
+    wrapping_ttl: WrappingTtl,
+    used: Budget,
 }
 
 /// One file, for messages.
@@ -107,7 +137,7 @@ struct File<'a> {
 impl File<'_> {
     fn place(&self, node: &Node) -> String {
         let mut place = self.name.to_string();
-        if let Some(line) = line_of(self.yaml, &node.at) {
+        if let Some(line) = line_of(self.yaml, node.at) {
             let _ = write!(place, ":{line}");
         }
         place
@@ -117,7 +147,7 @@ impl File<'_> {
 impl Reader {
     fn read(&mut self, name: &str, yaml: &str) {
         let file = File { name: name.into(), yaml: yaml.strip_prefix('\u{feff}').unwrap_or(yaml) };
-        let (root, more) = match tree::parse(file.yaml) {
+        let (root, more) = match tree::parse(file.yaml, &mut self.used, LIMIT) {
             Ok(parsed) => parsed,
             Err(error) => {
                 let (line, what) = text::pasted_artifact(file.yaml, error.line.unwrap_or(usize::MAX)).unzip();
@@ -146,7 +176,14 @@ impl Reader {
     fn problem(&mut self, file: &File<'_>, node: &Node, what: &str, key: &str) {
         // The parser finds a line by reading the file again.
         if self.problems.len() < MAX_PROBLEMS {
-            self.problems.push(format!("{}: {key} {what}", file.place(node)));
+            self.problems.push(shortened(format!("{}: {key} {what}", file.place(node))));
+        }
+    }
+
+    /// Reports the keys that are set twice. `prefix` is the path of their mapping in messages.
+    fn duplicates(&mut self, file: &File<'_>, entries: &[(String, Node)], prefix: &str) {
+        for (key, child) in duplicates(entries, |key| key) {
+            self.problem(file, child, "is set twice", &format!("{prefix}{key}"));
         }
     }
 
@@ -155,13 +192,10 @@ impl Reader {
             return self.problem(file, node, "must have the keys name, approles and namespaces", "a binding");
         };
         let before = self.problems.len();
-        for (index, (key, child)) in entries.iter().enumerate() {
-            if !KEYS.contains(&key.as_str()) {
-                self.problem(file, child, &format!("is an unknown key; there are {}", KEYS.join(", ")), key);
-            } else if entries[..index].iter().any(|(earlier, _)| earlier == key) {
-                self.problem(file, child, "is set twice", key);
-            }
+        for (key, child) in entries.iter().filter(|(key, _)| !KEYS.contains(&key.as_str())) {
+            self.problem(file, child, &format!("is an unknown key; there are {}", KEYS.join(", ")), key);
         }
+        self.duplicates(file, entries, "");
         let find = |key: &str| entries.iter().find(|(name, _)| name == key).map(|(_, child)| child);
         let name = match find("name").map(|child| &child.value) {
             Some(Value::Text(name)) if !name.is_empty() => name.clone(),
@@ -196,7 +230,7 @@ impl Reader {
         };
         let namespaces = patterns("namespaces", is_of_a_label, namespaces);
         let service_accounts = patterns("serviceAccounts", |c| c == '.' || is_of_a_label(c), service_accounts);
-        let limits = find("secretID").map(|child| self.limits(file, child)).unwrap_or_default();
+        let limits = find("secretID").map(|child| self.limits(file, child, &name)).unwrap_or_default();
         let namespace_labels = find("namespaceLabels").map(|child| self.labels(file, child)).unwrap_or_default();
         let authenticated = find("authenticated").is_some_and(|child| self.flag(file, "authenticated", child));
         if self.problems.len() == before {
@@ -227,10 +261,10 @@ impl Reader {
         if entries.is_empty() {
             self.problem(file, node, "must have one label or more, such as {tenant: shop}", "namespaceLabels");
         }
-        let mut labels: Vec<(String, String)> = Vec::new();
+        self.duplicates(file, entries, "");
+        let mut labels = Vec::new();
         for (key, child) in entries {
             match &child.value {
-                _ if labels.iter().any(|(earlier, _)| earlier == key) => self.problem(file, child, "is set twice", key),
                 Value::Text(value) if !value.contains('*') => labels.push((key.clone(), value.clone())),
                 _ => self.problem(file, child, "must be the whole value of a label, without patterns", key),
             }
@@ -269,101 +303,4 @@ impl Reader {
 }
 
 #[cfg(test)]
-mod tests {
-    use std::fs;
-
-    use super::*;
-
-    const GOOD: &str = "bindings:\n  - {name: teams, approles: ['{namespace}.*'], namespaces: ['team-*']}\n";
-
-    fn read(files: &[(&str, &[u8])]) -> Result<Rules, String> {
-        let folder = tempfile::tempdir().unwrap();
-        for (name, content) in files {
-            fs::write(folder.path().join(name), content).unwrap();
-        }
-        let files = BindingFiles { path: folder.path().to_owned(), enforce: true };
-        files.load().map_err(|error| error.to_string().replace(&folder.path().display().to_string(), "FOLDER"))
-    }
-
-    /// A binding with this value of `secretID`.
-    fn limited(limits: &str) -> String {
-        GOOD.replace("}\n", &format!(", secretID: {limits}}}\n"))
-    }
-
-    #[test]
-    fn limits_are_read() {
-        let text = limited("{ttl: 5m, numUses: 2, cidrs: [pod, 10.0.0.0/8], tokenCIDRs: [pod]}");
-        let rules = read(&[("a.yaml", text.as_bytes())]).unwrap();
-        let role = domain::ids::RoleName::parse("team-a.web").unwrap();
-        let terms = rules.terms("team-a", "web", &role, &["10.0.0.1".parse().unwrap()]).unwrap();
-        assert_eq!((terms.limits.ttl, terms.limits.num_uses), (Some(300), Some(2)));
-        assert_eq!(terms.limits.cidrs, ["10.0.0.1/32", "10.0.0.0/8"]);
-        assert_eq!(terms.limits.token_cidrs, ["10.0.0.1/32"]);
-    }
-
-    fn problem(yaml: &str) -> String {
-        read(&[("a.yaml", yaml.as_bytes())]).unwrap_err()
-    }
-
-    #[test]
-    fn files_are_read_as_people_save_them() {
-        let utf16: Vec<u8> = format!("\u{feff}{GOOD}").encode_utf16().flat_map(u16::to_le_bytes).collect();
-        for content in
-            [GOOD.as_bytes(), GOOD.replace('\n', "\r\n").as_bytes(), format!("\u{feff}{GOOD}").as_bytes(), &utf16]
-        {
-            let rules = read(&[("a.yaml", content), (".hidden.yaml", b"x"), ("README.md", b"x")]).unwrap();
-            assert!(rules.is_enforced() && rules.count() == 1);
-        }
-    }
-
-    #[test]
-    fn files_apply_in_the_order_of_their_names() {
-        let named = |name: &str| GOOD.replace("teams", name);
-        let rules = read(&[("b.yaml", named("b").as_bytes()), ("a.yaml", named("a").as_bytes())]).unwrap();
-        let Rules::Enforced(bindings) = rules else { panic!("not enforced") };
-        assert_eq!(bindings.names().collect::<Vec<_>>(), ["a", "b"]);
-    }
-
-    #[test]
-    fn each_mistake_is_an_error_with_its_line() {
-        for (yaml, expected) in [
-            ("", "a.yaml: has no key \"bindings\""),
-            ("bindings:\n", "a.yaml:1: bindings must be a list"),
-            ("bindings: []\n", "FOLDER: no binding at all"),
-            ("binding: []\n", "a.yaml:1: binding is an unknown key"),
-            ("bindings:\n\t- name: a\n", "a.yaml:2: is indented with a tab"),
-            (&GOOD.replace("namespaces", "namespace"), "a.yaml:2: namespace is an unknown key"),
-            (&GOOD.replace("['team-*']", "team-*"), "a.yaml:2: namespaces must be a list"),
-            (&GOOD.replace("['team-*']", "[]"), "a.yaml:2: namespaces must be a list"),
-            (&GOOD.replace("team-*", "~^team-"), "there are no regular expressions"),
-            (&GOOD.replace("{namespace}.*", "{namespace}-*"), "a.yaml:2: {namespace}-* needs"),
-            (&GOOD.replace("name: teams, ", ""), "a.yaml:2: a binding needs a name"),
-            (&GOOD.replace("name: teams", "name: teams, name: x"), "a.yaml:2: name is set twice"),
-            (&format!("{GOOD}---\n{GOOD}"), "more than one YAML document"),
-            (&GOOD.replace("teams", "a, authenticated: yes"), "a.yaml:2: authenticated must be true or false"),
-            (&GOOD.replace("teams", "a, authenticated: "), "a.yaml:2: authenticated must be true or false"),
-            (&GOOD.replace("teams", "a, namespaceLabels: {}"), "a.yaml:2: namespaceLabels must have one label"),
-            (&GOOD.replace("teams", "a, namespaceLabels: {tenant: 'a*'}"), "a.yaml:2: tenant must be the whole value"),
-            (&limited("5m"), "a.yaml:2: secretID must have one or more of the keys"),
-            (&limited("{ttl: 59s}"), "a.yaml:2: secretID.ttl must be a duration of at least 60s"),
-            (&limited("{numUses: 0}"), "a.yaml:2: secretID.numUses must be a whole number from 1 on"),
-            (&limited("{cidrs: []}"), "a.yaml:2: secretID.cidrs must be a list that is not empty, such as [pod]"),
-            (&limited("{tokenCIDRs: [10.0.0.1]}"), "a.yaml:2: secretID.tokenCIDRs has an item that is neither"),
-            (&limited("{ttl: 5m, ttl: 6m}"), "a.yaml:2: secretID.ttl is set twice"),
-            (&limited("{uses: 1}"), "a.yaml:2: secretID.uses is an unknown key"),
-        ] {
-            let problem = problem(yaml);
-            assert!(problem.contains(expected), "{yaml}\n{problem}\n{expected}");
-        }
-        let twice = read(&[("a.yaml", GOOD.as_bytes()), ("b.yaml", GOOD.as_bytes())]).unwrap_err();
-        assert!(twice.contains("b.yaml:2") && twice.contains("which a.yaml uses already"), "{twice}");
-    }
-
-    #[test]
-    fn what_is_missing_or_too_large_is_an_error() {
-        let files = BindingFiles { path: "/nowhere/bindings".into(), enforce: true };
-        assert!(files.load().unwrap_err().to_string().contains("/nowhere/bindings: "));
-        let large = vec![b'#'; MAX_BYTES / 2 + 1];
-        assert!(read(&[("a.yaml", &large), ("b.yaml", &large)]).unwrap_err().contains("more than 1048576 bytes"));
-    }
-}
+mod tests;

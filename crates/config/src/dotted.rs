@@ -16,7 +16,7 @@ pub(super) fn nest(node: &mut Node, prefix: &str) {
     *entries = plain;
     for (key, child) in dotted {
         let Some((section, rest)) = key.split_once('.') else { continue };
-        let at = child.at.clone();
+        let at = child.at;
         let inner = (rest.to_owned(), child);
         let known = entries.iter_mut().find(|(known, _)| known.eq_ignore_ascii_case(section));
         match known.map(|(_, node)| &mut node.value) {
@@ -27,6 +27,9 @@ pub(super) fn nest(node: &mut Node, prefix: &str) {
         }
     }
     for (key, child) in entries {
-        nest(child, &join(prefix, key));
+        let path = join(prefix, key);
+        if is_section(&path) {
+            nest(child, &path);
+        }
     }
 }

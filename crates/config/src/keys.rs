@@ -6,7 +6,7 @@ use super::reference::KEYS;
 use super::section::{Context, Location};
 use super::suggest::nearest;
 use super::text::misleading_character;
-use super::tree::{Node, Value, join};
+use super::tree::{Node, Value, duplicates, join};
 
 /// The longest part of an unknown key that a message repeats.
 const KEY_CHARS_MAX: usize = 64;
@@ -22,14 +22,14 @@ fn walk(node: &Node, prefix: &str, cx: &mut Context<'_>) {
     report_duplicates(entries, prefix, cx);
     for (key, child) in entries {
         let path = join(prefix, key);
-        let location = Location { key: join(prefix, &printable(key)), at: Some(child.at.clone()) };
+        let location = Location { key: join(prefix, &printable(key)), at: Some(child.at) };
         if is_key(&path) {
             report_misleading_characters(child, &location, cx);
         } else if is_section(&path) {
             walk(child, &path, cx);
         } else if let Some(misleading_character) = misleading_character(key) {
             cx.warn(&location, format!("is an unknown key and is ignored; it {misleading_character}"));
-        } else {
+        } else if !cx.has_enough_warnings() {
             let text = match nearest(&location.key, candidates().into_iter()) {
                 Some(known) => {
                     format!("is an unknown key and is ignored; the nearest known key is {known}")
@@ -56,11 +56,9 @@ fn report_misleading_characters(node: &Node, location: &Location, cx: &mut Conte
 
 /// Neither of two values may win silently.
 fn report_duplicates(entries: &[(String, Node)], prefix: &str, cx: &mut Context<'_>) {
-    for (index, (key, node)) in entries.iter().enumerate() {
-        if entries[..index].iter().any(|(earlier, _)| earlier.to_lowercase() == key.to_lowercase()) {
-            let location = Location { key: join(prefix, &printable(key)), at: Some(node.at.clone()) };
-            cx.problem(&location, "is set twice: keep one (upper and lower case are the same)");
-        }
+    for (key, node) in duplicates(entries, str::to_lowercase) {
+        let location = Location { key: join(prefix, &printable(key)), at: Some(node.at) };
+        cx.problem(&location, "is set twice: keep one (upper and lower case are the same)");
     }
 }
 

@@ -39,7 +39,7 @@ mod tests;
 
 use std::path::PathBuf;
 
-pub use self::bindings::{BindingFiles, BindingsError};
+pub use self::bindings::{BindingContents, BindingFiles, BindingsError};
 pub use self::error::{ConfigError, Diagnostic};
 pub use self::health::Health;
 pub use self::kubernetes::Kubernetes;
@@ -57,7 +57,11 @@ pub use self::ttl::WrappingTtl;
 pub use self::vault::{Vault, VaultAddr, VaultTls};
 
 use self::section::{Context, Section};
+use self::tree::Budget;
 use domain::limits::Limits;
+
+/// A configuration with every key has about 150 nodes. A list of namespaces in `watchNamespace` can be long.
+const LIMIT: Budget = Budget { nodes: 10_000, bytes: 128 * 1024 };
 
 /// The checked configuration. No `Debug`: it may hold a token.
 #[derive(Clone)]
@@ -90,7 +94,7 @@ impl Config {
     pub fn parse(yaml: &str, env: &impl Fn(&str) -> Option<String>) -> Result<(Self, Vec<Diagnostic>), ConfigError> {
         // The parser counts a byte order mark as a column, and then reads the second section as another document.
         let yaml = yaml.strip_prefix('\u{feff}').unwrap_or(yaml);
-        let (mut root, more_documents) = tree::parse(yaml).map_err(|error| {
+        let (mut root, more_documents) = tree::parse(yaml, &mut Budget::default(), LIMIT).map_err(|error| {
             let (line, what) = text::pasted_artifact(yaml, error.line.unwrap_or(usize::MAX)).unzip();
             invalid_file(what.unwrap_or(error.what), line.or(error.line))
         })?;

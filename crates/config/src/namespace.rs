@@ -5,6 +5,9 @@ use regex::Regex;
 
 use super::names::{LABEL_ACCEPTED, is_dns_label};
 
+/// A class such as `\w` or `[^a]` covers much of Unicode, and costs time and memory before the library's own limit applies.
+const MAX_CLASSES: usize = 256;
+
 /// The namespaces whose pods are served.
 #[derive(Clone, Debug)]
 pub enum WatchNamespace {
@@ -30,8 +33,12 @@ impl WatchNamespace {
             let name = text.to_lowercase();
             return if is_dns_label(&name) { Ok(Self::Exact(name)) } else { Err(NamespaceError::Name) };
         };
+        let pattern = quote_literals(pattern);
+        if classes(&pattern) > MAX_CLASSES {
+            return Err(NamespaceError::Pattern(format!("it has more than {MAX_CLASSES} character classes")));
+        }
         // The Go version uses the same prefix: the flag applies to every branch of the expression.
-        Regex::new(&format!("(?i){}", quote_literals(pattern)))
+        Regex::new(&format!("(?i){pattern}"))
             .map(Self::Pattern)
             .map_err(|error| NamespaceError::Pattern(reason(&error).to_string()))
     }
@@ -50,6 +57,12 @@ impl WatchNamespace {
             Self::Pattern(_) => None,
         }
     }
+}
+
+fn classes(pattern: &str) -> usize {
+    let is_class =
+        |pair: &&[u8]| matches!(pair, [b'[', _] | [b'\\', b'd' | b'D' | b'p' | b'P' | b's' | b'S' | b'w' | b'W']);
+    pattern.as_bytes().windows(2).filter(is_class).count()
 }
 
 /// Replaces `\Q...\E`, which RE2 supports and the regex crate does not.

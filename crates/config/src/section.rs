@@ -5,7 +5,10 @@
 
 use super::error::Diagnostic;
 use super::expand::expand;
-use super::tree::{Node, Step, Value, join, line_of};
+use super::tree::{Node, Position, Value, join, line_of};
+
+/// For problems, and for warnings. More do not help, and the line of each costs a pass over the file.
+const MAX_DIAGNOSTICS: usize = 50;
 
 pub(super) struct Context<'a> {
     yaml: &'a str,
@@ -18,7 +21,7 @@ pub(super) struct Context<'a> {
 #[derive(Clone)]
 pub(super) struct Location {
     pub(super) key: String,
-    pub(super) at: Option<Vec<Step>>,
+    pub(super) at: Option<Position>,
 }
 
 pub(super) struct Located<T> {
@@ -39,19 +42,27 @@ impl<'a> Context<'a> {
 
     /// `text` continues a sentence that starts with the key. It must not contain a value.
     pub(super) fn problem(&mut self, location: &Location, text: impl Into<String>) {
-        let diagnostic = self.diagnostic(location, text.into());
-        self.problems.push(diagnostic);
+        add_diagnostic(&mut self.problems, self.yaml, location, text.into());
     }
 
     /// Like [`Self::problem`], but the controller still starts.
     pub(super) fn warn(&mut self, location: &Location, text: impl Into<String>) {
-        let diagnostic = self.diagnostic(location, text.into());
-        self.warnings.push(diagnostic);
+        add_diagnostic(&mut self.warnings, self.yaml, location, text.into());
     }
 
-    fn diagnostic(&self, location: &Location, text: String) -> Diagnostic {
-        let line = location.at.as_deref().and_then(|at| line_of(self.yaml, at));
-        Diagnostic { key: location.key.clone(), line, text }
+    /// Whether further warnings are dropped.
+    pub(super) fn has_enough_warnings(&self) -> bool {
+        self.warnings.len() > MAX_DIAGNOSTICS
+    }
+}
+
+fn add_diagnostic(found: &mut Vec<Diagnostic>, yaml: &str, location: &Location, text: String) {
+    if found.len() < MAX_DIAGNOSTICS {
+        let line = location.at.and_then(|at| line_of(yaml, at));
+        found.push(Diagnostic { key: location.key.clone(), line, text });
+    } else if found.len() == MAX_DIAGNOSTICS {
+        let text = format!("has more of these; only the first {MAX_DIAGNOSTICS} are shown");
+        found.push(Diagnostic { key: String::new(), line: None, text });
     }
 }
 
@@ -80,7 +91,7 @@ impl<'n> Section<'n> {
     }
 
     pub(super) fn location(&self, name: &str) -> Location {
-        Location { key: self.key(name), at: self.find(name).map(|node| node.at.clone()) }
+        Location { key: self.key(name), at: self.find(name).map(|node| node.at) }
     }
 
     /// The mapping under `name`; empty if there is none.
@@ -130,7 +141,7 @@ impl<'n> Section<'n> {
 
     fn item(&self, name: &str, index: usize, node: &Node, cx: &mut Context<'_>) -> Option<Located<String>> {
         let key = format!("{}[{index}]", self.key(name));
-        let location = Location { key, at: Some(node.at.clone()) };
+        let location = Location { key, at: Some(node.at) };
         let item = match &node.value {
             Value::Text(text) => Located { value: expand(text, cx.env), location },
             Value::Null => Located { value: String::new(), location },

@@ -6,6 +6,7 @@ mod page;
 mod raft;
 mod reports;
 mod rules;
+mod size;
 mod vectors;
 
 use super::*;

@@ -4,22 +4,25 @@
 //! Errors must not contain a value. So the parser's messages about syntax are used, and its messages about values are
 //! not.
 
+mod limits;
+mod precheck;
+mod survey;
+
+use std::collections::HashSet;
 use std::fmt;
+use std::hash::Hash;
 
-use serde::de::{
-    Deserialize, DeserializeSeed, Deserializer, EnumAccess, Error as _, IgnoredAny, MapAccess, SeqAccess,
-    VariantAccess, Visitor,
-};
+use serde::de::{Deserialize, DeserializeSeed, Deserializer, IgnoredAny, MapAccess, SeqAccess, Visitor};
 
-/// One step from a node to a child, by position, because a key may occur twice.
+pub(super) use self::limits::Budget;
+use self::survey::{Kind, Survey};
+
+/// Where a list item or the key of a value is in the file. See [`line_of`].
 #[derive(Clone, Copy)]
-pub(super) enum Step {
-    Key(usize),
-    Item(usize),
-}
+pub(super) struct Position(usize);
 
 pub(super) struct Node {
-    pub(super) at: Vec<Step>,
+    pub(super) at: Position,
     pub(super) value: Value,
 }
 
@@ -37,13 +40,14 @@ pub(super) struct SyntaxError {
     pub(super) what: String,
 }
 
-/// Reads the first document of `yaml`; the flag is true if there are more.
-pub(super) fn parse(yaml: &str) -> Result<(Node, bool), SyntaxError> {
+/// Reads the first document of `yaml`; the flag is true if there are more. Adds its size to `used`, up to `limit`.
+pub(super) fn parse(yaml: &str, used: &mut Budget, limit: Budget) -> Result<(Node, bool), SyntaxError> {
+    if let Some((exceeded, offset)) = precheck::exceeded(yaml) {
+        let line = offset.map(|offset| yaml[..offset].matches('\n').count() + 1);
+        return Err(SyntaxError { line, what: exceeded.to_string() });
+    }
     // Check the syntax first and ignore all values: then errors contain only the parser's fixed phrases.
-    let syntax = |error: serde_yaml::Error| SyntaxError {
-        line: error.location().map(|location| location.line()),
-        what: format!("is not valid YAML: {error}"),
-    };
+    let syntax = |error| SyntaxError { line: line(&error), what: format!("is not valid YAML: {error}") };
     let mut documents = 0;
     for document in serde_yaml::Deserializer::from_str(yaml) {
         // Later documents, too: a section with wrong indentation looks like the start of another document.
@@ -51,29 +55,45 @@ pub(super) fn parse(yaml: &str) -> Result<(Node, bool), SyntaxError> {
         documents += 1;
     }
     // From here on, an error could quote a value (`!!int hunter2`), so only its line is used.
-    let content = |error: serde_yaml::Error| SyntaxError {
-        line: error.location().map(|location| location.line()),
-        what: "holds something that a configuration cannot: a key that is not text, a value that does not fit \
-               its tag, nesting without end or too many aliases"
+    let content = |error| SyntaxError {
+        line: line(&error),
+        what: "contains unsupported YAML: a key that is not a string, a value that does not fit its tag, or too many \
+               aliases"
             .to_owned(),
     };
-    let shape = Shape::deserialize(first_document(yaml)).map_err(content)?;
-    let seed = Seed { shape: &shape, at: Vec::new() };
-    let mut root = seed.deserialize(first_document(yaml)).map_err(content)?;
+    let mut survey = Survey::new(yaml, *used, limit);
+    let surveyed = survey.deserialize(first_document(yaml));
+    *used = survey.used;
+    if let Some(exceeded) = survey.exceeded {
+        return Err(SyntaxError { line: surveyed.err().as_ref().and_then(line), what: exceeded.to_string() });
+    }
+    surveyed.map_err(content)?;
+    let mut root = Builder { kinds: &survey.kinds, next: 0 }.deserialize(first_document(yaml)).map_err(content)?;
     merge(&mut root);
     Ok((root, documents > 1))
 }
 
-/// The line, from 1, of the key or list item at `at`.
-pub(super) fn line_of(yaml: &str, at: &[Step]) -> Option<usize> {
-    // The parser gives positions only in errors, so go to the node and fail there.
-    let error = Locate(at).deserialize(first_document(yaml)).err()?;
+/// The line, from 1. Parses the file again, because the parser gives positions only in errors.
+pub(super) fn line_of(yaml: &str, at: Position) -> Option<usize> {
+    line(&Survey::until(at.0).deserialize(first_document(yaml)).err()?)
+}
+
+fn line(error: &serde_yaml::Error) -> Option<usize> {
     error.location().map(|location| location.line())
 }
 
 /// Like the Go version, read only the first document.
 fn first_document(yaml: &str) -> serde_yaml::Deserializer<'_> {
     serde_yaml::Deserializer::from_str(yaml).next().unwrap_or_else(|| serde_yaml::Deserializer::from_str(""))
+}
+
+/// The entries that have the same `identity` as an earlier one.
+pub(super) fn duplicates<'e, T: Hash + Eq>(
+    entries: &'e [(String, Node)],
+    identity: impl Fn(&'e str) -> T,
+) -> impl Iterator<Item = &'e (String, Node)> {
+    let mut seen = HashSet::new();
+    entries.iter().filter(move |(key, _)| !seen.insert(identity(key)))
 }
 
 /// Resolves `<<: *anchor`: the mapping's own keys override merged ones, and earlier merges override later ones.
@@ -85,220 +105,89 @@ fn merge(node: &mut Node) {
             for (_, child) in entries.iter_mut() {
                 merge(child);
             }
-            let (merges, mut own): (Vec<_>, Vec<_>) =
-                std::mem::take(entries).into_iter().partition(|(key, _)| key == "<<");
-            for (key, source) in merges {
-                let sources = match source.value {
-                    Value::List(items) => items,
-                    value => vec![Node { at: source.at, value }],
-                };
-                for source in sources {
-                    match source.value {
-                        Value::Map(merged) => {
-                            let seen: Vec<String> = own.iter().map(|(key, _)| key.to_lowercase()).collect();
-                            own.extend(merged.into_iter().filter(|(key, _)| !seen.contains(&key.to_lowercase())));
-                        }
-                        // It cannot be merged. It stays, and is reported as an unknown key.
-                        value => own.push((key.clone(), Node { at: source.at, value })),
+            let merges: Vec<_> = entries.extract_if(.., |(key, _)| key == "<<").collect();
+            if merges.is_empty() {
+                return;
+            }
+            let mut seen: HashSet<String> = entries.iter().map(|(key, _)| key.to_lowercase()).collect();
+            let sources = merges.into_iter().flat_map(|(_, source)| match source.value {
+                Value::List(items) => items,
+                value => vec![Node { at: source.at, value }],
+            });
+            for source in sources {
+                match source.value {
+                    Value::Map(mut merged) => {
+                        merged.retain(|(key, _)| !seen.contains(&key.to_lowercase()));
+                        seen.extend(merged.iter().map(|(key, _)| key.to_lowercase()));
+                        entries.append(&mut merged);
                     }
+                    // It cannot be merged. It stays, and is reported as an unknown key.
+                    value => entries.push(("<<".to_owned(), Node { at: source.at, value })),
                 }
             }
-            *entries = own;
         }
     }
 }
 
-/// The type of each node. [`Seed`] reads scalars a second time, because the parser gives either the type of a scalar or
-/// its characters.
-enum Shape {
-    Null,
-    Text,
-    List(Vec<Shape>),
-    Map(Vec<Shape>),
+/// The second pass. The parser gives either the type of a scalar or its characters, so the types are the survey's.
+struct Builder<'k> {
+    kinds: &'k [Kind],
+    next: usize,
 }
 
-impl<'de> Deserialize<'de> for Shape {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_any(ShapeVisitor)
+impl Builder<'_> {
+    /// Where the next node starts.
+    fn position(&self) -> Position {
+        Position(self.next)
     }
-}
 
-struct ShapeVisitor;
-
-impl<'de> Visitor<'de> for ShapeVisitor {
-    type Value = Shape;
-
-    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("YAML")
-    }
-    fn visit_unit<E>(self) -> Result<Shape, E> {
-        Ok(Shape::Null)
-    }
-    fn visit_none<E>(self) -> Result<Shape, E> {
-        Ok(Shape::Null)
-    }
-    fn visit_bool<E>(self, _: bool) -> Result<Shape, E> {
-        Ok(Shape::Text)
-    }
-    fn visit_i64<E>(self, _: i64) -> Result<Shape, E> {
-        Ok(Shape::Text)
-    }
-    fn visit_u64<E>(self, _: u64) -> Result<Shape, E> {
-        Ok(Shape::Text)
-    }
-    fn visit_i128<E>(self, _: i128) -> Result<Shape, E> {
-        Ok(Shape::Text)
-    }
-    fn visit_u128<E>(self, _: u128) -> Result<Shape, E> {
-        Ok(Shape::Text)
-    }
-    fn visit_f64<E>(self, _: f64) -> Result<Shape, E> {
-        Ok(Shape::Text)
-    }
-    fn visit_str<E>(self, _: &str) -> Result<Shape, E> {
-        Ok(Shape::Text)
-    }
-    fn visit_seq<A: SeqAccess<'de>>(self, mut seq: A) -> Result<Shape, A::Error> {
-        let mut items = Vec::new();
-        while let Some(item) = seq.next_element()? {
-            items.push(item);
-        }
-        Ok(Shape::List(items))
-    }
-    fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Shape, A::Error> {
-        let mut values = Vec::new();
-        while let Some((IgnoredAny, value)) = map.next_entry()? {
-            values.push(value);
-        }
-        Ok(Shape::Map(values))
-    }
-    /// Local tags (`!thing`) are ignored, as in the Go version.
-    fn visit_enum<A: EnumAccess<'de>>(self, data: A) -> Result<Shape, A::Error> {
-        let (IgnoredAny, content) = data.variant()?;
-        content.newtype_variant()
+    fn take(&mut self) -> Kind {
+        self.next += 1;
+        self.kinds.get(self.next - 1).copied().unwrap_or(Kind::End)
     }
 }
 
-struct Seed<'s> {
-    shape: &'s Shape,
-    at: Vec<Step>,
-}
-
-impl Seed<'_> {
-    fn child<'c>(&self, shape: &'c Shape, step: Step) -> Seed<'c> {
-        let mut at = self.at.clone();
-        at.push(step);
-        Seed { shape, at }
-    }
-}
-
-impl<'de> DeserializeSeed<'de> for Seed<'_> {
+impl<'de> DeserializeSeed<'de> for &mut Builder<'_> {
     type Value = Node;
 
     fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<Node, D::Error> {
-        match self.shape {
-            Shape::Null => {
-                IgnoredAny::deserialize(deserializer)?;
-                Ok(Node { at: self.at, value: Value::Null })
-            }
-            Shape::Text => {
-                let text = String::deserialize(deserializer)?;
-                Ok(Node { at: self.at, value: Value::Text(text) })
-            }
-            Shape::List(_) => deserializer.deserialize_seq(self),
-            Shape::Map(_) => deserializer.deserialize_map(self),
-        }
+        let at = self.position();
+        let value = match self.take() {
+            Kind::Null | Kind::End => IgnoredAny::deserialize(deserializer).map(|_| Value::Null),
+            Kind::Text => String::deserialize(deserializer).map(Value::Text),
+            Kind::List => deserializer.deserialize_seq(self),
+            Kind::Map => deserializer.deserialize_map(self),
+        };
+        Ok(Node { at, value: value? })
     }
 }
 
-impl<'de> Visitor<'de> for Seed<'_> {
-    type Value = Node;
+impl<'de> Visitor<'de> for &mut Builder<'_> {
+    type Value = Value;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("what the first pass saw")
     }
-    fn visit_seq<A: SeqAccess<'de>>(self, mut seq: A) -> Result<Node, A::Error> {
-        let Shape::List(shapes) = self.shape else {
-            return Err(A::Error::custom("not a list"));
-        };
-        let mut items = Vec::with_capacity(shapes.len());
-        for (index, shape) in shapes.iter().enumerate() {
-            items.extend(seq.next_element_seed(self.child(shape, Step::Item(index)))?);
+    fn visit_seq<A: SeqAccess<'de>>(self, mut seq: A) -> Result<Value, A::Error> {
+        let mut items = Vec::new();
+        while let Some(item) = seq.next_element_seed(&mut *self)? {
+            items.push(item);
         }
-        // The parser requires a read past the end of the list.
-        seq.next_element::<IgnoredAny>()?;
-        Ok(Node { at: self.at, value: Value::List(items) })
+        self.take();
+        items.shrink_to_fit();
+        Ok(Value::List(items))
     }
-    fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Node, A::Error> {
-        let Shape::Map(shapes) = self.shape else {
-            return Err(A::Error::custom("not a mapping"));
-        };
-        let mut entries = Vec::with_capacity(shapes.len());
-        for (index, shape) in shapes.iter().enumerate() {
-            if let Some(key) = map.next_key::<String>()? {
-                let value = map.next_value_seed(self.child(shape, Step::Key(index)))?;
-                entries.push((key, value));
-            }
+    fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Value, A::Error> {
+        let mut entries = Vec::new();
+        while let Some(key) = map.next_key::<String>()? {
+            // The position of the key, not of its value: a value may start lines later.
+            let at = self.position();
+            self.take();
+            entries.push((key, Node { at, value: map.next_value_seed(&mut *self)?.value }));
         }
-        map.next_key::<IgnoredAny>()?;
-        Ok(Node { at: self.at, value: Value::Map(entries) })
-    }
-}
-
-/// Goes to a node and fails there, to get its position.
-struct Locate<'s>(&'s [Step]);
-
-impl<'de> DeserializeSeed<'de> for Locate<'_> {
-    type Value = ();
-
-    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<(), D::Error> {
-        match self.0.first() {
-            // This visitor accepts nothing, so the error has the position of the node.
-            None => deserializer.deserialize_any(Refuse),
-            Some(Step::Key(_)) => deserializer.deserialize_map(self),
-            Some(Step::Item(_)) => deserializer.deserialize_seq(self),
-        }
-    }
-}
-
-impl<'de> Visitor<'de> for Locate<'_> {
-    type Value = ();
-
-    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("a place")
-    }
-    fn visit_seq<A: SeqAccess<'de>>(self, mut seq: A) -> Result<(), A::Error> {
-        let Some((Step::Item(wanted), below)) = self.0.split_first() else {
-            return Ok(());
-        };
-        for _ in 0..*wanted {
-            seq.next_element::<IgnoredAny>()?;
-        }
-        seq.next_element_seed(Locate(below)).map(drop)
-    }
-    fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<(), A::Error> {
-        let Some((Step::Key(wanted), below)) = self.0.split_first() else {
-            return Ok(());
-        };
-        for _ in 0..*wanted {
-            map.next_entry::<IgnoredAny, IgnoredAny>()?;
-        }
-        if below.is_empty() {
-            // The line of the key, not of its value: a value may start lines later.
-            return map.next_key_seed(Locate(below)).map(drop);
-        }
-        map.next_key::<IgnoredAny>()?;
-        map.next_value_seed(Locate(below))
-    }
-}
-
-struct Refuse;
-
-impl Visitor<'_> for Refuse {
-    type Value = ();
-
-    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("nothing")
+        self.take();
+        entries.shrink_to_fit();
+        Ok(Value::Map(entries))
     }
 }
 

@@ -19,6 +19,10 @@ impl WrappingTtl {
     pub fn as_str(&self) -> &str {
         &self.0
     }
+
+    pub(super) fn duration(&self) -> Duration {
+        parse(&self.0).expect("it was parsed when it was created")
+    }
 }
 
 /// Reads a TTL as Vault does: whole seconds, whole days (`1d`) or a Go duration.

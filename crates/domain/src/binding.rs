@@ -242,10 +242,17 @@ impl Bindings {
         let [mut by_role, mut by_namespace]: [HashMap<String, Vec<usize>>; 2] = Default::default();
         let mut patterns = Vec::new();
         for (index, binding) in all.iter().enumerate() {
+            // Once, also if a list repeats a name: each entry costs a pod a pass over that list.
+            let add = |map: &mut HashMap<String, Vec<usize>>, name: &String| {
+                let indexes = map.entry(name.clone()).or_default();
+                if indexes.last() != Some(&index) {
+                    indexes.push(index);
+                }
+            };
             if binding.roles.iter().all(RolePattern::is_name) {
-                binding.roles.iter().for_each(|role| by_role.entry(role.0.clone()).or_default().push(index));
+                binding.roles.iter().for_each(|role| add(&mut by_role, &role.0));
             } else if binding.namespaces.iter().all(|name| !name.0.contains('*')) {
-                binding.namespaces.iter().for_each(|name| by_namespace.entry(name.0.clone()).or_default().push(index));
+                binding.namespaces.iter().for_each(|name| add(&mut by_namespace, &name.0));
             } else {
                 patterns.push(index);
             }

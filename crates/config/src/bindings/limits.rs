@@ -6,7 +6,7 @@ use domain::secret_id_limits::{Cidr, SecretIdLimits};
 
 use super::super::tree::{Node, Value};
 use super::super::ttl;
-use super::{File, Reader};
+use super::{File, MAX_PROBLEMS, Reader, shortened};
 
 const KEYS: [&str; 4] = ["ttl", "numUses", "cidrs", "tokenCIDRs"];
 
@@ -18,17 +18,15 @@ const USES_ACCEPTED: &str = "must be a whole number from 1 on, because Vault tak
 const CIDR_ACCEPTED: &str = "has an item that is neither \"pod\" nor a block of addresses such as 10.0.0.0/8";
 
 impl Reader {
-    pub(super) fn limits(&mut self, file: &File<'_>, node: &Node) -> SecretIdLimits {
+    pub(super) fn limits(&mut self, file: &File<'_>, node: &Node, binding: &str) -> SecretIdLimits {
         let mut limits = SecretIdLimits::default();
         let Value::Map(entries) = &node.value else {
             self.problem(file, node, &format!("must have one or more of the keys {}", KEYS.join(", ")), "secretID");
             return limits;
         };
-        for (index, (key, child)) in entries.iter().enumerate() {
+        self.duplicates(file, entries, "secretID.");
+        for (key, child) in entries {
             let name = format!("secretID.{key}");
-            if entries[..index].iter().any(|(earlier, _)| earlier == key) {
-                self.problem(file, child, "is set twice", &name);
-            }
             let text = match &child.value {
                 Value::Text(text) => text.as_str(),
                 _ => "",
@@ -47,7 +45,24 @@ impl Reader {
                 _ => self.problem(file, child, &format!("is an unknown key; there are {}", KEYS.join(", ")), &name),
             }
         }
+        if entries.is_empty() {
+            self.warn(file, binding, "has an empty secretID, which limits nothing: add a limit, or remove the key");
+        }
+        if let Some(ttl) = limits.ttl.filter(|ttl| Duration::from_secs((*ttl).into()) < self.wrapping_ttl.duration()) {
+            let what = format!(
+                "has a secretID.ttl of {ttl}s, shorter than vault.wrappingTTL ({}), so a secret_id can expire before it \
+                 is unwrapped: raise the first, or lower the second",
+                self.wrapping_ttl.as_str()
+            );
+            self.warn(file, binding, &what);
+        }
         limits
+    }
+
+    fn warn(&mut self, file: &File<'_>, binding: &str, what: &str) {
+        if self.warnings.len() < MAX_PROBLEMS {
+            self.warnings.push(shortened(format!("{}: the binding {binding:?} {what}", file.name)));
+        }
     }
 
     fn require(&mut self, file: &File<'_>, node: &Node, key: &str, is_valid: bool, accepted: &str) {

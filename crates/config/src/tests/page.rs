@@ -40,6 +40,9 @@ One replica needs no more. Nor do three that share a `vault.token`: [they derive
 - **Mistakes.** All of them are reported at once, each with its key, its line and what is accepted; the exit code is 2.
   No message repeats a value, except the paths of files: a token may be anywhere by mistake. An unknown key is a warning
   that names the nearest known one. A key that is set twice is a mistake.
+- **Limits.** The file may have 1 MiB, and 32 levels of nesting. After aliases are expanded, it may have 10,000 keys and
+  values with 128 KiB together. A regular expression may have 256 character classes. At most 50 errors and 50 warnings
+  are shown.
 - **Changes.** The last column says when a new value takes effect. *restart*: after a restart. *file read again*: the
   path is read at the start, and the file whenever it changes, also if a mounted Secret swaps a symlink. New content is
   checked first; if it is invalid, the old content stays in use. *renewed*: it names something in Vault that is fetched
