@@ -32,6 +32,7 @@ use self::series::{EventWrite, SeriesTable};
 use super::truncate;
 use delivery::ports::Announcer;
 use domain::announcement::Announcement;
+use domain::backoff::Backoff;
 use domain::ids::PodRef;
 use util::causes::with_causes;
 use util::clock::Clock;
@@ -52,8 +53,9 @@ const WRITE_LIMIT: Duration = Duration::from_secs(10);
 const RETRY_DELAY: Duration = Duration::from_secs(2);
 /// An API server that has just started answers 403 until it has read the roles. So only a second 403 counts.
 const FORBIDDEN_RETRY_DELAY: Duration = Duration::from_secs(5);
-/// Permissions may be granted while the controller runs.
-const FORBIDDEN_FOR: Duration = Duration::from_secs(600);
+/// How long a namespace gets no Events after a 403. The next API server may just be starting too, and permissions may be
+/// granted while the controller runs.
+const FORBIDDEN: Backoff = Backoff { first: Duration::from_secs(2), most: Duration::from_secs(60) };
 /// When there are more, all are forgotten and tried again.
 const FORBIDDEN_NAMESPACES: usize = 1_024;
 /// For what is still queued at shutdown, without a rate limit.
@@ -145,7 +147,8 @@ pub struct EventWriter {
     counters: Arc<EventCounters>,
     series: SeriesTable,
     bucket: Bucket,
-    forbidden: HashMap<Arc<str>, Instant>,
+    /// By namespace: the refusals in a row, and when to try again.
+    forbidden: HashMap<Arc<str>, (u32, Instant)>,
     warned: bool,
     log: LogLimit,
     /// Once cancelled, there is no rate limit.
@@ -245,6 +248,7 @@ impl EventWriter {
             self.wait_for_rate_limit().await;
             let (code, why) = match timeout(WRITE_LIMIT, request()).await {
                 Ok(Ok(_)) => {
+                    self.forbidden.remove(&pod.namespace);
                     self.counters.written.fetch_add(1, Relaxed);
                     return true;
                 }
@@ -253,9 +257,9 @@ impl EventWriter {
                 Err(_) => (0, format!("no answer within {} s", WRITE_LIMIT.as_secs())),
             };
             if code == 403 && !why.contains("being terminated") {
-                // An API server that has just started may answer 403 for a moment. Another namespace without the right
+                // An API server that has just started may answer 403 for a moment. A recent refusal in any namespace
                 // confirms the answer, so that one namespace after another does not delay all Events.
-                if last || !self.forbidden.is_empty() {
+                if last || self.forbidden.values().any(|(_, until)| until.elapsed() < FORBIDDEN.most) {
                     self.forbid(pod, &why);
                     break;
                 }
@@ -294,7 +298,9 @@ impl EventWriter {
         if self.forbidden.len() >= FORBIDDEN_NAMESPACES {
             self.forbidden.clear();
         }
-        self.forbidden.insert(Arc::clone(&pod.namespace), Instant::now() + FORBIDDEN_FOR);
+        let refusals = self.forbidden.get(&pod.namespace).map_or(1, |(refusals, _)| refusals.saturating_add(1));
+        let until = Instant::now() + FORBIDDEN.wait(refusals, rand::random());
+        self.forbidden.insert(Arc::clone(&pod.namespace), (refusals, until));
         if !std::mem::replace(&mut self.warned, true) {
             tracing::warn!(
                 namespace = %pod.namespace, cause = why,
@@ -304,13 +310,8 @@ impl EventWriter {
         }
     }
 
-    fn is_forbidden(&mut self, namespace: &str) -> bool {
-        let Some(until) = self.forbidden.get(namespace) else { return false };
-        let forbidden = Instant::now() < *until;
-        if !forbidden {
-            self.forbidden.remove(namespace);
-        }
-        forbidden
+    fn is_forbidden(&self, namespace: &str) -> bool {
+        self.forbidden.get(namespace).is_some_and(|(_, until)| Instant::now() < *until)
     }
 
     fn event(&self, name: String, pod: &PodRef, what: &Announcement, announced_at: Instant) -> Event {

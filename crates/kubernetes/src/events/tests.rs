@@ -123,20 +123,31 @@ async fn each_stolen_token_is_announced() {
 
 // A missing permission for Events is one warning, not a failure.
 #[tokio::test(start_paused = true)]
-async fn a_forbidden_namespace_is_retried_after_ten_minutes() {
+async fn a_forbidden_namespace_is_retried_within_seconds() {
     let api = FakeApi::new([forbidden(), forbidden()], accepts());
     let (announcer, _stop) = start(&api);
     announcer.announce(&mk_pod("team-a", "p"), sealed());
-    sleep(FORBIDDEN_RETRY_DELAY * 2).await;
+    sleep(FORBIDDEN_RETRY_DELAY + Duration::from_millis(100)).await;
     for n in 0..100 {
         announcer.announce(&mk_pod("team-a", &n.to_string()), sealed());
     }
     announcer.announce(&mk_pod("team-b", "q"), sealed());
     assert_eq!(after(&api, Duration::from_secs(1)).await.len(), 3);
     assert_eq!(announcer.counters().dropped(), 100);
-    sleep(FORBIDDEN_FOR).await;
+    sleep(Duration::from_secs(1)).await;
     announcer.announce(&mk_pod("team-a", "p"), sealed());
     assert_eq!(after(&api, Duration::from_secs(1)).await.len(), 4);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_lasting_403_is_retried_less_and_less_often() {
+    let api = FakeApi::new([], forbidden());
+    let (announcer, _stop) = start(&api);
+    for n in 0..600 {
+        announcer.announce(&mk_pod("team-a", &n.to_string()), sealed());
+        sleep(Duration::from_secs(1)).await;
+    }
+    assert!((14..30).contains(&api.requests().len()), "{} requests in ten minutes", api.requests().len());
 }
 
 // An API server that has just started answers like this.
