@@ -132,22 +132,23 @@ async fn running_pods_are_not_listed(suite: &Suite) -> Result<()> {
     Ok(())
 }
 
-// Kubelets 1.28 to 1.31 report pods like this after a node restart. The API server's own selectors match it.
+// Kubelets 1.28 to 1.31 report pods like this after a node restart. With `Initialized`, the column Status shows how
+// the application ended, and nothing of the init container.
 async fn running_pods_that_initialise_again_are_listed(suite: &Suite) -> Result<()> {
-    let namespace = namespace(suite, "again").await?;
     let client = suite.bed.client();
-    for name in ["done", "again"] {
-        let pod = Pod::pending(suite, &namespace, name).await?;
-        fake_pods::set_running(&client, &pod.fake, pod.ip, &pod.id).await?;
-        if name == "again" {
-            pod.run(suite).await?;
-            let status = Patch::Merge(json!({"status": {"phase": "Running"}}));
-            let pods: Api<ApiPod> = Api::namespaced(client.clone(), &namespace);
-            pods.patch_status(name, &PatchParams::default(), &status).await?;
-        }
+    for initialized in ["False", "True"] {
+        let namespace = namespace(suite, "again").await?;
+        let done = Pod::pending(suite, &namespace, "done").await?;
+        fake_pods::set_running(&client, &done.fake, done.ip, &done.id).await?;
+        Pod::pending(suite, &namespace, "again").await?.run(suite).await?;
+        let app = json!({"name": "app", "image": "simulated", "imageID": "", "ready": false, "restartCount": 0,
+                         "state": {"terminated": {"exitCode": 255, "reason": "Unknown"}}});
+        let conditions = json!([{"type": "Initialized", "status": initialized}]);
+        let status = json!({"status": {"phase": "Running", "conditions": conditions, "containerStatuses": [app]}});
+        let pods: Api<ApiPod> = Api::namespaced(client.clone(), &namespace);
+        pods.patch_status("again", &PatchParams::default(), &Patch::Merge(status)).await?;
+        ensure!(Watch::of(suite, &namespace).list().await? == ["again"], "with Initialized={initialized}");
     }
-    let mut watch = Watch::of(suite, &namespace);
-    ensure!(watch.list().await? == ["again"]);
     Ok(())
 }
 

@@ -4,9 +4,11 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
-use futures::FutureExt as _;
+use delivery::ports::{PodEvent, PodFeed as _};
 use futures::future::try_join_all;
-use support::installation::cluster::Cluster;
+use futures::{FutureExt as _, StreamExt as _};
+use kubernetes::watch::{Feed, NamespaceFilter};
+use support::installation::cluster::{Cluster, LIMIT};
 use support::installation::setup::{Plan, Setup};
 use support::installation::workload::field;
 
@@ -17,12 +19,25 @@ const SEALED: Duration = Duration::from_secs(20);
 /// The most log lines about an API server that was away for a few seconds.
 const LOG_LINES: usize = 100;
 
-pub(crate) const ALL: [(&str, On, Case); 4] = [
+pub(crate) const ALL: [(&str, On, Case); 5] = [
+    ("main_job_begins_in_a_quiet_cluster", On::Breakable, |cluster| quiet(cluster).boxed_local()),
     ("pods_wait_while_vault_is_sealed", On::Breakable, |cluster| sealed(cluster).boxed_local()),
     ("pods_wait_while_vault_does_not_answer", On::Breakable, |cluster| paused(cluster).boxed_local()),
     ("service_continues_after_an_api_server_restart", On::Breakable, |cluster| api_server(cluster).boxed_local()),
     ("a_ca_bundle_reaches_the_pod_and_verifies_vault", On::Breakable, |cluster| ca_bundle(cluster).boxed_local()),
 ];
+
+/// Before Kubernetes 1.31, the API server's cache of pods stays behind etcd while no pod changes. The watch runs outside
+/// of the cluster here, because the start of a controller's pod is such a change.
+async fn quiet(cluster: Arc<Cluster>) -> Result<()> {
+    testbed::fake_pods::create_namespace(&cluster.client, "quiet").await?;
+    let feed = Feed::new(cluster.client.clone(), NamespaceFilter::One("quiet".into()));
+    let listed = feed.events().any(async |event| matches!(event, PodEvent::Synced));
+    let _ = tokio::time::timeout(LIMIT, listed).await;
+    let health = feed.health();
+    ensure!(health.fresh(), "a replica would not be ready: {:?}", health.last_error());
+    Ok(())
+}
 
 async fn sealed(cluster: Arc<Cluster>) -> Result<()> {
     let setup = Setup::up(&cluster, Plan { secret_id_uses: 0, ..Plan::new("sealed") }).await?;

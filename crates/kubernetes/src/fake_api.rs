@@ -83,7 +83,12 @@ impl FakeApi {
     async fn answer(&self, request: Request) -> Response {
         let (head, body) = request.into_parts();
         let answer = if head.headers.get("accept").is_some_and(|kind| kind.to_str().unwrap().contains("as=Table")) {
-            self.tables.lock().pop_front().unwrap_or_else(|| table(&[]))
+            // As an older server in a quiet cluster: its cache does not reach the version of a list.
+            if head.uri.query().unwrap_or_default().contains("resourceVersion=") {
+                Answer::Json(504, status(504, "Timeout", "Too large resource version"))
+            } else {
+                self.tables.lock().pop_front().unwrap_or_else(|| table(&[], ""))
+            }
         } else {
             let body = to_bytes(body, 1 << 20).await.unwrap();
             self.asked.lock().push(RecordedRequest {
@@ -126,10 +131,11 @@ impl FakeApi {
     }
 }
 
-/// A table of running pods, from their STATUS and NODE.
-pub(super) fn table(pods: &[(&str, &str)]) -> Answer {
-    let row = |(status, node): &(&str, &str)| json!({"cells": ["web", "1/1", status, 0, "5d", "10.0.0.1", node]});
-    Answer::Json(200, json!({"kind": "Table", "rows": pods.iter().map(row).collect::<Value>()}))
+/// A page of a table of running pods, from their Ready and Node. The columns are not in the usual order.
+pub(super) fn table(pods: &[(&str, &str)], more: &str) -> Answer {
+    let columns = ["Name", "Node", "Status", "Restarts", "Ready"].map(|name| json!({"name": name}));
+    let rows: Value = pods.iter().map(|(ready, node)| json!({"cells": ["web", node, "Unknown", 0, ready]})).collect();
+    Answer::Json(200, json!({"metadata": {"continue": more}, "columnDefinitions": columns, "rows": rows}))
 }
 
 pub(super) fn line(kind: &str, object: &Value) -> String {

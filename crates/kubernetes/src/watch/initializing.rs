@@ -1,94 +1,107 @@
 //! Finds running pods whose init containers run again, for a complete list.
 //!
 //! No selector finds them, and a list of all running pods is large. So the API server is asked for a table, as for
-//! `kubectl get pods`: some 200 bytes for each pod, from its cache. Then only the pods of the affected nodes are
-//! listed. The watch reports all later ones.
+//! `kubectl get pods`: some 200 bytes for each pod. Then only the pods of nodes with a pod that is not ready are listed.
+//! The watch reports all later ones.
+//!
+//! The column Status does not tell: after a reboot, the kubelet can keep the condition `Initialized`, and the column then
+//! shows how the application ended.
 
 use std::collections::BTreeSet;
-use std::fmt;
 
 use http::header::ACCEPT;
 use http::{HeaderValue, Uri};
 use kube::core::params::ListParams;
 use serde::Deserialize;
-use serde::de::{Deserializer, SeqAccess, Visitor};
 use serde_json::Value;
 
 use super::error::WatchError;
-use super::wire::PodApi;
+use super::session::RUNNING;
+use super::wire::{PageMeta, PodApi, parse};
 use util::causes::with_causes;
 
 const TABLE: HeaderValue = HeaderValue::from_static("application/json;as=Table;v=v1;g=meta.k8s.io");
-const RUNNING: &str = "status.phase=Running";
-/// The indexes of the columns STATUS and NODE.
-const STATUS: usize = 2;
-const NODE: usize = 6;
-/// The prefix of STATUS while init containers run or fail.
-const INITIALISES: &str = "Init:";
+/// The same as kubectl.
+const PAGE_ROWS: u32 = 500;
+/// Beyond this, one list of all running pods costs less: before Kubernetes 1.31, each list reads all pods from etcd.
+const MAX_NODES: usize = 16;
 
 impl PodApi {
-    /// A selector for the running pods that include those that initialise again, as of `version` or later. `None` if
-    /// there are none.
-    pub(super) async fn initializing_selector(&self, version: &str) -> Result<Option<String>, WatchError> {
-        let nodes = match self.table(version).await {
-            Ok(Table { rows: Nodes(nodes) }) => nodes,
-            // Without a table, list all running pods.
-            Err(error) if error.means_no_table() => return Ok(Some(RUNNING.to_owned())),
-            Err(error) => return Err(error),
-        };
-        Ok(match nodes.first() {
-            None => None,
-            Some(node) if nodes.len() == 1 => Some(format!("spec.nodeName={node},{RUNNING}")),
-            Some(_) => Some(RUNNING.to_owned()),
-        })
+    /// Selectors for the running pods that include those that initialise again.
+    pub(super) async fn initializing_selectors(&self) -> Result<Vec<String>, WatchError> {
+        match self.nodes_of_unready_pods().await {
+            Ok(Some(nodes)) => Ok(nodes.iter().map(|node| format!("spec.nodeName={node},{RUNNING}")).collect()),
+            Err(error) if !error.means_no_table() => Err(error),
+            Ok(None) | Err(_) => Ok(vec![RUNNING.to_owned()]),
+        }
     }
 
-    async fn table(&self, version: &str) -> Result<Table, WatchError> {
-        // With a version and without a limit, the server answers from its cache.
-        let params = ListParams::default().fields(RUNNING).at(version);
+    /// `None` if there are too many, or if the table does not name them.
+    async fn nodes_of_unready_pods(&self) -> Result<Option<BTreeSet<String>>, WatchError> {
+        let (mut nodes, mut more) = (BTreeSet::new(), None);
+        loop {
+            let table = self.table(more).await?;
+            let (Some(ready), Some(node)) = (table.column("Ready"), table.column("Node")) else { return Ok(None) };
+            for row in table.rows.iter().flatten().filter(|row| !row.text(ready).is_some_and(is_all_ready)) {
+                match row.text(node) {
+                    Some(node) if node != "<none>" => nodes.insert(node.to_owned()),
+                    _ => return Ok(None),
+                };
+            }
+            if nodes.len() > MAX_NODES {
+                return Ok(None);
+            }
+            more = table.metadata.more();
+            if more.is_none() {
+                return Ok(Some(nodes));
+            }
+        }
+    }
+
+    /// A consistent read, without a resource version. The cache of an older API server reaches the version of a list only
+    /// when a pod changes, so in a quiet cluster a request for that version fails.
+    async fn table(&self, more: Option<String>) -> Result<Table, WatchError> {
+        let params = ListParams { continue_token: more, ..ListParams::default().fields(RUNNING).limit(PAGE_ROWS) };
         let mut request = self.request.list(&params).map_err(|error| WatchError::Connection(with_causes(&error)))?;
         let uri = format!("{}&includeObject=None", request.uri()).parse::<Uri>();
         *request.uri_mut() = uri.map_err(|error| WatchError::Connection(with_causes(&error)))?;
         request.headers_mut().insert(ACCEPT, TABLE);
-        self.fetch_decoded(request).await
+        parse(&self.fetch(request).await?)
     }
 }
 
-#[derive(Deserialize)]
-struct Table {
-    rows: Nodes,
+/// For a cell such as `2/2`. No application container is ready while an init container runs.
+fn is_all_ready(cell: &str) -> bool {
+    cell.split_once('/').is_some_and(|(ready, all)| ready == all)
 }
 
-/// The nodes of pods that initialise.
-struct Nodes(BTreeSet<String>);
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Table {
+    #[serde(default)]
+    metadata: PageMeta,
+    column_definitions: Vec<Column>,
+    rows: Option<Vec<Row>>,
+}
+
+#[derive(Deserialize)]
+struct Column {
+    name: String,
+}
 
 #[derive(Deserialize)]
 struct Row {
     cells: Vec<Value>,
 }
 
-impl<'de> Deserialize<'de> for Nodes {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        struct Rows;
-        impl<'de> Visitor<'de> for Rows {
-            type Value = BTreeSet<String>;
+impl Table {
+    fn column(&self, name: &str) -> Option<usize> {
+        self.column_definitions.iter().position(|column| column.name.eq_ignore_ascii_case(name))
+    }
+}
 
-            fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str("rows")
-            }
-
-            // Row by row, because there is one for each running pod.
-            fn visit_seq<A: SeqAccess<'de>>(self, mut rows: A) -> Result<Self::Value, A::Error> {
-                let mut nodes = BTreeSet::new();
-                while let Some(Row { cells }) = rows.next_element()? {
-                    let text = |column: usize| cells.get(column).and_then(Value::as_str).unwrap_or_default();
-                    if text(STATUS).starts_with(INITIALISES) {
-                        nodes.insert(text(NODE).to_owned());
-                    }
-                }
-                Ok(nodes)
-            }
-        }
-        deserializer.deserialize_seq(Rows).map(Self)
+impl Row {
+    fn text(&self, column: usize) -> Option<&str> {
+        self.cells.get(column)?.as_str()
     }
 }

@@ -21,11 +21,12 @@ use domain::pod::is_starting;
 use util::clock::{Clock, SystemClock};
 use util::log_limit::LogLimit;
 
-/// What is listed. Running pods that initialise again are listed separately: see [`PodApi::initializing_selector`].
+/// What is listed. Running pods that initialise again are listed separately: see [`PodApi::initializing_selectors`].
 pub(super) const STARTING: &str = "status.phase!=Running,status.phase!=Succeeded,status.phase!=Failed";
 /// What is watched: init containers may run again while the phase is `Running`. The status of a running pod hardly
 /// ever changes.
-const LIVE: &str = "status.phase!=Succeeded,status.phase!=Failed";
+pub(super) const LIVE: &str = "status.phase!=Succeeded,status.phase!=Failed";
+pub(super) const RUNNING: &str = "status.phase=Running";
 /// As in kube and client-go. Shorter than the timeout of proxies.
 const WATCH_TIMEOUT: Duration = Duration::from_secs(290);
 /// A silent watch counts as dead this long after its timeout.
@@ -91,7 +92,8 @@ enum State {
     },
     /// Listing running pods, some of which initialise again.
     ListingRunning {
-        selector: String,
+        /// The last one is in progress.
+        selectors: Vec<String>,
         more: Option<String>,
         version: String,
     },
@@ -170,23 +172,19 @@ impl Session {
                 self.handle(event?);
             }
             State::Listed { version } => {
-                let selector = self.api.initializing_selector(version).await?;
-                let version = std::mem::take(version);
-                match selector {
-                    Some(selector) => self.state = State::ListingRunning { selector, more: None, version },
-                    None => self.complete(version),
-                }
+                let selectors = self.api.initializing_selectors().await?;
+                self.state = State::ListingRunning { selectors, more: None, version: std::mem::take(version) };
             }
-            State::ListingRunning { selector, more, version } => {
+            State::ListingRunning { selectors, more, version } => {
+                let Some(selector) = selectors.last() else {
+                    let version = std::mem::take(version);
+                    self.complete(version);
+                    return Ok(());
+                };
                 let page = self.api.page(selector, more.clone()).await?;
                 *more = page.more;
-                let done = more.is_none().then(|| std::mem::take(version));
-                for decoded in page.decoded {
-                    self.report(decoded, Change::Listed);
-                }
-                if let Some(version) = done {
-                    self.complete(version);
-                }
+                selectors.pop_if(|_| more.is_none());
+                page.decoded.into_iter().for_each(|decoded| self.report(decoded, Change::Listed));
             }
             State::Disconnected { version } => {
                 let events = self.api.watch(LIVE, Some(version), WATCH_TIMEOUT).await?;

@@ -93,37 +93,35 @@ async fn a_running_pod_is_seen_while_it_initialises_again() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn running_pods_are_listed_only_if_one_initialises() {
+async fn only_nodes_with_unready_pods_are_listed() {
     let listed = |pods: &[serde_json::Value]| Answer::Json(200, page("9", "", pods));
-    let one_node = Some("fieldSelector=spec.nodeName%3Dn2%2Cstatus.phase%3DRunning&");
-    let all_nodes = Some("fieldSelector=status.phase%3DRunning&");
-    // Longer than the decoder's buffer.
-    let crowd = [vec![("Running", "n1"); 5_000], vec![("Init:0/2", "n2")]].concat();
+    let of_node = |node| format!("fieldSelector=spec.nodeName%3D{node}%2Cstatus.phase%3DRunning&");
+    let all = || vec!["fieldSelector=status.phase%3DRunning&".to_owned()];
+    let nodes: Vec<String> = (0..17).map(|n| format!("n{n}")).collect();
+    let crowd: Vec<_> = nodes.iter().map(|node| ("0/1", node.as_str())).collect();
     let broken_off = Answer::Lines(vec![r#"{"rows": ["#.into()], StreamEnd::Break);
-    for (tables, selector) in [
-        (vec![table(&[("Running", "n1"), ("CrashLoopBackOff", "n2")])], None),
-        (vec![table(&[("Init:Error", "n1"), ("Init:0/2", "n2")])], all_nodes),
-        (vec![table(&crowd)], one_node),
-        (vec![broken_off, table(&[("Init:0/2", "n2")])], one_node),
-        // Servers and proxies without tables.
-        (vec![listed(&[])], all_nodes),
-        (vec![Answer::Lines(vec!["<html>".repeat(50_000)], StreamEnd::Hang)], all_nodes),
+    for (tables, selectors) in [
+        (vec![table(&[("1/1", "n1"), ("2/2", "n2")], "")], vec![]),
+        (
+            vec![table(&[("1/1", "n0"), ("0/1", "n1")], "more"), table(&[("1/2", "n2")], "")],
+            ["n2", "n1"].map(of_node).into(),
+        ),
+        (vec![broken_off, table(&[("0/1", "n2")], "")], vec![of_node("n2")]),
+        (vec![table(&crowd, "")], all()),
+        // Servers and proxies without tables, or with other columns.
+        (vec![listed(&[])], all()),
+        (vec![Answer::Lines(vec!["<html>".into()], StreamEnd::Close)], all()),
+        (vec![Answer::Json(200, json!({"columnDefinitions": [{"name": "Name"}], "rows": []}))], all()),
     ] {
-        let pods = listed(&[served("done", "1"), restarted("again", "2")]);
-        let script =
-            [Answer::Lines(vec![bookmark("7", true)], StreamEnd::Hang)].into_iter().chain(selector.map(|_| pods));
-        let api = FakeApi::new(script, hang());
+        let pods = selectors.iter().map(|_| listed(&[served("done", "1"), restarted("again", "2")]));
+        let api =
+            FakeApi::new([Answer::Lines(vec![bookmark("7", true)], StreamEnd::Hang)].into_iter().chain(pods), hang());
         api.set_tables(tables);
         let heard = hear(&feed(&api), Duration::from_secs(1)).await;
+        assert_eq!(heard, [vec!["restarted"], vec!["seen again"; selectors.len()], vec!["synced"]].concat());
         let asked = api.requests();
-        match selector {
-            Some(selector) => {
-                assert_eq!(heard, ["restarted", "seen again", "synced"]);
-                assert!(asked[1].query.contains(selector), "{asked:?}");
-            }
-            None => assert_eq!((heard, asked.len()), (vec!["restarted".to_owned(), "synced".to_owned()], 2)),
-        }
-        assert!(asked.last().unwrap().query.ends_with("resourceVersion=7"), "{asked:?}");
+        assert!(selectors.iter().zip(&asked[1..]).all(|(selector, asked)| asked.query.contains(selector)), "{asked:?}");
+        assert!(asked[selectors.len() + 1].query.ends_with("resourceVersion=7"), "{asked:?}");
     }
 }
 

@@ -5,7 +5,6 @@
 
 use std::collections::BTreeMap;
 use std::error::Error;
-use std::io::BufReader;
 use std::time::Duration;
 
 use http_body_util::{BodyExt, LengthLimitError, Limited};
@@ -18,10 +17,7 @@ use kube::core::params::{ListParams, WatchParams};
 use serde::Deserialize;
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::Value;
-use tokio::io::{AsyncWriteExt, duplex};
-use tokio::task::spawn_blocking;
 use tokio::time::timeout;
-use tokio_util::io::SyncIoBridge;
 
 use super::super::slim_pod::SlimPod;
 use super::super::truncate;
@@ -35,6 +31,8 @@ const ANSWER_LIMIT: Duration = Duration::from_secs(30);
 const PAGE_LIMIT: Duration = Duration::from_secs(60);
 /// A page is kept in memory as a whole, usually 10 kB a pod, so this is less than client-go's 500.
 const PAGE_PODS: u32 = 200;
+/// All running pods are read this way, and the heap keeps the memory of a page: some 3 kB a pod.
+const METADATA_PAGE_PODS: u32 = 100;
 /// A larger page is requested again with fewer pods: otherwise anyone who may create pods could fill the controller's
 /// memory. One pod always fits: etcd accepts 1.5 MB, which the API server escapes to at most 8.4 MB.
 const PAGE_BYTES: usize = 32 << 20;
@@ -44,8 +42,6 @@ const LINE_BYTES: usize = 16 << 20;
 const ERROR_BYTES: usize = 64 << 10;
 /// The buffer shrinks to this size after a large pod.
 const KEPT_BYTES: usize = 64 << 10;
-/// How far a response may be ahead of its decoder: a few TLS records.
-const PIPE_BYTES: usize = 64 << 10;
 /// A longer `Retry-After` is not obeyed.
 const MAX_RETRY_AFTER: Duration = Duration::from_secs(60);
 
@@ -94,11 +90,25 @@ impl PodApi {
 
     /// `more`: the token of the next page. `resourceVersion` stays unset, which makes the read consistent.
     pub(super) async fn page(&self, selector: &str, more: Option<String>) -> Result<Page, WatchError> {
-        let mut pods = PAGE_PODS;
+        self.page_of(selector, more, PAGE_PODS, Request::list).await
+    }
+
+    /// Like [`Self::page`], but the pods have neither spec nor status.
+    pub(super) async fn metadata_page(&self, selector: &str, more: Option<String>) -> Result<Page, WatchError> {
+        self.page_of(selector, more, METADATA_PAGE_PODS, Request::list_metadata).await
+    }
+
+    async fn page_of(
+        &self,
+        selector: &str,
+        more: Option<String>,
+        mut pods: u32,
+        list: fn(&Request, &ListParams) -> Result<http::Request<Vec<u8>>, kube::core::request::Error>,
+    ) -> Result<Page, WatchError> {
         loop {
             let mut params = ListParams::default().fields(selector).limit(pods);
             params.continue_token = more.clone();
-            let request = self.request.list(&params).map_err(|error| WatchError::Connection(with_causes(&error)))?;
+            let request = list(&self.request, &params).map_err(|error| WatchError::Connection(with_causes(&error)))?;
             match self.fetch(request).await {
                 Ok(page) => return decode_page(&page),
                 Err(WatchError::TooLarge) if pods > 1 => pods = (pods / 8).max(1),
@@ -121,35 +131,10 @@ impl PodApi {
     }
 
     /// Reads a complete response of at most [`PAGE_BYTES`].
-    async fn fetch(&self, request: http::Request<Vec<u8>>) -> Result<Bytes, WatchError> {
+    pub(super) async fn fetch(&self, request: http::Request<Vec<u8>>) -> Result<Bytes, WatchError> {
         let body = self.send(request).await?;
         let answer = timeout(PAGE_LIMIT, Limited::new(body, PAGE_BYTES).collect()).await;
         Ok(answer.map_err(|_| WatchError::Timeout)?.map_err(|error| body_error(&*error))?.to_bytes())
-    }
-
-    /// Like [`Self::fetch`], but decodes the response as it arrives: the heap would keep the memory of a large one.
-    pub(super) async fn fetch_decoded<T: DeserializeOwned + Send + 'static>(
-        &self,
-        request: http::Request<Vec<u8>>,
-    ) -> Result<T, WatchError> {
-        let mut body = Limited::new(self.send(request).await?, PAGE_BYTES);
-        let (mut writer, reader) = duplex(PIPE_BYTES);
-        let reader = BufReader::new(SyncIoBridge::new(reader));
-        // serde_json only reads from a blocking source. The thread ends when `writer` is dropped.
-        let decoder = spawn_blocking(move || serde_json::from_reader(reader));
-        let copy = async move {
-            while let Some(frame) = body.frame().await {
-                let data = frame.map_err(|error| body_error(&*error))?.into_data().unwrap_or_default();
-                if writer.write_all(&data).await.is_err() {
-                    // The decoder has stopped at an error.
-                    break;
-                }
-            }
-            Ok(())
-        };
-        timeout(PAGE_LIMIT, copy).await.map_err(|_| WatchError::Timeout)??;
-        let decoded = decoder.await.map_err(|error| WatchError::Connection(error.to_string()))?;
-        decoded.map_err(|error| WatchError::Invalid(error.to_string()))
     }
 
     /// Opens a watch from `version`. Without one, a streaming list: all pods, a bookmark, then the watch.
@@ -261,9 +246,16 @@ struct WirePage<T> {
 
 #[derive(Default, Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct PageMeta {
+pub(super) struct PageMeta {
     resource_version: Option<String>,
     r#continue: Option<String>,
+}
+
+impl PageMeta {
+    /// The token of the next page.
+    pub(super) fn more(&self) -> Option<String> {
+        self.r#continue.clone().filter(|token| !token.is_empty())
+    }
 }
 
 #[derive(Deserialize)]
@@ -304,7 +296,7 @@ fn decode_pod(pod: SlimPod) -> DecodedPod {
 fn decode_page(bytes: &[u8]) -> Result<Page, WatchError> {
     let page = |metadata: PageMeta, decoded| Page {
         decoded,
-        more: metadata.r#continue.filter(|token| !token.is_empty()),
+        more: metadata.more(),
         version: metadata.resource_version.filter(|version| !version.is_empty()),
     };
     match serde_json::from_slice::<WirePage<SlimPod>>(bytes) {
@@ -361,7 +353,7 @@ fn undecodable_event(line: &[u8], why: &serde_json::Error) -> Result<WatchEvent,
     }
 }
 
-fn parse<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, WatchError> {
+pub(super) fn parse<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, WatchError> {
     serde_json::from_slice(bytes).map_err(|error| WatchError::Invalid(error.to_string()))
 }
 
