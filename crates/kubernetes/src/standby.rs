@@ -4,6 +4,8 @@
 //! start without a new list. A slow leader never blocks the watch, memory is bounded, and [`PodEvent::Synced`] is
 //! only sent for a complete list.
 
+mod subscription;
+
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,6 +18,7 @@ use tokio::sync::Notify;
 use tokio::time::{Instant, interval, sleep, sleep_until};
 use tokio_util::sync::CancellationToken;
 
+use self::subscription::Subscription;
 use super::health::WatchHealth;
 use super::watch::Feed;
 use delivery::ports::{PodEvent, PodFeed, ReadError, RulesReceiver};
@@ -70,6 +73,8 @@ struct PodCache {
     complete: bool,
     /// An annotated pod did not fit since the last list began.
     overflowed: bool,
+    /// Any pod did not fit since then, so subscribers may know pods that the cache does not.
+    has_dropped: bool,
     subscribers: HashMap<u64, Subscriber>,
     subscriptions: u64,
 }
@@ -198,7 +203,7 @@ impl StandbyWatch {
         loop {
             tokio::select! {
                 event = events.next() => match event {
-                    Some(event) => self.shared.publish(&event, self.max_pods),
+                    Some(event) => self.shared.publish(event, self.max_pods),
                     None => {
                         sleep(ENDED_PAUSE).await;
                         events = self.inner.events();
@@ -206,7 +211,7 @@ impl StandbyWatch {
                 },
                 _ = sidecar_sweep.tick() => {
                     let finished = self.shared.cache.lock().finished_sidecars();
-                    finished.into_iter().for_each(|pod| self.shared.publish(&PodEvent::Removed(pod), self.max_pods));
+                    finished.into_iter().for_each(|pod| self.shared.publish(PodEvent::Removed(pod), self.max_pods));
                 }
                 Ok(()) = rules.changed() => self.shared.cache.lock().evaluate(&rules.borrow_and_update()),
                 () = self.shared.relist.notified(), if due.is_none() => {
@@ -225,10 +230,19 @@ impl StandbyWatch {
 
 impl Shared {
     /// Updates the cache and passes the event to all subscribers. Never blocks.
-    fn publish(&self, event: &PodEvent, max_pods: usize) {
+    fn publish(&self, event: PodEvent, max_pods: usize) {
+        let event = match event {
+            PodEvent::Applied(pod) if !matters(&pod) => PodEvent::Removed(pod),
+            event => event,
+        };
         let rules = self.rules.borrow().clone();
         let mut cache = self.cache.lock();
-        cache.apply(event, max_pods, &rules);
+        // Most events are of running pods. They must not wake the leader.
+        if matches!(&event, PodEvent::Removed(pod) if !cache.has_dropped && !cache.pods.contains_key(&pod.reference.uid))
+        {
+            return;
+        }
+        cache.apply(&event, max_pods, &rules);
         for subscriber in cache.subscribers.values_mut().filter(|subscriber| !subscriber.needs_replay) {
             if subscriber.queue.len() >= MAX_QUEUED {
                 subscriber.queue = VecDeque::new();
@@ -254,6 +268,11 @@ impl Shared {
     }
 }
 
+/// Of a pod without annotations, only a reachable address matters.
+fn matters(pod: &Pod) -> bool {
+    pod.role_request.is_some() || !(pod.host_network || pod.deleting || pod.ips.is_empty())
+}
+
 impl PodCache {
     /// After a change of the rules.
     fn evaluate(&mut self, rules: &Rules) {
@@ -266,7 +285,7 @@ impl PodCache {
         match event {
             PodEvent::Restarted => {
                 self.list += 1;
-                (self.listing, self.overflowed) = (true, false);
+                (self.listing, self.overflowed, self.has_dropped) = (true, false, false);
             }
             PodEvent::Applied(pod) => self.remember(pod, max_pods, rules),
             PodEvent::Removed(pod) => self.forget(&pod.reference.uid),
@@ -283,15 +302,11 @@ impl PodCache {
         let uid = &pod.reference.uid;
         self.forget(uid);
         let unannotated = pod.role_request.is_none();
-        // Of other pods only a reachable address matters.
-        let matters = !unannotated || !(pod.host_network || pod.deleting || pod.ips.is_empty());
-        if !matters {
-            return;
-        }
         let kept = if unannotated { self.unannotated } else { self.pods.len() - self.unannotated };
         if kept >= max_pods {
             // The workflow has no room for more unannotated pods either.
             self.overflowed |= !unannotated;
+            self.has_dropped = true;
             return;
         }
         self.unannotated += usize::from(unannotated);
@@ -334,48 +349,6 @@ impl PodCache {
             replay.extend(current.map(|cached| PodEvent::Applied(Arc::clone(&cached.pod))));
         }
         replay
-    }
-}
-
-/// Removed on drop.
-struct Subscription {
-    shared: Arc<Shared>,
-    id: u64,
-    notify: Arc<Notify>,
-    replay: VecDeque<PodEvent>,
-}
-
-impl Subscription {
-    fn new(shared: Arc<Shared>) -> Self {
-        let notify = Arc::new(Notify::new());
-        let subscriber = Subscriber { queue: VecDeque::new(), needs_replay: true, notify: Arc::clone(&notify) };
-        let id = {
-            let mut cache = shared.cache.lock();
-            cache.subscriptions += 1;
-            let id = cache.subscriptions;
-            cache.subscribers.insert(id, subscriber);
-            id
-        };
-        Self { shared, id, notify, replay: VecDeque::new() }
-    }
-
-    async fn next(&mut self) -> PodEvent {
-        loop {
-            if let Some(event) = self.replay.pop_front() {
-                return event;
-            }
-            match self.shared.next(self.id) {
-                NextEvents::One(event) => return event,
-                NextEvents::All(replay) => self.replay = replay,
-                NextEvents::None => self.notify.notified().await,
-            }
-        }
-    }
-}
-
-impl Drop for Subscription {
-    fn drop(&mut self) {
-        self.shared.cache.lock().subscribers.remove(&self.id);
     }
 }
 

@@ -101,6 +101,23 @@ async fn a_leader_gets_a_replay_and_then_live_events() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_leader_hears_only_of_pods_that_it_may_know() {
+    let standby = Standby::start(2);
+    standby.lists(&["a"]).await;
+    let mut events = standby.feed.events();
+    hear(&mut events).await;
+    let removed = |name| PodEvent::Removed(pod(name).into());
+    let without_address = || PodEvent::Applied(Pod { ips: Vec::new(), ..stranger("b") }.into());
+    standby.says([removed("a"), removed("a"), removed("runs"), without_address()]).await;
+    standby.says([PodEvent::Applied(stranger("b").into()), without_address()]).await;
+    assert_eq!(hear(&mut events).await, ["left a", "seen b", "left b"]);
+    // The last one does not fit into the cache.
+    standby.says(["c", "d", "e"].map(|name| PodEvent::Applied(stranger(name).into()))).await;
+    standby.says([removed("e")]).await;
+    assert_eq!(hear(&mut events).await, ["seen c", "seen d", "seen e", "left e"]);
+}
+
+#[tokio::test(start_paused = true)]
 async fn each_leadership_gets_a_full_replay() {
     let standby = Standby::start(MAX_PODS);
     standby.lists(&["a"]).await;
