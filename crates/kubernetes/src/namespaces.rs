@@ -13,6 +13,7 @@ use tokio::time::{sleep, timeout};
 use super::access::{AccessError, answered};
 use domain::backoff::ATTEMPT;
 use domain::binding::{Namespace, Namespaces, ROLES_ANNOTATION};
+use util::causes::with_causes;
 use util::log_limit::LogLimit;
 
 /// The same as kubectl.
@@ -57,7 +58,11 @@ async fn list_and_watch(client: &kube::Client, known: &watch::Sender<Namespaces>
     known.send_if_modified(|known| std::mem::replace(known, all) != *known);
     let api: Api<ApiNamespace> = Api::all(client.clone());
     let mut events = pin!(answered(api.watch_metadata(&WatchParams::default(), &version)).await?);
-    while let Some(event) = events.try_next().await.map_err(|error| AccessError::Unreachable(error.to_string()))? {
+    let failed = |error| match error {
+        kube::Error::Api(status) => AccessError::Answered { code: status.code, message: status.message },
+        error => AccessError::Unreachable(with_causes(&error)),
+    };
+    while let Some(event) = events.try_next().await.map_err(failed)? {
         match event {
             WatchEvent::Added(one) | WatchEvent::Modified(one) => {
                 known.send_if_modified(|all| update(all, one.metadata));
@@ -66,9 +71,7 @@ async fn list_and_watch(client: &kube::Client, known: &watch::Sender<Namespaces>
                 known.send_if_modified(|all| all.remove_mut(&one.metadata.name.unwrap_or_default()));
             }
             WatchEvent::Bookmark(_) => {}
-            WatchEvent::Error(status) => {
-                return Err(AccessError::Answered { code: status.code, message: status.message });
-            }
+            WatchEvent::Error(status) => return Err(failed(kube::Error::Api(status))),
         }
     }
     Ok(())
