@@ -29,6 +29,8 @@ pub(crate) struct Settings {
     pub(crate) lease_ms: Option<u16>,
     /// The file with its bindings.
     pub(crate) bindings: Option<PathBuf>,
+    /// Another version of the controller.
+    pub(crate) program: Option<PathBuf>,
 }
 
 #[derive(Clone)]
@@ -63,15 +65,19 @@ impl Controller {
         let part = |divisor: u16| settings.lease_ms.map(|lease| format!("{}ms", lease / divisor));
         let raft =
             json!({"peers": settings.peers, "heartbeat": part(5), "electionMin": part(2), "electionMax": part(1)});
-        let config = json!({
-            "raftDir": raft_dir, "raft": raft, "bindings": {"path": settings.bindings},
+        let mut config = json!({
+            "raftDir": raft_dir, "raft": raft,
             "vault": {"addr": rig.bed.vault()?.address(), "token": rig.token},
             "kubernetes": {"watchNamespace": namespaces, "serviceNamespace": "default", "service": "kubernetes"},
             "prometheus": {"address": metrics, "tls": tls}, "health": {"address": health},
         });
+        // Released controllers do not know this section.
+        if let Some(path) = settings.bindings {
+            config["bindings"] = json!({"path": path});
+        }
         let path = rig.bed.directory().join(format!("{user}.yml"));
         std::fs::write(&path, config.to_string())?;
-        let mut command = Command::new(&rig.controller);
+        let mut command = Command::new(settings.program.as_ref().unwrap_or(&rig.controller));
         command.arg("--config").arg(&path).env("KUBECONFIG", kubeconfig);
         let started = Instant::now();
         let process = Process::start(command)?;

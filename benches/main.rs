@@ -12,6 +12,7 @@ mod init_container;
 mod kind;
 mod lease;
 mod ledger;
+mod life;
 mod memory;
 mod operators;
 mod receivers;
@@ -56,6 +57,7 @@ async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Result<()> {
         }
         Some(Section::Lease) => lease::measure(rig, sizes, report).await,
         Some(Section::Ledger) => ledger::measure(rig, sizes, report).await,
+        Some(Section::Life) => life::measure(rig, sizes, report).await,
         Some(Section::Memory) => memory::measure(rig, sizes, report).await,
         Some(Section::Operators) => operators::measure(rig, sizes, report).await,
         Some(Section::Replicas) => {
@@ -86,6 +88,7 @@ async fn measure_all(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Result<()
     rig.bed.stop().await;
     apart(async |rig| memory::measure(rig, sizes, report).await).await?;
     apart(async |rig| trust::measure(rig, sizes, report).await).await?;
+    apart(async |rig| life::measure(rig, sizes, report).await).await?;
     kind::images(report);
     kind::take_over(report)
 }

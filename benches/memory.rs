@@ -41,8 +41,9 @@ impl Quiet {
         let mut controller = Controller::start(rig, QUIET_USER, "quiet").await?;
         controller.wait_until_ready().await?;
         let log = rig.bed.control_plane().audit_log();
-        // Its watch has started: from now on it is idle.
         poll_until("first list in the audit log", LIMIT, || async { Ok((lists_in(&log)? > 0).then_some(())) }).await?;
+        // A new leader also lists its ConfigMaps and the running pods. From then on it is idle.
+        tokio::time::sleep(Duration::from_secs(3)).await;
         let lists = lists_in(&log)?;
         Ok(Self { controller, since: Instant::now(), lists })
     }

@@ -14,12 +14,13 @@ pub(crate) enum Target {
 }
 
 /// The rows of the table, in order.
-const NAMES: [&str; 38] = [
+const NAMES: [&str; 39] = [
     "delivery_p50_ms",
     "delivery_p99_ms",
     "start_to_token_p50_ms",
     "burst_share_of_vault",
     "cpu_ms_per_delivery",
+    "cpu_per_pod_life_ratio",
     "rss_mib_20k_running",
     "rss_kib_per_pending",
     "api_lists_idle_10min",

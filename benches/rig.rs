@@ -34,7 +34,7 @@ impl Rig {
         let client = bed.client();
         testbed::fake_node::register(&client).await?;
         let vault = bed.vault()?;
-        for section in SECTIONS {
+        for section in SECTIONS.into_iter().chain(crate::life::NAMESPACES) {
             vault.set_up_app(section).await?;
             fake_pods::create_namespace(&client, section).await?;
         }

@@ -24,6 +24,7 @@ pub(crate) enum Section {
     Burst,
     Lease,
     Ledger,
+    Life,
     Memory,
     Operators,
     Replicas,
@@ -57,6 +58,7 @@ impl Sizes {
                 "--million" => sizes.million = true,
                 "--burst" => sizes.only = Some(Section::Burst),
                 "--replicas" => sizes.only = Some(Section::Replicas),
+                "--life" => sizes.only = Some(Section::Life),
                 "--memory" => sizes.only = Some(Section::Memory),
                 "--operators" => sizes.only = Some(Section::Operators),
                 "--trust" => sizes.only = Some(Section::Trust),
@@ -72,7 +74,7 @@ impl Sizes {
                 }
                 other => bail!(
                     "unknown argument {other}; known are --full, --small, --burst, --ledger, --million, --replicas, \
-                     --lease, --memory, --trust and --operators"
+                     --lease, --life, --memory, --trust and --operators"
                 ),
             }
         }
