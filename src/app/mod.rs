@@ -7,7 +7,7 @@ mod announcements;
 mod authentication;
 mod bind;
 mod bindings;
-mod ca_configmap;
+pub(crate) mod ca_configmap;
 mod control;
 mod deliveries;
 mod error;

@@ -41,6 +41,8 @@ pub(crate) struct Settings {
     pub(crate) wrapping_ttl: &'static str,
     /// More lines of the section `vault`, indented by two.
     pub(crate) vault_lines: String,
+    /// The same for the section `kubernetes`.
+    pub(crate) kubernetes_lines: &'static str,
     /// More sections of the configuration.
     pub(crate) sections: String,
     pub(crate) arguments: Vec<String>,
@@ -55,6 +57,7 @@ impl Default for Settings {
             token: None,
             wrapping_ttl: "120s",
             vault_lines: String::new(),
+            kubernetes_lines: "",
             sections: String::new(),
             arguments: Vec::new(),
         }
@@ -96,10 +99,11 @@ impl Controller {
         let vault = settings.vault.as_deref().unwrap_or(suite.vault()?.address());
         let text = format!(
             "raftDir: {}\nvault:\n  addr: {vault}\n  token: {token}\n  wrappingTTL: {}\n{tls}\
-             kubernetes:\n  watchNamespace: \"{namespaces}\"\n  serviceNamespace: default\n  service: kubernetes\n\
+             kubernetes:\n  watchNamespace: \"{namespaces}\"\n  serviceNamespace: default\n  service: kubernetes\n{}\
              prometheus: {{address: \"{address}:9102\"}}\nhealth: {{address: \"{address}:8080\"}}\n{}",
             raft_dir.display(),
             settings.wrapping_ttl,
+            settings.kubernetes_lines,
             settings.sections
         );
         std::fs::write(&config, text)?;

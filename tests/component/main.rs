@@ -15,6 +15,7 @@ mod explain_answers;
 mod explain_failures;
 mod explain_outages;
 mod fault_proxy;
+mod kubernetes_ca;
 mod kubernetes_events;
 mod kubernetes_faults;
 mod kubernetes_peers;
@@ -58,6 +59,7 @@ fn main() -> ExitCode {
     let parallel: [&[(&str, Case)]; _] = [
         secrets::ALL,
         limits::ALL,
+        kubernetes_ca::ALL,
         push_unknown::ALL,
         push_answers::ALL,
         push_pods::ALL,

@@ -44,6 +44,8 @@ pub enum Announcement {
     TokenUsedByAnother(AttemptId),
     /// The init container accepted a `secret_id` but still runs, so it gets another one.
     Reopened,
+    /// On a pod whose init container has not started.
+    CaConfigMapNotWritten(Problem),
     HostNetwork,
     MirrorPod,
     /// Two live pods have the same address.
@@ -73,6 +75,7 @@ impl Announcement {
             Self::Retrying(_) => "SecretIdRetrying",
             Self::TokenUsedByAnother(_) => "WrappingTokenUsedByAnother",
             Self::Reopened => "SecretIdDeliveredAgain",
+            Self::CaConfigMapNotWritten(_) => "CAConfigMapNotWritten",
             Self::HostNetwork => "HostNetworkPod",
             Self::MirrorPod => "MirrorPod",
             Self::AddressShared(_) => "PodAddressShared",
@@ -111,6 +114,7 @@ impl Announcement {
                 "SECURITY: Vault did not know the wrapping token of attempt {attempt} when the init container used it. Another client may have unwrapped the secret_id. First check that VAULT_ADDR in the pod leads to the same Vault as the controller's vault.addr, and that no standby of Vault lags behind. Then look at Vault's audit log."
             ),
             Self::Reopened => "The init container accepted a secret_id but still runs. The controller delivers another one.".into(),
+            Self::CaConfigMapNotWritten(cause) => format!("A pod that authenticates needs the controller's CA, but {} The controller tries again.", sentences(cause)),
             Self::HostNetwork => {
                 "This pod uses its node's network: any process on the node can listen on port 50000 and get its secret_id, and two such pods on one node conflict.".into()
             }

@@ -3,6 +3,7 @@
 pub mod announcement;
 pub mod backoff;
 pub mod binding;
+pub mod ca_configmap;
 pub mod call;
 mod cluster;
 pub mod delivery;

@@ -1,157 +1,178 @@
-//! Writes the ConfigMap with the controller's CAs into the namespaces of annotated pods, which verify the controller
-//! with it.
-//!
-//! Server-side apply without force: a ConfigMap that another owner declares stays as it is.
+//! Keeps the ConfigMap with the controller's CAs in the namespaces of annotated pods, which verify the controller with
+//! it. [`domain::ca_configmap`] decides; this module sends the requests.
 
-use std::collections::{BTreeSet, HashMap};
+mod observer;
+mod writer;
+
+use std::collections::BTreeSet;
+use std::pin::pin;
+use std::sync::Arc;
 use std::time::Duration;
 
-use futures::stream::BoxStream;
+use futures::future::{Fuse, FusedFuture};
+use futures::stream::{BoxStream, FuturesUnordered};
 use futures::{FutureExt, StreamExt};
-use k8s_openapi::api::core::v1::ConfigMap;
-use kube::Api;
-use kube::api::{ListParams, Patch, PatchParams};
-use serde_json::json;
-use tokio::time::{Instant, MissedTickBehavior, interval};
+use tokio::sync::mpsc;
+use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
 
-use super::access::{AccessError, answered};
-use super::watch::NamespaceFilter;
-use delivery::ports::PodEvent;
-use domain::pod::{Decision, decide};
-use domain::rights::ca_config_map;
+use self::observer::{Observation, Observer};
+pub use self::writer::{CaWriter, manifest};
+use super::watch::{Feed, NamespaceFilter};
+use delivery::ports::{Announcer, PodEvent, ReadError};
+use domain::ca_configmap::{FailureKind, RETRY, Reconciler, Request, WriteFailure};
 use util::log_limit::LogLimit;
 
-/// Between two writes to one namespace. Later pods cause another write, because the ConfigMap may have been deleted.
-const WRITE_PAUSE: Duration = Duration::from_secs(10);
-
-/// After a 403 or a conflict, which an operator has to resolve.
-const REFUSED_PAUSE: Duration = Duration::from_secs(60);
-
-/// Namespaces that are tried again after a 403. Without the right, the controller never learns that one was deleted.
-const MAX_FORBIDDEN: usize = 16;
-
-/// How often to look for changed CAs, and for writes that are due.
-const TICK: Duration = Duration::from_secs(2);
+/// How often to look for changed CAs, and for requests that are due.
+const TICK: Duration = Duration::from_secs(1);
+/// The observer waits when this many are not handled yet.
+const MAX_OBSERVATIONS: usize = 16;
 
 pub struct CaPublisher {
-    pub client: kube::Client,
+    pub writer: CaWriter,
     pub watched: NamespaceFilter,
-    pub service_namespace: String,
-    pub service: String,
     /// Returns the current CAs as PEM.
     pub cas: Box<dyn Fn() -> String + Send + Sync>,
 }
 
-#[derive(Default)]
-struct Progress {
-    due: BTreeSet<String>,
-    paused_until: HashMap<String, Instant>,
-    /// The CAs for which the existing ConfigMaps were listed.
-    listed_for: String,
-    next_list: Option<Instant>,
-    log_limit: LogLimit<()>,
+enum Answer {
+    Write(Result<String, WriteFailure>),
+    Search(Result<bool, ReadError>),
 }
 
-/// The ConfigMap as YAML, for operators who keep it in Git.
-pub fn manifest(service: &str, cas: &str) -> String {
-    let (name, lines) = (ca_config_map(service), cas.trim_end().replace('\n', "\n    "));
-    format!("apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: {name}\ndata:\n  ca.crt: |\n    {lines}\n")
+/// The state of one leadership.
+struct Run {
+    reconciler: Reconciler,
+    started: Instant,
+    log_limit: LogLimit<Option<FailureKind>>,
+    has_logged_permission: bool,
 }
 
 impl CaPublisher {
     /// Only the leader runs this, because replicas have different CAs during a rotation.
-    pub async fn run(&self, mut pods: BoxStream<'static, PodEvent>) {
-        let mut progress = Progress::default();
+    pub async fn run(&self, mut pods: BoxStream<'static, PodEvent>, announcer: &dyn Announcer) {
+        let mut run = Run::new();
+        let feed = Feed::new(self.writer.client.clone(), self.watched.clone());
+        let (sender, mut observations) = mpsc::channel(MAX_OBSERVATIONS);
+        let mut observer = Box::pin(Observer::new(&self.writer, &self.watched, sender).run());
+        let (mut answers, mut scan) = (FuturesUnordered::new(), pin!(Fuse::terminated()));
+        let mut cas: Arc<str> = (self.cas)().into();
         let mut tick = interval(TICK);
         tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             tokio::select! {
-                Some(event) = pods.next() => self.pod_changed(&event, &mut progress).await,
+                () = &mut observer => return,
+                Some(event) = pods.next() => run.pod_event(&event),
+                Some(observation) = observations.recv() => {
+                    let was_listed = run.reconciler.is_listed();
+                    run.observed(observation);
+                    // A ConfigMap may have been deleted while no leader watched.
+                    if run.reconciler.is_listed() && !was_listed {
+                        scan.set(namespaces_of_running_pods(&feed).boxed().fuse());
+                    }
+                }
+                namespaces = &mut scan, if !scan.is_terminated() => {
+                    BTreeSet::iter(&namespaces).for_each(|namespace| run.reconciler.running_pod_found(namespace));
+                }
+                Some((namespace, answer)) = answers.next() => run.answered(&namespace, answer),
                 _ = tick.tick() => {
-                    self.find_outdated(&mut progress).await;
-                    progress.paused_until.retain(|_, until| *until > Instant::now());
-                    for namespace in std::mem::take(&mut progress.due) {
-                        self.write(namespace, &mut progress).await;
-                        // A pod that waits goes before hundreds of updates.
-                        while let Some(Some(event)) = pods.next().now_or_never() {
-                            self.pod_changed(&event, &mut progress).await;
-                        }
+                    let current = (self.cas)();
+                    if *cas != current {
+                        cas = current.into();
+                        run.reconciler.cas_changed();
                     }
                 }
             }
+            for (namespace, request) in run.reconciler.requests(run.started.elapsed()) {
+                answers.push(self.send(&feed, namespace, request, cas.clone()));
+            }
+            for (pod, what) in run.reconciler.take_announcements() {
+                announcer.announce(&pod, what);
+            }
         }
     }
 
-    async fn pod_changed(&self, event: &PodEvent, progress: &mut Progress) {
-        // An init container that runs has its volumes.
-        if let PodEvent::Applied(pod) = event
-            && decide(pod) == Decision::Wait
-        {
-            self.write(pod.reference.namespace.to_string(), progress).await;
-        }
-    }
-
-    /// Running pods need a new CA too, so the ConfigMaps of all earlier leaders are updated.
-    async fn find_outdated(&self, progress: &mut Progress) {
-        let cas = (self.cas)();
-        if cas == progress.listed_for || progress.next_list.is_some_and(|at| at > Instant::now()) {
-            return;
-        }
-        let client = self.client.clone();
-        let api: Api<ConfigMap> = match self.watched.scope() {
-            Some(namespace) => Api::namespaced(client, namespace),
-            None => Api::all(client),
+    async fn send(&self, feed: &Feed, namespace: Arc<str>, request: Request, cas: Arc<str>) -> (Arc<str>, Answer) {
+        let answer = match request {
+            Request::Write => Answer::Write(self.writer.write(&namespace, &cas).await),
+            Request::Search => Answer::Search(feed.has_annotated_pod(&namespace).await),
         };
-        let by_name = ListParams::default().fields(&format!("metadata.name={}", ca_config_map(&self.service)));
-        // Only the metadata: a team can put 1 MiB into its ConfigMap.
-        match answered(api.list_metadata(&by_name)).await {
-            Ok(list) => {
-                let namespaces = list.into_iter().filter_map(|map| map.metadata.namespace);
-                progress.due.extend(namespaces.filter(|namespace| self.watched.takes(namespace)));
-                progress.listed_for = cas;
-            }
-            Err(error) => progress.next_list = Some(Instant::now() + pause_after(&error)),
-        }
-    }
-
-    /// Writes now, or as soon as the namespace's pause has ended.
-    async fn write(&self, namespace: String, progress: &mut Progress) {
-        if progress.paused_until.contains_key(&namespace) {
-            progress.due.insert(namespace);
-            return;
-        }
-        let name = ca_config_map(&self.service);
-        let labels = json!({"app.kubernetes.io/name": "kubernetes-vault-ca", "app.kubernetes.io/instance": self.service_namespace});
-        let map = json!({
-            "apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name, "labels": labels},
-            "data": {"ca.crt": (self.cas)()},
-        });
-        // With the namespace, so that two installations never overwrite each other's CAs.
-        let manager = PatchParams::apply(&format!("kubernetes-vault/{}", self.service_namespace));
-        let api: Api<ConfigMap> = Api::namespaced(self.client.clone(), &namespace);
-        let error = answered(api.patch(&name, &manager, &Patch::Apply(map))).await.err();
-        progress
-            .paused_until
-            .insert(namespace.clone(), Instant::now() + error.as_ref().map_or(WRITE_PAUSE, pause_after));
-        match error {
-            // The namespace was deleted.
-            None | Some(AccessError::Answered { code: 404, .. }) => return,
-            Some(AccessError::Answered { code: 403, .. }) if progress.due.len() >= MAX_FORBIDDEN => return,
-            // Older installations lack the right, and do not need it. `check` names it.
-            Some(error @ AccessError::Answered { code: 403, .. }) => {
-                tracing::debug!(namespace, %error, "cannot write the ConfigMap {name}");
-            }
-            Some(error) => {
-                if let Some(omitted) = progress.log_limit.admit(()) {
-                    tracing::warn!(namespace, omitted, %error,
-                        "cannot write the ConfigMap {name}; if another owner declares it, update or delete it");
-                }
-            }
-        }
-        progress.due.insert(namespace);
+        (namespace, answer)
     }
 }
 
-fn pause_after(error: &AccessError) -> Duration {
-    if matches!(error, AccessError::Answered { code: 403 | 409, .. }) { REFUSED_PAUSE } else { Duration::ZERO }
+async fn namespaces_of_running_pods(feed: &Feed) -> BTreeSet<Arc<str>> {
+    let mut failures = 0_u32;
+    loop {
+        match feed.namespaces_of_running_pods().await {
+            Ok(namespaces) => return namespaces,
+            Err(ReadError(cause)) => {
+                tracing::warn!(
+                    cause,
+                    "cannot list the running pods that need the ConfigMap with the CAs; trying again"
+                );
+            }
+        }
+        failures = failures.saturating_add(1);
+        sleep(RETRY.wait(failures, rand::random())).await;
+    }
+}
+
+impl Run {
+    fn new() -> Self {
+        let (reconciler, log_limit) = (Reconciler::default(), LogLimit::default());
+        Self { reconciler, started: Instant::now(), log_limit, has_logged_permission: false }
+    }
+
+    fn pod_event(&mut self, event: &PodEvent) {
+        match event {
+            PodEvent::Restarted => self.reconciler.pod_list_started(),
+            PodEvent::Applied(pod) => self.reconciler.pod_changed(pod, self.started.elapsed()),
+            PodEvent::Removed(pod) => self.reconciler.pod_removed(&pod.reference),
+            PodEvent::Synced => self.reconciler.pod_list_completed(),
+        }
+    }
+
+    fn observed(&mut self, observation: Observation) {
+        let now = self.started.elapsed();
+        match observation {
+            Observation::Listed(versions) => self.reconciler.listed(versions, now),
+            Observation::Changed(namespace, version) => self.reconciler.observed(&namespace, version, now),
+            Observation::ListForbidden => self.reconciler.list_forbidden(),
+        }
+    }
+
+    fn answered(&mut self, namespace: &Arc<str>, answer: Answer) {
+        let now = self.started.elapsed();
+        match answer {
+            Answer::Write(Ok(version)) => self.reconciler.written(namespace, version, now),
+            Answer::Search(Ok(has_pod)) => self.reconciler.searched(namespace, has_pod),
+            Answer::Write(Err(failure)) => {
+                self.log(&failure);
+                self.reconciler.failed(namespace, Some(failure), now, rand::random());
+            }
+            Answer::Search(Err(ReadError(cause))) => {
+                if let Some(omitted) = self.log_limit.admit(None) {
+                    tracing::warn!(%namespace, cause, omitted, "cannot list the pods that need the ConfigMap with the CAs");
+                }
+                self.reconciler.failed(namespace, None, now, rand::random());
+            }
+        }
+    }
+
+    fn log(&mut self, failure: &WriteFailure) {
+        match failure.kind {
+            FailureKind::NamespaceGone => {}
+            // An installation may have no permission on purpose.
+            FailureKind::NoPermission if !self.reconciler.is_listed() => {
+                if !std::mem::replace(&mut self.has_logged_permission, true) {
+                    tracing::info!("{}. Only pods that authenticate need it; this is logged once", failure.problem);
+                }
+            }
+            kind => {
+                if let Some(omitted) = self.log_limit.admit(Some(kind)) {
+                    tracing::warn!(omitted, "{}", failure.problem);
+                }
+            }
+        }
+    }
 }

@@ -3,6 +3,7 @@
 //! Needs only `list` and `watch` on pods. For a single namespace a Role there is enough. Pods of other namespaces are
 //! never passed on.
 
+mod annotated;
 mod error;
 mod filter;
 mod initializing;
