@@ -103,7 +103,7 @@ impl PodApi {
         selector: &str,
         more: Option<String>,
         mut pods: u32,
-        list: fn(&Request, &ListParams) -> Result<http::Request<Vec<u8>>, kube::core::request::Error>,
+        list: impl Fn(&Request, &ListParams) -> Result<http::Request<Vec<u8>>, kube::core::request::Error>,
     ) -> Result<Page, WatchError> {
         loop {
             let mut params = ListParams::default().fields(selector).limit(pods);
