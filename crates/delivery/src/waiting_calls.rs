@@ -98,7 +98,7 @@ impl WaitingCalls {
     pub(super) fn give_turn(&mut self, pod: &PodUid) {
         let Some(place) = self.places.get_mut(pod) else { return };
         (place.has_turn, place.limit) = (true, None);
-        if place.caller.is_some() {
+        if place.caller.as_ref().is_some_and(|caller| !caller.is_closed()) {
             self.ready.put(pod.clone(), Instant::now());
         }
     }

@@ -2,7 +2,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::join_all;
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 
 use super::env::{Call, Receiver, TestEnv, broken, status};
 use crate::fixtures::{pod, token_of};
@@ -177,6 +177,20 @@ async fn a_kept_turn_still_waits_for_a_free_worker() {
     env.until("its turn has passed", |env| env.wraps() == 4).await;
     assert_eq!(call(&env).await, Err(CallError::Limited(None)));
     assert_eq!((call(&env).await, env.count(|call| *call == Call::Delivered)), (Ok(true), 5));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_closed_connection_does_not_cost_the_turn() {
+    let env = started_within(Limits { vault: one_in_ten_seconds(), ..Limits::default() }).await;
+    let others = crowd(&env, "other", 10);
+    env.apply(&others[0]).await;
+    env.advance(9).await;
+    assert!(timeout(Duration::from_millis(100), call(&env)).await.is_err());
+    for pod in &others[1..] {
+        env.apply(pod).await;
+    }
+    env.advance(3).await;
+    assert_eq!((call(&env).await, env.wraps()), (Ok(true), 2));
 }
 
 #[tokio::test(start_paused = true)]
