@@ -6,6 +6,8 @@
 //!
 //! With a CA bundle, no public root is trusted.
 
+mod extensions;
+
 use std::sync::Arc;
 
 use rustls::client::WebPkiServerVerifier;
@@ -88,13 +90,19 @@ impl ServerCertVerifier for Verifier {
         let verdict = match self.chains.verify_server_cert(end_entity, intermediates, name, ocsp_response, now) {
             Err(error) if concerns_issuer(&error) && self.named.contains(end_entity) => {
                 let certificate = ParsedCertificate::try_from(end_entity)?;
+                // webpki rejects a CA before it checks the usage.
+                if !extensions::allows_servers(end_entity) {
+                    return Err(CertificateError::InvalidPurpose.into());
+                }
                 rustls::client::verify_server_name(&certificate, name).map(|()| ServerCertVerified::assertion())
             }
             verdict => verdict,
         };
         match verdict {
             // webpki checks names last, so the rest of the certificate is valid.
-            Err(error) if has_wildcard(&error, name) => Ok(ServerCertVerified::assertion()),
+            Err(Error::InvalidCertificate(
+                CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. },
+            )) if has_wildcard(end_entity, name) => Ok(ServerCertVerified::assertion()),
             verdict => verdict,
         }
     }
@@ -127,25 +135,21 @@ impl ServerCertVerifier for Verifier {
 /// rustls has no error type for a CA certificate that is used as a server certificate, and passes webpki's error on.
 fn concerns_issuer(error: &Error) -> bool {
     match error {
-        Error::InvalidCertificate(CertificateError::Other(other)) => other.to_string() == "CaUsedAsEndEntity",
+        Error::InvalidCertificate(CertificateError::Other(other)) => {
+            matches!(other.0.downcast_ref(), Some(webpki::Error::CaUsedAsEndEntity))
+        }
         Error::InvalidCertificate(CertificateError::UnknownIssuer | CertificateError::BadSignature) => true,
         _ => false,
     }
 }
 
-/// Whether the certificate's names, which `error` lists, include a wildcard for `name`.
-fn has_wildcard(error: &Error, name: &ServerName<'_>) -> bool {
-    let (
-        Error::InvalidCertificate(CertificateError::NotValidForNameContext { presented, .. }),
-        ServerName::DnsName(name),
-    ) = (error, name)
-    else {
-        return false;
-    };
-    let Some((_, parent)) = name.as_ref().split_once('.') else { return false };
-    // webpki's format.
-    let wildcard = format!("DnsName(\"*.{parent}\")");
-    presented.iter().any(|listed| listed.eq_ignore_ascii_case(&wildcard))
+/// Whether the certificate's names include a wildcard for `name`.
+fn has_wildcard(certificate: &CertificateDer<'_>, name: &ServerName<'_>) -> bool {
+    let ServerName::DnsName(name) = name else { return false };
+    let name = name.as_ref().trim_end_matches('.');
+    let Some((_, parent)) = name.split_once('.') else { return false };
+    let wildcard = format!("*.{parent}");
+    extensions::dns_names(certificate).any(|listed| listed.eq_ignore_ascii_case(wildcard.as_bytes()))
 }
 
 #[cfg(test)]

@@ -227,7 +227,7 @@ impl Client {
             Some(cause) => with_causes(cause),
             None => error.to_string(),
         };
-        VaultError::Unreachable(no_response(&self.address, &causes, &self.issuers))
+        VaultError::Unreachable(no_response(&self.address, &error, &causes, &self.issuers))
     }
 
     /// A standby that does not forward requests redirects them to the active node. `sys/health`, which needs no token,

@@ -1,55 +1,95 @@
 //! Turns errors of the TLS and HTTP libraries into messages that name the address and say what to do.
 
+use std::error::Error;
+use std::io::{self, ErrorKind};
+
+use rustls::Error::{AlertReceived, InvalidCertificate, InvalidMessage};
+use rustls::{AlertDescription as Alert, CertificateError as Certificate};
 use wire::words;
 
 use domain::problem::Problem;
 
-/// `issuers` is the expected issuer of Vault's certificate.
-pub(super) fn no_response(address: &str, causes: &str, issuers: &str) -> Problem {
-    let says = |part: &str| causes.to_ascii_lowercase().contains(part);
-    let of = |why: &str, remedy: &str| Problem::new(words::unreachable(address, why), remedy);
-    if address.starts_with("http://") && says("invalid http version") {
+/// `causes` describes `error`. `issuers` is the expected issuer of Vault's certificate.
+pub(super) fn no_response(address: &str, error: &reqwest::Error, causes: &str, issuers: &str) -> Problem {
+    if let Some(problem) = find(error).next().and_then(|error| tls_problem(address, error, causes, issuers)) {
+        return problem;
+    }
+    // A TLS server answers a request in plain text with an alert, which is not HTTP.
+    if address.starts_with("http://") && find(error).any(hyper::Error::is_parse) {
         return expects_tls(address);
     }
-    // "InvalidContentType": the server answered the TLS handshake with text.
-    if says("corrupt message") || says("invalid message") || says("wrong version") {
-        return Problem::new(words::speaks_http(address), "write http:// in vault.addr, or have Vault speak TLS");
-    }
-    // A CA with the right name but another key shows as a bad signature.
-    if says("unknownissuer") || says("badsignature") {
-        let why = format!("{causes}: it does not come from {issuers}");
-        return of(
-            &why,
-            "name the CA that issued Vault's certificate: a file by vault.tls.caCert, or a PKI mount that has it by \
-             vault.tls.vaultCABackends",
-        );
-    }
-    if says("alert: certificaterequired") {
-        let why = format!("{causes}: Vault wants a certificate of the controller");
-        return of(&why, "name one by vault.tls.clientCert and vault.tls.clientKey");
-    }
-    if says("alert: unknownca") || says("alert: badcertificate") {
-        let why = format!("{causes}: Vault does not trust the certificate of the controller");
-        return of(&why, "that of vault.tls.clientCert has to be of a CA in tls_client_ca_file of Vault's listener");
-    }
-    let remedy = if says("not valid for name") {
-        "if it is the right certificate, set vault.tls.serverName to a name in it"
-    } else if says("not valid yet") || says("notvalidyet") {
-        "set this machine's clock, or wait until the certificate is valid"
-    } else if says("expired") {
-        "renew Vault's certificate, or set this machine's clock"
-    } else if says("dns") || says("lookup") {
+    let has_kind = |kind: ErrorKind| find(error).any(|error: &io::Error| error.kind() == kind);
+    let remedy = if error.is_dns() {
         "correct the host in vault.addr, or the name service"
-    } else if says("refused") {
+    } else if has_kind(ErrorKind::ConnectionRefused) {
         "does Vault listen at vault.addr, host and port?"
-    } else if says("invalid peer certificate") {
-        "look at the certificate that is served at vault.addr"
-    } else if says("handshake eof") {
+    } else if error.is_connect() && has_kind(ErrorKind::UnexpectedEof) {
         "is it http:// where vault.addr says https://, or does something in between close the connection?"
     } else {
         "is vault.addr right, and does a firewall or a NetworkPolicy stand in between?"
     };
-    of(causes, remedy)
+    Problem::new(words::unreachable(address, causes), remedy)
+}
+
+/// The causes of `error` that have the type `T`.
+fn find<T: Error + 'static>(error: &reqwest::Error) -> impl Iterator<Item = &T> {
+    fn cause<'e>(error: &&'e (dyn Error + 'static)) -> Option<&'e (dyn Error + 'static)> {
+        // The `source` of an I/O error skips the error that it wraps.
+        match error.downcast_ref().and_then(io::Error::get_ref) {
+            Some(wrapped) => Some(wrapped),
+            None => (*error).source(),
+        }
+    }
+    std::iter::successors(error.source(), cause).filter_map(<dyn Error>::downcast_ref)
+}
+
+fn tls_problem(address: &str, error: &rustls::Error, causes: &str, issuers: &str) -> Option<Problem> {
+    let (why, remedy) = match error {
+        // The server answered the handshake with text.
+        InvalidMessage(_) => {
+            let remedy = "write http:// in vault.addr, or have Vault speak TLS";
+            return Some(Problem::new(words::speaks_http(address), remedy));
+        }
+        // A CA with the right name but another key shows as a bad signature.
+        InvalidCertificate(Certificate::UnknownIssuer | Certificate::BadSignature) => (
+            format!("{causes}: it does not come from {issuers}"),
+            "name the CA that issued Vault's certificate: a file by vault.tls.caCert, or a PKI mount that has it by \
+             vault.tls.vaultCABackends",
+        ),
+        InvalidCertificate(error) => (causes.to_owned(), certificate_remedy(error)),
+        AlertReceived(Alert::CertificateRequired) => (
+            format!("{causes}: Vault wants a certificate of the controller"),
+            "name one by vault.tls.clientCert and vault.tls.clientKey",
+        ),
+        AlertReceived(Alert::UnknownCA | Alert::BadCertificate) => (
+            format!("{causes}: Vault does not trust the certificate of the controller"),
+            "vault.tls.clientCert must be signed by a CA in tls_client_ca_file of Vault's listener",
+        ),
+        AlertReceived(Alert::CertificateExpired) => (
+            format!("{causes}: Vault rejects the dates of the controller's certificate"),
+            "renew vault.tls.clientCert, or set Vault's clock",
+        ),
+        _ => return None,
+    };
+    Some(Problem::new(words::unreachable(address, &why), remedy))
+}
+
+fn certificate_remedy(error: &Certificate) -> &'static str {
+    match error {
+        Certificate::NotValidForName | Certificate::NotValidForNameContext { .. } => {
+            "if it is the right certificate, set vault.tls.serverName to a name in it"
+        }
+        Certificate::NotValidYet | Certificate::NotValidYetContext { .. } => {
+            "set this machine's clock, or wait until the certificate is valid"
+        }
+        Certificate::Expired | Certificate::ExpiredContext { .. } => {
+            "renew Vault's certificate, or set this machine's clock"
+        }
+        Certificate::InvalidPurpose | Certificate::InvalidPurposeContext { .. } => {
+            "give Vault a certificate whose extended key usage includes serverAuth"
+        }
+        _ => "look at the certificate that is served at vault.addr",
+    }
 }
 
 /// The address begins with `http://`, but the server expects TLS.
@@ -59,34 +99,68 @@ pub(super) fn expects_tls(address: &str) -> Problem {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
+    use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+    use tokio::net::{TcpListener, TcpSocket};
 
-    #[test]
-    fn each_cause_has_an_address_and_a_remedy() {
-        for (causes, says) in [
-            ("invalid peer certificate: certificate expired: verification time 1 (UNIX)", "renew"),
-            ("invalid peer certificate: certificate not valid yet", "clock"),
-            ("tcp connect error: Connection refused (os error 111)", "listen"),
-            ("dns error: failed to lookup address information", "name service"),
-            ("received corrupt message of type InvalidContentType", "http://"),
-            ("client error (Connect): tls handshake eof", "http://"),
-            ("no connection within 2 s", "firewall"),
-            ("invalid peer certificate: UnknownIssuer", "vault.tls.caCert"),
-            ("invalid peer certificate: certificate not valid for name \"a\"", "vault.tls.serverName"),
-            ("received fatal alert: CertificateRequired", "vault.tls.clientCert"),
-            ("received fatal alert: UnknownCA", "tls_client_ca_file"),
+    use super::*;
+    use crate::options::Tls;
+    use crate::tls::{Trust, client_config};
+
+    /// The text of the error is misleading on purpose: only its type may decide.
+    async fn problem(address: &str) -> Problem {
+        let tls = client_config(&Trust::Public, &Tls::default()).unwrap();
+        let client = reqwest::Client::builder().no_proxy().tls_backend_preconfigured(tls).build().unwrap();
+        let error = client.get(address).send().await.unwrap_err();
+        no_response(address, &error, "expired dns", "a public CA")
+    }
+
+    /// A TLS record with a fatal alert.
+    fn alert(description: Alert) -> Vec<u8> {
+        vec![21, 3, 3, 0, 2, 2, description.into()]
+    }
+
+    #[tokio::test]
+    async fn the_type_of_an_error_decides_the_remedy() {
+        for (scheme, answer, remedy) in [
+            ("https", b"HTTP/1.1 400 Bad Request\r\n\r\n".to_vec(), "write http://"),
+            ("https", Vec::new(), "close the connection"),
+            ("https", alert(Alert::CertificateRequired), "vault.tls.clientKey"),
+            ("https", alert(Alert::UnknownCA), "tls_client_ca_file"),
+            ("https", alert(Alert::CertificateExpired), "renew vault.tls.clientCert"),
+            ("https", alert(Alert::InternalError), "firewall"),
+            ("http", alert(Alert::DecodeError), "write https://"),
         ] {
-            let problem = no_response("https://vault:8200", causes, "a public CA");
-            let remedy = problem.remedy().unwrap();
-            assert!(remedy.contains(says) && problem.cause().contains("https://vault:8200"), "{causes}: {problem}");
+            let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+            let address = format!("{scheme}://{}", listener.local_addr().unwrap());
+            let serve = async {
+                let (mut stream, _) = listener.accept().await.unwrap();
+                stream.read_u8().await.unwrap();
+                stream.write_all(&answer).await.unwrap();
+                stream.shutdown().await.unwrap();
+                stream
+            };
+            let (problem, _open) = tokio::join!(problem(&address), serve);
+            assert!(problem.remedy().unwrap().contains(remedy) && problem.cause().contains(&address), "{problem}");
         }
-        let plain = no_response("http://vault:8200", "invalid HTTP version parsed", "a public CA");
-        assert_eq!(plain, expects_tls("http://vault:8200"));
+        let closed = TcpSocket::new_v4().unwrap();
+        closed.bind("127.0.0.1:0".parse().unwrap()).unwrap();
+        let problem = problem(&format!("https://{}", closed.local_addr().unwrap())).await;
+        assert!(problem.remedy().unwrap().contains("listen"), "{problem}");
     }
 
     #[test]
-    fn expected_issuer_is_named() {
-        let problem = no_response("https://v", "invalid peer certificate: UnknownIssuer", "the CA of \"root-ca\"");
-        assert!(problem.cause().ends_with("does not come from the CA of \"root-ca\""), "{problem}");
+    fn certificate_errors_have_their_own_remedies() {
+        let problem =
+            |error| tls_problem("https://v", &InvalidCertificate(error), "invalid", "the CA \"root\"").unwrap();
+        for (error, remedy) in [
+            (Certificate::Expired, "renew"),
+            (Certificate::NotValidYet, "wait"),
+            (Certificate::NotValidForName, "vault.tls.serverName"),
+            (Certificate::InvalidPurpose, "serverAuth"),
+            (Certificate::UnknownIssuer, "vault.tls.caCert"),
+        ] {
+            assert!(problem(error).remedy().unwrap().contains(remedy), "{remedy}");
+        }
+        assert!(problem(Certificate::BadSignature).cause().ends_with("does not come from the CA \"root\""));
     }
 }

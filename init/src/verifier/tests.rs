@@ -1,6 +1,6 @@
 use std::time::Duration;
 
-use rcgen::{BasicConstraints, CertificateParams, IsCa, Issuer, KeyPair, date_time_ymd};
+use rcgen::{BasicConstraints, CertificateParams, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair, date_time_ymd};
 use rustls::crypto::ring;
 
 use super::*;
@@ -81,6 +81,35 @@ fn server_certificate_in_the_bundle_is_trusted() {
     let (_, leaf) = issued("vault");
     assert!(verify(&leaf.pem, &leaf, "vault").is_ok());
     assert!(verify(&leaf.pem, &leaf, "other").is_err());
+}
+
+#[test]
+fn certificate_in_the_bundle_must_be_for_servers() {
+    use ExtendedKeyUsagePurpose::{Any, ClientAuth, CodeSigning, ServerAuth};
+    for (is_ca, usages, is_accepted) in [
+        (true, vec![ClientAuth, ServerAuth], true),
+        (true, vec![Any], true),
+        (true, vec![ClientAuth], false),
+        (true, vec![ClientAuth, CodeSigning], false),
+        (false, vec![ClientAuth], false),
+    ] {
+        for (pattern, name) in [("vault", "vault"), ("*.vault", "vault.vault")] {
+            let mut params = params(pattern, is_ca, 2030);
+            params.extended_key_usages.clone_from(&usages);
+            let made = params.self_signed(&KeyPair::generate().unwrap()).unwrap();
+            let own = Made { pem: made.pem(), der: made.der().clone() };
+            assert_eq!(verify(&own.pem, &own, name).is_ok(), is_accepted, "{is_ca} {usages:?} {pattern}");
+        }
+    }
+}
+
+#[test]
+fn truncated_certificate_allows_nothing() {
+    let der = self_signed("vault", true, 2030).der;
+    assert!(extensions::allows_servers(&der) && extensions::dns_names(&der).eq([b"vault"]));
+    for length in 0..der.len() {
+        assert!(!extensions::allows_servers(&der[..length]) && extensions::dns_names(&der[..length]).count() == 0);
+    }
 }
 
 #[test]
