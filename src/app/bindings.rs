@@ -3,19 +3,21 @@
 use std::sync::Arc;
 
 use tokio::sync::watch;
+use tokio::task::spawn_blocking;
+use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-use super::reload;
 use crate::metrics::Metrics;
-use config::{BindingFiles, BindingsError};
+use config::{BindingContents, BindingFiles, BindingsError, WrappingTtl};
 use delivery::ports::RulesReceiver;
 use domain::binding::Rules;
-use util::files::WatchedFiles;
+use util::files::POLL_INTERVAL;
 
 /// Loads the bindings, and starts to watch their files.
 pub(super) fn start(
     files: Option<&BindingFiles>,
+    wrapping_ttl: &WrappingTtl,
     metrics: &Arc<Metrics>,
     tasks: &TaskTracker,
     stop: &CancellationToken,
@@ -24,26 +26,66 @@ pub(super) fn start(
         tracing::warn!("there are no bindings: every pod in a watched namespace may have every AppRole of the policy");
         return Ok(watch::Sender::new(Arc::default()).subscribe());
     };
-    // Made first, so that no change is missed.
-    let watched = WatchedFiles::new([files.path.clone()]);
-    let rules = files.load()?;
-    metrics.bindings_loaded(&rules);
-    let (sender, receiver) = watch::channel(Arc::new(rules));
-    let (metrics, stop) = (metrics.clone(), stop.clone());
-    let report = move |loaded: Result<Rules, BindingsError>| match loaded {
-        Ok(new) => {
-            tracing::info!(bindings = new.count(), "changed bindings are now in use");
-            metrics.bindings_loaded(&new);
-            sender.send_replace(Arc::new(new));
-        }
-        Err(error) => {
-            tracing::warn!("{error}. The bindings from before the change stay in use");
-            metrics.bindings_failing();
-        }
-    };
-    let reloads = reload::on_change(watched, move || files.load(), report);
-    tasks.spawn(async move { stop.run_until_cancelled(reloads).await });
+    let loader = Loader { seen: files.read(), files, wrapping_ttl: wrapping_ttl.clone() };
+    let (sender, receiver) = watch::channel(announce(loader.parse()?, metrics));
+    tasks.spawn(stop.clone().run_until_cancelled_owned(reload(loader, sender, metrics.clone())));
     Ok(receiver)
+}
+
+/// The rules, and their warnings.
+type Loaded = (Rules, Vec<String>);
+
+struct Loader {
+    files: BindingFiles,
+    wrapping_ttl: WrappingTtl,
+    /// The result of the last read.
+    seen: Result<BindingContents, BindingsError>,
+}
+
+impl Loader {
+    fn parse(&self) -> Result<Loaded, BindingsError> {
+        self.files.parse(self.seen.as_ref().map_err(Clone::clone)?, &self.wrapping_ttl)
+    }
+
+    /// `None` if the files have not changed, also if they are invalid.
+    fn load_changes(&mut self) -> Option<Result<Loaded, BindingsError>> {
+        let before = std::mem::replace(&mut self.seen, self.files.read());
+        (before != self.seen).then(|| self.parse())
+    }
+}
+
+async fn reload(mut loader: Loader, sender: watch::Sender<Arc<Rules>>, metrics: Arc<Metrics>) {
+    loop {
+        sleep(POLL_INTERVAL).await;
+        // Large files take longer than an election timeout, so they must not hold a thread of the runtime.
+        let loaded;
+        (loaded, loader) = match spawn_blocking(move || (loader.load_changes(), loader)).await {
+            Ok(done) => done,
+            Err(error) => {
+                tracing::error!("changes of the bindings are no longer loaded: {error}. Restart this replica");
+                return metrics.bindings_failing();
+            }
+        };
+        match loaded {
+            None => {}
+            Some(Ok(loaded)) => {
+                tracing::info!(bindings = loaded.0.count(), "changed bindings are now in use");
+                sender.send_replace(announce(loaded, &metrics));
+            }
+            Some(Err(error)) => {
+                tracing::warn!("{error}. The bindings from before the change stay in use");
+                metrics.bindings_failing();
+            }
+        }
+    }
+}
+
+fn announce((rules, warnings): Loaded, metrics: &Metrics) -> Arc<Rules> {
+    for warning in warnings {
+        tracing::warn!("{warning}");
+    }
+    metrics.bindings_loaded(&rules);
+    Arc::new(rules)
 }
 
 #[cfg(test)]
@@ -54,7 +96,6 @@ mod tests {
     use super::*;
     use crate::metrics::Sample;
     use util::clock::SystemClock;
-    use util::files::POLL_INTERVAL;
 
     const GOOD: &str = "bindings:\n  - {name: teams, approles: ['{namespace}.*'], namespaces: ['team-*']}\n";
 
@@ -77,7 +118,8 @@ mod tests {
             fs::write(folder.path().join("teams.yaml"), GOOD).unwrap();
             let files = BindingFiles { path: folder.path().to_owned(), enforce: true };
             let metrics = Arc::new(Metrics::new(Arc::new(SystemClock)).unwrap());
-            let rules = start(Some(&files), &metrics, &TaskTracker::new(), &CancellationToken::new()).unwrap();
+            let ttl = WrappingTtl::default();
+            let rules = start(Some(&files), &ttl, &metrics, &TaskTracker::new(), &CancellationToken::new()).unwrap();
             Self { folder, rules, metrics, log, _logs: logs }
         }
 
@@ -125,6 +167,28 @@ mod tests {
         assert!(running.rules.has_changed().unwrap() && !running.is_failing());
         let Rules::Enforced(bindings) = &**running.rules.borrow_and_update() else { panic!("not enforced") };
         assert_eq!(bindings.names().collect::<Vec<_>>(), ["more"]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn warnings_are_logged_once_for_each_change() {
+        let running = Running::start();
+        let unlimited = GOOD.replace("}\n", ", secretID: {}}\n");
+        let log = running.change(|folder| fs::write(folder.join("teams.yaml"), unlimited).unwrap()).await;
+        assert!(
+            log.contains("WARN") && log.contains("teams.yaml: the binding \"teams\" has an empty secretID"),
+            "{log}"
+        );
+        assert_eq!(running.change(|_| {}).await, "");
+    }
+
+    #[test]
+    fn invalid_files_are_parsed_only_after_a_change() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let files = BindingFiles { path: file.path().to_owned(), enforce: true };
+        let mut loader = Loader { seen: files.read(), files, wrapping_ttl: WrappingTtl::default() };
+        fs::write(file.path(), "[").unwrap();
+        assert!(matches!(loader.load_changes(), Some(Err(_))));
+        assert!(loader.load_changes().is_none());
     }
 
     #[tokio::test(start_paused = true)]

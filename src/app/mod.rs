@@ -65,7 +65,7 @@ pub async fn run(config: Config, stop: CancellationToken) -> Result<(), Error> {
     let metrics = Arc::new(Metrics::new(clock.clone())?);
     let background = CancellationToken::new();
     let tasks = TaskTracker::new();
-    let rules = bindings::start(config.bindings.as_ref(), &metrics, &tasks, &background)?;
+    let rules = bindings::start(config.bindings.as_ref(), &config.vault.wrapping_ttl, &metrics, &tasks, &background)?;
     let kube = client::connect().await?;
     let (rules, updates) = namespaces::add_to(rules, kube.clone()).await;
     tasks.spawn(background.clone().run_until_cancelled_owned(updates));

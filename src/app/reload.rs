@@ -8,14 +8,15 @@ use crate::metrics::{Metrics, TlsUse};
 use util::causes::with_causes;
 use util::files::{POLL_INTERVAL, WatchedFiles};
 
-/// Calls `load` whenever the `watched` files change, forever, and `report` with its result. After an error, `load` is
-/// tried again, because a certificate may become valid later; the same error is reported once.
+/// Calls `load` whenever the `watched` certificate files change, forever. Results are logged and counted.
 ///
-/// Create `watched` before the first read of the files, so that no change is missed.
-pub(super) async fn on_change<T, E>(
+/// After an error the old content stays in use, and `load` is tried again, because a certificate may become valid later.
+/// The same error is reported once. Create `watched` before the first read of the files, so that no change is missed.
+pub(super) async fn run(
     mut watched: WatchedFiles,
-    mut load: impl FnMut() -> Result<T, E>,
-    mut report: impl FnMut(Result<T, E>),
+    used: TlsUse,
+    metrics: Arc<Metrics>,
+    mut load: impl FnMut() -> Result<(), tls::Error> + Send,
 ) {
     let mut failing = false;
     loop {
@@ -26,21 +27,10 @@ pub(super) async fn on_change<T, E>(
         }
         let loaded = load();
         failing = loaded.is_err();
-        if changed || !failing {
-            report(loaded);
+        if failing && !changed {
+            continue;
         }
-    }
-}
-
-/// [`on_change`] for certificate files. After an error the old content stays in use. Results are logged and counted.
-pub(super) async fn run(
-    watched: WatchedFiles,
-    used: TlsUse,
-    metrics: Arc<Metrics>,
-    load: impl FnMut() -> Result<(), tls::Error> + Send,
-) {
-    let report = |loaded: Result<(), tls::Error>| {
-        metrics.tls_reloaded(used, loaded.is_err());
+        metrics.tls_reloaded(used, failing);
         match loaded {
             Ok(()) => tracing::info!(tls.use = used.label(), "changed files are now in use"),
             Err(error) => tracing::warn!(
@@ -49,8 +39,7 @@ pub(super) async fn run(
                 "changed files cannot be used; their previous content stays in use"
             ),
         }
-    };
-    on_change(watched, load, report).await;
+    }
 }
 
 #[cfg(test)]

@@ -38,22 +38,6 @@ pub fn read(path: &Path) -> io::Result<Zeroizing<Vec<u8>>> {
     Ok(bytes)
 }
 
-/// The file at `path`; or the `*.yaml` files of the folder, by name. Skips hidden names, such as the kubelet's `..data`.
-pub fn yaml_files(path: &Path) -> io::Result<Vec<PathBuf>> {
-    if !fs::metadata(path)?.is_dir() {
-        return Ok(vec![path.to_owned()]);
-    }
-    let mut files = Vec::new();
-    for entry in fs::read_dir(path)? {
-        let name = entry?.file_name();
-        if name.to_str().is_some_and(|name| name.ends_with(".yaml") && !name.starts_with('.')) {
-            files.push(path.join(name));
-        }
-    }
-    files.sort();
-    Ok(files)
-}
-
 /// Detects changed files by content: the kubelet updates a mounted Secret by swapping a symlink, which file times and
 /// inodes do not show. A missing or unreadable file counts as a content of its own.
 #[derive(Default)]
@@ -74,10 +58,8 @@ impl WatchedFiles {
     /// runtime.
     pub fn changed(&mut self) -> bool {
         let mut context = Context::new(&SHA256);
-        let files = self.paths.iter().flat_map(|path| yaml_files(path).unwrap_or_else(|_| vec![path.clone()]));
-        for path in files {
-            context.update(path.as_os_str().as_encoded_bytes());
-            match read(&path) {
+        for path in &self.paths {
+            match read(path) {
                 Ok(bytes) => {
                     context.update(&[0]);
                     context.update(&(bytes.len() as u64).to_be_bytes());
