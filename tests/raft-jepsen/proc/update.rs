@@ -24,7 +24,7 @@ use support::receivers::{Reaction, Receiver};
 use testbed::fake_pods::{self, FakePod, simulated_ip};
 use tokio::sync::{Semaphore, watch};
 use tokio::task::JoinSet;
-use tokio::time::{Instant, MissedTickBehavior, interval};
+use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
 
 /// The fixture's storage belongs to the service of this case.
 const CASE: &str = "upgrade";
@@ -40,6 +40,8 @@ const WAITING: usize = 25;
 /// From the start of an init container to its push. The output has the real figure. This limit is for a busy machine: a
 /// pod that waits longer was forgotten by a leader.
 const LONGEST_WAIT: Duration = Duration::from_secs(15);
+/// Simulated init containers do not exit, so the controller would serve them again after 30 s.
+const POD_LIFE: Duration = Duration::from_secs(25);
 /// The number of the first pod in the second part. Its address must be new.
 const SECOND_PODS: u16 = 20_000;
 /// On the node, a folder for each replica.
@@ -96,7 +98,6 @@ async fn serve_one(replicas: &Replicas, pod: u16) -> Result<()> {
     delete_pods(client, CASE).await
 }
 
-/// Otherwise the controller would serve them again after 30 s, because they do not end.
 pub(crate) async fn delete_pods(client: &Client, case: &str) -> Result<()> {
     let pods: Api<Pod> = Api::namespaced(client.clone(), case);
     let simulated = ListParams::default().fields(&format!("spec.nodeName={}", fake_pods::NODE));
@@ -186,6 +187,11 @@ pub(crate) async fn run_pod(client: Client, case: &str, index: u16) -> Result<Se
     let start = Instant::now();
     fake_pods::set_init_running(&client, &pod, ip, &format!("containerd://{index:064}"), 0).await?;
     let pushes = receiver.wait_within(1, PUSH_LIMIT).await.with_context(|| format!("{name} waits"))?;
+    tokio::spawn(async move {
+        sleep(POD_LIFE).await;
+        // Usually it is gone by now.
+        let _ = fake_pods::delete(&client, &pod).await;
+    });
     Ok(Served { name, uid, waited: pushes[0].at.duration_since(start), receiver })
 }
 
