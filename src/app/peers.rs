@@ -22,9 +22,10 @@ use cluster::raft::gossip;
 use cluster::raft::ports::{Directory, ListError};
 use cluster::raft::rpc::network::{Acceptor, Connection, Incoming, Network, Stream};
 use domain::ids::PodUid;
-use domain::peers::{Listed, PodState, ProbeError};
+use domain::peers::{Listed, PodState, ProbeError, uids};
 use kubernetes::peers::{Peer, PeerDirectory, PeersError};
 use tls::{Channel, ClusterIdentity, PeerStream, PeerTlsError, explain, speaks_go_version};
+use util::log_limit::LogLimit;
 
 /// The Raft port, the same as in the Go version.
 pub(super) const PORT: u16 = 45_679;
@@ -146,14 +147,13 @@ pub(super) struct ServicePeers {
     own: PodUid,
     empty_since: Mutex<Option<Instant>>,
     warned: AtomicBool,
-    /// The last list, because pods are read by name.
-    last: Mutex<Vec<Peer>>,
+    log: LogLimit,
 }
 
 impl ServicePeers {
     pub(super) fn new(directory: PeerDirectory, own: PodUid) -> Self {
         let (empty_since, warned) = (Mutex::default(), AtomicBool::new(false));
-        Self { directory, own, empty_since, warned, last: Mutex::default() }
+        Self { directory, own, empty_since, warned, log: LogLimit::default() }
     }
 
     async fn list(&self) -> Result<Vec<Peer>, PeersError> {
@@ -180,28 +180,47 @@ impl ServicePeers {
         }
         since.get_or_insert_with(Instant::now).elapsed() >= NO_ENDPOINTS_FOR
     }
+
+    /// After an error, the state of all pods is unknown.
+    fn or_unknown(&self, states: Result<BTreeMap<PodUid, PodState>, PeersError>) -> BTreeMap<PodUid, PodState> {
+        states.unwrap_or_else(|error| {
+            if let Some(omitted) = self.log.admit("pods") {
+                tracing::warn!(%error, omitted, "no peer counts as absent or gone");
+            }
+            BTreeMap::new()
+        })
+    }
+}
+
+/// The peers that have an address.
+fn with_address(peers: Vec<Peer>) -> Vec<Listed> {
+    let listed = |peer: Peer| Some(Listed { address: *peer.addresses.first()?, uid: peer.uid, name: peer.pod });
+    peers.into_iter().filter_map(listed).collect()
 }
 
 #[async_trait]
 impl Directory for ServicePeers {
     async fn listed(&self) -> Result<Vec<Listed>, ListError> {
-        let peers = self.list().await?;
-        let listed = peers.iter().filter_map(|peer| {
-            Some(Listed { uid: peer.uid.clone(), name: peer.pod.clone(), address: *peer.addresses.first()? })
-        });
-        let listed = listed.collect();
-        *self.last.lock() = peers;
-        Ok(listed)
+        Ok(with_address(self.list().await?))
     }
 
     async fn pods(&self, asked: &[Listed]) -> BTreeMap<PodUid, PodState> {
-        let known = self.last.lock().clone();
-        let evicted: Vec<Peer> =
-            known.into_iter().filter(|peer| asked.iter().any(|listed| listed.uid == peer.uid)).collect();
-        self.directory.pod_states(&evicted).await.unwrap_or_else(|error| {
-            tracing::debug!(%error, "no peer counts as absent");
-            BTreeMap::new()
-        })
+        let peer = |peer: &Listed| Peer {
+            uid: peer.uid.clone(),
+            pod: peer.name.clone(),
+            addresses: vec![peer.address],
+            terminating: false,
+        };
+        let peers: Vec<Peer> = asked.iter().map(peer).collect();
+        self.or_unknown(self.directory.pod_states(&peers).await)
+    }
+
+    async fn pods_by_uid(&self, uids: &[PodUid]) -> BTreeMap<PodUid, PodState> {
+        self.or_unknown(self.directory.pods_by_uid(&self.own, uids).await)
+    }
+
+    async fn unlisted(&self, listed: &[Listed]) -> Result<Vec<Listed>, ListError> {
+        Ok(with_address(self.directory.unlisted_siblings(&self.own, &uids(listed)).await?))
     }
 
     fn changed(&self) -> watch::Receiver<u64> {

@@ -24,6 +24,8 @@ cases! { ALL:
     the_go_versions_rights_are_enough_to_find_peers,
     a_peer_without_a_running_container_is_absent,
     our_manifests_grant_enough_rights_to_find_peers,
+    an_unlisted_pod_is_not_gone,
+    unlisted_pods_of_the_same_owner_are_found,
 }
 
 /// A namespace with the headless service `kv`.
@@ -116,6 +118,76 @@ async fn a_peer_without_a_running_container_is_absent(suite: &Suite) -> Result<(
     fake_pods::delete(&suite.bed.client(), &pod).await?;
     create(suite, &pod).await?;
     ensure!(directory.pod_state("kv-0", &uid).await? == PodState::Gone, "another pod of its name was taken for it");
+    Ok(())
+}
+
+/// A client that may only list pods, as the shipped Role allows.
+async fn pod_lister(suite: &Suite, namespace: &str) -> Result<PeerDirectory> {
+    let rules = json!([{"apiGroups": [""], "resources": ["pods"], "verbs": ["list"]}]);
+    Ok(PeerDirectory::new(limited(suite, namespace, rules).await?, namespace, "kv"))
+}
+
+async fn an_unlisted_pod_is_not_gone(suite: &Suite) -> Result<()> {
+    let namespace = service(suite, "peers-label").await?;
+    let admin = PeerDirectory::new(suite.bed.client(), &namespace, "kv");
+    let mut pods = Vec::new();
+    for name in ["own", "relabelled", "evicted", "recreated"] {
+        pods.push(replica(suite, &namespace, name).await?.0);
+    }
+    let peers = peers_when(&admin, "four peers", |peers| peers.len() == 4).await?;
+    let uid = |pod: &FakePod| Some(peers.iter().find(|peer| *peer.pod == pod.name)?.uid.clone());
+    let uids: Vec<PodUid> = pods.iter().filter_map(uid).collect();
+    suite.bed.kubectl(&["label", "pod", "relabelled", "-n", &namespace, "app-"]).await?;
+    let failed = json!({"status": {"phase": "Failed", "reason": "Evicted"}}).to_string();
+    let evict = ["patch", "pod", "evicted", "-n", &namespace, "--subresource=status", "--type=merge", "-p", &failed];
+    suite.bed.kubectl(&evict).await?;
+    fake_pods::delete(&suite.bed.client(), &pods[3]).await?;
+    create(suite, &pods[3]).await?;
+    peers_when(&admin, "one peer", |peers| peers.len() == 1).await?;
+
+    let states = pod_lister(suite, &namespace).await?.pods_by_uid(&uids[0], &uids[1..]).await?;
+    let states: Vec<_> = uids[1..].iter().filter_map(|uid| states.get(uid).copied()).collect();
+    ensure!(states == [PodState::Running, PodState::Gone, PodState::Gone], "{states:?}");
+
+    let elsewhere = service(suite, "peers-label-old").await?;
+    let forbidden = PeerDirectory::new(limited(suite, &elsewhere, go_version_rights()).await?, &namespace, "kv");
+    let states = forbidden.pods_by_uid(&uids[0], &uids[1..]).await?;
+    ensure!(states.is_empty(), "known without the permission: {states:?}");
+    ensure!(forbidden.unlisted_siblings(&uids[0], &[]).await?.is_empty());
+    Ok(())
+}
+
+async fn unlisted_pods_of_the_same_owner_are_found(suite: &Suite) -> Result<()> {
+    let namespace = service(suite, "peers-owner").await?;
+    // Any existing object can be an owner.
+    let owner = |kind: &'static str, name: &'static str| {
+        let namespace = &namespace;
+        async move {
+            let uid =
+                suite.bed.kubectl(&["get", kind, name, "-n", namespace, "-o", "jsonpath={.metadata.uid}"]).await?;
+            anyhow::Ok(json!([{"apiVersion": "v1", "kind": kind, "name": name, "uid": uid.trim(), "controller": true}]))
+        }
+    };
+    let (ours, other) = (owner("Service", "kv").await?, owner("Namespace", "default").await?);
+    for (name, generate_name, owners) in [
+        ("own", "kv-", &ours),
+        ("listed", "kv-", &ours),
+        ("hidden", "kv-", &ours),
+        ("released", "kv-", &Value::Null),
+        ("of-another-owner", "kv-", &other),
+        ("stranger", "web-", &Value::Null),
+    ] {
+        replica(suite, &namespace, name).await?;
+        let patch = json!({"metadata": {"generateName": generate_name, "ownerReferences": owners}}).to_string();
+        suite.bed.kubectl(&["patch", "pod", name, "-n", &namespace, "--type=merge", "-p", &patch]).await?;
+    }
+    let admin = PeerDirectory::new(suite.bed.client(), &namespace, "kv");
+    let peers = peers_when(&admin, "six peers", |peers| peers.len() == 6).await?;
+    let uid = |name: &str| peers.iter().find(|peer| *peer.pod == *name).map(|peer| peer.uid.clone()).context("no peer");
+    let found = pod_lister(suite, &namespace).await?.unlisted_siblings(&uid("own")?, &[uid("listed")?]).await?;
+    let mut names: Vec<&str> = found.iter().filter(|peer| !peer.addresses.is_empty()).map(|peer| &*peer.pod).collect();
+    names.sort_unstable();
+    ensure!(names == ["hidden", "released"], "{found:?}");
     Ok(())
 }
 

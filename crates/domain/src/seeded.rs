@@ -32,10 +32,12 @@ pub enum Bug {
     BindingsIgnored,
     /// The controller pushes to any process at the pod's address.
     ProofsIgnored,
+    /// A voter that is missing from the endpoints counts as gone.
+    UnlistedIsGone,
 }
 
 impl Bug {
-    pub const ALL: [Self; 13] = [
+    pub const ALL: [Self; 14] = [
         Self::NoSyncInCaller,
         Self::NoSyncInRocks,
         Self::NoTermFence,
@@ -49,6 +51,7 @@ impl Bug {
         Self::VoteWhileUninitialised,
         Self::BindingsIgnored,
         Self::ProofsIgnored,
+        Self::UnlistedIsGone,
     ];
 }
 

@@ -12,6 +12,7 @@ mod pods;
 mod siblings;
 #[cfg(test)]
 mod tests;
+mod unlisted;
 mod watcher;
 
 use std::sync::Arc;
@@ -87,6 +88,7 @@ struct Shared {
     slice_access: Mutex<SliceAccess>,
     warned_slices: AtomicBool,
     warned_pods: AtomicBool,
+    warned_size: AtomicBool,
     changes: watch::Sender<u64>,
     urgent: watch::Sender<bool>,
 }
@@ -104,6 +106,7 @@ impl PeerDirectory {
             slice_access: Mutex::new(SliceAccess::Allowed),
             warned_slices: AtomicBool::new(false),
             warned_pods: AtomicBool::new(false),
+            warned_size: AtomicBool::new(false),
             changes: watch::Sender::new(0),
             urgent: watch::Sender::new(false),
         };

@@ -4,14 +4,13 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use openraft::async_runtime::WatchReceiver;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep_until};
 
-use super::ports::Directory;
+use super::ports::{Directory, unlisted_members};
 use super::recover_request::{PendingRecovery, RecoverError, RecoverRequest};
 use super::rounds::{PeriodicLog, RoundResult, Rounds};
 use super::rpc::message::{MemberRequest, MemberResponse};
@@ -21,7 +20,7 @@ use domain::format::Format;
 use domain::ids::{Epoch, NodeId, PodUid};
 use domain::membership::{Member, Progress};
 use domain::peers::{Answer, Listed, ProbeResult};
-use domain::quorum::{self, Verdict};
+use domain::quorum::{self, Recovery, Verdict};
 
 /// How often a member presents itself to the leader: a third of the time for which the leader remembers it.
 const PRESENT_EVERY: Duration = Duration::from_secs(10);
@@ -197,7 +196,7 @@ impl MembershipTask {
         let mut found = self.round().await?;
         self.set_own_address(&found.listed);
         match &found.ruling.decision {
-            Decision::StartOver { cluster } => {
+            Decision::StartOver { cluster } if !self.has_unlisted_voter(&found).await => {
                 tracing::warn!(%cluster, "no voter of the remembered cluster is left: starting over as a new node");
                 return Some(ExitReason::StartOver);
             }
@@ -210,7 +209,7 @@ impl MembershipTask {
         if self.present_to_members(&mut found).await {
             return None;
         }
-        match self.verdict(&found)? {
+        match self.verdict(found).await? {
             Verdict::Reform(Epoch(epoch)) => {
                 tracing::warn!(epoch, "all other voters have lost their storage: forming the cluster again");
                 Some(ExitReason::Reform(None))
@@ -289,16 +288,35 @@ impl MembershipTask {
         let _ = self.running.raft.trigger().transfer_leader(survivor).await;
     }
 
-    fn verdict(&self, found: &RoundResult) -> Option<Verdict> {
-        self.with_quorum_round(found, &BTreeSet::new(), quorum::decide)
+    async fn verdict(&mut self, mut found: RoundResult) -> Option<Verdict> {
+        let verdict = self.with_quorum_round(&found, &BTreeSet::new(), quorum::decide).await?;
+        if !matches!(verdict, Verdict::Reform(_)) {
+            return Some(verdict);
+        }
+        self.add_unlisted(&mut found).await?;
+        self.with_quorum_round(&found, &BTreeSet::new(), quorum::decide).await
     }
 
-    fn with_quorum_round<R>(
+    /// Treats unlisted replicas as peers: they may be voters of a configuration that this node has missed.
+    async fn add_unlisted(&mut self, found: &mut RoundResult) -> Option<()> {
+        let unlisted = self.rounds.probe_unlisted(&found.listed, &mut found.heard).await?;
+        found.listed.extend(unlisted);
+        Some(())
+    }
+
+    async fn has_unlisted_voter(&self, found: &RoundResult) -> bool {
+        // A node without a log knows no voters.
+        self.with_quorum_round(found, &BTreeSet::new(), quorum::has_unlisted_voter).await.unwrap_or(false)
+    }
+
+    async fn with_quorum_round<R>(
         &self,
         found: &RoundResult,
         lost: &BTreeSet<NodeId>,
         f: impl FnOnce(&quorum::Round<'_>) -> R,
     ) -> Option<R> {
+        let unlisted = unlisted_members(&*self.directory, &self.running.configuration(), &found.listed).await;
+        // Read afterwards: Raft continues during the request.
         let identity = self.running.identity;
         let (_, log) = self.running.standing();
         let configuration = self.running.configuration();
@@ -315,21 +333,22 @@ impl MembershipTask {
             configuration: &configuration,
             listed: Some(&found.listed),
             heard: &found.heard,
+            unlisted: &unlisted,
             lost,
         }))
+    }
+
+    async fn check_recovery(&mut self, lost: &BTreeSet<NodeId>) -> Result<Recovery, RecoverError> {
+        let mut found = self.round().await.ok_or(RecoverError::NoPeers)?;
+        self.add_unlisted(&mut found).await.ok_or(RecoverError::NoPeers)?;
+        self.present_to_members(&mut found).await;
+        self.with_quorum_round(&found, lost, quorum::recover).await.ok_or(RecoverError::NoLog)
     }
 
     /// Ends this task if the recovery was requested and is possible. Otherwise answers at once.
     async fn recover(&mut self, request: RecoverRequest) -> Option<ExitReason> {
         let RecoverRequest { act, lost, answer } = request;
-        let recovery = match self.round().await {
-            Some(mut round) => {
-                self.present_to_members(&mut round).await;
-                self.with_quorum_round(&round, &lost, quorum::recover).ok_or(RecoverError::NoLog)
-            }
-            None => Err(RecoverError::NoPeers),
-        };
-        match recovery {
+        match self.check_recovery(&lost).await {
             Ok(recovery) if act && recovery.outcome.is_ok() => {
                 Some(ExitReason::Reform(Some(PendingRecovery { answer, recovery })))
             }
@@ -338,34 +357,6 @@ impl MembershipTask {
                 let _ = answer.send(recovery);
                 None
             }
-        }
-    }
-}
-
-/// Records that this node is a voter, and the members' addresses. Returns the cause when Raft stops.
-pub(super) async fn watch_raft(running: Arc<Running>, store: crate::store::Store) -> String {
-    // These do not change with each heartbeat, unlike the full metrics.
-    let mut metrics = running.raft.server_metrics();
-    let mut noted = None;
-    loop {
-        let votes = {
-            let seen = metrics.borrow_watched();
-            let membership = seen.membership_config.membership();
-            if *seen.membership_config.log_id() != noted {
-                running.update_addresses(&seen.membership_config);
-                noted = *seen.membership_config.log_id();
-            }
-            membership.voter_ids().any(|voter| voter == running.identity.node)
-        };
-        if votes
-            && !running.ever_voter.load(Ordering::Relaxed)
-            && let Err(error) = running.mark_as_voter(&store).await
-        {
-            return error.to_string();
-        }
-        if metrics.changed().await.is_err() {
-            let end = running.metrics().running_state;
-            return end.err().map_or_else(|| "Raft has stopped".to_owned(), |fatal| fatal.to_string());
         }
     }
 }

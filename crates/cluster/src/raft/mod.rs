@@ -35,6 +35,7 @@ pub mod thread;
 mod ticks;
 mod types;
 mod upgrade;
+mod watch_raft;
 
 pub use ledger::RaftLedger;
 pub use recover_request::RecoverError;

@@ -7,16 +7,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use openraft::async_runtime::WatchReceiver;
+use openraft::errors::{ClientWriteError, RaftError};
 use openraft::{ChangeMembers, ServerState};
 use tokio::task::yield_now;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::ports::Directory;
+use super::ports::{Directory, unlisted_members};
 use super::running::{Intent, Running};
 use super::upgrade::Upgrade;
 use domain::ids::{NodeId, PodUid};
 use domain::membership::{Change, Configuration, Progress, RunningNode, Situation, decide};
-use domain::peers::Listed;
+use domain::peers::{Listed, PodState};
 
 /// The interval of checks: a learner that has caught up gets its vote at most this much later.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
@@ -57,6 +58,7 @@ pub(super) async fn run(
 async fn while_leading(running: &Running, directory: &Arc<dyn Directory>, grace: Duration, mut upgrade: Upgrade) {
     let mut changed = directory.changed();
     let mut list: Option<(Option<Vec<Listed>>, Instant)> = None;
+    let mut gone = BTreeSet::new();
     while running.is_leader() {
         let silent = running.progress().values().any(|progress| progress.silent_for > running.alive_within);
         directory.urgent(silent);
@@ -64,11 +66,15 @@ async fn while_leading(running: &Running, directory: &Arc<dyn Directory>, grace:
         let fresh = list.as_ref().is_some_and(|(_, at)| at.elapsed() < age) && !changed.has_changed().unwrap_or(false);
         if !fresh {
             changed.mark_unchanged();
-            list = Some((read(directory).await, Instant::now()));
+            let listed = read(directory).await;
+            if let Some(listed) = &listed {
+                update_gone(&mut gone, &**directory, running.configuration(), listed).await;
+            }
+            list = Some((listed, Instant::now()));
         }
         let listed = list.as_ref().and_then(|(listed, _)| listed.as_deref());
         let situation = View::of(running);
-        if let Some(change) = decide(&situation.situation(running, listed, grace)) {
+        if let Some(change) = decide(&situation.situation(running, listed, &gone, grace)) {
             // Removing a member or changing the voters needs a new list.
             if needs_fresh_list(&change) && list.as_ref().is_none_or(|(_, at)| at.elapsed() >= LOOK_EVERY) {
                 list = None;
@@ -97,6 +103,19 @@ async fn read(directory: &Arc<dyn Directory>) -> Option<Vec<Listed>> {
             None
         }
     }
+}
+
+/// Asks about the pods of unlisted members. A pod that is gone stays gone, so it is not read again.
+async fn update_gone(
+    gone: &mut BTreeSet<PodUid>,
+    directory: &dyn Directory,
+    mut configuration: Configuration,
+    listed: &[Listed],
+) {
+    gone.retain(|pod| configuration.members.values().any(|member| member.pod == *pod));
+    configuration.members.retain(|_, member| !gone.contains(&member.pod));
+    let pods = unlisted_members(directory, &configuration, listed).await;
+    gone.extend(pods.into_iter().filter(|(_, state)| *state == PodState::Gone).map(|(pod, _)| pod));
 }
 
 fn needs_fresh_list(change: &Change) -> bool {
@@ -135,11 +154,18 @@ impl View {
         }
     }
 
-    fn situation<'a>(&'a self, running: &Running, listed: Option<&'a [Listed]>, grace: Duration) -> Situation<'a> {
+    fn situation<'a>(
+        &'a self,
+        running: &Running,
+        listed: Option<&'a [Listed]>,
+        gone: &'a BTreeSet<PodUid>,
+        grace: Duration,
+    ) -> Situation<'a> {
         Situation {
             me: running.identity.node,
             configuration: &self.configuration,
             listed,
+            gone,
             running: &self.presented,
             progress: &self.progress,
             leaving: &self.leaving,
@@ -151,7 +177,7 @@ impl View {
 
 /// Makes one change. Returns false if that is not possible now.
 async fn make(running: &Running, change: Change) -> bool {
-    tracing::info!(?change, "changing the configuration");
+    tracing::info!("changing the configuration: {change}");
     let members = match change {
         Change::FinishJoint(voters) | Change::SetVoters(voters) => ChangeMembers::ReplaceAllVoters(voters),
         Change::AddLearner(node, member) => ChangeMembers::AddNodes([(node, member)].into()),
@@ -160,6 +186,11 @@ async fn make(running: &Running, change: Change) -> bool {
     };
     match timeout(CHANGE_LIMIT, running.raft.change_membership(members, true)).await {
         Ok(Ok(_)) => true,
+        // openraft prints these two with Rust's debug output.
+        Ok(Err(RaftError::APIError(ClientWriteError::ForwardToLeader(_) | ClientWriteError::LogEntryDiscarded(_)))) => {
+            tracing::info!("cannot change the configuration: this replica no longer leads");
+            false
+        }
         Ok(Err(error)) => {
             tracing::info!(%error, "cannot change the configuration");
             false

@@ -106,14 +106,29 @@ impl Rounds {
             Some(probe) => self.ask_all(&peers, probe).await,
             None => BTreeMap::new(),
         };
-        let mut round = Round { listed, heard, second: None, identity: self.identity };
+        let mut round = Round { listed, heard, second: None, unlisted: Vec::new(), identity: self.identity };
         let mut ruling = self.responder.with(|bootstrap| bootstrap.decide(&round));
         if ruling.decision == Decision::ReadAgain {
+            round.unlisted = self.probe_unlisted(&round.listed, &mut round.heard).await?;
             round.second = Some(self.listed().await?);
             ruling = self.responder.with(|bootstrap| bootstrap.decide(&round));
         }
         self.log_ruling(&ruling, &round);
         Some(RoundResult { listed: round.listed, heard: round.heard, ruling })
+    }
+
+    /// Returns the replicas that are missing from `listed`, and adds their answers to `heard`. Returns `None` if they
+    /// could not be read. This reads all pods of the namespace, so it only precedes a decision that cannot be undone.
+    pub(super) async fn probe_unlisted(
+        &mut self,
+        listed: &[Listed],
+        heard: &mut BTreeMap<PodUid, ProbeResult>,
+    ) -> Option<Vec<Listed>> {
+        let probe = self.responder.with(|bootstrap| bootstrap.probe(listed));
+        let Some(probe) = probe else { return Some(Vec::new()) };
+        let unlisted = self.directory.unlisted(listed).await.inspect_err(|why| self.log(&[why.to_string()])).ok()?;
+        heard.extend(self.ask_all(&unlisted, probe).await);
+        Some(unlisted)
     }
 
     async fn listed(&mut self) -> Option<Vec<Listed>> {
@@ -247,7 +262,13 @@ mod tests {
             (uid, ProbeResult::Answer(answer))
         };
         let heard = [member(1, 7), member(2, 8), member(3, 7)].into();
-        let round = Round { listed: vec![peer(1), peer(2), peer(3)], heard, second: None, identity: true };
+        let round = Round {
+            listed: vec![peer(1), peer(2), peer(3)],
+            heard,
+            second: None,
+            unlisted: Vec::new(),
+            identity: true,
+        };
         let named = |cluster| with_members(ClusterId(cluster), &round);
         assert_eq!(named(7), format!("{}: kv-1 (10.0.0.1), kv-3 (10.0.0.3)", ClusterId(7)));
         assert_eq!(named(8), format!("{}: kv-2 (10.0.0.2)", ClusterId(8)));

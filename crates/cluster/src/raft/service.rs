@@ -16,7 +16,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
 use super::ledger::RaftLedger;
-use super::membership_task::{ExitReason, MembershipTask, watch_raft};
+use super::membership_task::{ExitReason, MembershipTask};
 use super::ports::Directory;
 use super::recover_request::{PendingRecovery, RecoverError, RecoverRequest};
 use super::responder::{MAX_CLOSED_CONNECTIONS, Responder, stored_standing};
@@ -26,6 +26,7 @@ use super::rpc::network::{Network, NoNetwork};
 use super::rpc::server::Server;
 use super::running::{Running, seeded};
 use super::settings::Timings;
+use super::watch_raft::watch_raft;
 use super::{early_election, leader, open_links, reconcile, reform, ticks};
 use crate::store::marker::{self, Claimant, Marker, MarkerError};
 use crate::store::{Family, Store, StoreError};

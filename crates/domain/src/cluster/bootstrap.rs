@@ -7,6 +7,8 @@
 //!   list. A peer that has probed this node before is absent only once its pod is gone, because a container's status
 //!   lags behind.
 //! - A learner whose cluster has no voter left starts over as a new node.
+//! - A replica that is missing from the list may be a member. So before a node initialises or starts over, it probes the
+//!   unlisted pods of its StatefulSet or Deployment too, and waits for those that may be running.
 //!
 //! The caller keeps one [`Bootstrap`] behind a lock, because the node answers probes during its own rounds, and already
 //! before the first one. A round has these steps:
@@ -15,7 +17,7 @@
 //! 2. probe each peer that it returns;
 //! 3. read the pods of the peers that do not answer;
 //! 4. call [`Bootstrap::decide`];
-//! 5. on [`Decision::ReadAgain`], read a second fresh list and call `decide` again.
+//! 5. on [`Decision::ReadAgain`], read a second fresh list, probe the unlisted replicas, and call `decide` again.
 //!
 //! # Why at most one node initialises
 //!
@@ -45,7 +47,7 @@
 //!   a live peer that is unreachable and still reported as not running, if it has never probed this node.
 //! - If all storage is lost, a new cluster begins with an empty ledger. What then prevents a second delivery is that
 //!   the leader connects before it asks Vault, and that an init container accepts one push only.
-//! - An unlisted peer does not exist for this node. A pod whose address changes may be unlisted for a moment.
+//! - An unlisted peer does not exist for a new node if it has another owner, or if pods cannot be listed.
 //! - Only a node whose storage is deleted with its pod starts over. On persistent storage, an unlisted voter may be a
 //!   pod that moves to another Kubernetes node, and would return to a second cluster. `recover` handles that case.
 //!
@@ -201,6 +203,10 @@ impl Bootstrap {
         round.listed.iter().filter(move |listed| listed.uid != me)
     }
 
+    fn probed<'a>(&'a self, round: &'a Round) -> impl Iterator<Item = &'a Listed> {
+        self.others(round).chain(self.promises.receivers()).chain(&round.unlisted)
+    }
+
     fn decide_uninitialised(&mut self, round: &Round, reasons: &mut Vec<Reason>) -> Decision {
         let clusters = clusters_of_members(round);
         if clusters.len() > 1 {
@@ -234,7 +240,7 @@ impl Bootstrap {
                 reasons.push(Reason::NoAnswer { peer: peer.clone(), error, pod, asked: false });
             }
         }
-        for peer in self.promises.receivers().filter(|peer| !list.contains(&peer.uid)) {
+        for peer in self.promises.receivers().chain(&round.unlisted).filter(|peer| !list.contains(&peer.uid)) {
             // The list of an unlisted peer does not matter, but its cluster does.
             if let Some(ProbeResult::Answer(answer)) = round.heard.get(&peer.uid)
                 && answer.node_state != NodeState::Uninitialised
@@ -242,6 +248,7 @@ impl Bootstrap {
                 reasons.extend(Reason::of_answer(peer, answer, &list));
             }
         }
+        reasons.extend(silent_unlisted(round));
         reasons.extend(self.promises.against(&list).cloned().map(|to| Reason::Promised { to }));
         if reasons.iter().any(Reason::keeps_waiting) {
             return Decision::Wait;
@@ -304,14 +311,14 @@ impl Bootstrap {
         }
     }
 
-    /// Whether `cluster` has no voter left: this node never was one, and every listed peer and every receiver of a
-    /// promise answers that it knows none. A peer that does not answer may be a voter.
+    /// Whether `cluster` has no voter left: this node never was one, and every probed peer answers that it knows none.
+    /// A peer that does not answer may be a voter.
     fn has_lost_all_voters(&self, round: &Round, cluster: ClusterId) -> bool {
         let knows_none = |peer: &Listed| match round.heard.get(&peer.uid) {
             Some(ProbeResult::Answer(answer)) => !answer.node_state.proves_voter(cluster),
             _ => false,
         };
-        !self.node_state.ever_voter() && self.others(round).chain(self.promises.receivers()).all(knows_none)
+        !self.node_state.ever_voter() && self.probed(round).all(knows_none)
     }
 
     /// Joins through the member with the latest epoch; then one that knows a leader, a voter, the smallest uid.
@@ -323,7 +330,7 @@ impl Bootstrap {
             (std::cmp::Reverse((*epoch, node_state.knows_leader(), node_state.ever_voter())), (*uid).clone())
         });
         let (uid, _, epoch, answer) = members.into_iter().next()?;
-        let listed = round.listed.iter().chain(self.promises.receivers()).find(|listed| listed.uid == *uid)?;
+        let listed = self.probed(round).find(|listed| listed.uid == *uid)?;
         Some(Decision::Join { at: listed.clone(), node: answer.node, cluster, epoch })
     }
 }
@@ -343,6 +350,16 @@ fn confirmed(round: &Round, decision: Decision, reasons: &mut Vec<Reason>) -> De
             Decision::Wait
         }
     }
+}
+
+/// The unlisted replicas that do not answer, but may be running.
+fn silent_unlisted(round: &Round) -> impl Iterator<Item = Reason> {
+    round.unlisted.iter().filter_map(|peer| match round.heard.get(&peer.uid)? {
+        ProbeResult::NoAnswer(error, pod @ (PodState::Running | PodState::Unknown)) => {
+            Some(Reason::Unlisted { peer: peer.clone(), error: error.clone(), pod: *pod })
+        }
+        _ => None,
+    })
 }
 
 /// The peers that answer as members of a cluster.

@@ -10,6 +10,8 @@
 //! - **A silent voter whose pod is gone** is replaced at once by a learner that has caught up. This is safe in Raft even
 //!   if the old voter still runs. Without such a learner it keeps its vote for the grace period: two voters could not
 //!   lose one.
+//! - A pod is gone only if the API server says so. A silent member that is only missing from the list stays for the
+//!   grace period.
 //! - A pod on persistent storage that shows another node id does not prove that the old node is dead, because another
 //!   volume may be mounted. But the old node then counts as absent, as no listed pod shows its id.
 //! - A learner whose storage was deleted with its pod is removed at once: it has no vote and cannot return.
@@ -19,6 +21,7 @@
 //! - A new node is added even while the list cannot be read: its certificate proves that it is a replica.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 use std::net::IpAddr;
 use std::time::Duration;
 
@@ -117,6 +120,8 @@ pub struct Situation<'a> {
     pub configuration: &'a Configuration,
     /// A fresh list of peers; `None` if the read failed.
     pub listed: Option<&'a [Listed]>,
+    /// The members' pods that the API server reports as gone.
+    pub gone: &'a BTreeSet<PodUid>,
     /// The node in each pod.
     pub running: &'a BTreeMap<PodUid, RunningNode>,
     pub progress: &'a BTreeMap<NodeId, Progress>,
@@ -137,6 +142,23 @@ pub enum Change {
     /// The node has another address, or runs in another pod.
     UpdateMember(NodeId, Member),
     RemoveLearner(NodeId),
+}
+
+impl fmt::Display for Change {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let names = |voters: &BTreeSet<NodeId>| voters.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
+        match self {
+            Self::FinishJoint(voters) => write!(f, "finish the change to the voters {}", names(voters)),
+            Self::SetVoters(voters) => write!(f, "set the voters to {}", names(voters)),
+            Self::AddLearner(node, Member { address, pod, .. }) => {
+                write!(f, "add learner {node} at {address}, in pod {pod}")
+            }
+            Self::UpdateMember(node, Member { address, pod, .. }) => {
+                write!(f, "move member {node} to {address}, in pod {pod}")
+            }
+            Self::RemoveLearner(node) => write!(f, "remove learner {node}"),
+        }
+    }
 }
 
 /// The next change, if one is needed. After it is committed, the caller decides again.
@@ -205,10 +227,10 @@ impl Situation<'_> {
         !self.runs_elsewhere(node) && (!listed || self.shows_another(member, node))
     }
 
-    /// Silent, and by a fresh list its pod is gone.
+    /// Silent, and its pod is gone.
     fn is_pod_gone(&self, node: NodeId) -> bool {
         let Some(member) = self.configuration.members.get(&node) else { return false };
-        !self.is_alive(node) && self.is_listed(&member.pod) == Some(false) && !self.runs_elsewhere(node)
+        !self.is_alive(node) && self.gone.contains(&member.pod) && self.is_absent(node)
     }
 
     /// Absent, and silent for the whole grace period.
@@ -293,7 +315,7 @@ fn updated_member(s: &Situation<'_>) -> Option<Change> {
 
 fn removable_learner(s: &Situation<'_>) -> Option<NodeId> {
     let removable = |node: NodeId, member: &Member| {
-        let gone_with_pod = member.bound_to_pod && s.is_absent(node) && !s.is_alive(node);
+        let gone_with_pod = member.bound_to_pod && s.is_pod_gone(node);
         s.leaving.contains(&node) || s.is_proven_dead(node) || gone_with_pod || s.is_given_up(node)
     };
     let mut learners = s.configuration.members.iter().filter(|(node, _)| !s.configuration.is_voter(**node));

@@ -166,7 +166,7 @@ pub enum PodState {
     Running,
     /// The controller's container has not started, has ended, or is in a crash loop.
     NotRunning,
-    /// The pod was deleted, or replaced by another of the same name.
+    /// The API server has no pod with this UID that can run again.
     Gone,
     /// The read failed, or the peers come from `raft.peers`.
     Unknown,

@@ -1,7 +1,9 @@
 //! A cluster that has lost its quorum: whether a survivor may re-form it, and with which epoch.
 //!
 //! Two survivors must never re-form the cluster, and none may while a quorum could still exist. So [`decide`], which
-//! runs without an operator, needs a proof for each voter that does not take part. A missing answer is no proof.
+//! runs without an operator, needs a proof for each voter that does not take part: the API server reports that the pod
+//! with its UID is gone, or another node answers in that pod. A missing answer is no proof. Neither is a missing
+//! endpoint: one changed label can hide a running pod from the service and close its ports.
 //!
 //! A survivor is a **voter** of the last configuration that answers. If no voter answers and none can return, other
 //! members that answer are survivors too: a replica that was stopped in order has given up its vote, but may have the
@@ -12,12 +14,16 @@
 //! In two cases only an operator can decide, with [`recover`]: a configuration that is only in the less up-to-date log
 //! of a survivor may or may not have been committed; and a voter whose storage outlives its pod may return.
 
+mod recovery;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use super::membership::{Configuration, Member};
 use super::peers::{Answer, Listed, LogId, LogState, PodState, ProbeError, ProbeResult};
 use crate::ids::{ClusterId, Epoch, NodeId, PodUid};
+use crate::seeded::{self, Bug};
+pub use recovery::{AnsweringPeer, RecoverError, Recovery, recover};
 
 /// What a survivor without a leader has found by probing all peers.
 #[derive(Clone, Debug)]
@@ -35,9 +41,25 @@ pub struct Round<'a> {
     pub listed: Option<&'a [Listed]>,
     /// For each other listed peer.
     pub heard: &'a BTreeMap<PodUid, ProbeResult>,
+    /// The pods of the members that are not listed, by a fresh read. A pod that is missing here is unknown.
+    pub unlisted: &'a BTreeMap<PodUid, PodState>,
     /// Voters that the operator has named as permanently lost. Only [`recover`] uses them, and only for voters whose
     /// state is unknown otherwise.
     pub lost: &'a BTreeSet<NodeId>,
+}
+
+impl Round<'_> {
+    /// `None` if the pod of `member` is listed.
+    fn unlisted_pod(&self, member: &Member) -> Option<PodState> {
+        if self.listed.unwrap_or_default().iter().any(|listed| listed.uid == member.pod) {
+            return None;
+        }
+        // SEEDED BUG
+        if seeded::on(Bug::UnlistedIsGone) {
+            return Some(PodState::Gone);
+        }
+        Some(self.unlisted.get(&member.pod).copied().unwrap_or(PodState::Unknown))
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -73,6 +95,8 @@ pub enum Missing {
     NoLog(Listed),
     /// A voter does not answer, and its pod is not proven gone.
     Unaccounted(NodeId, Member),
+    /// Explains an unaccounted voter whose pod is not listed.
+    Unlisted(NodeId, PodUid, PodState),
     /// The pod of a voter is gone, but its storage may return.
     StorageMayExist(NodeId, Member),
 }
@@ -89,8 +113,18 @@ impl fmt::Display for Missing {
             Self::OtherCluster(peer, cluster) => write!(f, "peer {peer} belongs to another cluster ({cluster})"),
             Self::NoLog(peer) => write!(f, "peer {peer} does not report its last log entry"),
             Self::Unaccounted(node, member) => {
-                write!(f, "voter {node}, last at {}, does not answer, but its pod is not gone", member.address)
+                write!(f, "voter {node}, last at {}, does not answer, and its pod is not proven gone", member.address)
             }
+            Self::Unlisted(node, uid, PodState::Unknown) => write!(
+                f,
+                "voter {node} is not among the peers, and its pod (UID {uid}) cannot be read: grant list on pods in this \
+                 namespace, or run `kubernetes-vault recover` if the voter is lost"
+            ),
+            Self::Unlisted(node, uid, pod) => write!(
+                f,
+                "voter {node} is not among the endpoints of the service, but its pod (UID {uid}) exists and {pod}: \
+                 correct the pod's labels or the service's selector, or delete the pod"
+            ),
             Self::StorageMayExist(node, member) => write!(
                 f,
                 "voter {node}, last at {}, is gone, but its storage outlives its pod and may return",
@@ -114,11 +148,16 @@ pub fn decide(round: &Round<'_>) -> Verdict {
     if round.configuration.is_quorum(|node| survivors.contains_key(&node)) {
         return Verdict::Alive;
     }
-    missing.extend(voters(round).into_iter().filter_map(|node| unaccounted(round, &survivors, node)));
+    missing.extend(unaccounted_voters(round, &survivors));
     if !missing.is_empty() {
         return Verdict::Blocked(missing);
     }
     most_up_to_date(round, &survivors)
+}
+
+/// Whether a voter that is not listed may still have its storage. A learner must not start over then.
+pub fn has_unlisted_voter(round: &Round<'_>) -> bool {
+    unaccounted_voters(round, &BTreeMap::new()).iter().any(|missing| matches!(missing, Missing::Unlisted(..)))
 }
 
 /// Whether a peer knows a leader of `cluster` in a later epoch. Then the cluster was re-formed without this node. If
@@ -133,164 +172,7 @@ pub fn has_leader_in_later_epoch(cluster: ClusterId, epoch: Epoch, heard: &BTree
     })
 }
 
-/// The result of `kubernetes-vault recover`.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Recovery {
-    /// This node, which would re-form the cluster.
-    pub node: NodeId,
-    /// This node and each listed peer that answers, the most up-to-date log first.
-    pub answers: Vec<AnsweringPeer>,
-    /// Why [`decide`] would not do it: the risks that the operator accepts.
-    pub missing: Vec<Missing>,
-    /// The new epoch.
-    pub outcome: Result<Epoch, RecoverError>,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct AnsweringPeer {
-    pub peer: Listed,
-    pub node: NodeId,
-    /// `None` without a cluster.
-    pub epoch: Option<Epoch>,
-    pub last: Option<LogId>,
-}
-
-/// Why `recover` does nothing.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum RecoverError {
-    #[error("the cluster has a leader; there is nothing to recover")]
-    Leader,
-    #[error("no fresh list of peers names this node; read the peers first")]
-    NoList,
-    /// A peer has a later configuration or epoch, or has just started and may have a more up-to-date log.
-    #[error("{0}: run recover on that peer, or wait for it")]
-    Outdated(String),
-    #[error(
-        "this node is not a voter of the last configuration; run recover on a voter. If no voter is left, empty the raftDir \
-         of all replicas at once"
-    )]
-    NotAVoter,
-    /// The voters that answer or are reported running are a quorum.
-    #[error(
-        "a quorum could answer: {0}. If their nodes are lost, delete their pods first (kubectl delete pod --force)"
-    )]
-    QuorumPossible(String),
-    /// The voters that may be running are a quorum without this node.
-    #[error(
-        "this node may be cut off from a working cluster: the voters that do not answer could be a quorum, and it is unknown \
-         whether they run. If they are permanently lost, name them: recover --yes {0}"
-    )]
-    CutOff(String),
-    #[error("voter {node} has a more up-to-date log ({last}); run recover there")]
-    GreaterLog { node: NodeId, last: LogId },
-}
-
-/// For an operator's request. The caller has probed all listed peers.
-pub fn recover(round: &Round<'_>) -> Recovery {
-    let survivors = survivors(round);
-    let mut missing = obstacles(round);
-    missing.extend(voters(round).into_iter().filter_map(|node| unaccounted(round, &survivors, node)));
-    let outcome = check_recover(round, &survivors, &missing).and_then(|()| match most_up_to_date(round, &survivors) {
-        Verdict::Follow { node, last } => Err(RecoverError::GreaterLog { node, last }),
-        _ => Ok(next(round.epoch)),
-    });
-    Recovery { node: round.node, answers: answering_peers(round), missing, outcome }
-}
-
-fn answering_peers(round: &Round<'_>) -> Vec<AnsweringPeer> {
-    let listed = round.listed.unwrap_or_default().iter();
-    let found = listed.filter_map(|peer| {
-        let (node, epoch, last) = if peer.uid == *round.uid {
-            (round.node, Some(round.epoch), Some(round.log.last))
-        } else {
-            let answer = answers(round).find(|answer| answer.uid == peer.uid)?;
-            (answer.node, answer.node_state.cluster().map(|(_, epoch)| epoch), answer.log.map(|log| log.last))
-        };
-        Some(AnsweringPeer { peer: peer.clone(), node, epoch, last })
-    });
-    let mut found: Vec<AnsweringPeer> = found.collect();
-    found.sort_by_key(|one| std::cmp::Reverse((one.last, one.node)));
-    found
-}
-
-fn check_recover(
-    round: &Round<'_>,
-    survivors: &BTreeMap<NodeId, LogId>,
-    missing: &[Missing],
-) -> Result<(), RecoverError> {
-    if round.leader {
-        return Err(RecoverError::Leader);
-    }
-    for obstacle in missing {
-        match obstacle {
-            Missing::KnowsLeader(_) => return Err(RecoverError::Leader),
-            Missing::NoList => return Err(RecoverError::NoList),
-            Missing::NotAVoter => return Err(RecoverError::NotAVoter),
-            // The leader that wrote this node's last entry did not have that configuration. It may have been committed
-            // later, but all survivors agree on the most up-to-date log, so recovery can continue with it. `decide`
-            // must not: with two configurations, two nodes could each decide to re-form, and no operator would choose
-            // one.
-            Missing::LaterConfiguration(peer, _) if ends_earlier(round, peer) => {}
-            Missing::LaterConfiguration(..)
-            | Missing::LaterEpoch(..)
-            | Missing::OtherCluster(..)
-            | Missing::NoLog(_) => return Err(RecoverError::Outdated(obstacle.to_string())),
-            _ => {}
-        }
-    }
-    let able = |node: NodeId| survivors.contains_key(&node) || is_reported_running(round, node);
-    if round.configuration.is_quorum(able) {
-        let named: Vec<String> = voters(round).into_iter().filter(|node| able(*node)).map(|n| n.to_string()).collect();
-        return Err(RecoverError::QuorumPossible(format!(
-            "voters {} answer or are reported running",
-            named.join(", ")
-        )));
-    }
-    // The peers that answer know no leader, so only the other voters can be a quorum with a leader.
-    let may_run = |node: NodeId| is_reported_running(round, node) || is_unknown(round, node);
-    if round.configuration.is_quorum(|node| !survivors.contains_key(&node) && may_run(node)) {
-        let unknown = voters(round).into_iter().filter(|node| is_unknown(round, *node));
-        let named: Vec<String> = unknown.map(|node| format!("--lost {node}")).collect();
-        return Err(RecoverError::CutOff(named.join(" ")));
-    }
-    Ok(())
-}
-
-/// Whether the log of `peer` ends before this node's.
-fn ends_earlier(round: &Round<'_>, peer: &Listed) -> bool {
-    answers(round).any(|answer| answer.uid == peer.uid && answer.log.is_some_and(|log| log.last < round.log.last))
-}
-
-/// The voter does not answer, but the API server reports that its container runs.
-fn is_reported_running(round: &Round<'_>, node: NodeId) -> bool {
-    pod_without_answer(round, node) == Some(PodState::Running)
-}
-
-/// The voter does not answer, and neither the API server nor the operator knows its state.
-fn is_unknown(round: &Round<'_>, node: NodeId) -> bool {
-    pod_without_answer(round, node) == Some(PodState::Unknown) && !round.lost.contains(&node)
-}
-
-/// The pod of a voter that does not answer.
-fn pod_without_answer(round: &Round<'_>, node: NodeId) -> Option<PodState> {
-    let members = &round.configuration.members;
-    let member = members.get(&node)?;
-    match round.heard.get(&member.pod) {
-        Some(ProbeResult::NoAnswer(_, pod)) => return Some(*pod),
-        Some(ProbeResult::Answer(_)) => return None,
-        None if member.bound_to_pod => return None,
-        None => {}
-    }
-    // Its storage may have moved to a later pod, which a node that is cut off cannot know.
-    let later_pods = round.heard.iter().filter(|(uid, _)| members.values().all(|member| member.pod != **uid));
-    let without_answer = later_pods.filter_map(|(_, heard)| match heard {
-        ProbeResult::NoAnswer(_, pod @ (PodState::Running | PodState::Unknown)) => Some(*pod),
-        _ => None,
-    });
-    without_answer.min_by_key(|pod| *pod != PodState::Running)
-}
-
-/// What prevents a re-formed cluster, apart from [`unaccounted`] voters.
+/// What prevents a re-formed cluster, apart from [`unaccounted_voters`].
 fn obstacles(round: &Round<'_>) -> Vec<Missing> {
     let listed = round.listed.unwrap_or_default();
     if !listed.iter().any(|listed| listed.uid == *round.uid) {
@@ -366,23 +248,25 @@ fn survivors(round: &Round<'_>) -> BTreeMap<NodeId, LogId> {
     answering.into_iter().filter(|(node, _)| round.configuration.is_voter(*node)).collect()
 }
 
-/// Why `node` may still vote, although it is no survivor.
-fn unaccounted(round: &Round<'_>, survivors: &BTreeMap<NodeId, LogId>, node: NodeId) -> Option<Missing> {
-    if survivors.contains_key(&node) {
-        return None;
+/// Why voters may still vote, although they are no survivors.
+fn unaccounted_voters(round: &Round<'_>, survivors: &BTreeMap<NodeId, LogId>) -> Vec<Missing> {
+    let mut missing = Vec::new();
+    for node in voters(round).into_iter().filter(|node| !survivors.contains_key(node)) {
+        // openraft never has a configuration with a voter that is not a member.
+        let Some(member) = round.configuration.members.get(&node) else { continue };
+        let unlisted = round.unlisted_pod(member);
+        let replaced = answers(round).any(|answer| answer.uid == member.pod && answer.node != node);
+        if !replaced && unlisted != Some(PodState::Gone) {
+            missing.push(Missing::Unaccounted(node, member.clone()));
+            missing.extend(unlisted.map(|pod| Missing::Unlisted(node, member.pod.clone(), pod)));
+        } else if answers(round).any(|answer| answer.node == node) {
+            // It answers, but in an earlier epoch or without a cluster, so its storage has outlived its pod.
+            missing.push(Missing::Unaccounted(node, member.clone()));
+        } else if !member.bound_to_pod {
+            missing.push(Missing::StorageMayExist(node, member.clone()));
+        }
     }
-    // openraft never has a configuration with a voter that is not a member.
-    let member = round.configuration.members.get(&node)?.clone();
-    let listed = round.listed.is_some_and(|listed| listed.iter().any(|listed| listed.uid == member.pod));
-    let replaced = answers(round).any(|answer| answer.uid == member.pod && answer.node != node);
-    if listed && !replaced {
-        return Some(Missing::Unaccounted(node, member));
-    }
-    // It answers, but in an earlier epoch or without a cluster, so its storage has outlived its pod.
-    if answers(round).any(|answer| answer.node == node) {
-        return Some(Missing::Unaccounted(node, member));
-    }
-    (!member.bound_to_pod).then_some(Missing::StorageMayExist(node, member))
+    missing
 }
 
 /// Re-forms the cluster if this node has the most up-to-date log. Among equal logs, the greatest node id wins.

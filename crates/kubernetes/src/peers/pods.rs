@@ -58,8 +58,8 @@ impl PeerDirectory {
     pub(super) fn warn_of_pods(&self, error: &PeersError) {
         if !self.shared.warned_pods.swap(true, Relaxed) {
             tracing::warn!(
-                "{error}; an unreachable peer counts as running until it is no longer listed, however long its \
-                 container may have been down (grant list on pods in the namespace {})",
+                "{error}; an unreachable peer counts as running even if its pod is gone, so a lost quorum needs \
+                 `kubernetes-vault recover` (grant list on pods in the namespace {})",
                 self.namespace
             );
         }

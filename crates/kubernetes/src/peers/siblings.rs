@@ -8,7 +8,7 @@ use std::net::IpAddr;
 
 use k8s_openapi::api::core::v1::Pod;
 use kube::Api;
-use kube::api::ListParams;
+use kube::api::{ListParams, ObjectMeta};
 
 use super::{Peer, PeerDirectory, PeersError, failed};
 use domain::ids::PodUid;
@@ -16,6 +16,8 @@ use domain::ids::PodUid;
 /// Pods cannot be selected by owner, so all of the namespace are read, a few KiB each. With more pods, the service
 /// has to select the replicas.
 const MAX_PODS: u32 = 500;
+/// Selects the pods that run or may run later.
+pub(super) const NOT_ENDED: &str = "status.phase!=Succeeded,status.phase!=Failed";
 /// Part of the name of a Deployment's ReplicaSet. It changes with the Deployment.
 const HASH: &str = "pod-template-hash";
 
@@ -24,7 +26,7 @@ impl PeerDirectory {
     pub async fn siblings(&self, own: &PodUid) -> Result<Vec<Peer>, PeersError> {
         let api: Api<Pod> = Api::namespaced(self.client.clone(), &self.namespace);
         let what = || format!("the pods of the namespace {}", self.namespace);
-        let live = ListParams::default().fields("status.phase!=Succeeded,status.phase!=Failed").limit(MAX_PODS);
+        let live = ListParams::default().fields(NOT_ENDED).limit(MAX_PODS);
         let list = self.ask(what, api.list(&live)).await?;
         if list.metadata.continue_.is_some_and(|more| !more.is_empty()) {
             return Err(failed(what(), format!("there are more than {MAX_PODS}")));
@@ -36,23 +38,23 @@ impl PeerDirectory {
 pub(super) fn of_one_owner(pods: &[Pod], own: &PodUid) -> Vec<Peer> {
     let is_own = |pod: &&Pod| pod.metadata.uid.as_deref() == Some(own.as_str());
     let Some(own_pod) = pods.iter().find(is_own) else { return Vec::new() };
-    let owner = owner(own_pod);
-    let siblings = pods.iter().filter(|pod| is_own(pod) || (owner.is_some() && self::owner(pod) == owner));
+    let owner = owner(&own_pod.metadata);
+    let siblings = pods.iter().filter(|pod| is_own(pod) || (owner.is_some() && self::owner(&pod.metadata) == owner));
     let mut peers: Vec<Peer> = siblings.filter_map(peer).collect();
     peers.sort_by(|a, b| a.uid.cmp(&b.uid));
     peers
 }
 
 /// Kind and name of the pod's owner.
-fn owner(pod: &Pod) -> Option<(&str, &str)> {
-    let owners = pod.metadata.owner_references.iter().flatten();
+pub(super) fn owner(pod: &ObjectMeta) -> Option<(&str, &str)> {
+    let owners = pod.owner_references.iter().flatten();
     let owner = owners.into_iter().find(|owner| owner.controller == Some(true))?;
-    let hash = pod.metadata.labels.as_ref().and_then(|labels| labels.get(HASH));
+    let hash = pod.labels.as_ref().and_then(|labels| labels.get(HASH));
     let deployment = hash.and_then(|hash| owner.name.strip_suffix(hash.as_str())?.strip_suffix('-'));
     Some(deployment.map_or((&owner.kind, &owner.name), |name| ("Deployment", name)))
 }
 
-fn peer(pod: &Pod) -> Option<Peer> {
+pub(super) fn peer(pod: &Pod) -> Option<Peer> {
     let status = pod.status.as_ref();
     let several = status.and_then(|status| status.pod_ips.as_ref()).into_iter().flatten().map(|ip| ip.ip.as_str());
     let all = several.chain(status.and_then(|status| status.pod_ip.as_deref()));

@@ -1,5 +1,7 @@
 //! Peer discovery against a scripted API server, with paused time.
 
+mod unlisted;
+
 use std::net::IpAddr;
 
 use serde_json::{Value, json};

@@ -26,7 +26,7 @@ use crate::store::mem::MemEngine;
 use delivery::ports::{Leadership, LedgerPort};
 use domain::format::Format;
 use domain::ids::{BootId, NodeId, PodUid, Timestamp};
-use domain::peers::{Listed, PodState, ProbeError};
+use domain::peers::{Listed, PodState, ProbeError, uids};
 use util::clock::RandomSource;
 
 /// Longer than any outage in these tests. The default of ten minutes takes half a minute to simulate.
@@ -133,8 +133,12 @@ impl Directory for SimDirectory {
     }
 
     async fn pods(&self, peers: &[Listed]) -> BTreeMap<PodUid, PodState> {
+        self.pods_by_uid(&uids(peers)).await
+    }
+
+    async fn pods_by_uid(&self, uids: &[PodUid]) -> BTreeMap<PodUid, PodState> {
         let pods = self.peer_list.pods.lock();
-        peers.iter().map(|peer| (peer.uid.clone(), pods.get(&peer.uid).copied().unwrap_or(PodState::Gone))).collect()
+        uids.iter().map(|uid| (uid.clone(), pods.get(uid).copied().unwrap_or(PodState::Gone))).collect()
     }
 
     fn changed(&self) -> watch::Receiver<u64> {

@@ -24,6 +24,12 @@ pub enum Reason {
         error: ProbeError,
         pod: PodState,
     },
+    /// A replica is not listed and does not answer, but may be running.
+    Unlisted {
+        peer: Listed,
+        error: ProbeError,
+        pod: PodState,
+    },
     /// A peer compares another list.
     OtherList {
         peer: Listed,
@@ -105,6 +111,10 @@ impl fmt::Display for Reason {
             Self::Absent { peer, error, pod } => {
                 write!(f, "peer {peer} does not answer: {error}; {pod}, so it counts as absent")
             }
+            Self::Unlisted { peer, error, pod } => write!(
+                f,
+                "replica {peer} is not among the endpoints of the service and does not answer: {error}; {pod}, so it may have a cluster: correct its labels or the service's selector, or delete it"
+            ),
             Self::OtherList { peer, list: Some(list), own_len } => {
                 write!(f, "peer {peer} has another list of peers ({} entries instead of {own_len})", list.len())
             }

@@ -27,10 +27,12 @@ pub struct LocalNode {
 pub struct Round {
     /// The fresh list that was passed to [`begin`](super::Bootstrap::begin).
     pub listed: Vec<Listed>,
-    /// For each peer that `begin` returned.
+    /// For each peer that `begin` returned, and each of `unlisted`.
     pub heard: BTreeMap<PodUid, ProbeResult>,
     /// The second fresh list, after [`Decision::ReadAgain`].
     pub second: Option<Vec<Listed>>,
+    /// The replicas that exist but are not listed. Read with the second list.
+    pub unlisted: Vec<Listed>,
     /// This node has a certificate for its peers.
     pub identity: bool,
 }
@@ -41,7 +43,7 @@ pub enum Decision {
     Stay,
     /// Start another round soon. The reasons say why.
     Wait,
-    /// Read a second fresh list, then decide again.
+    /// Read a second fresh list, probe the unlisted replicas, then decide again.
     ReadAgain,
     /// Draw a cluster id and initialise a cluster with this node alone. From now on its answers report this.
     Initialise,

@@ -1,3 +1,5 @@
+mod unlisted;
+
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
@@ -46,7 +48,7 @@ fn no_answer(pod: PodState) -> ProbeResult {
 
 fn round(of: &[u8], heard: &[(u8, ProbeResult)]) -> Round {
     let heard: BTreeMap<_, _> = heard.iter().map(|(n, heard)| (uid(*n), heard.clone())).collect();
-    Round { listed: list(of), heard, second: None, identity: true }
+    Round { listed: list(of), heard, second: None, unlisted: Vec::new(), identity: true }
 }
 
 /// A whole round of `node`. `second` is the second list.

@@ -222,7 +222,8 @@ impl World {
             Task::Read => Task::Begin(list),
             Task::Begin(listed) => {
                 let peers = process.bootstrap.begin(&listed);
-                let round = Round { listed, heard: BTreeMap::new(), second: None, identity: true };
+                let round =
+                    Round { listed, heard: BTreeMap::new(), second: None, unlisted: Vec::new(), identity: true };
                 Task::Probe(round, peers)
             }
             Task::Probe(mut round, mut peers) => match peers.pop() {

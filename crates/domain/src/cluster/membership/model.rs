@@ -12,6 +12,7 @@ pub(super) struct Cluster {
     pub(super) me: NodeId,
     pub(super) configuration: Configuration,
     pub(super) listed: Option<Vec<Listed>>,
+    pub(super) gone: BTreeSet<PodUid>,
     pub(super) running: BTreeMap<PodUid, RunningNode>,
     pub(super) progress: BTreeMap<NodeId, Progress>,
     pub(super) leaving: BTreeSet<NodeId>,
@@ -23,6 +24,7 @@ impl Default for Cluster {
             me: NodeId(1),
             configuration: Configuration::default(),
             listed: Some(Vec::new()),
+            gone: BTreeSet::new(),
             running: BTreeMap::new(),
             progress: BTreeMap::new(),
             leaving: BTreeSet::new(),
@@ -71,6 +73,7 @@ impl Cluster {
 
     pub(super) fn delete_pod(&mut self, pod: u64) {
         self.running.remove(&Self::uid(pod));
+        self.gone.insert(Self::uid(pod));
         if let Some(listed) = &mut self.listed {
             listed.retain(|listed| listed.uid != Self::uid(pod));
         }
@@ -117,6 +120,7 @@ impl Cluster {
             me: self.me,
             configuration: &self.configuration,
             listed: self.listed.as_deref(),
+            gone: &self.gone,
             running: &self.running,
             progress: &self.progress,
             leaving: &self.leaving,
@@ -180,6 +184,8 @@ struct MemberCase {
     voter: bool,
     member: bool,
     listed: bool,
+    /// Counts only if it is not listed.
+    gone: bool,
     shows: Option<bool>,
     bound: bool,
     caught_up: bool,
@@ -190,12 +196,13 @@ struct MemberCase {
 fn case() -> impl Strategy<Value = MemberCase> {
     let silence = prop_oneof![3 => Just(Duration::ZERO), 1 => Just(LONG_AGO), 1 => Just(GRACE)];
     let shows = prop_oneof![4 => Just(Some(true)), 1 => Just(Some(false)), 1 => Just(None)];
-    (any::<[bool; 5]>(), 0u8..5, shows, silence).prop_map(|(flags, leaving, shows, silent_for)| {
-        let [voter, member, listed, bound, caught_up] = flags;
+    (any::<[bool; 6]>(), 0u8..5, shows, silence).prop_map(|(flags, leaving, shows, silent_for)| {
+        let [voter, member, listed, gone, bound, caught_up] = flags;
         MemberCase {
             voter,
             member: member || voter,
             listed,
+            gone,
             shows,
             bound,
             caught_up,
@@ -246,6 +253,7 @@ fn add(c: &mut Cluster, at: u64, case: &MemberCase) {
         && let Some(listed) = &mut c.listed
     {
         listed.retain(|listed| listed.uid != Cluster::uid(at));
+        c.gone.extend(case.gone.then(|| Cluster::uid(at)));
     }
     if case.leaving {
         c.leave(at);
@@ -294,6 +302,8 @@ proptest! {
                 prop_assert!(before.leaving.contains(node) || !before.is_alive(*node), "alive: {change:?}");
                 let is_listed = before.listed.iter().flatten().any(|listed| listed.uid == member.pod);
                 prop_assert!(before.leaving.contains(node) || other_id || !is_listed, "its pod exists: {change:?}");
+                let is_over = before.gone.contains(&member.pod) || before.progress[node].silent_for >= GRACE;
+                prop_assert!(proven || is_over, "only unlisted: {change:?}");
             }
         }
     }

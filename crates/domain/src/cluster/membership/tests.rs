@@ -186,6 +186,20 @@ fn a_learner_replaces_a_voter_whose_pod_is_gone_at_once() {
 }
 
 #[test]
+fn an_unlisted_member_stays_for_the_grace_period() {
+    let mut c = cluster(3);
+    (4..=5).for_each(|n| c.pod(n, n));
+    (4..=5).for_each(|n| c.member(n, n));
+    c.catch_up(4);
+    c.delete_pod(3);
+    c.delete_pod(5);
+    c.gone.clear();
+    assert_eq!(c.decide(), None);
+    c.set_silent(3, GRACE);
+    assert_eq!(c.decide(), Some(SetVoters(set(&[1, 2, 4]))));
+}
+
+#[test]
 fn a_failed_or_empty_read_removes_no_member() {
     for listed in [None, Some(Vec::new())] {
         let mut c = cluster(3);

@@ -1,6 +1,6 @@
-use std::net::IpAddr;
+mod properties;
 
-use proptest::prelude::*;
+use std::net::IpAddr;
 
 use super::*;
 use crate::ids::{BootId, Term};
@@ -34,6 +34,8 @@ struct Pod {
 struct LostQuorum {
     configuration: Configuration,
     pods: BTreeMap<u64, Pod>,
+    /// Members' pods that are neither listed nor gone.
+    unlisted: BTreeMap<PodUid, PodState>,
     lost: BTreeSet<NodeId>,
 }
 
@@ -44,7 +46,7 @@ impl LostQuorum {
         let members = (1..=n).map(|n| (NodeId(n), member(n))).collect();
         let voters = (1..=n).map(NodeId).collect();
         let configuration = Configuration { members, voters, outgoing: None };
-        Self { configuration, pods: BTreeMap::new(), lost: BTreeSet::new() }
+        Self { configuration, ..Self::default() }
     }
 
     fn survivor(mut self, n: u64, log: LogState) -> Self {
@@ -63,6 +65,11 @@ impl LostQuorum {
         self
     }
 
+    fn unlisted(mut self, n: u64, state: PodState) -> Self {
+        self.unlisted.insert(uid(n), state);
+        self
+    }
+
     fn persistent(mut self, n: u64) -> Self {
         self.configuration.members.get_mut(&NodeId(n)).unwrap().bound_to_pod = false;
         self
@@ -72,6 +79,8 @@ impl LostQuorum {
         let list: Vec<Listed> = self.pods.keys().map(|n| listed(*n)).collect();
         let others = self.pods.iter().filter(|(n, _)| **n != pod);
         let heard = others.map(|(n, pod)| (uid(*n), pod.heard(*n))).collect();
+        let gone = self.configuration.members.values().map(|member| (member.pod.clone(), PodState::Gone));
+        let unlisted = gone.chain(self.unlisted.clone()).collect();
         let me = &self.pods[&pod];
         let Some((cluster, epoch)) = me.node_state.cluster() else { panic!("{pod} is no survivor") };
         ask(&Round {
@@ -84,6 +93,7 @@ impl LostQuorum {
             configuration: &self.configuration,
             listed: Some(&list),
             heard: &heard,
+            unlisted: &unlisted,
             lost: &self.lost,
         })
     }
@@ -125,6 +135,30 @@ fn a_survivor_reforms_once_no_other_voter_can_return() {
     assert_eq!(replaced.decide(1), REFORM, "their pods show other ids");
     let new_pods = gone.newcomer(4, 4).newcomer(5, 5);
     assert_eq!(new_pods.decide(1), REFORM, "other pods answer");
+}
+
+#[test]
+fn an_unlisted_voter_is_not_gone() {
+    let hidden = |state| LostQuorum::of(3).survivor(1, log(2, 9, 1)).unlisted(2, state).unlisted(3, state);
+    assert!(hidden(PodState::Running).missing(1).contains("(UID pod-2) exists and its container is running"));
+    assert!(hidden(PodState::NotRunning).missing(1).contains("correct the pod's labels"));
+    assert!(hidden(PodState::Unknown).missing(1).contains("grant list on pods"));
+    let unread = hidden(PodState::Gone).with(1, |round| decide(&Round { unlisted: &BTreeMap::new(), ..round.clone() }));
+    assert!(matches!(unread, Verdict::Blocked(_)), "{unread:?}");
+    assert!(hidden(PodState::Unknown).with(1, has_unlisted_voter));
+    assert!(!hidden(PodState::Gone).with(1, has_unlisted_voter));
+}
+
+#[test]
+fn recover_respects_unlisted_voters() {
+    let hidden = |state| LostQuorum::of(3).survivor(1, log(2, 9, 1)).unlisted(2, state).unlisted(3, state);
+    let outcome = |cluster: &LostQuorum| cluster.with(1, recover).outcome;
+    assert!(matches!(outcome(&hidden(PodState::Running)), Err(RecoverError::QuorumPossible(_))));
+    assert_eq!(outcome(&hidden(PodState::NotRunning)), Ok(Epoch(1)));
+    let mut unknown = hidden(PodState::Unknown);
+    assert!(matches!(outcome(&unknown), Err(RecoverError::CutOff(_))));
+    unknown.lost = [2, 3].map(NodeId).into();
+    assert_eq!(outcome(&unknown), Ok(Epoch(1)));
 }
 
 #[test]
@@ -349,79 +383,4 @@ fn recover_needs_a_list_and_a_voter() {
     assert_eq!(none, Err(RecoverError::NoList));
     let learner = LostQuorum::of(3).survivor(9, log(2, 9, 1));
     assert_eq!(learner.with(9, recover).outcome, Err(RecoverError::NotAVoter));
-}
-
-/// The state of one voter after the failure.
-#[derive(Clone, Copy, Debug)]
-enum VoterState {
-    Survives { term: u64, index: u64, cut_off: bool },
-    PodGone,
-    StorageLost,
-    Down(PodState),
-}
-
-fn state() -> impl Strategy<Value = VoterState> {
-    let survives = (1u64..3, 1u64..4, any::<[bool; 2]>());
-    prop_oneof![
-        3 => survives.prop_map(|(term, index, [a, b])| VoterState::Survives { term, index, cut_off: a && b }),
-        2 => Just(VoterState::PodGone),
-        2 => Just(VoterState::StorageLost),
-        1 => prop_oneof![Just(PodState::Running), Just(PodState::NotRunning), Just(PodState::Unknown)].prop_map(VoterState::Down),
-    ]
-}
-
-proptest! {
-    #![proptest_config(ProptestConfig { cases: 1500, ..ProptestConfig::default() })]
-
-    #[test]
-    fn at_most_one_reforms_and_only_without_a_quorum(
-        states in proptest::collection::vec((state(), any::<bool>()), 1..=5), joint in any::<Option<u8>>(),
-    ) {
-        let mut cluster = LostQuorum::of(states.len() as u64);
-        if let Some(joint) = joint {
-            let voters = cluster.configuration.voters.iter().filter(|n| joint >> n.0 & 1 == 1).copied();
-            cluster.configuration.outgoing = Some(voters.collect()).filter(|outgoing: &BTreeSet<_>| !outgoing.is_empty());
-        }
-        // The voters whose storage may still exist.
-        let mut could_vote = BTreeSet::new();
-        for (n, (state, bound)) in (1..).zip(states) {
-            if !bound {
-                cluster = cluster.persistent(n);
-            }
-            cluster = match state {
-                VoterState::Survives { term, index, cut_off } => {
-                    let mut cluster = cluster.survivor(n, log(term, index, 1));
-                    cluster.pods.get_mut(&n).unwrap().unanswered = cut_off.then_some(PodState::Running);
-                    cluster
-                }
-                VoterState::PodGone => cluster,
-                VoterState::StorageLost => cluster.newcomer(n, n + 50),
-                VoterState::Down(state) => cluster.without_answer(n, state),
-            };
-            let dead = bound && matches!(state, VoterState::PodGone | VoterState::StorageLost);
-            if !dead {
-                could_vote.insert(NodeId(n));
-            }
-        }
-        let survivors: Vec<u64> = cluster.pods.iter()
-            .filter(|(_, pod)| pod.node_state.cluster().is_some())
-            .map(|(n, _)| *n)
-            .collect();
-        let reform: Vec<u64> = survivors.iter().copied().filter(|n| cluster.decide(*n) == REFORM).collect();
-        prop_assert!(reform.len() <= 1, "{reform:?} of {cluster:?}");
-        if !reform.is_empty() {
-            prop_assert!(!cluster.configuration.is_quorum(|node| could_vote.contains(&node)), "{cluster:?}");
-        }
-        // Without an obstacle, one survivor does re-form the cluster.
-        let all_answer = cluster.pods.values().all(|pod| pod.unanswered.is_none());
-        let all_known = could_vote.iter().all(|node| survivors.contains(&node.0));
-        let quorum = cluster.configuration.is_quorum(|node| could_vote.contains(&node));
-        if all_answer && all_known && !quorum && !survivors.is_empty() {
-            prop_assert_eq!(reform.len(), 1);
-        }
-        // With `recover`: at most one of the nodes that reach each other, and none while a quorum answers.
-        let forced = survivors.iter().filter(|n| cluster.pods[n].unanswered.is_none());
-        let forced = forced.filter(|n| cluster.with(**n, recover).outcome.is_ok()).count();
-        prop_assert!(forced <= 1 && !(forced == 1 && quorum && all_answer && all_known));
-    }
 }

@@ -38,6 +38,36 @@ async fn heals_from(mut sim: Simulation, survivor: u8) {
     assert!(sim.ledger(leader).read(&key(&ContainerId::from("c1"))).is_some());
 }
 
+#[tokio::test(start_paused = true)]
+async fn unlisted_majority_is_not_replaced() {
+    for state in [PodState::Running, PodState::Unknown] {
+        let sim = three().await;
+        let alone = others(sim.leader().unwrap())[0];
+        others(alone).into_iter().for_each(|n| sim.pod(n, state));
+        sim.list(&[alone]);
+        sim.cut(alone, &others(alone), true);
+        sleep(Duration::from_secs(15)).await;
+        assert_eq!(epoch(&sim, alone), Some(Epoch(0)), "{state:?}");
+        assert!(sim.replicas[&alone].handle.recover(true, &[]).await.unwrap().outcome.is_err(), "{state:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn learner_stays_while_its_voter_is_unlisted() {
+    let mut sim = cluster_of(1).await;
+    sim.list(&[1, 2]);
+    sim.start(2).await;
+    sim.until("a learner", |sim| sim.members() == 2).await;
+    sleep(Duration::from_secs(1)).await;
+    let cluster = sim.clusters();
+    sim.list(&[2]);
+    sim.cut(2, &[1], true);
+    sleep(Duration::from_secs(15)).await;
+    assert_eq!(sim.clusters(), cluster);
+    sim.kill_and_replace(1);
+    sim.until("the learner leads once the pod is gone", |sim| sim.leader() == Some(2)).await;
+}
+
 /// Whether the leader holds its lease.
 fn delivers(sim: &Simulation) -> bool {
     let led = sim.leader().and_then(|n| Some((n, sim.replicas[&n].running()?.leads_in()?)));
