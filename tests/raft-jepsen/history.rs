@@ -2,7 +2,7 @@
 //!
 //! Events of controllers are separate from those of receivers and Vault, so that the checks can compare them.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use domain::ids::{AttemptId, BootId, ClusterId, Epoch, InstanceKey, NodeId, PodUid, RoleName, Term};
@@ -38,6 +38,33 @@ pub(crate) enum EventKind {
         node: NodeId,
         cluster: ClusterId,
         storage: u64,
+    },
+    /// The marker in a storage names another cluster or epoch, or no cluster any more.
+    Marked {
+        n: u8,
+        storage: u64,
+        cluster: Option<(ClusterId, Epoch)>,
+    },
+    /// The survivor of a lost quorum formed its cluster again.
+    FormedAgain {
+        n: u8,
+        cluster: ClusterId,
+    },
+    StorageLost {
+        storage: u64,
+    },
+    /// The voters that still have their storage are not a majority.
+    MajorityLost {
+        cluster: ClusterId,
+    },
+    AllStorageLost,
+    /// The API server told a controller whether the containers of its silent peers run.
+    PodsRead {
+        n: u8,
+    },
+    /// A controller leads with a clock that is ahead by more than the age of tombstones.
+    ClockAhead {
+        n: u8,
     },
     /// A controller's process ended for any reason.
     Ended {
@@ -84,10 +111,15 @@ pub(crate) enum EventKind {
         role: RoleName,
         pod: PodUid,
     },
-    /// A controller has a connection to the init container of this pod.
+    /// A controller has a connection to an init container.
     Connected {
         n: u8,
-        pod: PodUid,
+        connection: u64,
+        /// The pod whose token the init container shows.
+        proven: Option<PodUid>,
+    },
+    Disconnected {
+        connection: u64,
     },
     /// A controller requested a `secret_id` from Vault.
     VaultAsked {
@@ -107,6 +139,7 @@ pub(crate) enum EventKind {
         n: u8,
         by: Proposer,
         attempt: AttemptId,
+        connection: u64,
         to: IpAddr,
         pod: PodUid,
     },
@@ -164,12 +197,10 @@ pub(crate) enum EventKind {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct History {
     pub(crate) events: Vec<Event>,
-    /// The committed entries that all replicas have at the end; `None` if they were not compared.
-    pub(crate) log: Option<Vec<LogEntry>>,
+    /// The committed entries of each cluster that has a leader at the end, from all its epochs.
+    pub(crate) logs: BTreeMap<ClusterId, Vec<LogEntry>>,
     /// The `secret_id`s in Vault at the end.
     pub(crate) secrets: Vec<RemainingSecret>,
-    /// Entries acknowledged before this event may be lost, because the run destroyed a majority of the storages.
-    pub(crate) losses_allowed_before: usize,
     /// The policy allows the controller to revoke by accessor.
     pub(crate) destroy_allowed: bool,
 }
@@ -195,25 +226,23 @@ impl History {
         self.events.push(Event { at, what });
     }
 
-    /// Whether a cluster was formed while all members of an earlier one were down. They count as gone.
-    pub(crate) fn all_members_were_down(&self) -> bool {
-        let (mut up, mut members) = (BTreeSet::new(), BTreeMap::<ClusterId, BTreeSet<u8>>::new());
-        for event in &self.events {
-            match event.what {
-                EventKind::Started { n, .. } => drop(up.insert(n)),
-                EventKind::Ended { n, .. } => drop(up.remove(&n)),
-                // `Belongs` is sampled, and misses a founder that crashes at once.
-                EventKind::Belongs { n, cluster, .. } | EventKind::Leads { n, cluster: Some((cluster, _)), .. } => {
-                    let all_down = |of: &BTreeSet<u8>| of.is_disjoint(&up);
-                    if !members.contains_key(&cluster) && members.values().any(all_down) {
-                        return true;
-                    }
-                    members.entry(cluster).or_default().insert(n);
-                }
-                _ => {}
-            }
-        }
-        false
+    /// Whether the proposal at this place may be lost, because its cluster lost the storage of a majority afterwards.
+    pub(crate) fn may_be_lost(&self, place: usize) -> bool {
+        let Some(own) = self.cluster_of_proposal(place) else { return false };
+        self.events[place..].iter().any(|event| match event.what {
+            EventKind::MajorityLost { cluster } => cluster == own,
+            EventKind::AllStorageLost => true,
+            _ => false,
+        })
+    }
+
+    /// The cluster in which the proposal at this place was made.
+    pub(crate) fn cluster_of_proposal(&self, place: usize) -> Option<ClusterId> {
+        let EventKind::Proposed { n: proposer, .. } = self.events[place].what else { return None };
+        self.events[..place].iter().rev().find_map(|event| match event.what {
+            EventKind::Marked { n, cluster: Some((cluster, _)), .. } if n == proposer => Some(cluster),
+            _ => None,
+        })
     }
 
     /// The end of the trace, as text.

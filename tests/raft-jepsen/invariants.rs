@@ -16,8 +16,58 @@ pub(crate) fn check(history: &History) -> Vec<String> {
     broken.extend(a_node_id_stands_for_one_storage(history));
     broken.extend(no_replica_fails_or_answers_for_another(history));
     broken.extend(acknowledged_proposals_are_applied(history));
-    if let Some(log) = &history.log {
-        broken.extend(acknowledged_proposals_are_in_the_log(history, log));
+    broken.extend(only_a_lost_majority_is_replaced(history));
+    broken.extend(no_cluster_starts_beside_a_running_member(history));
+    for (cluster, log) in &history.logs {
+        broken.extend(acknowledged_proposals_are_in_the_log(history, *cluster, log));
+    }
+    broken
+}
+
+fn only_a_lost_majority_is_replaced(history: &History) -> Vec<String> {
+    let (mut lost, mut broken) = (BTreeSet::new(), Vec::new());
+    for Event { at, what } in &history.events {
+        match what {
+            EventKind::MajorityLost { cluster } => _ = lost.insert(cluster),
+            EventKind::FormedAgain { n, cluster } if !lost.remove(cluster) => {
+                broken.push(format!("at {at} ms {n} formed cluster {cluster} again, but a majority has its storage"));
+            }
+            _ => {}
+        }
+    }
+    broken
+}
+
+/// A second cluster is allowed only if all members of the first had lost their storage, or were down when the founder
+/// read their pods.
+fn no_cluster_starts_beside_a_running_member(history: &History) -> Vec<String> {
+    let (mut known, mut broken) = (BTreeSet::new(), Vec::new());
+    // The storage of each running controller, and the cluster of each storage that exists.
+    let (mut running, mut members) = (BTreeMap::<u8, u64>::new(), BTreeMap::<u64, ClusterId>::new());
+    let mut down_at_last_read = BTreeMap::<u8, BTreeSet<ClusterId>>::new();
+    for Event { at, what } in &history.events {
+        match *what {
+            EventKind::Started { n, storage, .. } => _ = running.insert(n, storage),
+            EventKind::Ended { n, .. } => _ = (running.remove(&n), down_at_last_read.remove(&n)),
+            EventKind::StorageLost { storage } | EventKind::Marked { storage, cluster: None, .. } => {
+                members.remove(&storage);
+            }
+            EventKind::PodsRead { n } => {
+                let up: BTreeSet<ClusterId> = running.values().filter_map(|one| members.get(one).copied()).collect();
+                down_at_last_read.insert(n, known.difference(&up).copied().collect());
+            }
+            EventKind::Marked { n, storage, cluster: Some((cluster, _)) } => {
+                let down = down_at_last_read.remove(&n).unwrap_or_default();
+                if known.insert(cluster)
+                    && let Some(first) = members.values().find(|first| !down.contains(first))
+                {
+                    broken
+                        .push(format!("at {at} ms {n} started a second cluster, but a member of {first} was running"));
+                }
+                members.insert(storage, cluster);
+            }
+            _ => {}
+        }
     }
     broken
 }
@@ -113,7 +163,7 @@ fn proposals(history: &History) -> BTreeMap<u64, Proposal<'_>> {
 
 /// Each acknowledged proposal is in the log, where the model gives the same reply. The log's order matches the order
 /// that clients saw.
-fn acknowledged_proposals_are_in_the_log(history: &History, log: &[LogEntry]) -> Vec<String> {
+fn acknowledged_proposals_are_in_the_log(history: &History, cluster: ClusterId, log: &[LogEntry]) -> Vec<String> {
     let mut broken = Vec::new();
     let mut model = Model::default();
     let replies: Vec<Reply> = log.iter().map(|logged| model.apply(logged)).collect();
@@ -126,7 +176,7 @@ fn acknowledged_proposals_are_in_the_log(history: &History, log: &[LogEntry]) ->
     let mut ordered: Vec<(&Proposal<'_>, usize)> = Vec::new();
     for (op, proposal) in &all {
         let (Some(_), Some(reply)) = (proposal.ended, proposal.reply) else { continue };
-        if proposal.begun < history.losses_allowed_before {
+        if history.cluster_of_proposal(proposal.begun) != Some(cluster) || history.may_be_lost(proposal.begun) {
             continue;
         }
         let places = log.iter().enumerate().filter(|(_, logged)| logged.command == *proposal.command);

@@ -2,6 +2,9 @@
 //!
 //! The receivers' events (`Pushed`, `Accepted`, `InstanceEnded`) are compared with the ledger and with Vault. What a
 //! controller reports is no evidence.
+//!
+//! *One acceptance* is not checked here, because these receivers are the suite's own. Its check is the property test
+//! `one_push_at_a_time_and_one_in_total` of the real init container.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,11 +20,17 @@ use crate::receivers::Kind;
 struct Attempt {
     claimed: Option<Proposer>,
     issued: Option<Proposer>,
-    issue_proposed: bool,
+    /// The place of its `Issued` among the events.
+    issue_proposed: Option<usize>,
+    /// It was requested after the ledger may have forgotten deliveries.
+    after_forgetting: bool,
     accessor: Option<String>,
     asked: u32,
     needs_proof: bool,
+    /// The connections with the pod's proof that were open when its `secret_id` was requested.
+    proven_by: BTreeSet<u64>,
     sent: bool,
+    answered_200: bool,
     pod: Option<PodUid>,
     /// The init container that got the push. It belongs to another pod if the address was reused.
     reached: Option<u64>,
@@ -36,8 +45,6 @@ struct Instance {
     pod: PodUid,
     accepted: Vec<AttemptId>,
     code: Option<i32>,
-    /// It got a push for another pod.
-    got_foreign_push: bool,
 }
 
 /// Returns a description of each violation.
@@ -48,14 +55,13 @@ pub(crate) fn check(history: &History) -> Vec<String> {
     }
     // Commands may be committed without their proposer's knowledge; these count. The model refuses commands that came
     // too late; these do not.
-    let mut model = Model::default();
-    for logged in history.log.iter().flatten() {
-        if model.apply(logged) == Reply::Done {
+    for log in history.logs.values() {
+        let mut model = Model::default();
+        for logged in log.iter().filter(|logged| model.apply(logged) == Reply::Done) {
             reading.committed(&logged.command);
         }
     }
     let mut broken = std::mem::take(&mut reading.broken);
-    broken.extend(reading.one_acceptance());
     broken.extend(reading.verdicts_match_receivers());
     broken.extend(reading.remaining_secrets(history));
     broken
@@ -70,8 +76,10 @@ struct Reading {
     by_accessor: BTreeMap<String, AttemptId>,
     /// The AppRole that no binding allows at this moment.
     without_binding: Option<RoleName>,
-    /// Which controller has had a connection to which pod.
-    connections: BTreeSet<(u8, PodUid)>,
+    /// The open connections with a proof: the controller, and the pod that the token names.
+    proven: BTreeMap<u64, (u8, PodUid)>,
+    /// All storage was lost, or a leader's clock was far ahead.
+    may_have_forgotten: bool,
     broken: Vec<String>,
 }
 
@@ -84,7 +92,7 @@ impl Reading {
         match what {
             EventKind::Proposed { op, command, .. } => {
                 if let Command::Issued(issued) = command {
-                    self.of(&issued.attempt).issue_proposed = true;
+                    self.of(&issued.attempt).issue_proposed = Some(place);
                 }
                 self.proposed.insert(*op, command.clone());
             }
@@ -99,14 +107,12 @@ impl Reading {
                     "at {at} ms controller {n} wanted a secret_id for {attempt}, but no binding allows {role}"
                 ));
             }
-            EventKind::Connected { n, pod } => _ = self.connections.insert((*n, pod.clone())),
-            EventKind::SecretIdWanted { n, attempt, role, pod } if role.as_str() == PROVEN_ROLE => {
-                self.of(attempt).needs_proof = true;
-                if !self.connections.contains(&(*n, pod.clone())) {
-                    self.broken
-                        .push(format!("at {at} ms controller {n} wanted a secret_id for {attempt} without a proof"));
-                }
+            EventKind::SecretIdWanted { n, attempt, role, pod } => self.wanted(*at, *n, attempt, role, pod),
+            EventKind::Connected { n, connection, proven: Some(pod) } => {
+                self.proven.insert(*connection, (*n, pod.clone()));
             }
+            EventKind::Disconnected { connection } => _ = self.proven.remove(connection),
+            EventKind::AllStorageLost | EventKind::ClockAhead { .. } => self.may_have_forgotten = true,
             EventKind::VaultAsked { by, attempt, n } => {
                 let known = self.of(attempt);
                 known.asked += 1;
@@ -118,14 +124,13 @@ impl Reading {
                 self.of(attempt).accessor = Some(accessor.clone());
                 self.by_accessor.insert(accessor.clone(), attempt.clone());
             }
-            EventKind::PushBegun { n, by, attempt, pod, .. } => {
-                let known = self.of(attempt);
-                known.pod = Some(pod.clone());
-                known.sent = true;
-                if known.issued != Some(*by) {
+            EventKind::PushBegun { n, by, attempt, connection, pod, .. } => {
+                if self.of(attempt).issued != Some(*by) {
                     self.broken.push(format!("at {at} ms controller {n} pushed {attempt} without an Issued"));
                 }
+                self.push_begun(*at, attempt, *connection, pod);
             }
+            EventKind::PushEnded { attempt, status: Some(200), .. } => self.of(attempt).answered_200 = true,
             EventKind::Revoke { accessor, done, .. } => {
                 if let Some(attempt) = self.by_accessor.get(accessor).cloned() {
                     let known = self.of(&attempt);
@@ -134,19 +139,12 @@ impl Reading {
                 }
             }
             EventKind::Instance { instance, kind, pod, .. } => {
-                let fresh = Instance {
-                    kind: *kind,
-                    pod: pod.clone(),
-                    accepted: Vec::new(),
-                    code: None,
-                    got_foreign_push: false,
-                };
+                let fresh = Instance { kind: *kind, pod: pod.clone(), accepted: Vec::new(), code: None };
                 self.instances.insert(*instance, fresh);
             }
             EventKind::Pushed { instance, meant_for, attempt } => {
                 self.attempts.entry(attempt.clone()).or_default().reached = Some(*instance);
-                let Some(known) = self.instances.get_mut(instance) else { return };
-                known.got_foreign_push |= known.pod != *meant_for;
+                let Some(known) = self.instances.get(instance) else { return };
                 if known.pod != *meant_for && self.attempts[attempt].needs_proof {
                     self.broken.push(format!("at {at} ms {attempt} reached another pod, although it needs a proof"));
                 }
@@ -158,6 +156,29 @@ impl Reading {
             }
             EventKind::Accepted { instance, attempt } => self.accepted(*at, *instance, attempt),
             _ => {}
+        }
+    }
+
+    fn wanted(&mut self, at: u64, n: u8, attempt: &AttemptId, role: &RoleName, pod: &PodUid) {
+        let proofs = self.proven.iter().filter(|(_, (by, proven))| *by == n && proven == pod);
+        let proven_by: BTreeSet<u64> = proofs.map(|(connection, _)| *connection).collect();
+        let needs_proof = role.as_str() == PROVEN_ROLE;
+        if needs_proof && proven_by.is_empty() {
+            self.broken.push(format!("at {at} ms controller {n} wanted a secret_id for {attempt} without a proof"));
+        }
+        let after_forgetting = self.may_have_forgotten;
+        let known = self.of(attempt);
+        (known.needs_proof, known.proven_by, known.after_forgetting) = (needs_proof, proven_by, after_forgetting);
+    }
+
+    /// The first push uses a connection that preceded the request to Vault. A repeated one needs a new proof.
+    fn push_begun(&mut self, at: u64, attempt: &AttemptId, connection: u64, pod: &PodUid) {
+        let is_proven = self.proven.get(&connection).is_some_and(|(_, proven)| proven == pod);
+        let known = self.of(attempt);
+        let is_covered = !known.needs_proof || (is_proven && (known.sent || known.proven_by.contains(&connection)));
+        (known.pod, known.sent) = (Some(pod.clone()), true);
+        if !is_covered {
+            self.broken.push(format!("at {at} ms {attempt} was pushed over a connection without its proof"));
         }
     }
 
@@ -189,12 +210,6 @@ impl Reading {
         }
     }
 
-    fn one_acceptance(&self) -> Vec<String> {
-        let strict = self.instances.iter().filter(|(_, instance)| instance.kind != Kind::Promiscuous);
-        let several = strict.filter(|(_, instance)| instance.accepted.len() > 1);
-        several.map(|(id, instance)| format!("instance {id} took {:?}", instance.accepted)).collect()
-    }
-
     /// The ledger's verdicts match what the receivers did.
     fn verdicts_match_receivers(&self) -> Vec<String> {
         let mut broken = Vec::new();
@@ -202,16 +217,11 @@ impl Reading {
             let Some(verdict) = attempt.verdict else { continue };
             let taken = attempt.accepted_by.and_then(|instance| self.instances.get(&instance));
             // An init container that failed does not use what it accepted: its successor gets a new secret_id.
+            // Another pod at a reused address must not use it at all.
             let of_use =
-                taken.filter(|instance| !instance.got_foreign_push && instance.code.is_none_or(|code| code == 0));
+                taken.filter(|one| Some(&one.pod) == attempt.pod.as_ref() && one.code.is_none_or(|code| code == 0));
             let wrong = match verdict {
-                // Only our init container gives evidence here. The Go version answers 200 before its work and to pushes
-                // that it drops, and it names no attempt, so the ledger has to guess. The receiver that got the push
-                // counts: at a reused address, a Go init container may answer 200 to a push for another pod, which is
-                // served again if it still waits.
-                Verdict::Accepted => {
-                    taken.is_none() && self.reached_our_receiver(attempt) && !self.is_ambiguous(attempt)
-                }
+                Verdict::Accepted => taken.is_none() && !self.is_answered_by_go(attempt) && !self.is_forgotten(attempt),
                 Verdict::Refused | Verdict::RefusedForGood | Verdict::NeverSent => of_use.is_some(),
                 Verdict::Unknown | Verdict::Lost => false,
             };
@@ -228,17 +238,20 @@ impl Reading {
         broken
     }
 
-    fn reached_our_receiver(&self, attempt: &Attempt) -> bool {
-        let meant = |instance: &&Instance| Some(&instance.pod) == attempt.pod.as_ref();
+    /// The Go version's init container answers 200 before its work, and to pushes that it drops.
+    fn is_answered_by_go(&self, attempt: &Attempt) -> bool {
         let reached = attempt.reached.and_then(|instance| self.instances.get(&instance));
-        reached.or_else(|| self.instances.values().find(meant)).is_some_and(|instance| instance.kind == Kind::Rust)
+        attempt.answered_200 && reached.is_some_and(|instance| instance.kind == Kind::Go)
     }
 
-    /// Whether the attempt's pod has succeeded with another push, and does not say which. A ledger that has lost that
-    /// delivery takes the exit code 0 for this attempt's, and keeps the secret_id, as it would after `Lost`.
-    fn is_ambiguous(&self, attempt: &Attempt) -> bool {
+    /// Whether the attempt's pod has succeeded with another push, and does not say which. A ledger that has forgotten
+    /// that delivery takes the exit code 0 for this attempt's.
+    fn is_forgotten(&self, attempt: &Attempt) -> bool {
         let mut meant = self.instances.values().filter(|instance| Some(&instance.pod) == attempt.pod.as_ref());
-        meant.any(|instance| instance.kind != Kind::Rust && instance.code == Some(0) && !instance.accepted.is_empty())
+        attempt.after_forgetting
+            && meant.any(|instance| {
+                instance.kind != Kind::Rust && instance.code == Some(0) && !instance.accepted.is_empty()
+            })
     }
 
     /// The secret_ids that Vault still has at the end.
@@ -266,7 +279,8 @@ impl Reading {
         // Without a verdict, only secret_ids that were never recorded may be left.
         for id in obtainable {
             let attempt = &self.attempts[id];
-            if attempt.issued.is_some() && attempt.verdict.is_none() && history.losses_allowed_before == 0 {
+            let may_be_lost = attempt.issue_proposed.is_some_and(|place| history.may_be_lost(place));
+            if attempt.issued.is_some() && attempt.verdict.is_none() && !may_be_lost {
                 broken.push(format!("{id} was issued and has no verdict, but its secret_id can still be unwrapped"));
             }
         }

@@ -30,6 +30,7 @@ fn brought_out_by(bug: Bug) -> Fault {
         Bug::UnknownIsRefused => Fault::Lossy,
         Bug::BindingsIgnored => Fault::RemoveBinding,
         Bug::ProofsIgnored => Fault::Impostor,
+        Bug::UnlistedIsGone => Fault::Unlisted,
         Bug::NoSyncInRocks | Bug::NoClaim | Bug::DoneBeforeCommit => Fault::KillLeader,
     }
 }

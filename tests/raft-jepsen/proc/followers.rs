@@ -1,4 +1,5 @@
-//! Both followers fail: first their disks are slow, then they are lost with their storage.
+//! Two of three replicas fail: first their disks are slow, then they only seem lost, then they are lost with their
+//! storage.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,6 +17,7 @@ use crate::machine::{self, Fault};
 use crate::update::run_pod;
 
 const CASE: &str = "followers";
+const LABEL: &str = "app.kubernetes.io/name";
 /// Other parts use other addresses.
 const FIRST_POD: u16 = 19_000;
 /// 20 a second, for ten seconds.
@@ -30,6 +32,7 @@ pub(crate) async fn run(cluster: &Arc<Cluster>) -> Result<()> {
     let plan = Plan { replicas: Some(vec![machine::stateful_set(cluster)?]), ..Plan::new(CASE) };
     let replicas = Replicas::up(cluster, plan).await?;
     replicas.with_logs(slow_disks(cluster, &replicas).await).await?;
+    replicas.with_logs(unlisted(cluster, &replicas).await).await?;
     replicas.with_logs(lost(cluster, &replicas).await).await
 }
 
@@ -59,6 +62,30 @@ async fn slow_disks(cluster: &Cluster, replicas: &Replicas) -> Result<()> {
     ensure!(destroyed == 0, "slow disks have cost the leader its lease");
     let log = cluster.logs(replicas.namespace(), &followers[0], NAME).await?;
     ensure!(log.contains("the disk of raftDir is slow"), "no warning names the disk");
+    Ok(())
+}
+
+/// Two running voters lose the label of the service, and are cut off from the third.
+async fn unlisted(cluster: &Cluster, replicas: &Replicas) -> Result<()> {
+    let (leader, followers) = roles(replicas).await?;
+    let (alone, hidden) = (&followers[0], [leader.clone(), followers[1].clone()]);
+    let before = replicas.status(&leader).await?;
+    let label = async |label: &str| {
+        cluster.bed()?.kubectl(&["label", "pod", &hidden[0], &hidden[1], "-n", replicas.namespace(), label]).await
+    };
+    label(&format!("{LABEL}-")).await?;
+    replicas.cut(alone, &hidden).await?;
+    replicas.wait_for_line("is not among the endpoints of the service, but its pod").await?;
+    let recover = replicas.run(alone, &["recover", "--yes"]).await?;
+    ensure!(!recover.status.success(), "recover replaced a running majority");
+    // Without its storage it knows nothing of the others.
+    cluster.shell(replicas.namespace(), alone, NAME, "rm -rf /var/lib/kubernetes-vault/*").await?;
+    replicas.signal(alone, Signal::KILL)?;
+    replicas.wait_for_line("is not among the endpoints of the service and does not answer").await?;
+    replicas.heal(alone).await?;
+    label(&format!("{LABEL}={NAME}")).await?;
+    let after = replicas.status(&replicas.settled(3).await?).await?;
+    ensure!(["cluster", "epoch"].iter().all(|key| before[key] == after[key]), "{before} became {after}");
     Ok(())
 }
 

@@ -1,6 +1,6 @@
 //! The simulated API server: pods as kubelets report them, late watches, stale lists, and the controllers' own service.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::IpAddr;
 use std::task::Waker;
 
@@ -31,9 +31,11 @@ pub(crate) struct Api {
     pub(crate) pods: BTreeMap<PodUid, Pod>,
     watches: BTreeMap<u64, Watch>,
     next: u64,
-    /// The endpoints of the controllers' service, and the state of those pods.
-    pub(crate) listed: BTreeMap<u8, Listed>,
+    /// The controllers' pods, and their states.
+    pub(crate) replicas: BTreeMap<u8, Listed>,
     pub(crate) states: BTreeMap<PodUid, PodState>,
+    /// The controllers that the endpoints of their service omit.
+    pub(crate) unlisted: BTreeSet<u8>,
     changes: watch::Sender<u64>,
     /// New watches start with a list that is up to this old, and events come up to this late.
     pub(crate) stale: Millis,
@@ -47,8 +49,9 @@ impl Default for Api {
             pods: BTreeMap::new(),
             watches: BTreeMap::new(),
             next: 0,
-            listed: BTreeMap::new(),
+            replicas: BTreeMap::new(),
             states: BTreeMap::new(),
+            unlisted: BTreeSet::new(),
             changes: watch::Sender::new(0),
             stale: 0,
             lag: 0,
@@ -60,6 +63,10 @@ impl Api {
     pub(crate) fn report(&mut self, now: Millis, pod: &Pod) {
         self.pods.insert(pod.reference.uid.clone(), pod.clone());
         self.versions.push((now, pod.reference.uid.clone(), pod.clone()));
+    }
+
+    pub(crate) fn endpoints(&self) -> Vec<Listed> {
+        self.replicas.iter().filter(|(n, _)| !self.unlisted.contains(n)).map(|(_, listed)| listed.clone()).collect()
     }
 
     /// The controllers' service has changed.

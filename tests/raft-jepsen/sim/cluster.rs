@@ -36,7 +36,7 @@ impl Sim {
         let Replica { uid, ip, .. } = &self.replicas[&n];
         let listed = Listed { uid: uid.clone(), name: format!("controller-{n}").into(), address: *ip };
         let mut env = self.env.lock();
-        env.api.listed.insert(n, listed);
+        env.api.replicas.insert(n, listed);
         env.api.relisted();
     }
 
@@ -107,6 +107,8 @@ impl Sim {
     pub(crate) fn wipe(&mut self, n: u8) {
         let (storage, engine) = self.new_storage();
         let Some(replica) = self.replicas.get_mut(&n) else { return };
+        self.env.lock().record(EventKind::StorageLost { storage: replica.storage });
+        self.seen.lose_storage(n);
         (replica.storage, replica.engine) = (storage, engine);
         self.env.lock().armed.full.remove(&n);
     }

@@ -9,7 +9,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use domain::binding::{Binding, Bindings, Pattern, RolePattern, Rules};
-use domain::ids::RoleName;
+use domain::ids::{ClusterId, Epoch, RoleName};
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{oneshot, watch};
 
@@ -18,6 +18,7 @@ use super::nemesis::ArmedPoints;
 use super::net::Net;
 use super::pods::{Pods, ROLES};
 use super::rng::Rng;
+use super::storage::Log;
 use super::vault::Vault;
 use crate::history::{EventKind, History, Millis, PROVEN_ROLE};
 
@@ -52,6 +53,8 @@ pub(crate) struct Environment {
     pub(crate) ops: u64,
     /// `secret_id`s that are being revoked.
     pub(crate) open_revocations: usize,
+    /// The survivor's log at the start of each later epoch. The survivor replaces it with a snapshot.
+    pub(crate) logs_before: BTreeMap<(ClusterId, Epoch), Log>,
     timers: BTreeMap<(Millis, u64), Timer>,
     sequence: u64,
     /// Lost answers, kept so that their callers keep waiting.
@@ -77,6 +80,7 @@ impl Shared {
             coverage: BTreeMap::new(),
             ops: 0,
             open_revocations: 0,
+            logs_before: BTreeMap::new(),
             timers: BTreeMap::new(),
             sequence: 0,
             lost: Vec::new(),

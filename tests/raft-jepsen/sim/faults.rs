@@ -73,17 +73,16 @@ impl Sim {
             }
             Fault::LoseTwo => {
                 let survivor = self.any_replica();
-                let possible = self.is_whole() && self.replicas.len() == 3;
-                if possible {
-                    self.allow_losses();
-                    for n in self.all_replicas().into_iter().filter(|n| *n != survivor) {
-                        self.lose(n);
-                    }
+                let whole = self.cluster_of(survivor).filter(|_| self.is_whole() && self.replicas.len() == 3);
+                let Some(cluster) = whole else { return false };
+                self.env.lock().record(EventKind::MajorityLost { cluster });
+                for n in self.all_replicas().into_iter().filter(|n| *n != survivor) {
+                    self.lose(n);
                 }
-                possible
+                true
             }
             Fault::LoseAll => {
-                self.allow_losses();
+                self.env.lock().record(EventKind::AllStorageLost);
                 for n in self.all_replicas() {
                     self.lose(n);
                 }
@@ -94,6 +93,7 @@ impl Sim {
                 self.pause(n, millis);
                 true
             }
+            Fault::Unlisted => self.unlist_two(),
             Fault::HandOver => self.hand_over(),
             Fault::LateCommand => self.propose_late(),
             Fault::Misdirected => misdirected::send_misdirected_vote(self),
@@ -255,10 +255,27 @@ impl Sim {
         true
     }
 
-    /// A majority of the storages is deleted: earlier acknowledged entries may be lost.
-    fn allow_losses(&mut self) {
+    /// Lasts until all faults end, because a replica waits for seconds before it forms a cluster again.
+    fn unlist_two(&mut self) -> bool {
+        if !self.is_whole() {
+            return false;
+        }
+        let alone = self.any_replica();
         let mut env = self.env.lock();
-        env.history.losses_allowed_before = env.history.events.len();
+        for n in self.replicas.keys().filter(|n| **n != alone) {
+            let (one, other) = (Endpoint::Node(self.ip(alone)), Endpoint::Node(self.ip(*n)));
+            env.net.cut(one, other, true);
+            env.net.cut(other, one, true);
+            env.api.unlisted.insert(*n);
+        }
+        env.api.relisted();
+        drop(env);
+        // Without its storage it knows nothing of the others.
+        if self.rng.chance(40) {
+            self.env.lock().cover("the only listed replica is new");
+            self.lose(alone);
+        }
+        true
     }
 
     fn hand_over(&mut self) -> bool {

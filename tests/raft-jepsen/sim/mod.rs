@@ -15,6 +15,7 @@ mod pods;
 mod ports;
 mod raft_network;
 pub(crate) mod rng;
+mod storage;
 mod vault;
 mod verdict;
 
@@ -38,9 +39,6 @@ const CHAOS: (Millis, Millis) = (1_200, 6_000);
 /// Everything has to be quiet this long after the last fault. An attempt backs off for up to 30 s, a push may hang
 /// before and after that, and an init container that is done but reported as running is served again after 30 s.
 const QUIET_WITHIN: Millis = 100_000;
-
-/// Two clusters that still exist this long after the last fault are permanent.
-const TWO_CLUSTERS_AFTER: Millis = 20_000;
 
 /// Between two checks of all controllers.
 const LOOK_EVERY: Millis = 100;
@@ -165,6 +163,8 @@ impl Sim {
             env.armed.disarm();
             env.net.restore_all();
             env.net.loss = 0;
+            env.api.unlisted.clear();
+            env.api.relisted();
             env.vault.sealed = false;
             env.vault.loses_answers = 0;
             env.vault.no_logins = false;
@@ -199,9 +199,6 @@ impl Sim {
                     return true;
                 }
                 if self.healed && self.is_quiet() {
-                    return true;
-                }
-                if now > CHAOS.1 + TWO_CLUSTERS_AFTER && self.has_two_clusters() {
                     return true;
                 }
                 if now > CHAOS.1 + QUIET_WITHIN {

@@ -73,6 +73,8 @@ pub(crate) enum Fault {
     Misdirected,
     FullDisk,
     RemoveBinding,
+    /// Two running voters are missing from the endpoints, and cut off from the third.
+    Unlisted,
 }
 
 pub(crate) const POINTS: [Point; 7] =
@@ -117,17 +119,18 @@ pub(crate) fn all() -> Vec<Fault> {
         Fault::Misdirected,
         Fault::FullDisk,
         Fault::RemoveBinding,
+        Fault::Unlisted,
     ]);
     all
 }
 
-/// Faults that change the membership. A run has at most one, because they take long.
+/// Faults that change the membership, or seem to. A run has at most one, because they take long.
 pub(crate) fn changes_membership(fault: Fault) -> bool {
-    matches!(fault, Fault::LoseTwo | Fault::LoseAll | Fault::Rolling | Fault::Grow)
+    matches!(fault, Fault::LoseTwo | Fault::LoseAll | Fault::Rolling | Fault::Grow | Fault::Unlisted)
 }
 
 /// More classes that a full run has to cover, as consequences of [`all`].
-pub(crate) const REQUIRED: [&str; 27] = [
+pub(crate) const REQUIRED: [&str; 29] = [
     "loss",
     "reordering",
     "clock skew",
@@ -155,6 +158,8 @@ pub(crate) const REQUIRED: [&str; 27] = [
     "a pod without a binding is refused",
     "another pod shows its token",
     "a call is served",
+    "a cluster is formed again",
+    "the only listed replica is new",
 ];
 
 pub(crate) fn class(fault: Fault) -> String {

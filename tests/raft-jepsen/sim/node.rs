@@ -1,6 +1,7 @@
 //! A controller on its own runtime with paused time, which the simulation advances. So it can be stopped while its
 //! clock continues (SIGSTOP), and killed between any two steps of its tasks (SIGKILL or power loss).
 
+use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,8 +15,9 @@ use cluster::store::marker::{self, Claimant};
 use cluster::store::mem::MemEngine;
 use delivery::ports::Leadership;
 use domain::ids::{BootId, NodeId, PodUid, Timestamp};
+use domain::ledger::TOMBSTONE_AGE;
 use domain::limits::Limits;
-use domain::peers::{Listed, PodState};
+use domain::peers::{Listed, PodState, uids};
 use parking_lot::Mutex;
 use tokio::runtime::{Builder, RngSeed, Runtime};
 use tokio::sync::{mpsc, watch};
@@ -23,10 +25,11 @@ use tokio::time::{Instant, sleep_until, timeout};
 use tokio_util::sync::CancellationToken;
 use util::clock::RandomSource;
 
-use super::environment::{Endpoint, Shared, TICK};
+use super::environment::{Endpoint, Environment, Shared, TICK};
 use super::ports::{Controller, Gate, ports, run_calls};
 use super::raft_network::SimNetwork;
 use super::rng::Rng;
+use super::storage::Storage;
 use crate::history::{EventKind, Millis};
 
 /// The Raft port.
@@ -67,31 +70,47 @@ pub(crate) struct Start {
 /// What the API server says about the controllers' service.
 struct ServiceDirectory {
     env: Shared,
+    n: u8,
     me: IpAddr,
     changed: watch::Receiver<u64>,
+}
+
+impl ServiceDirectory {
+    async fn read<T: Send + 'static>(
+        &self,
+        read: impl FnOnce(&mut Environment) -> T + Send + 'static,
+    ) -> Result<T, ListError> {
+        let asked = self.env.lock().call(Endpoint::Node(self.me), Endpoint::Api, |env, answer| {
+            let found = read(env);
+            answer.send(env, TICK, found);
+        });
+        timeout(READ, asked).await.ok().and_then(Result::ok).ok_or_else(|| "the API server cannot be reached".into())
+    }
 }
 
 #[async_trait]
 impl Directory for ServiceDirectory {
     async fn listed(&self) -> Result<Vec<Listed>, ListError> {
-        let asked = self.env.lock().call(Endpoint::Node(self.me), Endpoint::Api, |env, answer| {
-            let listed: Vec<Listed> = env.api.listed.values().cloned().collect();
-            answer.send(env, TICK, listed);
-        });
-        match timeout(READ, asked).await {
-            Ok(Ok(listed)) => Ok(listed),
-            _ => Err("the API server cannot be reached".into()),
-        }
+        self.read(|env| env.api.endpoints()).await
     }
 
-    async fn pods(&self, peers: &[Listed]) -> std::collections::BTreeMap<PodUid, PodState> {
-        let uids: Vec<PodUid> = peers.iter().map(|peer| peer.uid.clone()).collect();
-        let asked = self.env.lock().call(Endpoint::Node(self.me), Endpoint::Api, move |env, answer| {
+    async fn pods(&self, peers: &[Listed]) -> BTreeMap<PodUid, PodState> {
+        self.pods_by_uid(&uids(peers)).await
+    }
+
+    async fn pods_by_uid(&self, uids: &[PodUid]) -> BTreeMap<PodUid, PodState> {
+        let (n, uids) = (self.n, uids.to_vec());
+        let states = self.read(move |env| {
+            env.record(EventKind::PodsRead { n });
             let state = |uid: &PodUid| env.api.states.get(uid).copied().unwrap_or(PodState::Gone);
-            let states = uids.iter().map(|uid| (uid.clone(), state(uid))).collect();
-            answer.send(env, TICK, states);
+            uids.iter().map(|uid| (uid.clone(), state(uid))).collect()
         });
-        timeout(READ, asked).await.ok().and_then(Result::ok).unwrap_or_default()
+        states.await.unwrap_or_default()
+    }
+
+    async fn unlisted(&self, listed: &[Listed]) -> Result<Vec<Listed>, ListError> {
+        let all = self.read(|env| env.api.replicas.clone()).await?;
+        Ok(all.into_values().filter(|replica| !listed.contains(replica)).collect())
     }
 
     fn changed(&self) -> watch::Receiver<u64> {
@@ -165,7 +184,7 @@ type Begun = (Service, (Handle, IpAddr, i64), mpsc::Receiver<Leadership>);
 
 async fn begin(env: &Shared, start: Start, boot: BootId, rng: &mut Rng) -> Begun {
     let Start { n, ip, uid, skew, engine, storage } = start;
-    let store = Store::inline(engine);
+    let store = Store::inline(Storage { engine, env: env.clone(), n, number: storage });
     let now = super::EPOCH + env.lock().now;
     let claimant = Claimant {
         fresh: NodeId(rng.next_u64()),
@@ -180,7 +199,7 @@ async fn begin(env: &Shared, start: Start, boot: BootId, rng: &mut Rng) -> Begun
     let (service, handle, leaderships) = Service::new(Options {
         listen: SocketAddr::new(ip, PORT),
         network: Some(Arc::new(SimNetwork { ip, env: env.clone() })),
-        directory: Arc::new(ServiceDirectory { env: env.clone(), me: ip, changed }),
+        directory: Arc::new(ServiceDirectory { env: env.clone(), n, me: ip, changed }),
         store,
         marker,
         claimant,
@@ -206,6 +225,9 @@ async fn lead(controller: Controller, handle: Handle, mut leaderships: mpsc::Rec
         let by = leadership.author;
         let cluster = handle.status().map(|seen| (seen.cluster, seen.epoch));
         controller.env.lock().record(EventKind::Leads { n: controller.n, by, cluster });
+        if u64::try_from(controller.skew).is_ok_and(|ahead| Duration::from_millis(ahead) > TOMBSTONE_AGE) {
+            controller.env.lock().record(EventKind::ClockAhead { n: controller.n });
+        }
         let ports = ports(&controller, by, rng.fork());
         let (calls, ended) = (delivery::calls::Calls::default(), leadership.ended.clone());
         tokio::spawn(delivery::Service::new(ports, leadership, Limits::default()).with_calls(calls.clone()).run());

@@ -310,14 +310,26 @@ struct SimConnection {
     ip: IpAddr,
     instance: u64,
     proof: Proof,
+    open: OpenConnection,
+}
+
+/// Records when the connection is closed.
+struct OpenConnection(Shared, u64);
+
+impl Drop for OpenConnection {
+    fn drop(&mut self) {
+        self.0.lock().record(EventKind::Disconnected { connection: self.1 });
+    }
 }
 
 fn connect(controller: &Controller, by: Proposer, ip: IpAddr, instance: u64) -> Box<dyn PodConnection> {
     let mut env = controller.env.lock();
-    let pod = env.pods.pod_of(instance).uid.clone();
-    env.record(EventKind::Connected { n: controller.n, pod });
-    let proof = env.pods.token_of(instance).map_or(Proof::None, Proof::Valid);
-    Box::new(SimConnection { controller: controller.clone(), by, ip, instance, proof })
+    env.ops += 1;
+    let (connection, token) = (env.ops, env.pods.token_of(instance));
+    let proven = token.as_ref().map(|token| token.pod.uid.clone());
+    env.record(EventKind::Connected { n: controller.n, connection, proven });
+    let (proof, open) = (token.map_or(Proof::None, Proof::Valid), OpenConnection(controller.env.clone(), connection));
+    Box::new(SimConnection { controller: controller.clone(), by, ip, instance, proof, open })
 }
 
 /// Passes the calls of waiting init containers to a leader. They race with its own pushes.
@@ -370,7 +382,7 @@ impl PodConnection for SimConnection {
     }
 
     async fn push(self: Box<Self>, request: &PushRequest) -> Answer {
-        let Self { controller, by, ip, instance, .. } = *self;
+        let Self { controller, by, ip, instance, open, .. } = *self;
         let (attempt, pod) = (request.attempt.clone(), request.pod.uid.clone());
         controller.point(Point::Send, true).await;
         let secret = vault::number_in(request.secret.token.expose_secret());
@@ -380,6 +392,7 @@ impl PodConnection for SimConnection {
                 n: controller.n,
                 by,
                 attempt: attempt.clone(),
+                connection: open.1,
                 to: ip,
                 pod: pod.clone(),
             });

@@ -2,20 +2,23 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cluster::raft::status::Role;
-use cluster::store::mem::MemEngine;
-use cluster::store::{Engine, Family, codec, keys};
+use cluster::raft::status::{NodeStatus, Role};
+use cluster::store::codec;
 use delivery::ports::LedgerPort;
-use domain::ids::{BootId, ClusterId, NodeId, Term};
+use domain::ids::{BootId, ClusterId, Epoch, NodeId, Term};
 use domain::ledger::Command;
 
-use super::Sim;
+use super::storage::{Log, log};
+use super::{CHAOS, Sim};
 use crate::history::{EventKind, LogEntry, Millis};
 use crate::model::Model;
 use crate::{invariants, oracle};
 
 /// A run ends once nothing has been open for this long. Refused secret_ids are revoked by then.
 const QUIET_FOR: Millis = 1_000;
+
+/// Two clusters that still exist this long after the last fault are permanent.
+const TWO_CLUSTERS_AFTER: Millis = 20_000;
 
 /// The last observations of each controller.
 #[derive(Default)]
@@ -24,7 +27,23 @@ pub(crate) struct Seen {
     /// The last lease holder of each cluster. If two hold it at once, each check records both.
     leases: BTreeMap<ClusterId, (u8, BootId, Term)>,
     applied: BTreeMap<u8, (BootId, NodeId, u64)>,
+    /// The nodes that have lost their storage, and how many they were at the last loss of a majority.
+    lost: BTreeSet<NodeId>,
+    lost_with_majority: usize,
     quiet_since: Option<Millis>,
+}
+
+impl Seen {
+    pub(super) fn lose_storage(&mut self, n: u8) {
+        self.lost.extend(self.belongs.get(&n).map(|(node, _)| *node));
+    }
+
+    /// Whether a voter's configuration has just lost its majority. One loss is enough while another replica leaves.
+    fn has_lost_majority(&mut self, seen: &NodeStatus) -> bool {
+        let voters: BTreeSet<NodeId> = seen.members.iter().filter(|one| one.voter).map(|one| one.node).collect();
+        let is_lost = voters.contains(&seen.node) && voters.intersection(&self.lost).count() * 2 >= voters.len();
+        is_lost && std::mem::replace(&mut self.lost_with_majority, self.lost.len()) < self.lost.len()
+    }
 }
 
 /// A Raft log entry as far as it is read here: term, index and kind.
@@ -34,9 +53,6 @@ enum Payload {
     Normal(Command),
     Membership,
 }
-
-/// A replica's log: the bytes of each entry, by index.
-type Log = BTreeMap<u64, Vec<u8>>;
 
 impl Sim {
     /// Checks every running controller.
@@ -51,6 +67,9 @@ impl Sim {
             if self.seen.belongs.insert(*n, (seen.node, seen.cluster)) != Some((seen.node, seen.cluster)) {
                 let storage = replica.storage;
                 env.record(EventKind::Belongs { n: *n, node: seen.node, cluster: seen.cluster, storage });
+            }
+            if self.seen.has_lost_majority(&seen) {
+                env.record(EventKind::MajorityLost { cluster: seen.cluster });
             }
             drop(env);
             if seen.role == Role::Leader {
@@ -81,11 +100,13 @@ impl Sim {
     }
 
     /// For a while, every init container has succeeded, every replica is a member, and the ledger and the revocations
-    /// have nothing open.
+    /// have nothing open. Two clusters never merge, and new replicas join neither, so then each only has to finish.
     pub(crate) fn is_quiet(&mut self) -> bool {
         let now = self.now();
         let served = self.unserved() == 0 && self.env.lock().open_revocations == 0;
-        if !(served && self.rolling.is_none() && self.is_whole() && self.open() == Some(0)) {
+        let is_formed = (self.rolling.is_none() && self.is_whole()) || self.has_two_clusters();
+        let leaders = self.leaders();
+        if !(served && is_formed && !leaders.is_empty() && leaders.values().all(|(n, _)| self.open(*n) == 0)) {
             self.seen.quiet_since = None;
             return false;
         }
@@ -96,19 +117,30 @@ impl Sim {
         self.env.lock().pods.unserved()
     }
 
-    fn open(&self) -> Option<usize> {
-        let process = self.leader().and_then(|n| self.replicas[&n].process.as_ref())?;
-        Some(process.handle.ledger.open().len())
+    fn open(&self, n: u8) -> usize {
+        self.replicas[&n].process.as_ref().map_or(0, |process| process.handle.ledger.open().len())
+    }
+
+    fn status(&self, n: u8) -> Option<NodeStatus> {
+        let process = self.replicas[&n].process.as_ref()?;
+        let _inside = process.runtime.enter();
+        process.handle.status()
+    }
+
+    /// The leader of each cluster that has a quorum.
+    fn leaders(&self) -> BTreeMap<ClusterId, (u8, NodeStatus)> {
+        let mut all: Vec<_> = self.replicas.keys().filter_map(|n| Some((*n, self.status(*n)?))).collect();
+        all.retain(|(_, seen)| seen.leader == Some(seen.node));
+        all.sort_by_key(|(_, seen)| (seen.epoch, seen.term));
+        all.into_iter().map(|(n, seen)| (seen.cluster, (n, seen))).collect()
     }
 
     pub(crate) fn judge(&mut self, quiet: bool) {
-        let logs: BTreeMap<u8, Log> = self.replicas.iter().map(|(n, replica)| (*n, log(&replica.engine))).collect();
-        let committed = self.leader().and_then(|n| {
-            let seen = self.replicas[&n].process.as_ref()?.handle.status()?;
-            Some((n, seen.committed.unwrap_or(0)))
-        });
-        if let Some((leader, committed)) = committed.filter(|_| quiet) {
-            self.compare(&logs, leader, committed);
+        if self.has_two_clusters() {
+            self.env.lock().fault("two clusters", "that an operator has to decide about");
+        }
+        for (leader, seen) in self.leaders().into_values().filter(|_| quiet) {
+            self.compare(leader, &seen);
         }
         let mut env = self.env.lock();
         let now = env.now;
@@ -129,46 +161,40 @@ impl Sim {
         }
     }
 
-    fn cluster_of(&self, n: u8) -> Option<ClusterId> {
-        Some(self.replicas[&n].process.as_ref()?.handle.status()?.cluster)
+    pub(super) fn cluster_of(&self, n: u8) -> Option<ClusterId> {
+        Some(self.status(n)?.cluster)
     }
 
-    /// Two clusters can exist after the loss of all storages, or if all members were down while another replica
-    /// started. They report each other and do not merge: an operator decides.
-    pub(crate) fn has_two_clusters(&mut self) -> bool {
+    /// [`invariants`] decides whether the second one was allowed.
+    fn has_two_clusters(&self) -> bool {
         let clusters: BTreeSet<ClusterId> = self.replicas.keys().filter_map(|n| self.cluster_of(*n)).collect();
-        if clusters.len() < 2 {
-            return false;
-        }
-        let mut env = self.env.lock();
-        let excused = env.history.losses_allowed_before > 0 || env.history.all_members_were_down();
-        if excused {
-            env.fault("two clusters", "that an operator has to decide about");
-            // No single log can have all entries.
-            env.history.losses_allowed_before = env.history.events.len();
-        }
-        excused
+        clusters.len() > 1 && self.now() > CHAOS.1 + TWO_CLUSTERS_AFTER
     }
 
-    /// All replicas have the same committed log, and the ledger that follows from it.
-    fn compare(&mut self, logs: &BTreeMap<u8, Log>, leader: u8, committed: u64) {
-        let leader_log = &logs[&leader];
-        let cluster = self.cluster_of(leader);
-        let together: Vec<u8> = logs.keys().copied().filter(|n| self.cluster_of(*n) == cluster).collect();
-        for (n, log) in logs.iter().filter(|(n, _)| together.contains(n)) {
-            let differs = leader_log.iter().filter(|(index, bytes)| {
-                **index <= committed && log.get(index).is_some_and(|other_bytes| other_bytes != *bytes)
-            });
-            let differing: BTreeSet<u64> = differs.map(|(index, _)| *index).collect();
-            if let Some(first) = differing.first() {
+    /// The leader's committed log, after the logs that survivors replaced with a snapshot.
+    fn whole_log(&self, leader: u8, seen: &NodeStatus) -> Log {
+        let env = self.env.lock();
+        let earlier = env.logs_before.range((seen.cluster, Epoch(0))..=(seen.cluster, seen.epoch));
+        let all = earlier.flat_map(|(_, log)| log.clone()).chain(log(&self.replicas[&leader].engine));
+        all.filter(|(index, _)| Some(*index) <= seen.committed).collect()
+    }
+
+    /// All replicas of a cluster have the same committed log, and the ledger that follows from it.
+    fn compare(&mut self, leader: u8, seen: &NodeStatus) {
+        let whole = self.whole_log(leader, seen);
+        if let Some(missing) = (1..=seen.committed.unwrap_or(0)).find(|index| !whole.contains_key(index)) {
+            self.problems.push(format!("the log of controller {leader} lacks entry {missing}"));
+        }
+        let together: Vec<u8> =
+            self.replicas.keys().copied().filter(|n| self.cluster_of(*n) == Some(seen.cluster)).collect();
+        for n in &together {
+            let own = log(&self.replicas[n].engine);
+            let differs = whole.iter().find(|(index, bytes)| own.get(index).is_some_and(|other| other != *bytes));
+            if let Some((first, _)) = differs {
                 self.problems.push(format!("entry {first} differs between controllers {leader} and {n}"));
             }
         }
-        // The log of a restored cluster begins with a snapshot, which is not read here.
-        if leader_log.keys().next().is_none_or(|first| *first > 1) {
-            return;
-        }
-        let log: Vec<LogEntry> = leader_log.range(..=committed).filter_map(|(_, bytes)| decode(bytes)).collect();
+        let log: Vec<LogEntry> = whole.values().filter_map(|bytes| decode(bytes)).collect();
         let upgrade = log.iter().position(|logged| matches!(logged.command, Command::Upgrade(_)));
         if upgrade.is_some_and(|at| at > 0 && at + 1 < log.len()) {
             self.env.lock().cover("upgrade between deliveries");
@@ -185,13 +211,8 @@ impl Sim {
                 self.problems.push(format!("controller {n} has another ledger than its log makes: {key:?}: {entry:?}"));
             }
         }
-        self.env.lock().history.log = Some(log);
+        self.env.lock().history.logs.insert(seen.cluster, log);
     }
-}
-
-fn log(engine: &MemEngine) -> Log {
-    let records = engine.scan(Family::Log, keys::all(), usize::MAX).unwrap_or_default();
-    records.into_iter().filter_map(|(key, value)| Some((keys::log_index(&key)?, value))).collect()
 }
 
 fn decode(bytes: &[u8]) -> Option<LogEntry> {
