@@ -3,6 +3,7 @@
 //! `sim` simulates a whole cluster from a seed; `store` checks what reaches the disk. `proc/`, which runs the real
 //! program on the testbed, is a separate target. See `README.md` in this folder.
 
+mod excuses;
 mod history;
 mod invariants;
 mod model;
@@ -25,6 +26,7 @@ fn main() {
     }
     let mut trials = suite::sim_trials();
     trials.extend(store::trials());
+    trials.extend(excuses::trials());
     #[cfg(feature = "seeded-bugs")]
     trials.extend(seeded::trials());
     libtest_mimic::run(&arguments, trials).exit();

@@ -168,6 +168,7 @@ impl Reading {
         }
         let after_forgetting = self.may_have_forgotten;
         let known = self.of(attempt);
+        known.pod = Some(pod.clone());
         (known.needs_proof, known.proven_by, known.after_forgetting) = (needs_proof, proven_by, after_forgetting);
     }
 
@@ -176,7 +177,7 @@ impl Reading {
         let is_proven = self.proven.get(&connection).is_some_and(|(_, proven)| proven == pod);
         let known = self.of(attempt);
         let is_covered = !known.needs_proof || (is_proven && (known.sent || known.proven_by.contains(&connection)));
-        (known.pod, known.sent) = (Some(pod.clone()), true);
+        known.sent = true;
         if !is_covered {
             self.broken.push(format!("at {at} ms {attempt} was pushed over a connection without its proof"));
         }

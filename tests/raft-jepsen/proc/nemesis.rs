@@ -52,6 +52,10 @@ impl Faults {
         text
     }
 
+    pub(crate) fn count(&self) -> usize {
+        self.counted.values().map(Vec::len).sum()
+    }
+
     pub(crate) fn missing(&self) -> Vec<&'static str> {
         KINDS.into_iter().filter(|kind| !self.counted.contains_key(kind)).collect()
     }

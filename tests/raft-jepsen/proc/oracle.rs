@@ -85,6 +85,11 @@ pub(crate) async fn refused_are_gone(vault: &Vault, role: &str, instances: &[Ins
     .await
 }
 
+/// A `secret_id` stays unused if the leader dies between Vault's answer and the ledger, or if Vault is sealed when it
+/// is revoked. That window is milliseconds long, so few faults hit it, but one can hit several deliveries.
+const UNUSED: usize = 5;
+const FAULTS_PER_UNUSED: usize = 10;
+
 pub(crate) fn check(
     instances: &[Instance],
     secrets: &[Secret],
@@ -99,7 +104,8 @@ pub(crate) fn check(
     }
     let made: BTreeMap<&str, &str> = secrets.iter().map(|one| (one.attempt.as_str(), one.uid.as_str())).collect();
     let mut attempts: BTreeSet<&str> = BTreeSet::new();
-    let (mut twice, mut left) = (0, 0);
+    let mut used: BTreeSet<&str> = BTreeSet::new();
+    let mut twice = 0;
     for instance in instances {
         let name = &instance.name;
         let Some(first) = instance.pushes.first() else {
@@ -126,9 +132,9 @@ pub(crate) fn check(
         if !accepted.iter().any(kept) {
             broken.push(format!("{name}: what it accepted ({}) is not in Vault as its own", first.attempt()));
         }
-        if instance.kind == Kind::Rust {
-            left += secrets.iter().filter(|one| one.uid == instance.uid && one.attempt != first.attempt()).count();
-        }
+        // Only our init container refuses a later push. After a 200, the controller must keep the secret_id.
+        let kept = if instance.kind == Kind::Rust { &instance.pushes[..1] } else { &instance.pushes[..] };
+        used.extend(kept.iter().map(Push::attempt));
         twice += usize::from(instance.pushes.len() > 1);
     }
     let mut deliveries_per_pod: BTreeMap<&str, usize> = BTreeMap::new();
@@ -138,8 +144,13 @@ pub(crate) fn check(
             broken.push(format!("{} was delivered to twice, according to the controllers' logs", instance.name));
         }
     }
+    let left = secrets.iter().filter(|one| !used.contains(one.attempt.as_str())).count();
+    let allowed = UNUSED + faults.count() / FAULTS_PER_UNUSED;
+    if left > allowed {
+        broken.push(format!("{left} unused secret_ids are left in Vault, and the faults explain {allowed}"));
+    }
     println!(
-        "{} instances served; {twice} of them got a second push; {left} unused secret_ids of our init containers are left",
+        "{} instances served; {twice} of them got a second push; {left} unused secret_ids are left",
         instances.len()
     );
     ensure!(broken.is_empty(), "{}\n{}", broken.join("\n"), faults.summary());
