@@ -7,14 +7,13 @@ use tracing_subscriber::EnvFilter;
 use config::{Format, Level};
 use util::print::Paint;
 
-/// openraft logs a warning for each unanswered message, thirty per second for each replica that is down, and several
-/// errors for a failure that ends Raft, such as a full disk. The controller logs both cases itself, once and with a
-/// remedy. Other errors of openraft are kept.
-const RAFT: &str = "openraft=error,openraft::core=off,openraft::raft=off,openraft::storage=off,\
-                    openraft::replication::stream_state=off";
+/// Libraries log Rust's debug output, and kube even whole responses. They also return these errors, and the controller
+/// logs them itself, once and with a remedy. Only two failures are known to the library alone: a snapshot that cannot
+/// be sent, and a CA of the API server that cannot be read again.
+const LIBRARIES: &str = "off,openraft::replication::snapshot_transmitter=error";
+const API_SERVER_CA: &str = "kube_client::client::tls";
 
-/// Starts logging to standard error. Only the controller's own modules log at `debug`: debug messages of libraries
-/// might contain secrets.
+/// Starts logging to standard error.
 pub fn start(level: Level, format: Format) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
     let filter = EnvFilter::try_new(directives(level))?;
     let builder = tracing_subscriber::fmt().with_env_filter(filter).with_writer(std::io::stderr).with_target(false);
@@ -31,7 +30,7 @@ fn directives(level: Level) -> String {
         Level::Warn => ("warn", "warn"),
         Level::Error => ("error", "error"),
     };
-    format!("{others},{RAFT},kubernetes_vault={own}")
+    format!("{LIBRARIES},{API_SERVER_CA}={others},kubernetes_vault={own}")
 }
 
 #[cfg(test)]
@@ -57,7 +56,7 @@ mod tests {
     }
 
     #[test]
-    fn repeated_errors_of_openraft_are_not_logged() {
+    fn libraries_log_only_what_they_do_not_return() {
         for level in [Level::Debug, Level::Info, Level::Warn, Level::Error] {
             let written = Written::default();
             let writer = written.clone();
@@ -72,11 +71,15 @@ mod tests {
                 tracing::error!(target: "openraft::storage::callback", "an end");
                 tracing::error!(target: "openraft::core::raft_core", "an end");
                 tracing::error!(target: "openraft::raft::raft_inner", "an end");
+                tracing::warn!(target: "kube_client::client", "eof in poll");
+                tracing::error!(target: "kube_client::client::builder", "failed with status");
+                tracing::warn!(target: "kube_runtime::watcher", "watcher error 403");
+                tracing::error!(target: "kube_client::client::tls", "stale roots");
                 tracing::error!("own");
             });
             let text = String::from_utf8(written.0.lock().clone()).unwrap();
-            assert!(!text.contains("a heartbeat") && !text.contains("an end"), "{text}");
-            assert!(text.contains("a failure") && text.contains("own"), "{text}");
+            assert_eq!(text.lines().count(), 3, "{text}");
+            assert!(["a failure", "stale roots", "own"].iter().all(|words| text.contains(words)), "{text}");
         }
     }
 }

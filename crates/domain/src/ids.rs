@@ -130,7 +130,7 @@ pub struct BootId(pub u64);
 
 /// A member of the cluster. The id is random and is stored with the Raft log. A node that lost its storage gets a new
 /// id, because Raft must not take it for the node that has voted before.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct NodeId(pub u64);
 
 impl From<u64> for NodeId {
@@ -142,6 +142,13 @@ impl From<u64> for NodeId {
 impl fmt::Display for NodeId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{:016x}", self.0)
+    }
+}
+
+/// openraft prints ids with `Debug` in its errors, and a search of the log must find them.
+impl fmt::Debug for NodeId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(self, f)
     }
 }
 
@@ -196,6 +203,11 @@ mod tests {
         for good in ["sample-app", "SampleApp", "a.b_c-9", "_a_", "a..b", "7"] {
             assert_eq!(RoleName::parse(good).unwrap().as_str(), good);
         }
+    }
+
+    #[test]
+    fn a_node_id_has_one_form() {
+        assert_eq!(format!("{0} {0:?}", NodeId(255)), "00000000000000ff 00000000000000ff");
     }
 
     #[test]

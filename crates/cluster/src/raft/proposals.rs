@@ -41,6 +41,8 @@ pub(super) enum ProposeError {
     Stopped,
     #[error("this replica does not lead")]
     NotLeader,
+    #[error("the leader changed, so the command may or may not be committed")]
+    Discarded,
     #[error(transparent)]
     Rejected(Box<ClientWriteError<TypeConfig>>),
     #[error(transparent)]
@@ -131,6 +133,7 @@ pub(super) async fn commit(raft: &Raft<TypeConfig, Machine>, group: Vec<Proposal
         let result = match result {
             Ok(Ok(written)) => Ok(written.response),
             Ok(Err(ClientWriteError::ForwardToLeader(_))) => Err(ProposeError::NotLeader),
+            Ok(Err(ClientWriteError::LogEntryDiscarded(_))) => Err(ProposeError::Discarded),
             Ok(Err(error)) => Err(ProposeError::Rejected(Box::new(error))),
             Err(error) => Err(fatal(error)),
         };

@@ -231,7 +231,7 @@ impl Running {
     pub(super) async fn forward(&self, command: Command) -> Result<Reply, AskError> {
         match self.ask_leader(MemberRequest::Forward(command)).await? {
             MemberResponse::Applied(reply) => Ok(reply),
-            other => Err(AskError::Unexpected(other)),
+            _ => Err(AskError::Unexpected),
         }
     }
 

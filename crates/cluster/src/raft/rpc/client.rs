@@ -27,6 +27,7 @@ use crate::raft::types::{Snapshot, TypeConfig, Vote};
 use crate::store::codec;
 use domain::ids::{ClusterId, Epoch, NodeId};
 use domain::membership::Member;
+use util::causes::with_causes;
 
 /// The size of a snapshot piece in a frame.
 pub(super) const PIECE_BYTES: usize = 1 << 20;
@@ -283,18 +284,18 @@ impl MemberLink {
                 Err(Unreachable::new(&text(format!("its address belongs to node {node}"))).into())
             }
             Ok(Response::Unable(why)) => Err(NetworkError::new(&text(why)).into()),
-            Ok(other) => Err(NetworkError::new(&text(format!("unexpected answer: {other:?}"))).into()),
+            Ok(_) => Err(unexpected().into()),
             Err(CallError::Late(_)) => {
                 Err(Timeout { action: kind, id: self.address.source, target: self.address.target, timeout: ttl }.into())
             }
-            Err(error @ CallError::Connect(..)) => Err(Unreachable::new(&error).into()),
-            Err(error) => Err(NetworkError::new(&error).into()),
+            Err(error @ CallError::Connect(..)) => Err(Unreachable::new(&text(with_causes(&error))).into()),
+            Err(error) => Err(NetworkError::new(&text(with_causes(&error))).into()),
         }
     }
+}
 
-    fn unexpected(other: &RaftResponse) -> RpcError {
-        NetworkError::new(&AnyError::error(format!("unexpected answer: {other:?}"))).into()
-    }
+fn unexpected() -> NetworkError<TypeConfig> {
+    NetworkError::new(&AnyError::error("the answer does not match the request"))
 }
 
 type RpcError = RPCError<TypeConfig>;
@@ -310,7 +311,7 @@ impl RaftNetworkV2<TypeConfig> for MemberLink {
         let limit = if rpc.entries.is_empty() { option.hard_ttl() } else { APPEND_LIMIT };
         match self.call(RaftRequest::Append(rpc), RPCTypes::AppendEntries, limit).await? {
             RaftResponse::Append(response) => Ok(response),
-            other => Err(Self::unexpected(&other)),
+            _ => Err(unexpected().into()),
         }
     }
 
@@ -321,7 +322,7 @@ impl RaftNetworkV2<TypeConfig> for MemberLink {
     ) -> Result<VoteResponse<TypeConfig>, RpcError> {
         match self.elect(RaftRequest::Vote(rpc), RPCTypes::Vote, option.hard_ttl()).await? {
             RaftResponse::Vote(response) => Ok(response),
-            other => Err(Self::unexpected(&other)),
+            _ => Err(unexpected().into()),
         }
     }
 
@@ -332,7 +333,7 @@ impl RaftNetworkV2<TypeConfig> for MemberLink {
     ) -> Result<VoteResponse<TypeConfig>, RpcError> {
         match self.elect(RaftRequest::PreVote(rpc), RPCTypes::Vote, option.hard_ttl()).await? {
             RaftResponse::Vote(response) => Ok(response),
-            other => Err(Self::unexpected(&other)),
+            _ => Err(unexpected().into()),
         }
     }
 
@@ -354,10 +355,10 @@ impl RaftNetworkV2<TypeConfig> for MemberLink {
         let answer = answer.unwrap_or(Err(CallError::Late(address)));
         match self.decode(answer, RPCTypes::InstallSnapshot, SNAPSHOT_LIMIT) {
             Ok(RaftResponse::Snapshot(response)) => Ok(response),
-            Ok(other) => Err(NetworkError::new(&AnyError::error(format!("unexpected answer: {other:?}"))).into()),
+            Ok(_) => Err(unexpected().into()),
             Err(RPCError::Timeout(late)) => Err(late.into()),
             Err(RPCError::Unreachable(error)) => Err(error.into()),
-            Err(error) => Err(NetworkError::new(&error).into()),
+            Err(error) => Err(NetworkError::new(&AnyError::error(error)).into()),
         }
     }
 
@@ -369,7 +370,7 @@ impl RaftNetworkV2<TypeConfig> for MemberLink {
         match self.elect(RaftRequest::Transfer(request), RPCTypes::TransferLeader, option.hard_ttl()).await? {
             RaftResponse::Transfer(Ok(())) => Ok(Ok(())),
             RaftResponse::Transfer(Err(why)) => Err(NetworkError::new(&AnyError::error(why)).into()),
-            other => Err(Self::unexpected(&other)),
+            _ => Err(unexpected().into()),
         }
     }
 

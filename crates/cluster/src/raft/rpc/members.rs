@@ -27,8 +27,8 @@ pub enum AskError {
     Unable(String),
     #[error("{0} is no longer node {1} of this cluster")]
     AnotherNode(SocketAddr, NodeId),
-    #[error("unexpected answer: {0:?}")]
-    Unexpected(MemberResponse),
+    #[error("the answer does not match the request")]
+    Unexpected,
     #[error(transparent)]
     Call(#[from] CallError),
 }
