@@ -56,7 +56,7 @@ test-rest: ## only what `make test-all` adds to `make check` and `make test`
 	@scripts/test-rest
 
 .PHONY: versions
-versions: ready ## delivers tokens with each tested version of Kubernetes and Vault, and prints a table
+versions: ready ## delivers tokens with each tested version of Kubernetes, Vault and OpenBao, and prints a table
 	@scripts/versions
 
 # Not part of `make test-all`, because it needs the package registries of four languages.

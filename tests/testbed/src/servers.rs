@@ -2,7 +2,7 @@
 //!
 //! `servers/versions.tsv` lists the versions and their sources. `KV_KUBERNETES` and `KV_VAULT` select a version
 //! (`1.31`). With `KV_DEMO`, an older version is taken if the default would have to be built, unless
-//! the variable says `default`.
+//! the variable says `default`. `KV_OPENBAO` selects a version of OpenBao, which then replaces Vault.
 
 mod cache;
 mod download;
@@ -54,6 +54,8 @@ const KUBERNETES: Server = Server {
 };
 const ETCD: Server = Server { name: "etcd", variable: "KV_ETCD", programs: &[("etcd", &["--version"])], extras: &[] };
 const VAULT: Server = Server { name: "vault", variable: "KV_VAULT", programs: &[("vault", &["version"])], extras: &[] };
+const OPENBAO: Server =
+    Server { name: "openbao", variable: "KV_OPENBAO", programs: &[("bao", &["version"])], extras: &[] };
 const HELM: Server =
     Server { name: "helm", variable: "KV_HELM", programs: &[("helm", &["version", "--short"])], extras: &[] };
 
@@ -61,13 +63,17 @@ const HELM: Server =
 pub fn locate() -> Result<Servers> {
     let cache = Cache::open()?;
     let kubernetes = KUBERNETES.locate(&cache)?;
+    let (vault, program) = match env::var_os(OPENBAO.variable) {
+        Some(version) if !version.is_empty() => (OPENBAO, "bao"),
+        _ => (VAULT, "vault"),
+    };
     Ok(Servers {
         etcd: ETCD.locate(&cache)?.join("etcd"),
         api_server: kubernetes.join("kube-apiserver"),
         controller_manager: kubernetes.join("kube-controller-manager"),
         scheduler: kubernetes.join("kube-scheduler"),
         kubectl: kubernetes.join("kubectl"),
-        vault: VAULT.locate(&cache)?.join("vault"),
+        vault: vault.locate(&cache)?.join(program),
     })
 }
 

@@ -166,9 +166,9 @@ impl Vault {
         ensure!(!status.sealed, "Vault is still sealed: {status:?}");
         let mut process = self.process.lock().await;
         let process = process.as_mut().context("Vault is stopped")?;
-        process
-            .wait_until("active node", START_LIMIT, || async { typed(sys::health(&self.client)).await.map(drop) })
-            .await
+        // Not the typed request: OpenBao's answer lacks some of Vault's fields.
+        let is_active = || async { self.call(Method::GET, "sys/health", None, None).await.map(drop) };
+        process.wait_until("active node", START_LIMIT, is_active).await
     }
 
     /// Pauses the process: the kernel accepts connections, but no request is answered.

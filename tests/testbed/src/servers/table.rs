@@ -169,7 +169,7 @@ mod tests {
 
     #[test]
     fn every_server_has_a_default_and_known_columns() {
-        for server in ["kubernetes", "etcd", "vault", "helm"] {
+        for server in ["kubernetes", "etcd", "vault", "openbao", "helm"] {
             assert!(!releases(server, Wanted::Default).unwrap().is_empty());
         }
         for release in rows(TABLE).unwrap() {
