@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use support::installation::cluster::{Cluster, LIMIT, eventually};
 use support::installation::replicas::Replicas;
 use support::installation::setup::{Plan, Setup};
-use support::installation::workload::{APP, Workload, field};
+use support::installation::workload::{APP, field};
 
 use super::clusters::{Case, On};
 
@@ -21,15 +21,6 @@ pub(crate) const ALL: [(&str, On, Case); 4] = [
     ("restart_all_containers_brings_a_new_token", On::Kind, |cluster| restart_all(cluster).boxed_local()),
 ];
 
-fn with_keep(pod: &Workload<'_>) -> Result<Value> {
-    let mut object = pod.object()?;
-    let mut keep = object["spec"]["initContainers"][0].clone();
-    (keep["name"], keep["args"], keep["restartPolicy"]) = (json!("keep"), json!(["keep"]), json!("Always"));
-    object["spec"]["initContainers"].as_array_mut().context("no init containers")?.push(keep);
-    object["spec"]["terminationGracePeriodSeconds"] = json!(10);
-    Ok(object)
-}
-
 async fn replaces(cluster: Arc<Cluster>) -> Result<()> {
     let replicas = Replicas::up(&cluster, Plan { calls: true, ..Plan::new("keep") }).await?;
     replicas.settled(3).await?;
@@ -39,7 +30,7 @@ async fn replaces(cluster: Arc<Cluster>) -> Result<()> {
         .write("auth/approle/role/keep", &json!({"token_period": 0, "token_ttl": "30s", "token_max_ttl": "30s"}))
         .await?;
     let pod = setup.pod("web").authenticating();
-    cluster.apply(&with_keep(&pod)?).await?;
+    cluster.apply(&pod.with_keep()?).await?;
     let first = field(&pod.served().await?, "accessor")?.to_owned();
     let replaced = || async {
         let log = cluster.logs(setup.name, "web", "keep").await?;
@@ -60,7 +51,7 @@ async fn replaces(cluster: Arc<Cluster>) -> Result<()> {
 async fn revokes(cluster: Arc<Cluster>) -> Result<()> {
     let setup = Setup::up(&cluster, Plan::new("revoke")).await?;
     let pod = setup.pod("job");
-    let mut object = with_keep(&pod)?;
+    let mut object = pod.with_keep()?;
     object["spec"]["restartPolicy"] = json!("Never");
     let env = object["spec"]["containers"][0]["env"].as_array_mut().context("no environment")?;
     env.push(json!({"name": "EXIT_AFTER_SHOW", "value": "true"}));

@@ -38,6 +38,7 @@ pub(super) struct Settings {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Event {
     Tick,
+    /// More time may have passed than this node has counted.
     ClockJumped,
     /// The file has a token that the machine does not know.
     NewToken(Record),
@@ -167,7 +168,7 @@ impl Machine {
     fn apply(&mut self, event: Event, now: Time) {
         match event {
             Event::Tick => {}
-            Event::ClockJumped => self.tokens.iter_mut().for_each(|token| token.distrust_schedule(now)),
+            Event::ClockJumped => self.tokens.iter_mut().for_each(|token| token.ask_now(now)),
             Event::NewToken(record) => self.add(record, now),
             Event::Answered(id, answer) => self.answered(id, answer, now),
             // Also after a success: `start_requests` resets the back-off if no further token is needed.
@@ -197,7 +198,7 @@ impl Machine {
         let is_first = !self.calls.is_running() || self.tokens.is_empty();
         let mut token = Token::new(Record { is_first, ..record }, now);
         token.was_called_for = self.calls.is_running();
-        self.tokens.iter_mut().for_each(Token::retry_after_call);
+        self.tokens.iter_mut().for_each(|old| old.retry_after_call(now));
         self.tokens.push(token);
         self.current = Some(record.id);
         let first: Vec<_> = (0..self.tokens.len()).filter(|index| self.tokens[*index].record.is_first).collect();

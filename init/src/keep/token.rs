@@ -145,15 +145,18 @@ impl Token {
         (self.request, self.retry.start(now, Some(self.lease.expires), REQUEST_MAX))
     }
 
-    /// The wall clock has jumped, so more time may have passed than this node has counted.
-    pub(super) fn distrust_schedule(&mut self, now: Time) {
+    /// Asks Vault at once.
+    pub(super) fn ask_now(&mut self, now: Time) {
         self.check_at = now;
         self.lease.renew_at = self.lease.renew_at.map(|_| now);
     }
 
     /// A call has brought the controller's current address and CAs of Vault.
-    pub(super) fn retry_after_call(&mut self) {
-        self.was_called_for |= self.retry.is_failing();
+    pub(super) fn retry_after_call(&mut self, now: Time) {
+        if self.retry.is_failing() {
+            self.was_called_for = true;
+            self.ask_now(now);
+        }
         self.retry.reset_back_off();
     }
 

@@ -16,7 +16,7 @@ use crate::fake_vault::FakeVault;
 use crate::harness::{Init, NoVerification, push_body, sandboxed_test};
 
 const AUDIENCE: &str = "kubernetes-vault://system/kv";
-const URI: &str = "kubernetes-vault://system/kv/peer";
+pub(crate) const URI: &str = "kubernetes-vault://system/kv/peer";
 const INIT: &str = "127.0.0.1:50000";
 const GET_PROOF: &str = "GET /proof HTTP/1.1\r\nconnection: close\r\n\r\n";
 
@@ -30,7 +30,7 @@ impl Ca {
     }
 
     /// A certificate for the DNS name of the controller's service, and for `uri`.
-    fn issue(&self, uri: Option<&str>) -> CertifiedKey {
+    pub(crate) fn issue(&self, uri: Option<&str>) -> CertifiedKey {
         let mut params = CertificateParams::new(["kv.system.svc".to_owned()]).unwrap();
         params.subject_alt_names.extend(uri.map(|uri| SanType::URI(uri.try_into().unwrap())));
         let key = KeyPair::generate().unwrap();

@@ -8,7 +8,7 @@ use crate::authentication::{Ca, variable, volume};
 use crate::fake_dns::Reply::{Addresses, Denied, Failed, Silent, Slow, Truncated};
 use crate::fake_dns::{A, AAAA, FakeDns, Reply};
 use crate::fake_vault::FakeVault;
-use crate::harness::{CLIENT_TOKEN, Init, post, push_body, sandboxed_test};
+use crate::harness::{CLIENT_TOKEN, Init, files_with_token, post, push_body, sandboxed_test};
 
 const FIRST: &str = "127.0.0.53";
 const SECOND: &str = "127.0.0.54";
@@ -50,11 +50,7 @@ async fn assert_finds(host: &str) {
 
 /// Starts `keep` with a token of the Vault at `host`.
 fn keep(host: &str, env: &[(&str, &str)]) -> Init {
-    let files = tempfile::tempdir().unwrap();
-    let token = format!(
-        r#"{{"clientToken":"{CLIENT_TOKEN}","leaseDuration":3600,"renewable":true,"vaultAddr":"http://{host}:8200"}}"#
-    );
-    std::fs::write(files.path().join("vault-token"), token).unwrap();
+    let files = files_with_token(CLIENT_TOKEN, &format!("http://{host}:8200"), 3600, true);
     Init::start_in(files, env, &["keep"])
 }
 

@@ -54,10 +54,36 @@ pub(crate) fn good(path: &str) -> Answer {
         "auth/approle/login" => format!(
             r#"{{"auth":{{"client_token":"{CLIENT_TOKEN}","accessor":"accessor-2","lease_duration":21600,"renewable":true}}}}"#
         ),
-        "auth/token/revoke-self" => return Answer::Json(204, String::new()),
+        REVOKE => return Answer::Json(204, String::new()),
         _ => return errors(404, ""),
     };
     Answer::Json(200, body)
+}
+
+pub(crate) const RENEW: &str = "auth/token/renew-self";
+pub(crate) const LOOKUP: &str = "auth/token/lookup-self";
+pub(crate) const REVOKE: &str = "auth/token/revoke-self";
+pub(crate) const PREFLIGHT: &str = "sys/internal/ui/mounts/cubbyhole";
+
+/// The answer to a renewal.
+pub(crate) fn lease(seconds: u32) -> Answer {
+    Answer::Json(200, format!(r#"{{"auth":{{"client_token":"{CLIENT_TOKEN}","lease_duration":{seconds}}}}}"#))
+}
+
+/// Vault's answer for a wrong address, and OpenBao's for a revoked token too.
+pub(crate) fn denied() -> Answer {
+    errors(403, "permission denied")
+}
+
+/// The answers to a token that works, but lacks the policy `default`.
+pub(crate) fn without_default_policy(path: &str) -> Answer {
+    match path {
+        PREFLIGHT => {
+            errors(403, "preflight capability check returned 403, please ensure client's policies grant access")
+        }
+        RENEW | LOOKUP | REVOKE => errors(403, r"1 error occurred:\n\t* permission denied\n\n"),
+        _ => good(path),
+    }
 }
 
 pub(crate) fn errors(status: u16, text: &str) -> Answer {
@@ -73,6 +99,7 @@ type Script = dyn Fn(&str, usize) -> Answer + Send + Sync;
 
 struct Shared {
     script: Box<Script>,
+    tls: Mutex<Option<TlsAcceptor>>,
     seen: Mutex<Vec<Seen>>,
     arrived: Notify,
     release: Notify,
@@ -99,24 +126,32 @@ impl FakeVault {
         Self::serve(|path, _| good(path), Some(tls())).await
     }
 
+    /// New connections get a certificate from a new CA.
+    pub(crate) fn change_ca(&mut self) {
+        let (acceptor, ca) = tls();
+        *self.shared.tls.lock().unwrap() = Some(acceptor);
+        self.ca = ca;
+    }
+
     async fn serve(
         script: impl Fn(&str, usize) -> Answer + Send + Sync + 'static,
         tls: Option<(TlsAcceptor, String)>,
     ) -> Self {
         let listener = TcpListener::bind("0.0.0.0:0").await.unwrap();
         let port = listener.local_addr().unwrap().port();
+        let (acceptor, ca) = tls.unzip();
         let shared = Arc::new(Shared {
+            tls: Mutex::new(acceptor),
             script: Box::new(script),
             seen: Mutex::default(),
             arrived: Notify::new(),
             release: Notify::new(),
         });
-        let (acceptor, ca) = tls.unzip();
         let state = Arc::clone(&shared);
         tokio::spawn(async move {
             loop {
                 let (stream, _) = listener.accept().await.unwrap();
-                tokio::spawn(accept(stream, acceptor.clone(), Arc::clone(&state)));
+                tokio::spawn(accept(stream, Arc::clone(&state)));
             }
         });
         Self { shared, port, ca: ca.unwrap_or_default() }
@@ -143,12 +178,18 @@ impl FakeVault {
         }
     }
 
+    /// The tokens of the requests to `path`, in order.
+    pub(crate) fn tokens_at(&self, path: &str) -> Vec<String> {
+        self.seen().into_iter().filter(|seen| seen.target.ends_with(path)).map(|seen| seen.token).collect()
+    }
+
     pub(crate) fn release(&self) {
         self.shared.release.notify_one();
     }
 }
 
-async fn accept(stream: TcpStream, acceptor: Option<TlsAcceptor>, shared: Arc<Shared>) {
+async fn accept(stream: TcpStream, shared: Arc<Shared>) {
+    let acceptor = shared.tls.lock().unwrap().clone();
     match acceptor {
         None => serve_connection(stream, shared).await,
         Some(acceptor) => {

@@ -101,6 +101,16 @@ pub(crate) fn sandbox(test: &str, body: impl Future<Output = ()>) {
     assert!(output.status.success() && out.contains("1 passed"), "{out}\n{err}");
 }
 
+/// The volume after the login of an init container of any version.
+pub(crate) fn files_with_token(token: &str, vault_addr: &str, lease: u32, renewable: bool) -> TempDir {
+    let files = tempfile::tempdir().unwrap();
+    let content = format!(
+        r#"{{"clientToken":"{token}","accessor":"a","leaseDuration":{lease},"renewable":{renewable},"vaultAddr":"{vault_addr}"}}"#
+    );
+    std::fs::write(files.path().join("vault-token"), content).unwrap();
+    files
+}
+
 pub(crate) struct Init {
     child: Child,
     log: Lines<BufReader<ChildStderr>>,
@@ -161,6 +171,11 @@ impl Init {
 
     pub(crate) fn path(&self, name: &str) -> PathBuf {
         self.directory.path().join(name)
+    }
+
+    pub(crate) async fn kill(mut self) -> End {
+        self.child.start_kill().unwrap();
+        self.end().await
     }
 
     /// Sends SIGTERM and waits for the exit.

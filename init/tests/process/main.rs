@@ -9,12 +9,15 @@
 mod authentication;
 mod dns;
 mod environment;
+mod fake_controller;
 mod fake_dns;
 mod fake_vault;
 mod files;
 mod harness;
 mod http;
 mod keep;
+mod keep_calls;
 mod proxies;
 mod pushes;
+mod token_address;
 mod vault_errors;

@@ -15,7 +15,7 @@ use self::properties::{Property, Violation};
 use self::scenario::{Scenario, scenario};
 use super::seeded::{BUG, Bug};
 
-/// About two seconds without optimisation.
+/// A few seconds without optimisation.
 const SCENARIOS: u32 = 3000;
 
 /// Returns the first scenario that violates a property.

@@ -77,6 +77,8 @@ pub(super) struct Observer {
     confirmed: HashSet<TokenId>,
     /// Without the preflight endpoint, a lost permission looks like a revocation.
     given_up: HashSet<TokenId>,
+    /// A request has failed just after the last login. For old tokens, a lasting error gets no second call.
+    failed_after_call: bool,
     steps_without_time: u32,
     history: VecDeque<(Time, Line)>,
 }
@@ -150,7 +152,8 @@ impl Pod {
         // A call and the renewal after it need a window each. So does the first renewal after a call.
         let early = since - WINDOW;
         let had_route = has_route && self.servers.tokens.last().is_some_and(|last| last.created <= since);
-        let had_a_way = had_route || (self.observer.changed <= early && self.may_call(early));
+        let may_call = self.observer.changed <= early && self.may_call(early);
+        let had_a_way = had_route || (may_call && !self.observer.failed_after_call);
         let is_used = [self.observer.first, self.observer.replaced].contains(&Some(id));
         self.ensure(!(is_used && had_a_way && self.may_renew(id, at)), Property::OldTokens, "an old token has expired")
     }
@@ -176,7 +179,8 @@ impl Pod {
         let is_clear = !scenario.has_terse_errors && !token.has_wrong_address;
         let can_know = self.servers.outage(self.route).is_none()
             && (scenario.has_preflight || is_clear || (token.was_renewed && !self.servers.renewals_fail));
-        let known_at = dead_since.max(settled) + scenario.settings.check_interval + WINDOW;
+        let asked_until = self.observer.series.get(&Some(id)).map_or(Time::ZERO, |series| series.asked_until);
+        let known_at = dead_since.max(settled).max(asked_until) + scenario.settings.check_interval + WINDOW;
         self.ensure(!can_know || until <= known_at, Property::Ready, "a dead token is not noticed")
     }
 
@@ -228,6 +232,9 @@ impl Pod {
             }
             Event::CallUnusable => observer.rejected = Some(now),
             Event::Answered(id, answer) if observer.stopped.is_none() => {
+                let is_just_after_login = self.servers.tokens.last().is_some_and(|last| now < last.created + WINDOW);
+                let has_failed = matches!(answer, Answer::Failed { .. } | Answer::Untrusted);
+                observer.failed_after_call |= has_failed && is_just_after_login && self.servers.tokens.len() > 1;
                 let series = observer.series.entry(Some(id)).or_default();
                 match (series.request, answer) {
                     (_, Answer::Failed { retry_after }) => series.asked_until = now + retry_after,
@@ -279,6 +286,7 @@ impl Pod {
     }
 
     pub(super) fn check_login(&mut self) -> Result<(), Violation> {
+        self.observer.failed_after_call = false;
         if !self.observer.is_call_needed {
             self.ensure(self.observer.spare_tokens > 0, Property::Cost, "a new token fixes nothing")?;
             self.observer.spare_tokens -= 1;
