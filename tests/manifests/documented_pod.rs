@@ -20,7 +20,7 @@ fn pods(name: &str) -> Result<Vec<String>> {
 fn same_pod() -> Result<()> {
     let readme = pods("README.md")?;
     ensure!(readme.len() == 1, "the README has {} pods", readme.len());
-    for name in ["docs/applications.md"] {
+    for name in ["docs/applications.md", "docs/keep.md"] {
         ensure!(pods(name)?.iter().all(|pod| *pod == readme[0]), "{name} shows another pod than the README");
     }
     Ok(())
