@@ -13,7 +13,7 @@ use serde::Serialize;
 
 pub use self::pod::{PodArgument, PodArgumentError};
 use config::{DEFAULT_PATH, Format, IMAGE_PATH, Level, Source};
-use domain::ids::NodeId;
+use domain::ids::{NodeId, RoleName};
 use domain::pod_name::is_namespace;
 use manifests::one_of;
 
@@ -95,9 +95,8 @@ pub enum Command {
     /// elsewhere KUBECONFIG or ~/.kube/config. Warnings alone do not fail.
     #[command(after_help = EXIT_CODES)]
     Check {
-        /// Also compare all annotated pods with the bindings, running ones included.
-        #[arg(long)]
-        all_pods: bool,
+        #[command(flatten)]
+        flags: CheckFlags,
         /// The output format.
         #[arg(short, long, value_name = "FORMAT", default_value = "text", value_parser = one_of(&Output::ALL))]
         output: Output,
@@ -145,6 +144,22 @@ pub enum Command {
     /// Needs neither a cluster nor Vault. Rejects flags that have no effect.
     #[command(after_help = EXIT_CODES)]
     Manifests(Box<manifests::Flags>),
+}
+
+#[derive(clap::Args, Clone, PartialEq, Eq, Debug, Default)]
+pub struct CheckFlags {
+    /// Also check running pods: their bindings, their AppRoles, and whether their sidecar keep can call.
+    #[arg(short = 'A', long)]
+    pub all_pods: bool,
+    /// Also check this AppRole for a future pod in --namespace. Can be repeated.
+    #[arg(long = "approle", value_name = "NAME", value_parser = RoleName::parse)]
+    pub approles: Vec<RoleName>,
+    /// The service account of that pod [default: default].
+    #[arg(long, value_name = "NAME", requires = "approles")]
+    pub service_account: Option<String>,
+    /// Check only these bindings, a file or a directory. Needs no configuration, cluster or Vault.
+    #[arg(long, value_name = "PATH", conflicts_with = "all_pods")]
+    pub bindings: Option<PathBuf>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

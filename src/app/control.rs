@@ -58,6 +58,10 @@ impl Control for Replica {
         self.certificate.as_ref().map(|own| kubernetes::ca::manifest(&self.service, &own.cas()))
     }
 
+    fn cas(&self) -> Option<String> {
+        self.certificate.as_ref().map(ClusterIdentity::cas)
+    }
+
     async fn status(&self) -> Status {
         match tokio::join!(self.own_status(), self.ask_leader(&LeaderQuery::Status)) {
             (own, None) => own,

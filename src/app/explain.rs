@@ -5,7 +5,9 @@
 use std::sync::Arc;
 
 use super::announcements::{AnnouncementLog, PastAnnouncement};
+use super::ca_configmap;
 use super::node::Node;
+use super::settings::accepts_calls;
 use crate::control::{Event, Explanation, Fact};
 use cluster::raft::service::Handle;
 use cluster::raft::status::{NodeStatus, Role};
@@ -13,14 +15,18 @@ use config::{Config, WatchNamespace};
 use delivery::Ports;
 use delivery::explain::Queries;
 use delivery::ports::{PodFeed, RulesReceiver};
-use domain::explain::{self, Facts, Found, Replica, Work};
+use domain::explain::{self, Conclusion, Facts, Found, Replica, Work};
 use domain::ids::{InstanceKey, PodUid, Timestamp};
 use domain::ledger::Entry;
 use domain::pod_name::PodName;
 use domain::problem::Problem;
+use domain::rights::ca_config_map;
+use kubernetes::ca::CaWriter;
 use kubernetes::client::Client;
 use kubernetes::events::{PastEvent, PastEventsError, past_events};
 use kubernetes::health::WatchHealth;
+use kubernetes::pod_specs;
+use tls::ClusterIdentity;
 use util::causes::with_causes;
 use util::clock::Clock;
 
@@ -35,6 +41,9 @@ pub(super) struct Explainer {
     queries: Queries,
     memory: Arc<AnnouncementLog>,
     clock: Arc<dyn Clock>,
+    accepts_calls: bool,
+    ca_writer: CaWriter,
+    certificate: Option<ClusterIdentity>,
 }
 
 impl Explainer {
@@ -52,12 +61,15 @@ impl Explainer {
             feed: ports.feed.clone(),
             watch,
             vault,
+            ca_writer: ca_configmap::writer(config, &kube),
+            certificate: node.certificate.clone(),
             kube,
             namespaces: config.kubernetes.watch_namespace.clone(),
             rules: ports.rules.clone(),
             queries: Queries::default(),
             memory,
             clock: ports.clock.clone(),
+            accepts_calls: accepts_calls(config),
         }
     }
 
@@ -76,7 +88,12 @@ impl Explainer {
 
     /// `pod_of` returns the name of a replica's pod.
     pub(super) async fn explain(&self, name: &PodName, pod_of: impl Fn(&PodUid) -> String) -> Explanation {
-        let found = self.feed.read(name.namespace(), name.name()).await;
+        let config_map = ca_config_map(&self.ca_writer.service);
+        let (found, spec, past) = tokio::join!(
+            self.feed.read(name.namespace(), name.name()),
+            pod_specs::read(&self.kube, name, &config_map, self.clock.now()),
+            past_events(&self.kube, name)
+        );
         let known = self.handle.ledger_now().unwrap_or_default();
         let entries = known.named(name.namespace(), name.name()).map(|(key, entry)| (key.clone(), entry.clone()));
         let mut ledger: Vec<(InstanceKey, Entry)> = entries.collect();
@@ -93,7 +110,7 @@ impl Explainer {
         };
         let announced = uid.as_ref().map(|uid| self.memory.of(uid)).unwrap_or_default();
         let rules = self.rules.borrow().clone();
-        let facts = Facts {
+        let mut facts = Facts {
             name,
             rules: &rules,
             watched: self.namespaces.matches(name.namespace()),
@@ -114,8 +131,15 @@ impl Explainer {
                 .or_else(|| (!self.watch.fresh()).then(|| "it has just started".to_owned())),
             announced: last_since_start(&announced, work.as_ref()),
             work,
+            spec: spec.unwrap_or_default(),
+            accepts_calls: self.accepts_calls,
+            ca_failure: None,
         };
-        let past = past_events(&self.kube, name).await;
+        if let Some(certificate) = &self.certificate
+            && explain::conclude(&facts) == Conclusion::InitWaiting
+        {
+            facts.ca_failure = self.ca_writer.dry_run(name.namespace(), Some(&certificate.cas())).await.err();
+        }
         self.explanation(&facts, uid.as_ref(), &announced, past)
     }
 

@@ -46,3 +46,8 @@ pub(crate) fn vault_options(config: &Config) -> vault::Options {
         },
     }
 }
+
+/// Pods call only a controller that has a certificate.
+pub(crate) fn accepts_calls(config: &Config) -> bool {
+    config.calls.is_some() && !matches!(config.raft.identity, config::PeerIdentity::None { .. })
+}

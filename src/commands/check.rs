@@ -3,52 +3,47 @@
 //! It does not disturb a running controller: it binds no port, writes nothing to `raftDir`, and uses no token that it
 //! would have to revoke.
 
+mod bindings;
+mod cluster;
 mod pods;
 pub(super) mod report;
 mod trust;
+mod writes;
 
-use std::error::Error;
-
-use tokio::time::timeout;
 use url::Host;
 
-use self::pods::LIST_LIMIT;
 use self::report::{Checked, of_error, of_warnings};
+use super::{Context, kubectl_exec};
 use crate::app::{identity, metrics_tls, settings};
-use config::{ClientCas, Config, PeerIdentity, ServingCertificate, Source};
-use domain::binding::Rules;
+use crate::cli::CheckFlags;
+use config::{ClientCas, Config, PeerIdentity, ServingCertificate};
 use domain::findings::{Finding, Group, Level};
 use domain::ids::Timestamp;
-use domain::requested_roles::{RequestedRoles, gather, named};
-use domain::rights;
-use domain::unbound_pods::UnboundPod;
-use kubernetes::access::{self, AccessError};
-use kubernetes::client::{self, ClientError, ConfigSource};
-use kubernetes::watch::Feed;
+use domain::requested_roles::RequestedRoles;
 use tls::{self, ClusterIdentity};
 use util::causes::with_causes;
 use util::clock::{Clock, SystemClock};
 
-/// What Kubernetes answers.
-#[derive(Default)]
-struct KubernetesState {
-    findings: Vec<Finding>,
-    /// `None` if they are unknown.
-    requested_roles: Option<RequestedRoles>,
-    unbound_pods: Option<Vec<UnboundPod>>,
-}
-
-/// Checks the configuration at `source` and everything that it names. With `all_pods`, also compares all annotated pods
-/// with the bindings.
-pub(super) async fn check(source: &Source, all_pods: bool) -> Checked {
+/// Checks the configuration and everything that it names.
+pub(super) async fn check(context: &Context, flags: &CheckFlags) -> Checked {
+    let (source, namespace) = (&context.config, context.namespace.as_deref());
+    if let Some(path) = &flags.bindings {
+        return bindings::offline(path, flags, namespace);
+    }
     let (config, warnings) = match Config::load(source) {
         Ok(loaded) => loaded,
+        Err(error) if context.is_misplaced(&error) => {
+            let finding = Finding::new(Group::Configuration, Level::Error, format!("there is no {source} here"));
+            let in_pod = kubectl_exec(None, "check");
+            let remedy = format!("use --config PATH or --bindings PATH, or run this in the controller's pod: {in_pod}");
+            return Checked { findings: vec![finding.remedy(remedy)], ..Checked::default() };
+        }
         Err(error) => return Checked { findings: of_error(&error), ..Checked::default() },
     };
     let mut findings = of_warnings(&warnings);
     let unusable = unusable_files(&config, SystemClock.now());
-    let (rules, bindings) = bindings(&config);
-    findings.push(bindings);
+    let (rules, of_bindings) = bindings::configured(&config);
+    findings.extend(of_bindings);
     let configured = unusable.is_empty() && rules.is_some();
     if configured {
         findings.push(Finding::ok(Group::Configuration, format!("{source} can be used")));
@@ -56,24 +51,38 @@ pub(super) async fn check(source: &Source, all_pods: bool) -> Checked {
     findings.extend(unusable);
     findings.extend(peers(&config.raft.identity));
     findings.extend(address_for_pods(&config));
-    // Without usable bindings there is nothing to compare.
-    let all_pods = all_pods && rules.is_some();
-    let kubernetes = kubernetes(&config, rules.unwrap_or_default(), all_pods).await;
+    let watched = namespace.filter(|namespace| config.kubernetes.watch_namespace.matches(namespace));
+    if let (Some(namespace), None) = (namespace, watched) {
+        let text = format!("kubernetes.watchNamespace does not include the namespace {namespace}");
+        let error = Finding::new(Group::Configuration, Level::Error, text);
+        findings.push(error.remedy("add it, or its pods wait without an Event"));
+    }
+    let kubernetes = cluster::check(&config, rules, flags, namespace).await;
     findings.extend(kubernetes.findings);
-    let requested_roles = kubernetes.requested_roles;
-    let unknown = requested_roles.is_none();
-    let requested_roles = requested_roles.unwrap_or_default();
-    let no_pod = requested_roles.roles.is_empty() && requested_roles.refused.is_empty();
-    let (roles, mounts) = (certificates(&config), mounts(&config));
-    findings.extend(vault::inspect(&settings::vault_options(&config), &requested_roles, &roles, &mounts).await);
-    findings.extend(requested_roles.refused);
+    findings.extend(vault_and_roles(&config, kubernetes.requested_roles, flags).await);
+    Checked { findings, configured, unbound_pods: kubernetes.unbound_pods }
+}
+
+/// `requested`: `None` if the pods cannot be listed.
+async fn vault_and_roles(config: &Config, requested: Option<RequestedRoles>, flags: &CheckFlags) -> Vec<Finding> {
+    let unknown = requested.is_none();
+    let mut requested = requested.unwrap_or_default();
+    for role in &flags.approles {
+        requested.roles.entry(role.clone()).or_default().insert(0, "--approle".to_owned());
+    }
+    let no_role = requested.roles.is_empty() && requested.running.is_empty() && requested.refused.is_empty();
+    let options = settings::vault_options(config);
+    let mut findings = vault::inspect(&options, &requested, &certificates(config), &mounts(config)).await;
+    findings.extend(requested.refused);
     if unknown {
         let text = "which AppRoles pods ask for is not known";
         findings.push(Finding::new(Group::AppRoles, Level::Warning, text).remedy("see Kubernetes"));
-    } else if no_pod {
-        findings.push(Finding::ok(Group::AppRoles, "no annotated pod is pending, so there is no AppRole to check"));
+    } else if no_role {
+        let text =
+            "no annotated pod is pending, so no AppRole was checked: check --approle NAME -n NAMESPACE does that";
+        findings.push(Finding::ok(Group::AppRoles, text));
     }
-    Checked { findings, configured, unbound_pods: kubernetes.unbound_pods }
+    findings
 }
 
 /// The certificates, keys and CA files that would prevent a start. Those for Vault are checked together with Vault.
@@ -98,31 +107,6 @@ fn unusable_files(config: &Config, now: Timestamp) -> Vec<Finding> {
         remedy: None,
     };
     errors.iter().map(finding).collect()
-}
-
-/// `None` if the bindings have an error.
-fn bindings(config: &Config) -> (Option<Rules>, Finding) {
-    let Some(files) = &config.bindings else {
-        let text = "there are no bindings: every pod in a watched namespace may have every AppRole of the policy";
-        let warning = Finding::new(Group::Configuration, Level::Warning, text);
-        return (Some(Rules::Open), warning.remedy("set bindings.path, see docs/bindings.md"));
-    };
-    match files.load() {
-        Ok(rules) if rules.is_enforced() => {
-            let text = format!("bindings: {}", rules.count());
-            (Some(rules), Finding::ok(Group::Configuration, text))
-        }
-        Ok(rules) => {
-            let text = format!("bindings: {}, which are not enforced", rules.count());
-            let warning = Finding::new(Group::Configuration, Level::Warning, text);
-            (Some(rules), warning.remedy("remove bindings.enforce once no pod is reported"))
-        }
-        // The message already says what to do.
-        Err(error) => {
-            let cause = error.to_string();
-            (None, Finding { group: Group::Configuration, level: Level::Error, cause, remedy: None })
-        }
-    }
 }
 
 fn peers(identity: &PeerIdentity) -> Option<Finding> {
@@ -202,82 +186,6 @@ fn mounts(config: &Config) -> Vec<(&'static str, String)> {
         }
     }
     mounts
-}
-
-async fn kubernetes(config: &Config, rules: Rules, all_pods: bool) -> KubernetesState {
-    let failed = |finding| KubernetesState { findings: vec![finding], ..KubernetesState::default() };
-    let error = |error: &AccessError| Finding::of(Group::Kubernetes, Level::Error, &error.problem());
-    let (kube, at) = match client::connect_from_anywhere().await {
-        Ok(connected) => connected,
-        Err(cause) => return failed(of_failure(&cause)),
-    };
-    let mut findings = Vec::new();
-    match access::who_am_i(&kube).await {
-        Ok(name) => {
-            let name = name.map_or_else(String::new, |name| format!(" to {name}"));
-            findings.push(Finding::ok(Group::Kubernetes, format!("the API server answers{name}")));
-        }
-        Err(cause) => return failed(error(&cause)),
-    }
-    if at == ConfigSource::Kubeconfig {
-        let text =
-            "the following rights are those of the kubeconfig's user, not those of the controller's service account";
-        let warning = Finding::new(Group::Kubernetes, Level::Warning, text);
-        findings.push(warning.remedy("run check in the controller's pod to check the service account"));
-    }
-    let kubernetes = &config.kubernetes;
-    let service = (kubernetes.service_namespace.as_str(), kubernetes.service.as_str());
-    let service = config.raft.peers.is_empty().then_some(service);
-    let mut uses = rights::uses(kubernetes.watch_namespace.exact(), service);
-    uses.extend(rights::ca_uses(kubernetes.watch_namespace.exact(), &kubernetes.service));
-    if rules.needs_namespaces() {
-        uses.extend(rights::namespace_uses());
-    }
-    match access::review(&kube, uses).await {
-        Ok(answers) => findings.extend(rights::findings(&answers)),
-        Err(cause) => findings.push(error(&cause)),
-    }
-    let rules = &trust::with_namespaces(&kube, rules, &mut findings).await;
-    findings.push(trust::authentication(&kube, config, rules).await);
-    findings.extend(pods::service(&kube, config).await);
-    findings.extend(pods::unserved_pods(&kube, config).await);
-    let feed = Feed::new(kube, settings::namespaces(&config.kubernetes.watch_namespace));
-    let requested_roles = requested_roles(&feed, rules, &mut findings).await;
-    let unbound_pods = if all_pods { pods::unbound(&feed, rules, &mut findings).await } else { None };
-    KubernetesState { findings, requested_roles, unbound_pods }
-}
-
-fn of_failure(error: &ClientError) -> Finding {
-    let mut finding = Finding::of(Group::Kubernetes, Level::Error, &error.problem());
-    if let Some(cause) = error.source() {
-        finding.cause += &format!(": {}", with_causes(cause));
-    }
-    finding
-}
-
-async fn requested_roles(feed: &Feed, rules: &Rules, findings: &mut Vec<Finding>) -> Option<RequestedRoles> {
-    let warning = |text: &str| Finding::new(Group::Kubernetes, Level::Warning, text);
-    let waiting = match timeout(LIST_LIMIT, feed.waiting()).await {
-        Ok(Ok(waiting)) => waiting,
-        Ok(Err(error)) => {
-            findings.push(warning(&format!("the pods that wait cannot be listed: {}", error.0)));
-            return None;
-        }
-        Err(_) => {
-            findings.push(warning(&format!("the pods that wait were not listed within {} s", LIST_LIMIT.as_secs())));
-            return None;
-        }
-    };
-    if waiting.rest.truncated {
-        findings.push(warning("there are too many pending pods; the AppRoles of some are not checked"));
-    }
-    if !waiting.rest.undecodable.is_empty() {
-        let pods = named(&waiting.rest.undecodable);
-        let text = format!("pods that cannot be decoded are not served: {pods}");
-        findings.push(warning(&text).remedy("explain pod tells why"));
-    }
-    findings.push(Finding::ok(Group::Kubernetes, format!("annotated pods that are pending: {}", waiting.pods.len())));
-    Some(gather(&waiting.pods, rules))
 }
 
 #[cfg(test)]

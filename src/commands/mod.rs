@@ -84,8 +84,8 @@ pub async fn run(command: &Command, context: &Context, paint: Paint) -> Result<C
             let text = if *output == Output::Json { pretty(&version) } else { format!("{version}\n") };
             return Ok(CommandOutput { text, code: EXIT_OK });
         }
-        Command::Check { all_pods, output } => {
-            let checked = check::check(&context.config, *all_pods).await;
+        Command::Check { flags, output } => {
+            let checked = check::check(context, flags).await;
             let code = match (checked.configured, worst(&checked.findings)) {
                 (false, _) => EXIT_USAGE,
                 (true, Level::Error) => EXIT_FAILURE,
@@ -119,7 +119,7 @@ async fn ask(context: &Context, request: &Request) -> Result<Answer, CommandErro
     let given = context.namespace.as_deref();
     let (command, own_namespace) = match request {
         Request::Status => ("status".to_owned(), given),
-        Request::Ca => ("ca".to_owned(), given),
+        Request::Ca | Request::Cas => ("ca".to_owned(), given),
         Request::Recover { .. } => ("recover".to_owned(), given),
         Request::Explain { pod } => (format!("explain pod {pod}"), None),
     };

@@ -44,6 +44,11 @@ pub trait Control: Send + Sync + 'static {
         None
     }
 
+    /// The same CAs as PEM.
+    fn cas(&self) -> Option<String> {
+        None
+    }
+
     async fn explain(&self, pod: &PodName) -> Explanation;
 
     /// Checks whether the cluster can be recovered after the permanent loss of its quorum. Recovers it only if
@@ -57,6 +62,8 @@ pub trait Control: Send + Sync + 'static {
 pub enum Request {
     Status,
     Ca,
+    /// For `check`.
+    Cas,
     Explain {
         pod: PodName,
     },
@@ -76,7 +83,7 @@ pub enum Answer {
     Status(Box<Status>),
     Explanation(Box<Explanation>),
     Recovery(Recovery),
-    /// A ConfigMap as YAML.
+    /// A ConfigMap as YAML, or the CAs as PEM.
     Ca(String),
     /// The request was invalid, or took too long.
     Error(String),

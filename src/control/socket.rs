@@ -187,13 +187,13 @@ fn parse_request(line: &[u8]) -> Result<Request, RequestError> {
 }
 
 async fn answer(request: Request, control: &dyn Control) -> Answer {
+    let no_certificate =
+        || Answer::Error("The controller has no certificate: set raft.secrets or raft.tls.".to_owned());
     let answered = timeout(ANSWER_LIMIT, async {
         match request {
             Request::Status => Answer::Status(Box::new(control.status().await)),
-            Request::Ca => control.ca().map_or_else(
-                || Answer::Error("The controller has no certificate: set raft.secrets or raft.tls.".to_owned()),
-                Answer::Ca,
-            ),
+            Request::Ca => control.ca().map_or_else(no_certificate, Answer::Ca),
+            Request::Cas => control.cas().map_or_else(no_certificate, Answer::Ca),
             Request::Explain { pod } => Answer::Explanation(Box::new(control.explain(&pod).await)),
             Request::Recover { confirm, lost } => Answer::Recovery(control.recover(confirm, &lost).await),
         }

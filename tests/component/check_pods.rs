@@ -1,10 +1,21 @@
 //! `check` and `explain` on pods with wrong annotations, and on an API server that fails.
 
+mod approles;
+mod writes;
+
 use anyhow::{Result, ensure};
 use serde_json::{Value, json};
 use testbed::ControllerPolicy;
 use testbed::fake_pods::{FakePod, NODE};
 
+use self::approles::{
+    check_finds_a_missing_pki_role, check_reads_bindings_without_any_server,
+    check_tests_an_approle_before_a_pod_exists, check_warns_if_the_policy_changes_approles,
+};
+use self::writes::{
+    check_and_explain_name_keep_without_calls, check_and_explain_show_a_refused_config_map,
+    check_shows_a_policy_that_refuses_events, check_verifies_a_real_token,
+};
 use crate::api_proxy::ApiProxy;
 use crate::check_failures::found;
 use crate::commands::{Checked, explained};
@@ -20,6 +31,14 @@ cases! { ALL:
     check_and_explain_name_an_undecodable_pod,
     explain_reports_a_revoked_right,
     check_finds_a_missing_service_and_annotation,
+    check_finds_a_missing_pki_role,
+    check_reads_bindings_without_any_server,
+    check_tests_an_approle_before_a_pod_exists,
+    check_warns_if_the_policy_changes_approles,
+    check_and_explain_name_keep_without_calls,
+    check_and_explain_show_a_refused_config_map,
+    check_verifies_a_real_token,
+    check_shows_a_policy_that_refuses_events,
 }
 
 // A misspelt kubernetes.service, and our init container in a pod without annotations.

@@ -115,9 +115,9 @@ async fn check_without_findings_exits_0_and_changes_nothing(suite: &Suite) -> Re
     let checked = Checked::new(suite, &namespace, &token)?;
     let printed = checked.run().await?;
     ensure!(printed.code == Some(0) && printed.findings("error")?.is_empty(), "{}", printed.text);
-    // There are no bindings, and the rights are not the controller's.
+    // There are no bindings, and the permissions and the token are not the controller's.
     let warnings = printed.findings("warning")?;
-    ensure!(warnings.len() == 2 && warnings[1].contains("kubeconfig's user"), "{warnings:?}");
+    ensure!(warnings.len() == 3 && warnings[1].contains("kubeconfig's user"), "{warnings:?}");
     let well = printed.findings("ok")?.join("\n");
     let role = format!("AppRole \"{}\" ({namespace}/waits) exists, and the policy allows it", pod.role);
     for words in [role.as_str(), "unsealed and active", "passes the checks", "renew itself", "pending: 1"] {
@@ -129,7 +129,7 @@ async fn check_without_findings_exits_0_and_changes_nothing(suite: &Suite) -> Re
     let mut text = program()?;
     text.arg("check").arg(format!("--config={}", checked.config.display())).env("KUBECONFIG", &checked.kubeconfig);
     Printed::of(text.output().await?)?
-        .says(0, &["Configuration\n", "\nKubernetes\n", "\nVault\n", "\nAppRoles\n", "0 errors, 2 warnings"])
+        .says(0, &["Configuration\n", "\nKubernetes\n", "\nVault\n", "\nAppRoles\n", "0 errors, 3 warnings"])
 }
 
 async fn check_names_each_missing_right_and_its_consequence(suite: &Suite) -> Result<()> {
@@ -200,12 +200,12 @@ async fn check_names_the_roles_that_pods_cannot_get(suite: &Suite) -> Result<()>
     let gone = format!("AppRole \"no-such-role\" ({namespace}/gone) does not exist");
     ensure!(errors[0].contains(&gone), "{errors:?}");
     ensure!(warnings.contains(&format!("{namespace}/bad gets no token")), "{warnings}");
-    // The Go version's policy cannot read roles, and `check` says so.
+    // The Go version's policy allows only the request for a secret_id, whose refusal also shows whether a role exists.
     let minimal = Checked::new(suite, &namespace, &suite.token(ControllerPolicy::Minimal).await?)?.run().await?;
     let warnings = minimal.findings("warning")?.join("\n");
-    ensure!(minimal.code == Some(0) && warnings.contains("may not be destroyed"), "{}", minimal.text);
-    let untold = format!("the policy allows AppRole \"{}\" ({namespace}/there); only", there.role);
-    ensure!(minimal.findings("ok")?.join("\n").contains(&untold), "{}", minimal.text);
+    ensure!(minimal.findings("error")? == errors && warnings.contains("may not be destroyed"), "{}", minimal.text);
+    let exists = format!("AppRole \"{}\" ({namespace}/there) exists", there.role);
+    ensure!(minimal.findings("ok")?.join("\n").contains(&exists), "{}", minimal.text);
     ensure!(suite.secret_ids(&there.role).await?.is_empty(), "a secret_id was made");
     Ok(())
 }
@@ -365,6 +365,8 @@ async fn commands_without_a_controller_exit_1_and_misuse_2(suite: &Suite) -> Res
     let errors = homeless.findings("error")?;
     let remedy = " -> set KUBECONFIG, or run this in the controller's pod";
     ensure!(homeless.code == Some(1) && errors.iter().any(|one| one.ends_with(remedy)), "{}", homeless.text);
+    run(&["status"]).await?.says(2, &["exec service/kubernetes-vault -- kubernetes-vault status"])?;
+    run(&["--version"]).await?.says(0, &["Kubernetes-Vault controller "])?;
     run(&["explain", "pod", "web-0"]).await?.says(2, &["NAMESPACE/NAME"])?;
     run(&["version"]).await?.says(0, &["Kubernetes-Vault controller "])?;
     let version = run(&["version", "--output", "json"]).await?;

@@ -4,6 +4,7 @@
 //! then the delivery. Texts name attempts by their ids, and never contain a secret.
 
 mod facts;
+mod spec;
 mod wording;
 
 use std::time::Duration;
@@ -11,8 +12,11 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 pub use self::facts::{Fact, facts};
+pub use self::spec::{Keep, Spec};
+pub use self::wording::ENABLE_CALLS;
 use super::announcement::Announcement;
 use super::binding::Rules;
+use super::ca_configmap::WriteFailure;
 use super::ids::{AttemptId, ContainerId, InstanceKey, RoleName};
 use super::ledger::{AttemptState, Entry, Verdict};
 use super::limits::Limit;
@@ -38,6 +42,10 @@ pub struct Facts<'a> {
     pub work: Option<Work>,
     /// This replica's last Event for this start of the init container.
     pub announced: Option<Announcement>,
+    pub spec: Spec,
+    pub accepts_calls: bool,
+    /// Why a dry run cannot write the ConfigMap with the CAs. Tried only for a pod that has not started.
+    pub ca_failure: Option<WriteFailure>,
 }
 
 /// The API server's answer to a fresh read of the pod.
@@ -118,6 +126,11 @@ pub enum Conclusion {
     Deleting,
     /// With the attempt, if the ledger still knows it.
     Delivered(Option<AttemptId>),
+    /// The pod has `keep`, which cannot replace the token.
+    DeliveredWithoutCalls,
+    /// With its container, and whether the controller accepts calls.
+    KeepFails(String, bool),
+    CaConfigMapNotWritten(Problem),
     /// The pod has failed, or its node does not report its state.
     PodFailed(Phase),
     InitWaiting,
@@ -168,6 +181,12 @@ pub enum DeliveryStatus {
 }
 
 pub fn conclude(facts: &Facts<'_>) -> Conclusion {
+    let conclusion = first_token(facts);
+    spec::conclude(facts, &conclusion).unwrap_or(conclusion)
+}
+
+/// The conclusion about the token from the init container.
+fn first_token(facts: &Facts<'_>) -> Conclusion {
     let pod = match &facts.found {
         Found::Pod(pod) => pod,
         Found::Missing if facts.ledger.is_empty() => return Conclusion::NotFound,
@@ -345,7 +364,9 @@ fn last_attempt(ledger: &[(InstanceKey, Entry)]) -> Option<(AttemptId, AttemptSt
 impl Conclusion {
     pub fn delivery_status(&self) -> DeliveryStatus {
         match self {
-            Self::Delivered(_) | Self::DeliveredStillRuns(_) | Self::DoneEarlier => DeliveryStatus::Served,
+            Self::Delivered(_) | Self::DeliveredWithoutCalls | Self::DeliveredStillRuns(_) | Self::DoneEarlier => {
+                DeliveryStatus::Served
+            }
             Self::InitWaiting
             | Self::NoAddress
             | Self::NoContainerId

@@ -15,10 +15,22 @@ const MAX_REFUSED: usize = 20;
 pub struct RequestedRoles {
     /// The pods that ask for each role.
     pub roles: BTreeMap<RoleName, Vec<String>>,
+    /// The same for `check --all-pods`, which includes pods that have started.
+    pub running: BTreeMap<RoleName, Vec<String>>,
     /// The pods that cannot be served.
     pub refused: Vec<Finding>,
     /// A binding limits the TTL or the uses of `secret_id`s.
     pub limited: bool,
+}
+
+impl RequestedRoles {
+    /// Ignores a pod that the bindings refuse: it has a finding of its own.
+    pub fn add_running(&mut self, pod: &Pod, rules: &Rules) {
+        let role = pod.role_request.as_ref().and_then(|request| RoleName::parse(request.role.as_deref()?).ok());
+        if let Some(role) = role.filter(|role| !(rules.is_enforced() && rules.is_denied(pod, role))) {
+            self.running.entry(role).or_default().push(pod.reference.to_string());
+        }
+    }
 }
 
 pub fn gather<'a>(pods: impl IntoIterator<Item = &'a Pod>, rules: &Rules) -> RequestedRoles {

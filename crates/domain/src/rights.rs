@@ -105,6 +105,19 @@ pub fn namespace_uses() -> [Use; 2] {
     })
 }
 
+/// For tokens of pods that the API server's published keys cannot verify.
+pub const TOKEN_REVIEW: Right =
+    Right { group: "authentication.k8s.io", resource: "tokenreviews", verb: "create", namespace: None, name: None };
+
+/// Never a warning: most clusters do not need this permission, and `check` verifies a token to find out.
+pub fn token_review(granted: bool) -> Finding {
+    let text = match granted {
+        true => "RBAC allows TokenReviews, for tokens that the published keys cannot verify",
+        false => "RBAC allows no TokenReviews, which are optional while the published keys verify tokens",
+    };
+    Finding::ok(Group::Kubernetes, text)
+}
+
 /// One finding per purpose, from the access reviews of [`uses`].
 pub fn findings(answers: &[(Use, bool)]) -> Vec<Finding> {
     let missing = |purpose: Purpose| -> Vec<String> {
@@ -118,7 +131,7 @@ pub fn findings(answers: &[(Use, bool)]) -> Vec<Finding> {
     let mut findings = Vec::new();
     for (purpose, granted, without) in [
         (Purpose::Pods, "pods may be listed and watched", "the controller sees no pods, so it serves none"),
-        (Purpose::Events, "Events may be written", "pods get no Events, and all else works"),
+        (Purpose::Events, "RBAC allows writing Events", "pods get no Events, and all else works"),
         (
             Purpose::Slices,
             "EndpointSlices of the service may be listed and watched",
@@ -140,7 +153,7 @@ pub fn findings(answers: &[(Use, bool)]) -> Vec<Finding> {
         ),
         (
             Purpose::Ca,
-            "the ConfigMap with the controller's CA may be written",
+            "RBAC allows writing the ConfigMap with the controller's CA",
             if can_write_ca {
                 "the controller polls it instead, and restores a deleted one later"
             } else {
@@ -243,6 +256,13 @@ mod tests {
                 "{findings:?}"
             );
         }
+    }
+
+    #[test]
+    fn missing_optional_permissions_are_no_errors() {
+        let answers = ca_uses(None, "kv").map(|used| (used.clone(), used.right.verb != "watch"));
+        let found = [findings(&answers), vec![token_review(false)]].concat();
+        assert!(matches!(bad(&found)[..], [(Level::Warning, cause)] if cause.contains("polls")), "{found:?}");
     }
 
     #[test]

@@ -87,13 +87,21 @@ pub fn capability(required: &RequiredCapability, capabilities: &Capabilities) ->
 pub enum Existence {
     Exists,
     Missing,
-    /// The policy does not allow to find out, except by asking for a `secret_id`.
+    /// It exists, but `bind_secret_id` is off.
+    WithoutSecretIds,
+    /// The policy allows no request that would show it.
     Unknown,
     Failed(VaultError),
 }
 
-/// Whether the pods that ask for `role` can get a `secret_id`.
-pub fn role(role: &RoleName, asked_by: &str, may_ask: bool, existence: &Existence, path: &str) -> Finding {
+/// Whether the pods that ask for `role` can get a `secret_id` from `path`. `rules` would allow that.
+pub fn role(
+    role: &RoleName,
+    asked_by: &str,
+    may_ask: bool,
+    existence: &Existence,
+    (path, rules): (&str, &str),
+) -> Finding {
     let wanted = format!("AppRole {:?} ({asked_by})", role.as_str());
     let error = |cause: String, remedy: String| Finding {
         group: Group::AppRoles,
@@ -107,13 +115,13 @@ pub fn role(role: &RoleName, asked_by: &str, may_ask: bool, existence: &Existenc
         }
         _ if !may_ask => error(
             format!("cannot be used: the policy does not grant \"update\" on {path}"),
-            format!("add path \"{path}\" {{ capabilities = [\"update\"] }} to it"),
+            format!("add to it: {rules}"),
         ),
+        Existence::WithoutSecretIds => {
+            error("has no secret_ids".to_owned(), "set bind_secret_id=true on the AppRole".to_owned())
+        }
         Existence::Exists => Finding::ok(Group::AppRoles, format!("{wanted} exists, and the policy allows it")),
-        Existence::Unknown => Finding::ok(
-            Group::AppRoles,
-            format!("the policy allows {wanted}; only a request for a secret_id could show whether it exists"),
-        ),
+        Existence::Unknown => Finding::new(Group::AppRoles, Level::Warning, format!("{wanted} was not tried")),
         Existence::Failed(error) => {
             let problem = error.problem().within(&format!("cannot find out whether {wanted} exists: "));
             Finding::of(Group::AppRoles, Level::Warning, &problem)
@@ -195,15 +203,15 @@ mod tests {
     #[test]
     fn a_missing_role_differs_from_a_forbidden_one() {
         let web = RoleName::parse("web").unwrap();
-        let of =
-            |may_ask, existence| role(&web, "team-a/web-0", may_ask, &existence, "auth/approle/role/web/secret-id");
+        let of = |may_ask, existence| {
+            role(&web, "team-a/web-0", may_ask, &existence, ("auth/approle/role/web/secret-id", ""))
+        };
         assert!(of(true, Existence::Missing).cause.contains("does not exist"));
         assert!(of(false, Existence::Missing).cause.contains("does not exist"), "a policy alone makes no role");
         assert!(of(false, Existence::Exists).cause.contains("cannot be used"));
         assert!(of(false, Existence::Unknown).cause.contains("cannot be used"));
         assert_eq!(of(true, Existence::Exists).level, Level::Ok);
-        let unknown = of(true, Existence::Unknown);
-        assert!(unknown.level == Level::Ok && unknown.cause.contains("could show whether it exists"), "{unknown:?}");
+        assert_eq!(of(true, Existence::WithoutSecretIds).level, Level::Error);
         assert_eq!(of(true, Existence::Failed(VaultError::Standby)).level, Level::Warning);
     }
 }

@@ -1,16 +1,24 @@
 //! The controller's user at the API server and its permissions, for `check`.
 //!
-//! Access reviews are not stored, so this changes nothing.
+//! Access reviews and dry runs are not stored, so this changes nothing.
 
 use std::time::Duration;
 
 use futures::future::try_join_all;
 use k8s_openapi::api::authentication::v1::SelfSubjectReview;
 use k8s_openapi::api::authorization::v1::{ResourceAttributes, SelfSubjectAccessReview, SelfSubjectAccessReviewSpec};
-use kube::Api;
-use kube::api::PostParams;
+use k8s_openapi::api::core::v1::ObjectReference;
+use k8s_openapi::api::events::v1::Event;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::MicroTime;
+use kube::api::{ObjectMeta, PostParams};
+use kube::config::KubeConfigOptions;
+use kube::{Api, Config};
+use secrecy::{ExposeSecret, SecretString};
 use tokio::time::timeout;
 
+use super::client::ConfigSource;
+use super::pod_tokens::{VerifiedBy, is_service_account_token, try_token};
+use domain::ids::Timestamp;
 use domain::problem::Problem;
 use domain::rights::{Right, Use};
 use util::causes::with_causes;
@@ -61,7 +69,7 @@ pub async fn review(client: &kube::Client, uses: Vec<Use>) -> Result<Vec<(Use, b
     .await
 }
 
-async fn may(client: &kube::Client, right: &Right) -> Result<bool, AccessError> {
+pub async fn may(client: &kube::Client, right: &Right) -> Result<bool, AccessError> {
     let reviews: Api<SelfSubjectAccessReview> = Api::all(client.clone());
     let attributes = ResourceAttributes {
         group: Some(right.group.to_owned()),
@@ -75,6 +83,40 @@ async fn may(client: &kube::Client, right: &Right) -> Result<bool, AccessError> 
     let asked = SelfSubjectAccessReview { spec, ..Default::default() };
     let answer = answered(reviews.create(&PostParams::default(), &asked)).await?;
     Ok(answer.status.is_some_and(|status| status.allowed))
+}
+
+/// Verifies the token of `client` in the same way as that of a pod. `None` if it has no service account token.
+pub async fn try_own_token(client: &kube::Client, source: ConfigSource) -> Option<Result<VerifiedBy, Problem>> {
+    let credentials = match source {
+        ConfigSource::InCluster => Config::incluster().ok()?.auth_info,
+        ConfigSource::Kubeconfig => Config::from_kubeconfig(&KubeConfigOptions::default()).await.ok()?.auth_info,
+    };
+    let from_file = || std::fs::read_to_string(credentials.token_file?).ok().map(SecretString::from);
+    let token = credentials.token.or_else(from_file)?;
+    let token = token.expose_secret().trim().as_bytes();
+    if is_service_account_token(token) { Some(try_token(client.clone(), token).await) } else { None }
+}
+
+/// Creates an Event on a pod as a dry run.
+pub async fn try_event(client: &kube::Client, namespace: &str, now: Timestamp) -> Result<(), AccessError> {
+    let text = |text: &str| Some(text.to_owned());
+    let (kind, name) = (text("Pod"), text("kubernetes-vault-check"));
+    let event = Event {
+        metadata: ObjectMeta { generate_name: name.clone(), ..ObjectMeta::default() },
+        event_time: i64::try_from(now.0)
+            .ok()
+            .and_then(|now| jiff::Timestamp::from_millisecond(now).ok())
+            .map(MicroTime),
+        reporting_controller: text("kubernetes-vault"),
+        reporting_instance: name.clone(),
+        action: text("Check"),
+        reason: text("DryRun"),
+        type_: text("Normal"),
+        regarding: Some(ObjectReference { kind, name, namespace: text(namespace), ..ObjectReference::default() }),
+        ..Event::default()
+    };
+    let dry_run = PostParams { dry_run: true, ..PostParams::default() };
+    answered(Api::namespaced(client.clone(), namespace).create(&dry_run, &event)).await.map(drop)
 }
 
 pub(crate) async fn answered<T>(request: impl Future<Output = Result<T, kube::Error>>) -> Result<T, AccessError> {

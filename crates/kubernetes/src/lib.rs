@@ -14,6 +14,7 @@ mod fake_api;
 pub mod health;
 pub mod namespaces;
 pub mod peers;
+pub mod pod_specs;
 pub mod pod_tokens;
 mod slim_pod;
 pub mod standby;

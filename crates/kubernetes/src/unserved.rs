@@ -29,35 +29,56 @@ pub async fn unserved(
     namespace: Option<&str>,
     watched: impl Fn(&str) -> bool,
 ) -> Result<Unserved, kube::Error> {
-    let api: Api<Pod> = namespace.map_or_else(|| Api::all(client.clone()), |one| Api::namespaced(client.clone(), one));
-    let mut params = ListParams::default().fields("status.phase=Pending").limit(PAGE_PODS);
     let mut found = Unserved::default();
-    for _ in 0..MAX_PAGES {
-        let page = api.list(&params).await?;
-        for pod in page.items.iter().filter(|pod| waits_for_a_push(pod)) {
-            let namespace = pod.metadata.namespace.as_deref().unwrap_or_default();
-            let name = format!("{namespace}/{}", pod.metadata.name.as_deref().unwrap_or_default());
-            let annotated = pod.metadata.annotations.iter().flatten().any(|(name, _)| is_ours_or_misspelt(name));
-            if !watched(namespace) {
-                found.not_watched.push(name);
-            } else if !annotated {
-                found.not_annotated.push(name);
-            }
+    let visit = |pod: &Pod| {
+        if !waits_for_a_push(pod) {
+            return;
         }
+        let annotated = pod.metadata.annotations.iter().flatten().any(|(name, _)| is_ours_or_misspelt(name));
+        if !watched(pod.metadata.namespace.as_deref().unwrap_or_default()) {
+            found.not_watched.push(full_name(pod));
+        } else if !annotated {
+            found.not_annotated.push(full_name(pod));
+        }
+    };
+    visit_pods(client, namespace, "status.phase=Pending", MAX_PAGES, visit).await?;
+    Ok(found)
+}
+
+/// Lists the pods that match the field selector. Keeps one page in memory.
+pub(super) async fn visit_pods(
+    client: &kube::Client,
+    namespace: Option<&str>,
+    selector: &str,
+    max_pages: usize,
+    mut visit: impl FnMut(&Pod),
+) -> Result<(), kube::Error> {
+    let api: Api<Pod> = namespace.map_or_else(|| Api::all(client.clone()), |one| Api::namespaced(client.clone(), one));
+    let mut params = ListParams::default().fields(selector).limit(PAGE_PODS);
+    for _ in 0..max_pages {
+        let page = api.list(&params).await?;
+        page.items.iter().for_each(&mut visit);
         params.continue_token = page.metadata.continue_.filter(|more| !more.is_empty());
         if params.continue_token.is_none() {
             break;
         }
     }
-    Ok(found)
+    Ok(())
+}
+
+pub(super) fn full_name(pod: &Pod) -> String {
+    let (namespace, name) = (pod.metadata.namespace.as_deref(), pod.metadata.name.as_deref());
+    format!("{}/{}", namespace.unwrap_or_default(), name.unwrap_or_default())
+}
+
+pub(super) fn has_role_id(container: &Container) -> bool {
+    container.env.iter().flatten().any(|variable| variable.name == ROLE_ID_VARIABLE)
 }
 
 fn waits_for_a_push(pod: &Pod) -> bool {
-    let has_role_id =
-        |container: &&Container| container.env.iter().flatten().any(|variable| variable.name == ROLE_ID_VARIABLE);
     let containers = pod.spec.as_ref().and_then(|spec| spec.init_containers.as_ref());
     let statuses = pod.status.as_ref().and_then(|status| status.init_container_statuses.as_ref());
-    containers.into_iter().flatten().filter(has_role_id).any(|container| {
+    containers.into_iter().flatten().filter(|container| has_role_id(container)).any(|container| {
         let status = statuses.into_iter().flatten().find(|status| status.name == container.name);
         status.and_then(|status| status.state.as_ref()).is_some_and(|state| state.running.is_some())
     })

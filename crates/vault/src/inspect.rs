@@ -1,23 +1,23 @@
 //! Inspects Vault for the command `check`: whether it is reachable and serves, whether the token is usable, and which
 //! of the requested roles it would issue `secret_id`s for.
 //!
-//! It never requests a `secret_id` and changes nothing. A token from its own login is revoked at the end.
+//! It never creates a `secret_id` and changes nothing. A token from its own login is revoked at the end.
+
+mod policy;
+mod roles;
 
 use std::time::Duration;
 
-use http::HeaderValue;
 use serde::Serialize;
 use tokio::time::timeout;
 
-use super::capabilities::{Destroy, capabilities, destroy_path, grants, mount_advice, role_path, secret_id_path};
+use super::capabilities::{capabilities, grants};
 use super::client::Client;
 use super::error::{FatalError, SetupError};
-use super::http_status::classify;
 use super::login::UnverifiedToken;
 use super::options::{Ca, Login, Options};
 use super::proxies::Proxies;
 use super::request::{ApiPath, Request};
-use super::response::Response;
 use super::tls::config_for;
 use super::token::Token;
 use super::token_checks::TokenError;
@@ -25,8 +25,8 @@ use super::{ca, login};
 use domain::delivery::VaultError;
 use domain::findings::{Finding, Group, Level};
 use domain::ids::RoleName;
-use domain::requested_roles::{RequestedRoles, named};
-use domain::vault_check::{self, Capabilities, Existence, RequiredCapability};
+use domain::requested_roles::RequestedRoles;
+use domain::vault_check::{self, RequiredCapability};
 
 /// For all requests after the login. Each has its own timeout; this one is for many roles on a slow Vault.
 const LIMIT: Duration = Duration::from_secs(30);
@@ -34,13 +34,10 @@ const LIMIT: Duration = Duration::from_secs(30);
 /// The most requested roles are inspected. An installation has dozens.
 const MOST_ROLES: usize = 100;
 
-/// No `secret_id` has this accessor: Vault's are UUIDs.
-const NO_ACCESSOR: &str = "kubernetes-vault-check";
-
-/// Metadata that Vault cannot parse.
+/// A format that Vault does not know.
 #[derive(Serialize)]
-struct NoMetadata {
-    metadata: &'static str,
+struct NoFormat {
+    format: &'static str,
 }
 
 /// The PKI role that issues a certificate.
@@ -50,6 +47,12 @@ pub struct CertificateRole {
     pub section: &'static str,
     pub mount: String,
     pub role: String,
+}
+
+impl CertificateRole {
+    fn path(&self) -> ApiPath {
+        ApiPath::default().then(&self.mount).then("issue").name(&self.role)
+    }
 }
 
 /// Inspects the Vault of `options`. `mounts` are the PKI mounts that need a CA, each with the configuration key that
@@ -166,15 +169,12 @@ impl Inspector<'_> {
         }
         let mut roles: Vec<(&RoleName, &Vec<String>)> = requested_roles.roles.iter().collect();
         roles.sort_by_key(|(_, pods)| std::cmp::Reverse(pods.len()));
+        roles.extend(requested_roles.running.iter().filter(|(role, _)| !requested_roles.roles.contains_key(role)));
         let left_out = roles.len().saturating_sub(MOST_ROLES);
         roles.truncate(MOST_ROLES);
         let required_capabilities = self.required_capabilities(certificates);
         let mut paths: Vec<String> = required_capabilities.iter().map(|demand| demand.path.clone()).collect();
-        for (role, _) in &roles {
-            paths.extend(
-                [secret_id_path, destroy_path, role_path].map(|path| path(self.mount(), role).plain().to_owned()),
-            );
-        }
+        paths.extend(roles.iter().flat_map(|(role, _)| self.paths_of(role)));
         let granted = match capabilities(self.client, self.token, &paths).await {
             Ok(granted) => granted,
             Err(VaultError::Forbidden(_)) => {
@@ -189,18 +189,17 @@ impl Inspector<'_> {
             }
         };
         findings.extend(required_capabilities.iter().map(|demand| vault_check::capability(demand, &granted)));
-        for (role, pods) in &roles {
-            let path = secret_id_path(self.mount(), role).plain().to_owned();
-            let (existence, may_ask) = (self.existence(role, &granted).await, grants(&granted, &path, "update"));
-            let finding = vault_check::role(role, &named(pods), may_ask, &existence, &path);
-            match mount_advice(self.mount()) {
-                Some(advice) if finding.level > Level::Ok => findings.push(finding.remedy(advice)),
-                _ => findings.push(finding),
-            }
+        for issuer in certificates.iter().filter(|issuer| grants(&granted, issuer.path().plain(), "update")) {
+            findings.extend(self.check_certificate_role(issuer).await);
         }
-        let usable = |role: &RoleName| grants(&granted, secret_id_path(self.mount(), role).plain(), "update");
-        if let Some((role, _)) = roles.iter().find(|(role, _)| usable(role)) {
-            findings.extend(self.check_wrapping_ttl(role).await);
+        findings.extend(self.check_changes(roles.iter().map(|(role, _)| *role)).await);
+        for (role, pods) in &roles {
+            let mut finding = self.check_role(role, pods, &granted).await;
+            if !requested_roles.roles.contains_key(role) {
+                // Pods that have started only fail at their next start.
+                finding.level = finding.level.min(Level::Warning);
+            }
+            findings.push(finding);
         }
         if left_out > 0 {
             let text = format!("{left_out} more AppRoles that pods ask for were not checked");
@@ -261,104 +260,34 @@ impl Inspector<'_> {
         };
         let certificates = certificates.iter().map(|issuer| RequiredCapability {
             group: Group::Vault,
-            path: ApiPath::default().then(&issuer.mount).then("issue").name(&issuer.role).plain().to_owned(),
+            path: issuer.path().plain().to_owned(),
             capability: "update",
             level: Level::Error,
-            granted: format!("certificates of {} may be issued", issuer.section),
+            granted: format!("the policy allows requests for certificates of {}", issuer.section),
             without: format!("there is no certificate for {}", issuer.section),
         });
         renewal.into_iter().chain(certificates).collect()
     }
 
-    /// One finding for all roles, since policies usually have one rule for them.
-    fn check_destroy(&self, roles: &[(&RoleName, &Vec<String>)], granted: &Capabilities) -> Option<Finding> {
-        // Without the right to issue there is nothing to destroy.
-        let may_issue = |role: &RoleName| grants(granted, secret_id_path(self.mount(), role).plain(), "update");
-        let may_not_destroy =
-            |role: &RoleName| may_issue(role) && !grants(granted, destroy_path(self.mount(), role).plain(), "update");
-        let roles_without_destroy: Vec<String> =
-            roles.iter().filter(|(role, _)| may_not_destroy(role)).map(|(role, _)| role.to_string()).collect();
-        if !roles.iter().any(|(role, _)| may_issue(role)) {
-            return None;
-        }
-        if roles_without_destroy.is_empty() {
-            return Some(Finding::ok(Group::AppRoles, "unused secret_ids may be destroyed"));
-        }
-        Some(Finding {
-            group: Group::AppRoles,
-            level: Level::Warning,
-            cause: format!(
-                "unused secret_ids of {} may not be destroyed: the controller unwraps them if it can, and otherwise they \
-                 expire",
-                named(&roles_without_destroy)
-            ),
-            remedy: Some(format!(
-                "add path \"auth/{}/role/<role>/secret-id-accessor/destroy\" {{ capabilities = [\"update\"] }} to the policy, \
-                 as deploy/vault/kubernetes-vault.hcl does",
-                self.mount()
-            )),
-        })
-    }
-
-    /// Checks whether the role exists, by the first method that the policy allows. None of them creates anything.
-    async fn existence(&self, role: &RoleName, granted: &Capabilities) -> Existence {
-        let (path, destroy) = (role_path(self.mount(), role), destroy_path(self.mount(), role));
-        if grants(granted, path.plain(), "read") {
-            return match self.client.exchange(&Request::get(path).with_token(self.token)).await {
-                Ok(response) if response.is_success() => Existence::Exists,
-                Ok(response) if response.status == 404 => Existence::Missing,
-                Ok(response) => Existence::Failed(classify(&response)),
-                Err(error) => Existence::Failed(error),
-            };
-        }
-        if !grants(granted, destroy.plain(), "update") {
-            return Existence::Unknown;
-        }
-        // The accessor does not exist, so nothing is destroyed. Vault looks for the role first, and its error says
-        // which of the two is missing.
-        let request = Request::post(destroy, &Destroy { secret_id_accessor: NO_ACCESSOR }).with_token(self.token);
+    /// Checks that the PKI role exists. Vault looks for it before it rejects the format, so nothing is issued.
+    async fn check_certificate_role(&self, issuer: &CertificateRole) -> Option<Finding> {
+        let CertificateRole { section, mount, role } = issuer;
+        let request = Request::post(issuer.path(), &NoFormat { format: "none" }).with_token(self.token);
         match self.client.exchange(&request).await {
-            Ok(response) => existence_from(&response),
-            Err(error) => Existence::Failed(error),
+            Ok(response) if response.errors()?.contains("unknown role") => {
+                let cause = format!("the PKI mount {mount:?} has no role {role:?}, so {section} gets no certificate");
+                let remedy = format!("create it, as deploy/vault/pki.sh does, or correct {section}.vaultCertRole");
+                Some(Finding::new(Group::Vault, Level::Error, cause).remedy(remedy))
+            }
+            // The mount and the policy have findings of their own.
+            Ok(_) => None,
+            Err(error) => Some(vault_check::error(&error)),
         }
-    }
-
-    /// Checks whether the policy allows the configured wrapping TTL, which capabilities do not show. The request has
-    /// invalid metadata, which Vault rejects only after the policy has allowed the request. So nothing is created.
-    async fn check_wrapping_ttl(&self, role: &RoleName) -> Option<Finding> {
-        let path = secret_id_path(self.mount(), role);
-        let ttl = self.options.wrapping_ttl.trim();
-        let wrap_ttl = Some(HeaderValue::from_str(ttl).ok()?);
-        let request =
-            Request { wrap_ttl, ..Request::post(path.clone(), &NoMetadata { metadata: "{" }).with_token(self.token) };
-        let response = self.client.exchange(&request).await.ok()?;
-        (response.status == 403).then(|| {
-            let cause = format!(
-                "Vault denies a secret_id of AppRole {:?} that is wrapped for {ttl} (vault.wrappingTTL), although the policy \
-                 grants \"update\" on {}",
-                role.as_str(),
-                path.plain()
-            );
-            let remedy = "keep vault.wrappingTTL within min_wrapping_ttl and max_wrapping_ttl of that path, and allow the \
-                          parameter \"metadata\" there";
-            Finding::new(Group::AppRoles, Level::Warning, cause).remedy(remedy)
-        })
     }
 
     fn mount(&self) -> &str {
         self.options.approle_mount.trim_matches('/')
     }
-}
-
-fn existence_from(response: &Response) -> Existence {
-    let words = response.errors().unwrap_or_default();
-    if words.contains("does not exist") || words.contains("unsupported path") {
-        return Existence::Missing;
-    }
-    if response.is_success() || response.status == 404 || words.contains("failed to find accessor entry") {
-        return Existence::Exists;
-    }
-    Existence::Failed(classify(response))
 }
 
 #[cfg(test)]

@@ -1,22 +1,27 @@
 //! Checks that the controller's service selects its replicas, and finds pods that wait although no controller serves
-//! them, or that no binding matches.
+//! them, that no binding matches, or whose sidecar cannot get a new token.
 
 use std::time::Duration;
 
 use tokio::time::timeout;
 
+use crate::app::settings::accepts_calls;
 use config::Config;
 use domain::binding::Rules;
+use domain::explain::ENABLE_CALLS;
 use domain::findings::{Finding, Group, Level};
+use domain::pod::Pod;
 use domain::requested_roles::named;
 use domain::unbound_pods::{ComparedPods, UnboundPod};
 use kubernetes::client::Client;
 use kubernetes::peers::PeerDirectory;
+use kubernetes::pod_specs::pods_with_keep;
 use kubernetes::unserved::{Unserved, unserved};
 use kubernetes::watch::Feed;
+use util::causes::with_causes;
 
 /// Listing the pods of a large cluster takes seconds.
-pub(super) const LIST_LIMIT: Duration = Duration::from_secs(30);
+const LIST_LIMIT: Duration = Duration::from_secs(30);
 
 /// The API server forgets the rest of a list after about five minutes.
 const LIST_ALL_LIMIT: Duration = Duration::from_secs(4 * 60);
@@ -86,9 +91,19 @@ pub(super) async fn unserved_pods(kube: &Client, config: &Config) -> Vec<Finding
 }
 
 /// The annotated pods that no binding matches, whatever their phase is. `None` if they cannot be listed.
-pub(super) async fn unbound(feed: &Feed, rules: &Rules, findings: &mut Vec<Finding>) -> Option<Vec<UnboundPod>> {
+/// `visit` sees all annotated pods.
+pub(super) async fn unbound(
+    feed: &Feed,
+    rules: &Rules,
+    mut visit: impl FnMut(&Pod) + Send,
+    findings: &mut Vec<Finding>,
+) -> Option<Vec<UnboundPod>> {
     let mut compared = ComparedPods::default();
-    let listed = timeout(LIST_ALL_LIMIT, feed.all(|pod| compared.compare(pod, rules))).await;
+    let read = |pod: &Pod| {
+        compared.compare(pod, rules);
+        visit(pod);
+    };
+    let listed = timeout(LIST_ALL_LIMIT, feed.all(read)).await;
     let failed = match listed {
         Ok(Ok(rest)) => {
             findings.extend(compared.findings());
@@ -105,4 +120,52 @@ pub(super) async fn unbound(feed: &Feed, rules: &Rules, findings: &mut Vec<Findi
         "run check --all-pods again",
     ));
     None
+}
+
+/// The annotated pods that are pending. `None` if they cannot be listed.
+pub(super) async fn pending(feed: &Feed, findings: &mut Vec<Finding>) -> Option<Vec<Pod>> {
+    let warning = |text: &str| Finding::new(Group::Kubernetes, Level::Warning, text);
+    let waiting = match timeout(LIST_LIMIT, feed.waiting()).await {
+        Ok(Ok(waiting)) => waiting,
+        Ok(Err(error)) => {
+            findings.push(warning(&format!("the pods that wait cannot be listed: {}", error.0)));
+            return None;
+        }
+        Err(_) => {
+            findings.push(warning(&format!("the pods that wait were not listed within {} s", LIST_LIMIT.as_secs())));
+            return None;
+        }
+    };
+    if waiting.rest.truncated {
+        findings.push(warning("there are too many pending pods; the AppRoles of some are not checked"));
+    }
+    if !waiting.rest.undecodable.is_empty() {
+        let pods = named(&waiting.rest.undecodable);
+        let text = format!("pods that cannot be decoded are not served: {pods}");
+        findings.push(warning(&text).remedy("explain pod tells why"));
+    }
+    findings.push(Finding::ok(Group::Kubernetes, format!("annotated pods that are pending: {}", waiting.pods.len())));
+    Some(waiting.pods)
+}
+
+/// The pods in `scope` whose sidecar `keep` cannot get a new token, because the controller accepts no calls.
+pub(super) async fn keep_without_calls(kube: &Client, config: &Config, scope: Option<&str>) -> Option<Finding> {
+    if accepts_calls(config) {
+        return None;
+    }
+    let watched = |namespace: &str| config.kubernetes.watch_namespace.matches(namespace);
+    let failed = match timeout(LIST_ALL_LIMIT, pods_with_keep(kube, scope, watched)).await {
+        Ok(Ok(pods)) if pods.is_empty() => return None,
+        Ok(Ok(pods)) => {
+            let cause = format!(
+                "the controller accepts no calls, so the sidecar keep cannot replace a token that reaches its maximum \
+                 TTL or is revoked: {}",
+                named(&pods)
+            );
+            return Some(warning(cause, ENABLE_CALLS));
+        }
+        Ok(Err(error)) => with_causes(&error),
+        Err(_) => format!("no complete list within {} s", LIST_ALL_LIMIT.as_secs()),
+    };
+    Some(warning(format!("the pods with the sidecar keep are not known: {failed}"), "run check --all-pods again"))
 }

@@ -28,7 +28,7 @@ pub(super) const MAX_WAITING: usize = 16;
 
 /// A leader that has closed the connection is not asked again for this time, unless there is a new term. Otherwise a
 /// script that polls `status` during an upgrade would fire the alert for bad frames.
-pub(super) const CLOSED_PAUSE: Duration = Duration::from_secs(300);
+const CLOSED_PAUSE: Duration = Duration::from_secs(300);
 
 /// How often a follower checks that the node that it waits for still leads.
 const LEADER_POLL: Duration = Duration::from_millis(50);

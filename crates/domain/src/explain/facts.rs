@@ -44,6 +44,9 @@ pub fn facts(known: &Facts<'_>, now: Timestamp) -> Vec<Fact> {
         Found::Unreadable(cause) => add("pod", format!("not readable: {cause}")),
     }
     add("namespace", if known.watched { "watched" } else { "not watched (kubernetes.watchNamespace)" }.to_owned());
+    if let Some(failure) = &known.ca_failure {
+        add("caConfigMap", failure.problem.cause().to_owned());
+    }
     if known.ledger.is_empty() {
         add("ledger", "no entry".to_owned());
     }

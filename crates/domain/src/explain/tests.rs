@@ -125,6 +125,9 @@ impl Case {
             watch: self.watch.clone(),
             work: self.work.clone(),
             announced: self.announced.clone(),
+            spec: Spec::default(),
+            ca_failure: None,
+            accepts_calls: false,
         }
     }
 
@@ -437,6 +440,8 @@ fn every_kind_is_unique_and_documented() {
         Conclusion::Deleting,
         Conclusion::Delivered(None),
         Conclusion::PodFailed(Phase::Failed),
+        Conclusion::KeepFails(text(), true),
+        Conclusion::CaConfigMapNotWritten(text().into()),
         Conclusion::InitWaiting,
         Conclusion::InitFailed(1),
         Conclusion::NoAddress,

@@ -10,6 +10,8 @@ use crate::problem::Problem;
 const FIND_OTHER_POD: &str =
     "Find the other pod with kubectl get pods -o wide. This pod is served once no other pod has its address.";
 
+pub const ENABLE_CALLS: &str = "set calls.address, or calls.enabled=true in the chart: see docs/keep.md";
+
 impl Conclusion {
     pub fn kind(&self) -> &'static str {
         match self {
@@ -21,7 +23,9 @@ impl Conclusion {
             Self::Refused(PodError::NotBound(..)) => "notBound",
             Self::Refused(_) => "podRefused",
             Self::Deleting => "deleting",
-            Self::Delivered(_) => "delivered",
+            Self::Delivered(_) | Self::DeliveredWithoutCalls => "delivered",
+            Self::KeepFails(..) => "keepFails",
+            Self::CaConfigMapNotWritten(_) => "caConfigMapNotWritten",
             Self::PodFailed(_) => "podFailed",
             Self::InitWaiting => "initContainerNotStarted",
             Self::InitFailed(_) => "initContainerFailed",
@@ -82,6 +86,18 @@ impl Conclusion {
                  for it.",
                 TOMBSTONE_AGE.as_secs() / 60
             ),
+            Self::DeliveredWithoutCalls => format!(
+                "{name} got its first token, but its sidecar keep gets no other, because the controller accepts no calls."
+            ),
+            Self::KeepFails(..) => {
+                format!("{name} got its first token, but may have lost it, because its sidecar keep is not ready.")
+            }
+            Self::CaConfigMapNotWritten(cause) => {
+                format!(
+                    "{name} cannot start while the ConfigMap of its identity volume is missing: {}.",
+                    without_period(cause.cause())
+                )
+            }
             Self::PodFailed(Phase::Failed) => format!("{name} gets no token, because the pod has failed."),
             Self::PodFailed(_) => format!("{name} gets no token now, because its node does not report its state."),
             Self::InitWaiting => format!("{name} has no token yet, because its init container has not been started."),
@@ -216,7 +232,21 @@ impl Conclusion {
             Self::NotAnnotated => vec![format!(
                 "Annotate the pod (in a Deployment: its template) with {ROLE_ANNOTATION} and {CONTAINER_ANNOTATION}."
             )],
-            Self::NotProven(cause) | Self::ControllerRejected(cause) => remedy_of(Some(cause)).into_iter().collect(),
+            Self::DeliveredWithoutCalls => {
+                vec![
+                    "The pod loses Vault if its token reaches the maximum TTL, or is revoked.".to_owned(),
+                    sentence(ENABLE_CALLS),
+                ]
+            }
+            Self::KeepFails(container, accepts_calls) => {
+                let log =
+                    format!("Its log says why: kubectl -n {} logs {} -c {container}.", name.namespace(), name.name());
+                let calls = (!accepts_calls).then(|| format!("The controller accepts no calls: {ENABLE_CALLS}."));
+                std::iter::once(log).chain(calls).collect()
+            }
+            Self::NotProven(cause) | Self::ControllerRejected(cause) | Self::CaConfigMapNotWritten(cause) => {
+                remedy_of(Some(cause)).into_iter().collect()
+            }
             Self::Refused(PodError::NotBound(..)) => {
                 say(&["Add a binding (docs/bindings.md), or correct the pod's annotation."])
             }

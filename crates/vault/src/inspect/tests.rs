@@ -23,6 +23,7 @@ fn healthy(seen: &ReceivedRequest, granted: &[&str]) -> Reply {
         path if path.ends_with("/secret-id") && seen.body == r#"{"metadata":"{"}"# => {
             errors(400, "failed to parse metadata")
         }
+        path if path.contains("/issue/") && seen.body == r#"{"format":"none"}"# => errors(400, "invalid format"),
         path => errors(403, &format!("{path} was not to be asked for")),
     }
 }
@@ -77,8 +78,10 @@ async fn healthy_vault_has_no_bad_findings() {
     for words in ["unsealed and active", "passes the checks", "renew itself", "prometheus.tls", "AppRole \"known\""] {
         assert!(found.iter().any(|one| one.cause.contains(words)), "{words}: {found:?}");
     }
-    let made = |path: &str| path.ends_with("renew-self") || path.contains("/issue/");
-    assert!(!fake.paths().iter().any(|path| made(path)), "{:?}", fake.paths());
+    let made = |seen: &ReceivedRequest| {
+        seen.path.ends_with("renew-self") || (seen.path.contains("/issue/") && seen.body != r#"{"format":"none"}"#)
+    };
+    assert!(!fake.seen().iter().any(made), "{:?}", fake.paths());
     assert_eq!(fake.count("/v1/auth/token/revoke-self"), 0, "a configured token is not revoked");
     assert!(!format!("{found:?}").contains(CANARY));
 }
@@ -159,6 +162,22 @@ async fn missing_and_forbidden_roles_are_found() {
 }
 
 #[tokio::test]
+async fn printed_rules_are_those_of_the_shipped_policy() {
+    let squeezed = |text: &str| {
+        let lines = text.lines().filter(|line| !line.trim_start().starts_with('#'));
+        lines.flat_map(str::split_whitespace).collect::<String>()
+    };
+    let shipped = squeezed(include_str!("../../../../deploy/vault/kubernetes-vault.hcl"));
+    let fake = FakeVault::start(|seen| healthy(seen, &["renew-self"])).await;
+    for (ttl, max) in [("60", "5m"), ("5m", "5m"), ("301s", "301s"), ("1d", "1d")] {
+        let options = Options { wrapping_ttl: ttl.to_owned(), ..mk_options(&fake.url) };
+        let found = bad(&inspect(&options, &requested_roles(&["sample-app"]), &[], &[]).await);
+        let rules = squeezed(found[0].1.split_once("add to it: ").unwrap().1);
+        assert!(rules.contains("/destroy") && shipped.replace("5m", max).contains(&rules), "{rules}");
+    }
+}
+
+#[tokio::test]
 async fn missing_capabilities_are_found() {
     let fake = FakeVault::start(|seen| healthy(seen, &["secret-id"])).await;
     let found = bad(&run_inspection(&fake, &["known"]).await);
@@ -166,7 +185,7 @@ async fn missing_capabilities_are_found() {
     assert!(has(Level::Error, "\"update\" on auth/token/renew-self"), "{found:?}");
     assert!(has(Level::Error, "\"update\" on pki/issue/server"), "{found:?}");
     assert!(has(Level::Warning, "may not be destroyed"), "{found:?}");
-    // The role's existence cannot be checked, so only the wrapping TTL is.
+    // The policy allows no other request about the role.
     let asked = fake.seen().into_iter().filter(|seen| seen.path.contains("/role/"));
     assert!(asked.into_iter().all(|seen| seen.body == r#"{"metadata":"{"}"#), "{:?}", fake.paths());
 }

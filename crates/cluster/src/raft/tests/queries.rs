@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
 use super::clusters::{others, three};
 use super::simulation::Simulation;
-use crate::raft::queries::{CLOSED_PAUSE, MAX_ANSWER_BYTES, MAX_QUERY_BYTES, MAX_WAITING, QueryError};
+use crate::raft::queries::{MAX_ANSWER_BYTES, MAX_QUERY_BYTES, MAX_WAITING, QueryError};
 use crate::raft::rpc::message::{MemberRequest, MemberResponse};
 
 const LIMIT: Duration = Duration::from_secs(15);
@@ -68,7 +68,7 @@ async fn follower_stops_waiting_for_a_lost_leader() {
 
 // An older version closes the connection after it has read the query.
 #[tokio::test(start_paused = true)]
-async fn leader_that_closes_is_not_asked_for_a_while() {
+async fn leader_that_closes_is_not_asked_in_its_term() {
     let (sim, leader, follower) = cluster().await;
     let mut queries = sim.replicas[&leader].handle.queries();
     let (answer, _query) = tokio::join!(ask(&sim, follower, "1"), async {
@@ -78,14 +78,11 @@ async fn leader_that_closes_is_not_asked_for_a_while() {
         query
     });
     assert!(matches!(answer, Err(QueryError::Closed)), "{answer:?}");
-    tokio::spawn(async move {
-        while let Some(query) = queries.recv().await {
-            let _ = query.answer.send("answer".to_owned());
-        }
-    });
-    assert!(matches!(ask(&sim, follower, "1").await, Err(QueryError::Closed)));
-    sleep(CLOSED_PAUSE).await;
-    assert_eq!(ask(&sim, follower, "1").await.unwrap(), "answer");
+    assert!(matches!(ask(&sim, follower, "1").await, Err(QueryError::Closed)) && queries.is_empty());
+    let third = sim.replicas[&others(leader)[1]].running().unwrap().identity.node;
+    sim.replicas[&leader].running().unwrap().raft.trigger().transfer_leader(third).await.unwrap();
+    sim.until("another leader", |sim| sim.replicas[&follower].handle.status().unwrap().leader == Some(third)).await;
+    assert!(matches!(ask(&sim, follower, "1").await, Err(QueryError::Unable(_))));
 }
 
 // The first byte must be one that older versions do not know: they would take it for another message.

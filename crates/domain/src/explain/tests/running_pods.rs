@@ -38,3 +38,20 @@ fn a_running_sidecar_counts_as_served() {
     assert_eq!(beside(1, vec![]), Conclusion::Delivered(None));
     assert_eq!(beside(0, vec![entry(AttemptState::Claimed, false)]).delivery_status(), DeliveryStatus::Stuck);
 }
+
+#[test]
+fn keep_that_cannot_work_is_named() {
+    let explained = |phase, fails, accepts_calls| {
+        let case = Case { pod: Some(Pod { phase, ..pod(ContainerState::Terminated(ended(0)), None) }), ..case() };
+        let spec = Spec { keep: Some(Keep { container: "k".to_owned(), fails }), mounts_ca: true };
+        conclude(&Facts { spec, accepts_calls, ..case.facts() })
+    };
+    assert_eq!(explained(Phase::Running, false, true), Conclusion::Delivered(None));
+    assert_eq!(explained(Phase::Succeeded, true, false), Conclusion::Delivered(None));
+    let limited = explained(Phase::Running, false, false);
+    says(&limited, &["accepts no calls"]);
+    assert_eq!((limited.kind(), limited.delivery_status()), ("delivered", DeliveryStatus::Served));
+    let failing = explained(Phase::Running, true, true);
+    assert_eq!(failing.delivery_status(), DeliveryStatus::Stuck);
+    assert_eq!(failing.advice(&name()), ["Its log says why: kubectl -n team-a logs web -c k."]);
+}
