@@ -33,7 +33,8 @@ pub(crate) async fn run(cluster: &Arc<Cluster>) -> Result<()> {
     let replicas = Replicas::up(cluster, plan).await?;
     replicas.with_logs(slow_disks(cluster, &replicas).await).await?;
     replicas.with_logs(unlisted(cluster, &replicas).await).await?;
-    replicas.with_logs(lost(cluster, &replicas).await).await
+    replicas.with_logs(lost(cluster, &replicas).await).await?;
+    crate::logs::are_plain(&replicas)
 }
 
 async fn roles(replicas: &Replicas) -> Result<(String, Vec<String>)> {

@@ -13,6 +13,7 @@
 
 mod followers;
 mod installations;
+mod logs;
 mod machine;
 mod nemesis;
 mod oracle;
@@ -143,7 +144,8 @@ async fn rig(cluster: &Arc<Cluster>, seed: u64) -> Result<()> {
     let calm = replicas.with_logs(calm.context("pods wait that refused their first push")).await??;
     replicas.with_logs(oracle::one_push_each(&calm)).await?;
     let gone = oracle::refused_are_gone(&cluster.vault, NAME, &calm).await;
-    replicas.with_logs(gone).await
+    replicas.with_logs(gone).await?;
+    logs::are_plain(&replicas)
 }
 
 fn number(variable: &str) -> Option<u64> {
