@@ -33,7 +33,7 @@ pub(crate) const CLIENT_TOKEN: &str = "hvs.CANARY-client-token";
 pub(crate) const OTHER_ADDRESS: &str = "10.9.9.9";
 
 /// Longer than any case: a push takes up to 20 s, and the machine may be slow.
-const CASE_TIMEOUT: Duration = Duration::from_secs(60);
+pub(crate) const CASE_TIMEOUT: Duration = Duration::from_secs(60);
 
 const INSIDE: &str = "KUBERNETES_VAULT_TEST_INSIDE";
 

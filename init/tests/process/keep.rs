@@ -2,15 +2,15 @@
 
 use std::os::fd::AsRawFd as _;
 use std::os::unix::fs::{PermissionsExt, chown};
-use std::os::unix::process::CommandExt as _;
 use std::process::Command;
 
 use tempfile::TempDir;
+use tokio::time::timeout;
 
 use crate::fake_vault::{
     Answer, FakeVault, LOOKUP, PREFLIGHT, RENEW, REVOKE, denied, errors, good, lease, without_default_policy,
 };
-use crate::harness::{CLIENT_TOKEN, Init, ROLE_ID, files_with_token, post, push_body, sandboxed_test};
+use crate::harness::{CASE_TIMEOUT, CLIENT_TOKEN, Init, ROLE_ID, files_with_token, post, push_body, sandboxed_test};
 
 const BARE: (&str, &str) = ("BARE_TOKEN", "true");
 const CHECK_OFTEN: (&str, &str) = ("TOKEN_CHECK_INTERVAL", "1s");
@@ -151,8 +151,8 @@ sandboxed_test!(failed_removal_is_not_reported_as_done, async {
 });
 
 /// Outside of the sandbox, which has one user id. `keep` exits before it uses the network.
-#[test]
-fn keep_names_both_users_if_it_cannot_replace() {
+#[tokio::test]
+async fn keep_names_both_users_if_it_cannot_replace() {
     if !rustix::process::geteuid().is_root() {
         return eprintln!("not run: only root can act as two users");
     }
@@ -166,9 +166,9 @@ fn keep_names_both_users_if_it_cannot_replace() {
         chown(&token, Some(1337), None).unwrap();
         std::fs::set_permissions(&token, PermissionsExt::from_mode(0o444)).unwrap();
         std::fs::set_permissions(&files, PermissionsExt::from_mode(mode)).unwrap();
-        let mut keep = Command::new(format!("/proc/self/fd/{}", program.as_raw_fd()));
+        let mut keep = tokio::process::Command::new(format!("/proc/self/fd/{}", program.as_raw_fd()));
         keep.arg("keep").uid(user).env_clear().env("VAULT_ROLE_ID", ROLE_ID).env("CREDENTIALS_PATH", files.path());
-        let output = keep.output().unwrap();
+        let output = timeout(CASE_TIMEOUT, keep.kill_on_drop(true).output()).await.expect("the case hangs").unwrap();
         let log = String::from_utf8_lossy(&output.stderr);
         assert_eq!((output.status.code(), token.exists()), (Some(code), code == 4), "{log}");
         assert_eq!(log.contains("user 1337") && log.contains("user 65532"), code == 4, "{log}");

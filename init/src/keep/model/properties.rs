@@ -258,9 +258,9 @@ impl Pod {
     }
 
     fn check_request(&mut self, id: Option<TokenId>, request: Option<Request>) -> Result<(), Violation> {
-        let started = Series { started: Some(self.now), request, ..Series::default() };
         let series = self.observer.series.entry(id).or_default();
-        let last = std::mem::replace(series, Series { is_denied: series.is_denied, ..started });
+        let asked_until = series.asked_until.min(self.now);
+        let last = std::mem::replace(series, Series { started: Some(self.now), request, asked_until, ..*series });
         let Some(last_start) = last.started else { return Ok(()) };
         self.ensure(self.now >= last_start + secs(1) / 2, Property::Cost, "two requests within half a second")?;
         // Less than half of a lease is left, so `keep` need not obey.
