@@ -18,7 +18,7 @@ use super::text;
 use super::tree::{self, Budget, Node, Value, duplicates, line_of};
 use super::ttl::WrappingTtl;
 
-/// All files together. A replica then holds the old and the new bindings within half of the chart's 256 MiB.
+/// All files together. A replica must hold the old and the new bindings within the chart's 256 MiB.
 const LIMIT: Budget = Budget { nodes: 500_000, bytes: 8 * 1024 * 1024 };
 
 /// For errors, and for warnings. More do not help, and each costs time.
