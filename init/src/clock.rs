@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use jiff::Timestamp;
+use rustix::time::{ClockId, clock_gettime};
 
 /// NTP corrects smaller errors slowly, without a jump.
 const JUMP_MIN: Duration = Duration::from_secs(2);
@@ -22,8 +23,7 @@ pub(crate) struct Clocks {
 
 impl Clocks {
     pub(crate) fn read() -> Self {
-        let uptime = std::fs::read_to_string("/proc/uptime").expect("every container has /proc");
-        let boot = Duration::from_secs_f64(uptime.split(' ').next().and_then(|s| s.parse().ok()).unwrap_or_default());
+        let boot = clock_gettime(ClockId::Boottime).try_into().unwrap_or_default();
         Self { boot, wall: now().as_duration().try_into().unwrap_or_default() }
     }
 
