@@ -94,9 +94,10 @@ impl Sim {
             env.cover("unsynced data lost");
         }
         env.api.forget_watches(ip);
-        // The kubelet notices a little later.
+        // The kubelet notices a little later, unless the pod is deleted by then.
         env.after(150, move |env| {
-            if let Some(state) = env.api.states.get_mut(&uid).filter(|_| !env.net.listens(ip)) {
+            let state = env.api.states.get_mut(&uid).filter(|state| **state != PodState::Gone);
+            if let Some(state) = state.filter(|_| !env.net.listens(ip)) {
                 *state = PodState::NotRunning;
                 env.api.relisted();
             }

@@ -7,13 +7,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use openraft::async_runtime::WatchReceiver;
-use openraft::errors::{ClientWriteError, RaftError};
+use openraft::errors::{ChangeMembershipError, ClientWriteError, RaftError};
 use openraft::{ChangeMembers, ServerState};
 use tokio::task::yield_now;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::ports::{Directory, unlisted_members};
 use super::running::{Intent, Running};
+use super::types::TypeConfig;
 use super::upgrade::Upgrade;
 use domain::ids::{NodeId, PodUid};
 use domain::membership::{Change, Configuration, Progress, RunningNode, Situation, decide};
@@ -184,20 +185,25 @@ async fn make(running: &Running, change: Change) -> bool {
         Change::UpdateMember(node, member) => ChangeMembers::SetNodes([(node, member)].into()),
         Change::RemoveLearner(node) => ChangeMembers::RemoveNodes([node].into()),
     };
-    match timeout(CHANGE_LIMIT, running.raft.change_membership(members, true)).await {
-        Ok(Ok(_)) => true,
-        // openraft prints these two with Rust's debug output.
-        Ok(Err(RaftError::APIError(ClientWriteError::ForwardToLeader(_) | ClientWriteError::LogEntryDiscarded(_)))) => {
-            tracing::info!("cannot change the configuration: this replica no longer leads");
-            false
+    let cause = match timeout(CHANGE_LIMIT, running.raft.change_membership(members, true)).await {
+        Ok(Ok(_)) => return true,
+        Ok(Err(RaftError::APIError(error))) => plain(&error),
+        Ok(Err(RaftError::Fatal(fatal))) => fatal.to_string(),
+        Err(_) => "a majority does not answer in time".to_owned(),
+    };
+    tracing::info!("cannot change the configuration: {cause}");
+    false
+}
+
+/// openraft prints the usual causes with Rust's debug output.
+fn plain(error: &ClientWriteError<TypeConfig>) -> String {
+    match error {
+        ClientWriteError::ForwardToLeader(_) | ClientWriteError::LogEntryDiscarded(_) => {
+            "this replica no longer leads".to_owned()
         }
-        Ok(Err(error)) => {
-            tracing::info!(%error, "cannot change the configuration");
-            false
-        }
-        Err(_) => {
-            tracing::info!("cannot change the configuration: a majority does not answer in time");
-            false
-        }
+        ClientWriteError::ChangeMembershipError(
+            ChangeMembershipError::InProgress(_) | ChangeMembershipError::UncommittedLeaderLog(_),
+        ) => "an earlier entry is not committed yet".to_owned(),
+        other => other.to_string(),
     }
 }
