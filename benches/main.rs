@@ -96,7 +96,7 @@ async fn measure_all(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Result<()
 /// In a cluster of its own, without the pods of other sections.
 async fn apart(measure: impl AsyncFnOnce(&Rig) -> Result<()>) -> Result<()> {
     let rig = Rig::start().await?;
-    let measured = Box::pin(measure(&rig)).await;
+    let measured = measure(&rig).await;
     rig.bed.stop().await;
     measured
 }

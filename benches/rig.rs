@@ -30,7 +30,7 @@ impl Rig {
         }
         let (controller, init) = (programs::controller()?, programs::init()?);
         let audited = ControlPlaneOptions { audit: true, ..ControlPlaneOptions::default() };
-        let bed = Testbed::builder().nodes(0).control_plane(audited).start().await?;
+        let bed = Box::pin(Testbed::builder().nodes(0).control_plane(audited).start()).await?;
         let client = bed.client();
         testbed::fake_node::register(&client).await?;
         let vault = bed.vault()?;
