@@ -74,7 +74,7 @@ const CALLS: &[Label] = &[Label {
         ("forbidden", "no binding matches, the namespace is not watched, or the address is not the pod's"),
         ("gone", "the pod or its grace period has ended"),
         ("not_leading", "the pod tries the next replica; this is usual"),
-        ("too_soon", "the pod's last call was less than a minute ago"),
+        ("too_soon", "within the last minute, the pod accepted the push of a call, or three failed"),
         ("unavailable", "Vault or the API server cannot be used, or a limit delays the call"),
     ]),
 }];

@@ -117,6 +117,7 @@ async fn a_call_gets_one_secret_id_despite_crashes(suite: &Suite) -> Result<()> 
     // A call in the same second has the same key in the ledger, so it gets no push.
     let pushed = || async { Ok(call(pod.ip, address, &token, 101).await?.contains("podName").then_some(())) };
     testbed::poll_until("a push", crate::suite::LIMIT, pushed).await?;
+    pod.event(suite, "SecretIdDelivered").await?;
     controller.crash().await?;
     call(pod.ip, address, &token, 429).await?;
     ensure!(suite.secret_ids(&pod.role).await?.len() == 1);

@@ -15,8 +15,12 @@ use super::pod::{Pod, PodError, ROLE_ANNOTATION};
 use super::problem::Problem;
 use super::proof::{ProvenPod, TokenError};
 
-/// A container that fails in a loop, or an attacker in the pod, gets one `secret_id` in this many seconds.
+/// A container that fails in a loop, or an attacker in the pod, can accept one `secret_id` in this many seconds.
 const INTERVAL_SECS: u32 = 60;
+
+/// Pushes in the same time that the pod does not accept. A push can fail, for example if `keep` or the leader is killed
+/// during it, and the token may expire within the minute.
+const MAX_FAILED_PUSHES: u32 = 3;
 
 /// A call that a limit delays keeps its place in the queue, so it gains nothing by coming back sooner.
 const LIMITED_RETRY_AFTER: Duration = Duration::from_secs(5);
@@ -39,7 +43,10 @@ pub enum CallError {
     Gone,
     #[error("this replica does not lead")]
     NotLeading,
-    #[error("the pod gets one secret_id in {INTERVAL_SECS} s; its AppRole needs a token_max_ttl of some minutes")]
+    #[error(
+        "the pod gets one secret_id in {INTERVAL_SECS} s, or {MAX_FAILED_PUSHES} if their pushes fail; its AppRole needs \
+         a token_max_ttl of some minutes"
+    )]
     TooSoon(Duration),
     #[error("{0}")]
     Unavailable(Problem),
@@ -130,7 +137,7 @@ fn other_address(pod: &Pod, from: IpAddr) -> Problem {
     )
 }
 
-/// The ledger's key for a call at `now`, unless the pod has had a `secret_id` from a recent call.
+/// The ledger's key for a call at `now`, unless the pod has accepted a recent push, or too many have failed.
 pub fn next_key(
     pod: &PodUid,
     now: Timestamp,
@@ -139,12 +146,15 @@ pub fn next_key(
     let second = (now.0 / 1000) as u32;
     let mut key =
         InstanceKey { pod: pod.clone(), container: CALL.into(), container_id: ContainerId::from(CALL), generation: 0 };
+    let mut sent = 0;
     // Later seconds count too: the clock of the previous leader may have been ahead.
     for wait in (1..=2 * INTERVAL_SECS).rev() {
         key.generation = second.wrapping_add(wait).wrapping_sub(INTERVAL_SECS);
-        let sent = |state| !matches!(state, AttemptState::Claimed | AttemptState::Over(Verdict::NeverSent));
-        if read(&key).is_some_and(|entry| entry.attempts.iter().any(|attempt| sent(attempt.state))) {
-            return Err(CallError::TooSoon(Duration::from_secs(wait.into())));
+        for attempt in read(&key).iter().flat_map(|entry| &entry.attempts) {
+            sent += u32::from(!matches!(attempt.state, AttemptState::Claimed | AttemptState::Over(Verdict::NeverSent)));
+            if attempt.state == AttemptState::Over(Verdict::Accepted) || sent >= MAX_FAILED_PUSHES {
+                return Err(CallError::TooSoon(Duration::from_secs(wait.into())));
+            }
         }
     }
     Ok(InstanceKey { generation: second, ..key })

@@ -72,12 +72,15 @@ async fn the_limit_on_calls_outlasts_the_leader() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_failed_push_is_settled_and_counts() {
-    for (answer, revoked) in [(status(503), 1), (broken(), 0), (status(409), 0)] {
+async fn a_pod_may_call_again_after_two_failed_pushes() {
+    let answers: [(fn() -> _, _); _] = [(|| status(503), 1), (broken, 0), (|| status(409), 0)];
+    for (answer, revoked) in answers {
         let env = started().await;
-        env.answers(IP, [answer]);
-        assert_eq!(call(&env).await, Ok(false));
-        assert_eq!((env.open().len(), env.count(|call| matches!(call, Call::Revoke(..)))), (0, revoked));
+        env.answers(IP, [answer(), answer(), answer()]);
+        for _ in 0..3 {
+            assert_eq!(call(&env).await, Ok(false));
+        }
+        assert_eq!((env.open().len(), env.count(|call| matches!(call, Call::Revoke(..)))), (0, 3 * revoked));
         assert!(matches!(call(&env).await, Err(CallError::TooSoon(_))));
     }
 }
