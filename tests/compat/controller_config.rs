@@ -116,7 +116,7 @@ async fn old_permissions(world: &World) -> Result<()> {
     let ended = controller.terminate().await?;
     ended.expect(0, &["Events cannot be written"])?;
     // Only warnings about permissions contain "grant".
-    let warnings = ended.err.lines().filter(|line| line.contains("grant ")).count();
+    let warnings = ended.err.lines().filter(|line| line.contains(" WARN ") && line.contains("grant ")).count();
     ensure!(warnings == 1, "{warnings} warnings about permissions:\n{}", ended.err);
     Ok(())
 }

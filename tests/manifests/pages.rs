@@ -150,7 +150,7 @@ fn no_harm() -> Result<()> {
         let entries = std::fs::read_dir(repository().join(folder))?;
         pages.extend(entries.filter_map(|entry| Some(Path::new(folder).join(entry.ok()?.file_name()))));
     }
-    let variable = Regex::new(r"([^\\])\$(\w+|\{[^}]*\})")?;
+    let variable = Regex::new(r"([^\\])(\$(\w+|\{[^}]*\}))+")?;
     let mut seen = 0;
     for name in pages {
         let text = page(&name.display().to_string())?;
