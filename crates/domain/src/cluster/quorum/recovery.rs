@@ -15,7 +15,7 @@ pub struct Recovery {
     pub node: NodeId,
     /// This node and each listed peer that answers, the most up-to-date log first.
     pub answers: Vec<AnsweringPeer>,
-    /// Why [`decide`] would not do it: the risks that the operator accepts.
+    /// Why [`super::decide`] would not do it: the risks that the operator accepts.
     pub missing: Vec<Missing>,
     /// The new epoch.
     pub outcome: Result<Epoch, RecoverError>,
