@@ -222,7 +222,9 @@ impl Reading {
             let of_use =
                 taken.filter(|one| Some(&one.pod) == attempt.pod.as_ref() && one.code.is_none_or(|code| code == 0));
             let wrong = match verdict {
-                Verdict::Accepted => taken.is_none() && !self.is_answered_by_go(attempt) && !self.is_forgotten(attempt),
+                Verdict::Accepted => {
+                    taken.is_none() && !self.is_answered_by_go(attempt) && !self.succeeded_otherwise(attempt)
+                }
                 Verdict::Refused | Verdict::RefusedForGood | Verdict::NeverSent => of_use.is_some(),
                 Verdict::Unknown | Verdict::Lost => false,
             };
@@ -245,14 +247,16 @@ impl Reading {
         attempt.answered_200 && reached.is_some_and(|instance| instance.kind == Kind::Go)
     }
 
-    /// Whether the attempt's pod has succeeded with another push, and does not say which. A ledger that has forgotten
-    /// that delivery takes the exit code 0 for this attempt's.
-    fn is_forgotten(&self, attempt: &Attempt) -> bool {
+    /// Whether the attempt's pod has succeeded with another push, and does not say which. The ledger takes the exit code
+    /// 0 for this attempt's if it has forgotten that push, or has it under another pod.
+    fn succeeded_otherwise(&self, attempt: &Attempt) -> bool {
+        let is_of_another_pod = |id| self.attempts.get(id).is_some_and(|other| other.pod != attempt.pod);
         let mut meant = self.instances.values().filter(|instance| Some(&instance.pod) == attempt.pod.as_ref());
-        attempt.after_forgetting
-            && meant.any(|instance| {
-                instance.kind != Kind::Rust && instance.code == Some(0) && !instance.accepted.is_empty()
-            })
+        meant.any(|instance| {
+            instance.kind != Kind::Rust
+                && instance.code == Some(0)
+                && instance.accepted.iter().any(|id| attempt.after_forgetting || is_of_another_pod(id))
+        })
     }
 
     /// The secret_ids that Vault still has at the end.
