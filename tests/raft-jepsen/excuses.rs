@@ -13,7 +13,7 @@ const FIRST: ClusterId = ClusterId(1);
 
 pub(crate) fn trials() -> Vec<Trial> {
     let cases: [(&str, fn()); 5] = [
-        ("a_wrong_acceptance_needs_a_forgotten_delivery", a_wrong_acceptance_needs_a_forgotten_delivery),
+        ("a_wrong_acceptance_needs_another_push", a_wrong_acceptance_needs_another_push),
         ("only_an_open_connection_is_a_proof", only_an_open_connection_is_a_proof),
         ("a_second_cluster_needs_all_members_down", a_second_cluster_needs_all_members_down),
         ("a_new_epoch_needs_a_lost_majority", a_new_epoch_needs_a_lost_majority),
@@ -60,7 +60,7 @@ fn member(n: u8, cluster: ClusterId) -> [EventKind; 2] {
     [Started { n, node, boot, storage }, Marked { n, storage, cluster: Some((cluster, Epoch(0))) }]
 }
 
-fn a_wrong_acceptance_needs_a_forgotten_delivery() {
+fn a_wrong_acceptance_needs_another_push() {
     let served = [
         Instance { instance: 1, kind: Kind::Go, pod: "pod".into(), container: String::new() },
         Accepted { instance: 1, attempt: "first".into() },
@@ -69,6 +69,10 @@ fn a_wrong_acceptance_needs_a_forgotten_delivery() {
     let after = |fault| violations(oracle::check, &[&served, &[fault, wanted("web")], &acknowledged()]);
     assert_eq!([AllStorageLost, ClockAhead { n: 1 }].map(after), [0, 0]);
     assert_eq!([MajorityLost { cluster: FIRST }, Fault("another".into())].map(after), [1, 1]);
+    let role = RoleName::parse("web").expect("the tests use valid names");
+    let first_is_for =
+        |pod: &str| after(SecretIdWanted { n: 1, attempt: "first".into(), role: role.clone(), pod: pod.into() });
+    assert_eq!(["another", "pod"].map(first_is_for), [0, 1]);
 }
 
 fn only_an_open_connection_is_a_proof() {

@@ -250,7 +250,8 @@ impl Reading {
     /// Whether the attempt's pod has succeeded with another push, and does not say which. The ledger takes the exit code
     /// 0 for this attempt's if it has forgotten that push, or has it under another pod.
     fn succeeded_otherwise(&self, attempt: &Attempt) -> bool {
-        let is_of_another_pod = |id| self.attempts.get(id).is_some_and(|other| other.pod != attempt.pod);
+        let is_of_another_pod =
+            |id| self.attempts.get(id).is_some_and(|other| other.pod.is_some() && other.pod != attempt.pod);
         let mut meant = self.instances.values().filter(|instance| Some(&instance.pod) == attempt.pod.as_ref());
         meant.any(|instance| {
             instance.kind != Kind::Rust
