@@ -26,7 +26,7 @@ run() {
   # The cause is in the last line, after the URL.
   cause=$(echo "$error" | sed 's/^[[:space:]*]*//; s/^Error .*"http[^"]*": //; s/[.?]$//; /^$/d' | tail -n 1)
   case "$1: $error" in
-    kubectl:*) stop "\`$*\` failed: $cause. Check the cluster in your kubeconfig, and your rights there." ;;
+    kubectl:*) stop "\`$*\` failed: $cause. Check the cluster in your kubeconfig, and your permissions there." ;;
     *"No value found"* | *"check-and-set parameter did not match"*) return 0 ;;
     *"Vault is sealed"*) stop "Vault at $VAULT_ADDR is sealed. Unseal it: $vault operator unseal" ;;
     *x509:* | *"CA File"* | *"CA cert"*)
