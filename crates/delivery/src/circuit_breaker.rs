@@ -20,7 +20,7 @@ const MAX_REFUSED_ROLES: usize = 1_024;
 
 /// Longer than a request to Vault may take. While a probe runs, the others wait no longer than for a Vault that is
 /// down.
-const PROBE_LIMIT: Duration = VAULT.most;
+const PROBE_LIMIT: Duration = VAULT.max;
 
 /// Closed until the first failure.
 #[derive(Clone, Debug)]
@@ -187,7 +187,7 @@ mod tests {
         assert_eq!(breakers.blocked(&role("missing"), start), Some((cause, until)));
         assert!(!breakers.allow(&role("missing"), start));
         assert!(breakers.allow(&role("good"), start));
-        assert!(until >= start + ROLE.first / 2);
+        assert!(until >= start + ROLE.initial / 2);
         assert_eq!(breakers.blocked(&role("missing"), until), None, "the wait is over");
     }
 
@@ -224,7 +224,7 @@ mod tests {
         let probed = fails(&mut breakers, "a", &VaultError::UnknownRole, start);
         assert!(breakers.allow(&role("a"), probed));
         let until = fails(&mut breakers, "a", &VaultError::Sealed, probed);
-        assert!(until < probed + VAULT.first);
+        assert!(until < probed + VAULT.initial);
         assert!(breakers.allow(&role("a"), until));
     }
 

@@ -163,7 +163,7 @@ impl Service {
             self.blocked.remove(uid);
         } else {
             // It is still starting: the watch will show it again, or a later read will show its end.
-            self.reads.put(uid.clone(), Instant::now() + ATTEMPT.most);
+            self.reads.put(uid.clone(), Instant::now() + ATTEMPT.max);
         }
         for (key, tokens) in ended {
             let start_outcome = fate_of(&key);

@@ -118,7 +118,7 @@ impl Service {
             open_in_ledger: BTreeMap::new(),
             over_capacity: false,
             list: 0,
-            crash_loop: Backoff { most: limits.crash_loop, ..CRASH_LOOP },
+            crash_loop: Backoff { max: limits.crash_loop, ..CRASH_LOOP },
             load_reported_at: now,
             full_logged_at: None,
             queries: None,

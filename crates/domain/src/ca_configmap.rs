@@ -19,7 +19,7 @@ use super::ids::{PodRef, PodUid};
 use super::pod::{ContainerStatus, Decision, Pod, RoleRequest, Target, decide};
 
 /// Most errors need an operator. The kubelet tries a missing volume again every two minutes.
-pub const RETRY: Backoff = Backoff { first: Duration::from_secs(4), most: Duration::from_secs(60) };
+pub const RETRY: Backoff = Backoff { initial: Duration::from_secs(4), max: Duration::from_secs(60) };
 /// After a successful write: another controller may undo each one.
 const WRITE_PAUSE: Duration = Duration::from_secs(5);
 /// A slow admission webhook in one namespace must not delay the others.
@@ -269,7 +269,7 @@ impl Namespace {
             Step::Wait
         } else if !is_listed && self.waiting.is_empty() {
             // The back-off outlasts a pod: the next one may follow at once.
-            if now < self.not_before + RETRY.most { Step::Wait } else { Step::Forget }
+            if now < self.not_before + RETRY.max { Step::Wait } else { Step::Forget }
         } else if is_current {
             if is_listed { Step::Rest } else { Step::Wait }
         } else if now < self.not_before {

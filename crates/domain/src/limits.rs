@@ -125,7 +125,7 @@ impl Default for Limits {
             vault: Rate::per_second(1_000),
             role: Rate::per_second(500),
             namespace: Rate::per_second(500),
-            crash_loop: CRASH_LOOP.most,
+            crash_loop: CRASH_LOOP.max,
         }
     }
 }

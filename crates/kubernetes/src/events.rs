@@ -55,7 +55,7 @@ const RETRY_DELAY: Duration = Duration::from_secs(2);
 const FORBIDDEN_RETRY_DELAY: Duration = Duration::from_secs(5);
 /// How long a namespace gets no Events after a 403. The next API server may just be starting too, and permissions may be
 /// granted while the controller runs.
-const FORBIDDEN: Backoff = Backoff { first: Duration::from_secs(2), most: Duration::from_secs(60) };
+const FORBIDDEN: Backoff = Backoff { initial: Duration::from_secs(2), max: Duration::from_secs(60) };
 /// When there are more, all are forgotten and tried again.
 const FORBIDDEN_NAMESPACES: usize = 1_024;
 /// For what is still queued at shutdown, without a rate limit.
@@ -259,7 +259,7 @@ impl EventWriter {
             if code == 403 && !why.contains("being terminated") {
                 // An API server that has just started may answer 403 for a moment. A recent refusal in any namespace
                 // confirms the answer, so that one namespace after another does not delay all Events.
-                if last || self.forbidden.values().any(|(_, until)| until.elapsed() < FORBIDDEN.most) {
+                if last || self.forbidden.values().any(|(_, until)| until.elapsed() < FORBIDDEN.max) {
                     self.forbid(pod, &why);
                     break;
                 }

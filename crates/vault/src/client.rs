@@ -42,7 +42,7 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(20);
 const LAG_TRIES: u32 = 2;
 
 /// Half of it to the whole before each retry: 1 to 1.5 s in HashiCorp's client.
-const LAG_WAIT: Backoff = Backoff { first: Duration::from_millis(1500), most: Duration::from_millis(1500) };
+const LAG_WAIT: Backoff = Backoff { initial: Duration::from_millis(1500), max: Duration::from_millis(1500) };
 
 const X_VAULT_TOKEN: HeaderName = HeaderName::from_static("x-vault-token");
 const X_VAULT_REQUEST: HeaderName = HeaderName::from_static("x-vault-request");

@@ -9,7 +9,7 @@ use tokio::time::Instant;
 use domain::backoff::Backoff;
 
 /// Between two tries of a renewal, as in the Go version.
-pub(super) const RETRY: Backoff = Backoff { first: Duration::from_millis(500), most: Duration::from_secs(60) };
+pub(super) const RETRY: Backoff = Backoff { initial: Duration::from_millis(500), max: Duration::from_secs(60) };
 
 /// Retries end this long before the next renewal is due.
 const RETRY_MARGIN: Duration = Duration::from_secs(10);

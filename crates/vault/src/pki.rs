@@ -142,7 +142,7 @@ impl Handle {
                     Instant::now() + (ttl / 2).max(MIN_INTERVAL)
                 }
                 // Without a certificate the metrics page is not served, so retry soon.
-                None if !refused && expires <= Instant::now() => Instant::now() + backoff::VAULT.most,
+                None if !refused && expires <= Instant::now() => Instant::now() + backoff::VAULT.max,
                 None => {
                     Instant::now()
                         + pause_after_failure(expires.saturating_duration_since(Instant::now())).max(MIN_INTERVAL)

@@ -19,7 +19,7 @@ use domain::ledger::Accessors;
 /// The tries for each method. More would delay the pod's delivery for something that expires anyway.
 const TRIES: u32 = 3;
 
-const RETRY: Backoff = Backoff { first: Duration::from_millis(200), most: Duration::from_secs(1) };
+const RETRY: Backoff = Backoff { initial: Duration::from_millis(200), max: Duration::from_secs(1) };
 
 /// The limit for the whole revocation, including the wait for a slot, since the pod's next attempt waits for it. A
 /// wrapping token lives 60 s by default; after half of that, letting it expire is as good.

@@ -22,7 +22,7 @@ const FILE_POLL_INTERVAL: Duration = Duration::from_secs(30);
 const FILE_POLL_INTERVAL_WITHOUT_TOKEN: Duration = Duration::from_secs(5);
 
 /// How often an unavailable Vault is probed, so that its return is noticed without other requests.
-const PROBE_WHILE_UNAVAILABLE: Backoff = Backoff { first: Duration::from_secs(10), most: Duration::from_secs(10) };
+const PROBE_WHILE_UNAVAILABLE: Backoff = Backoff { initial: Duration::from_secs(10), max: Duration::from_secs(10) };
 
 /// A Vault that is sealed while no pod starts is noticed before the next pod needs it.
 const PROBE_INTERVAL_WHILE_USABLE: Duration = Duration::from_secs(60);
@@ -67,7 +67,7 @@ impl<'a> TokenRenewer<'a> {
             next: (now, Step::Wait),
             series: None,
             file_due: now + FILE_POLL_INTERVAL,
-            probe_due: now + PROBE_WHILE_UNAVAILABLE.first,
+            probe_due: now + PROBE_WHILE_UNAVAILABLE.initial,
             last_probe: now,
             to_revoke: Vec::new(),
         };

@@ -50,7 +50,7 @@ async fn unreachable_pods_do_not_delay_the_recovery() {
     let well = Instant::now();
     env.until("the last one is served", |w| w.announced("SecretIdDelivered") == 1).await;
     // The longest wait between two requests to a sealed Vault, and some time for the dials.
-    assert!(well.elapsed() < VAULT.most + Duration::from_secs(1), "{:?}", well.elapsed());
+    assert!(well.elapsed() < VAULT.max + Duration::from_secs(1), "{:?}", well.elapsed());
 }
 
 // The probe used to be chosen before its pod was dialled, so unreachable pods could take every probe.

@@ -274,7 +274,7 @@ proptest! {
             cluster.pass(seconds);
         }
         cluster.refusal = None;
-        cluster.pass(RETRY.most.as_secs() + 1);
+        cluster.pass(RETRY.max.as_secs() + 1);
         for namespace in &cluster.pods {
             let version = cluster.maps.get(namespace);
             prop_assert!(version.is_some() && version != changed.get(namespace), "{namespace} has {version:?}");

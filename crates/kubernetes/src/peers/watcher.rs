@@ -26,7 +26,7 @@ const WATCH_TIMEOUT: u32 = 290;
 const END_GRACE: Duration = Duration::from_secs(10);
 /// After a watch that lasted this long, the next one starts at once.
 const STABLE_AFTER: Duration = Duration::from_secs(10);
-const RETRY: Backoff = Backoff { first: Duration::from_millis(250), most: Duration::from_secs(5) };
+const RETRY: Backoff = Backoff { initial: Duration::from_millis(250), max: Duration::from_secs(5) };
 
 #[derive(Debug, thiserror::Error)]
 enum WatchError {

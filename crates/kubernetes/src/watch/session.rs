@@ -39,11 +39,11 @@ const STREAMING_TRIES: u32 = 3;
 /// After a watch that lasted this long, the next one starts at once.
 const STABLE_AFTER: Duration = Duration::from_secs(10);
 /// The maximum is short, because a try costs the API server little and pods wait.
-const RETRY: Backoff = Backoff { first: Duration::from_millis(250), most: Duration::from_secs(5) };
+const RETRY: Backoff = Backoff { initial: Duration::from_millis(250), max: Duration::from_secs(5) };
 /// If each watch delivers events before it breaks.
-const RETRY_WITH_NEWS: Backoff = Backoff { first: Duration::from_millis(250), most: Duration::from_secs(1) };
+const RETRY_WITH_NEWS: Backoff = Backoff { initial: Duration::from_millis(250), max: Duration::from_secs(1) };
 /// A list costs the API server more than a watch, but the first one after an outage must not wait.
-const RELIST: Backoff = Backoff { first: Duration::from_millis(250), most: Duration::from_secs(30) };
+const RELIST: Backoff = Backoff { initial: Duration::from_millis(250), max: Duration::from_secs(30) };
 /// If a resumed watch is silent for this time, the server is asked for its newest version.
 const SILENCE_BEFORE_CHECK: Duration = Duration::from_secs(30);
 /// The shortest time between two such checks: some proxies end each watch after a minute.
