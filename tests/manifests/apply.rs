@@ -9,10 +9,11 @@ use serde_json::{Value, json};
 use support::installation::controller::documents;
 use testbed::{Testbed, poll_until};
 
-use super::clusters::{Case, Clusters, DOCUMENTED, LIMIT, deploy, file, printed};
+use crate::helpers::LIMIT;
+use crate::helpers::clusters::{Case, Clusters, DOCUMENTED, deploy, file, printed};
 
 /// The Prometheus operator's kinds, as far as the manifests use them.
-const KINDS: &str = include_str!("operator-kinds.yaml");
+const KINDS: &str = include_str!("helpers/operator-kinds.yaml");
 const RESTRICTED: &str = "pod-security.kubernetes.io/enforce=restricted";
 /// Namespaces of the cases, in addition to those that their manifests create.
 const NAMESPACES: [&str; 2] = ["default", "team-a"];

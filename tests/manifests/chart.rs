@@ -2,17 +2,15 @@
 //! with one clear line.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::PathBuf;
-use std::process::Output;
 
 use anyhow::{Context as _, Result, ensure};
 use config::reference::KEYS;
 use futures::FutureExt as _;
 use serde_json::{Value, json};
 use support::installation::controller::documents;
-use support::paths::repository;
 
-use super::clusters::{Case, printed};
+use crate::helpers::clusters::{Case, printed};
+use crate::helpers::helm::{EXTERNAL_CA, MONITORING, PRODUCTION, chart, helm, rendered, stateful_set, template};
 
 pub(crate) const ALL: &[(&str, Case)] = &[
     ("the_chart_makes_the_printed_objects", |_| async { same_objects() }.boxed_local()),
@@ -23,10 +21,6 @@ pub(crate) const ALL: &[(&str, Case)] = &[
     ("values_and_schema_have_equal_keys", |_| async { equal_keys() }.boxed_local()),
 ];
 
-pub(crate) const PRODUCTION: &str = "--values=cases/production.yaml";
-pub(crate) const EXTERNAL_CA: &str = "--values=cases/external-ca.yaml";
-pub(crate) const MONITORING: &str =
-    "--set=serviceMonitor.enabled=true,prometheusRule.enabled=true,grafanaDashboard.enabled=true";
 /// Labels that only the chart sets on its objects.
 const LABELS: [&str; 5] = [
     "app.kubernetes.io/name",
@@ -37,28 +31,6 @@ const LABELS: [&str; 5] = [
 ];
 /// A value that no message may repeat.
 const SECRET: &str = "hvs.CAESIJnot-a-real-token";
-
-pub(crate) fn chart() -> PathBuf {
-    repository().join("charts/kubernetes-vault")
-}
-
-pub(crate) fn helm(arguments: &[&str]) -> Result<Output> {
-    let home = tempfile::tempdir()?;
-    let mut command = std::process::Command::new(testbed::helm()?);
-    command.args(arguments).current_dir(chart()).env("HOME", home.path()).env_remove("KUBECONFIG");
-    command.output().context("cannot start helm")
-}
-
-pub(crate) fn template(namespace: &str, arguments: &[&str]) -> Result<Output> {
-    helm(&[&["template", "kubernetes-vault", ".", "--namespace", namespace], arguments].concat())
-}
-
-pub(crate) fn rendered(namespace: &str, arguments: &[&str]) -> Result<Vec<Value>> {
-    let output = template(namespace, arguments)?;
-    ensure!(output.status.success(), "{arguments:?}: {}", String::from_utf8_lossy(&output.stderr));
-    let all = documents(std::str::from_utf8(&output.stdout)?)?;
-    Ok(all.into_iter().filter(|object| !object.is_null()).collect())
-}
 
 fn same_objects() -> Result<()> {
     let trial = "--set-string=watchNamespace=~^(default|sample-.*)$";
@@ -220,11 +192,6 @@ fn unchangeable() -> Result<()> {
     let version = env!("CARGO_PKG_VERSION");
     ensure!(about["version"] == version && about["appVersion"] == version, "Chart.yaml: {about}");
     Ok(())
-}
-
-pub(crate) fn stateful_set(arguments: &[&str]) -> Result<Value> {
-    let mut all = rendered("kubernetes-vault", arguments)?.into_iter();
-    all.find(|object| object["kind"] == "StatefulSet").context("no StatefulSet")
 }
 
 fn openshift() -> Result<()> {

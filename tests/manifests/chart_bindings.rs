@@ -7,9 +7,8 @@ use domain::ids::RoleName;
 use futures::FutureExt as _;
 use serde_json::{Value, json};
 
-use super::chart::{PRODUCTION, chart, rendered, template};
-use super::chart_install::{done, helm};
-use super::clusters::{Case, Clusters};
+use crate::helpers::clusters::{Case, Clusters};
+use crate::helpers::helm::{PRODUCTION, chart, done, helm_in, rendered, template};
 
 pub(crate) const ALL: &[(&str, Case)] = &[
     ("the_chart_mounts_the_bindings", |_| async { bindings() }.boxed_local()),
@@ -158,7 +157,7 @@ async fn last_binding(clusters: &Clusters) -> Result<()> {
     let watch = "--set=watchNamespace=last-binding";
     done(bed, &["install", "release", ".", NAMESPACE, "--create-namespace", watch, ONE_BINDING]).await?;
     let upgrade = ["upgrade", "release", ".", NAMESPACE, "--reset-then-reuse-values", "--set-json=bindings=[]"];
-    let error = String::from_utf8(helm(bed, &upgrade).await?.stderr)?;
+    let error = String::from_utf8(helm_in(bed, &upgrade).await?.stderr)?;
     ensure!(error.contains("removes the last binding. Set bindingsRequired=true"), "{error}");
     for (value, warning) in [("true", "All pods are refused"), ("false", "there are no bindings")] {
         let notes = done(bed, &[&upgrade[..], &[&format!("--set=bindingsRequired={value}")]].concat()).await?;

@@ -1,17 +1,16 @@
 //! Installs the Helm chart: with the documented commands on real nodes, beside other installations, and in place of
 //! `deploy/replicated`.
 
-use std::process::Output;
-
 use anyhow::{Context as _, Result, bail, ensure};
 use futures::FutureExt as _;
-use testbed::{Testbed, poll_until};
-use tokio::process::Command;
+use testbed::poll_until;
 
-use super::chart::chart;
-use super::clusters::{Case, Clusters, LIMIT, deploy};
-use super::documented_commands::{PKI, empty_cluster, replaced, steps};
-use super::shell::Shell;
+use crate::documented_commands::PKI;
+use crate::helpers::LIMIT;
+use crate::helpers::clusters::{Case, Clusters, deploy, empty_cluster};
+use crate::helpers::helm::{done, helm_in};
+use crate::helpers::pages::{replaced, steps};
+use crate::helpers::shell::Shell;
 
 const PAGE: &str = "docs/install.md";
 const ROLLED_OUT: &str = "kubectl -n kubernetes-vault rollout status --timeout=120s statefulset/kubernetes-vault";
@@ -68,19 +67,6 @@ async fn documented(clusters: &Clusters) -> Result<()> {
     .await
 }
 
-pub(crate) async fn helm(bed: &Testbed, arguments: &[&str]) -> Result<Output> {
-    let mut command = Command::new(testbed::helm()?);
-    command.args(arguments).current_dir(chart()).env("HOME", bed.directory()).env("KUBECONFIG", bed.kubeconfig());
-    command.kill_on_drop(true).output().await.context("cannot start helm")
-}
-
-/// Runs Helm, which must succeed, and returns its output.
-pub(crate) async fn done(bed: &Testbed, arguments: &[&str]) -> Result<String> {
-    let output = helm(bed, arguments).await?;
-    ensure!(output.status.success(), "helm {arguments:?}: {}", String::from_utf8_lossy(&output.stderr));
-    Ok(String::from_utf8(output.stdout)?)
-}
-
 async fn taken_over(clusters: &Clusters) -> Result<()> {
     let bed = clusters.start_plane().await?;
     let folder = deploy().join("replicated").display().to_string();
@@ -115,10 +101,10 @@ async fn interrupted(clusters: &Clusters) -> Result<()> {
     let replicas = ["get", "statefulset", "kubernetes-vault", NAMESPACE, "-o=jsonpath={.spec.replicas}"];
     let applied = || async { Ok((bed.kubectl(&replicas).await?.trim() == "3").then_some(())) };
     tokio::select! {
-        ended = helm(bed, &waiting) => bail!("helm has not waited: {ended:?}"),
+        ended = helm_in(bed, &waiting) => bail!("helm has not waited: {ended:?}"),
         applied = poll_until("three replicas", LIMIT, applied) => applied?,
     }
-    let error = String::from_utf8(helm(bed, &upgrade).await?.stderr)?;
+    let error = String::from_utf8(helm_in(bed, &upgrade).await?.stderr)?;
     ensure!(error.contains("another operation (install/upgrade/rollback) is in progress"), "{error}");
 
     let uninstall = ["uninstall", "release", NAMESPACE];
@@ -134,7 +120,7 @@ async fn two_releases(clusters: &Clusters) -> Result<()> {
     let install = async |name: &str, namespace: &str, values: &str| {
         let namespace = format!("--namespace={namespace}");
         let values = format!("watchNamespace=one,{values}");
-        helm(bed, &["install", name, ".", &namespace, "--create-namespace", "--set", &values]).await
+        helm_in(bed, &["install", name, ".", &namespace, "--create-namespace", "--set", &values]).await
     };
     let first = install("first", "one", &format!("priorityClass.create=true,priorityClassName={CLASS}")).await?;
     ensure!(first.status.success(), "{}", String::from_utf8_lossy(&first.stderr));

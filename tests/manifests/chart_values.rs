@@ -4,8 +4,8 @@ use anyhow::{Context as _, Result, ensure};
 use futures::FutureExt as _;
 use serde_json::{Value, json};
 
-use super::chart::{EXTERNAL_CA, MONITORING, PRODUCTION, rendered, stateful_set};
-use super::clusters::Case;
+use crate::helpers::clusters::Case;
+use crate::helpers::helm::{EXTERNAL_CA, MONITORING, PRODUCTION, rendered, stateful_set};
 
 pub(crate) const ALL: &[(&str, Case)] = &[
     ("secured_profiles_accept_calls", |_| async { calls() }.boxed_local()),

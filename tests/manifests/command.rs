@@ -3,7 +3,7 @@
 use anyhow::{Result, ensure};
 use futures::FutureExt as _;
 
-use super::clusters::{Case, printed, run};
+use crate::helpers::clusters::{Case, printed, run};
 
 pub(crate) const ALL: &[(&str, Case)] = &[
     ("contradicting_flags_exit_2_with_one_line", |_| async { contradictions() }.boxed_local()),

@@ -8,10 +8,11 @@ use kube::api::ListParams;
 use kube::{Api, ResourceExt as _};
 use testbed::{Testbed, poll_until};
 
-use super::clusters::{Case, Clusters, LIMIT};
-use super::documented_pod;
-use super::pages::{commands, page, section};
-use super::shell::Shell;
+use crate::documented_pod;
+use crate::helpers::LIMIT;
+use crate::helpers::clusters::{Case, Clusters, IN_VAULT, empty_cluster};
+use crate::helpers::pages::{page, printed_commands, replaced, steps};
+use crate::helpers::shell::Shell;
 
 /// The last line of the sample application's log starts with this.
 const READ: &str = "hello from Vault";
@@ -21,20 +22,6 @@ const SETUP: &str = "sh deploy/vault/setup.sh 2> kept";
 pub(crate) const PKI: &str = "sh deploy/vault/pki.sh 2> kept";
 /// The folder of a case in docs/install.md. Readers with their own manifests name a file instead.
 pub(crate) const CASE_FOLDER: &str = "-k \"deploy/${CASE:?}\"";
-/// What our scripts and manifests create, apart from namespaces.
-const IN_VAULT: [&str; 7] = [
-    "sys/auth/approle",
-    "sys/mounts/pki",
-    "sys/mounts/secret",
-    "sys/policies/acl/sample-app",
-    "sys/policies/acl/kubernetes-vault",
-    "sys/policies/acl/kubernetes-vault-pki",
-    "auth/token/roles/kubernetes-vault",
-];
-const IN_CLUSTER: &str = "kubectl delete --ignore-not-found namespace kubernetes-vault team-a vault-system &&
-    kubectl delete --ignore-not-found -k deploy/production &&
-    kubernetes-vault manifests production --namespace=vault-system | kubectl delete --ignore-not-found -f - &&
-    kubectl -n default delete --ignore-not-found deployment/sample-app secret/sample-app";
 
 pub(crate) const ALL: &[(&str, Case)] = &[
     ("the_readme_installs_and_uninstalls_everything", |clusters| readme(clusters).boxed_local()),
@@ -43,32 +30,6 @@ pub(crate) const ALL: &[(&str, Case)] = &[
     ("a_pod_shows_why_its_controller_ended", |clusters| ended(clusters).boxed_local()),
     ("one_replica_works_without_pods_behind_its_service", |clusters| lone_service(clusters).boxed_local()),
 ];
-
-/// The shared cluster in its initial state.
-pub(crate) async fn empty_cluster(clusters: &Clusters) -> Result<&Testbed> {
-    let bed = clusters.start_cluster().await?;
-    for path in IN_VAULT {
-        bed.vault()?.delete(path).await?;
-    }
-    Shell::new(bed, false)?.one(IN_CLUSTER).await?;
-    Ok(bed)
-}
-
-/// The commands below a heading of a page.
-pub(crate) fn steps(name: &str, heading: &str) -> Result<Vec<String>> {
-    Ok(commands(section(&page(name)?, heading)?))
-}
-
-/// Replaces a placeholder in the page's commands.
-pub(crate) fn replaced(commands: Vec<String>, text: &str, by: &str) -> Result<Vec<String>> {
-    ensure!(commands.iter().any(|command| command.contains(text)), "the page does not say {text}");
-    Ok(commands.into_iter().map(|command| command.replace(text, by)).collect())
-}
-
-/// The commands in a script's output, indented by two.
-pub(crate) fn printed_commands(printed: &str) -> Vec<String> {
-    commands(&printed.replace("\n  ", "\n    "))
-}
 
 /// Runs the uninstall for `manifest`, and checks that nothing of it is left and that the reader's token still works.
 pub(crate) async fn uninstall(bed: &Testbed, shell: &Shell<'_>, namespace: &str, manifest: &str) -> Result<()> {

@@ -4,9 +4,10 @@ use anyhow::{Context as _, Result, ensure};
 use futures::FutureExt as _;
 use testbed::{Testbed, poll_until};
 
-use super::clusters::{Case, LIMIT, file};
-use super::pages::page;
-use super::shell::Shell;
+use crate::helpers::LIMIT;
+use crate::helpers::clusters::{Case, file};
+use crate::helpers::pages::page;
+use crate::helpers::shell::Shell;
 
 pub(crate) const ALL: &[(&str, Case)] = &[("all_pages_show_the_same_pod", |_| async { same_pod() }.boxed_local())];
 

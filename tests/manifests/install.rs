@@ -9,9 +9,11 @@ use kube::{Api, ResourceExt as _};
 use serde_json::json;
 use testbed::{Testbed, poll_until};
 
-use super::clusters::{Case, Clusters, LIMIT};
-use super::documented_commands::{CASE_FOLDER, PKI, empty_cluster, replaced, steps, uninstall};
-use super::shell::Shell;
+use crate::documented_commands::{CASE_FOLDER, PKI, uninstall};
+use crate::helpers::LIMIT;
+use crate::helpers::clusters::{Case, Clusters, empty_cluster};
+use crate::helpers::pages::{replaced, steps};
+use crate::helpers::shell::Shell;
 
 /// Not the documented case's namespace, so that the test shows that the flags work everywhere.
 const SYSTEM: &str = "vault-system";

@@ -9,23 +9,22 @@ mod chart;
 mod chart_bindings;
 mod chart_install;
 mod chart_values;
-mod clusters;
 mod command;
 mod documented_commands;
 mod documented_pod;
+mod helpers;
 mod install;
 mod network_policy;
 mod pages;
-mod rights;
+mod permissions;
 mod setup;
-mod shell;
 mod tree;
 mod upgrade;
 
 use std::process::ExitCode;
 use std::sync::Arc;
 
-use clusters::{Case, Clusters};
+use helpers::clusters::{Case, Clusters};
 use libtest_mimic::{Arguments, Failed, Trial};
 
 fn main() -> ExitCode {
@@ -42,7 +41,7 @@ fn main() -> ExitCode {
         documented_pod::ALL,
         setup::ALL,
         apply::ALL,
-        rights::ALL,
+        permissions::ALL,
         tree::ALL,
         command::ALL,
         pages::ALL,

@@ -9,7 +9,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use support::installation::controller::documents;
 
-use super::clusters::{Case, deploy, printed};
+use crate::helpers::clusters::{Case, deploy, printed};
 
 pub(crate) const ALL: &[(&str, Case)] =
     &[("only_the_controller_may_push_and_other_ports_stay_open", |_| async { pushes_only() }.boxed_local())];

@@ -3,12 +3,13 @@
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Result, ensure};
 use futures::FutureExt as _;
 use regex::Regex;
 use support::paths::repository;
 
-use super::clusters::Case;
+use crate::helpers::clusters::Case;
+use crate::helpers::pages::{commands, page};
 
 pub(crate) const ALL: &[(&str, Case)] = &[
     ("no_command_does_harm_when_a_variable_is_empty", |_| async { no_harm() }.boxed_local()),
@@ -24,47 +25,6 @@ const CHANGES: &str = r"(^|[^-\w])(delete|revoke|disable|patch|replace|rm) |appl
 const MAY_BE_EMPTY: &str = r"\$[A-Za-z_]|\$\{[A-Za-z_]+\}|\$\(";
 /// An assignment is checked where the variable is used.
 const ASSIGNED: &str = r"(?m)^[A-Z_]+=\$\(.*";
-
-pub(crate) fn page(name: &str) -> Result<String> {
-    let path = repository().join(name);
-    std::fs::read_to_string(&path).with_context(|| format!("cannot read {}", path.display()))
-}
-
-/// The part of a page below a heading, up to the next heading of the same or a higher level.
-pub(crate) fn section<'a>(page: &'a str, heading: &str) -> Result<&'a str> {
-    let (_, rest) = page.split_once(&format!("\n{heading}")).with_context(|| format!("there is no {heading:?}"))?;
-    let level = heading.chars().take_while(|&c| c == '#').count();
-    let ends = |line: &&str| {
-        let hashes = line.chars().take_while(|&c| c == '#').count();
-        (1..=level).contains(&hashes) && line[hashes..].starts_with(' ')
-    };
-    let end = rest.lines().skip(1).find(ends).and_then(|line| rest.find(&format!("\n{line}\n")));
-    Ok(&rest[..end.unwrap_or(rest.len())])
-}
-
-/// The commands of a text: lines indented by four or more, or fenced shell blocks. Lines joined by `\\`, `&&` or `|`
-/// are one command.
-pub(crate) fn commands(text: &str) -> Vec<String> {
-    let (mut found, mut fence): (Vec<String>, Option<bool>) = (Vec::new(), None);
-    let mut continues = false;
-    for line in text.lines() {
-        if let Some(language) = line.strip_prefix("```") {
-            fence = if fence.is_some() { None } else { Some(language.starts_with("sh")) };
-            continue;
-        }
-        let command = line.trim();
-        if !fence.unwrap_or(line.starts_with("    ")) || command.is_empty() || command.starts_with('#') {
-            continues = false;
-            continue;
-        }
-        match found.last_mut() {
-            Some(last) if continues => *last = format!("{last}\n{command}"),
-            _ => found.push(command.to_owned()),
-        }
-        continues = ["\\", "&&", "|"].iter().any(|end| command.ends_with(end));
-    }
-    found
-}
 
 /// The inline code in running text.
 fn quoted(text: &str) -> impl Iterator<Item = String> {

@@ -7,9 +7,10 @@ use futures::FutureExt as _;
 use serde_json::{Value, json};
 use testbed::{Testbed, poll_until};
 
-use super::clusters::{Case, Clusters, LIMIT};
-use super::documented_commands::{empty_cluster, printed_commands};
-use super::shell::Shell;
+use crate::helpers::LIMIT;
+use crate::helpers::clusters::{Case, Clusters, empty_cluster};
+use crate::helpers::pages::printed_commands;
+use crate::helpers::shell::Shell;
 
 /// Folders with nothing but what the script needs to find a missing command.
 const FEW_COMMANDS: &str = "mkdir none only-vault

@@ -9,8 +9,8 @@ use futures::FutureExt as _;
 use serde_json::Value;
 use support::installation::controller::documents;
 
-use super::chart::chart;
-use super::clusters::{Case, Clusters, DOCUMENTED, deploy, printed, run};
+use crate::helpers::clusters::{Case, Clusters, DOCUMENTED, deploy, printed, run};
+use crate::helpers::helm::chart;
 
 /// If set, the tree is written instead of compared.
 const UPDATE: &str = "KV_WRITE_DOCS";

@@ -12,8 +12,8 @@ use support::paths::repository;
 use tempfile::TempDir;
 use testbed::Testbed;
 
-use super::chart_install::done;
-use super::clusters::{Case, Clusters, deploy, file};
+use crate::helpers::clusters::{Case, Clusters, deploy, file};
+use crate::helpers::helm::done;
 
 pub(crate) const ALL: &[(&str, Case)] = &[
     ("the_released_chart_upgrades_and_rolls_back", |clusters| chart(clusters).boxed_local()),

@@ -3,9 +3,8 @@
 use anyhow::{Context as _, Result, ensure};
 use serde_json::json;
 
-use super::super::clusters::Clusters;
-use super::super::documented_commands::empty_cluster;
-use super::super::shell::Shell;
+use crate::helpers::clusters::{Clusters, empty_cluster};
+use crate::helpers::shell::Shell;
 
 const PKI: &str = "sh deploy/vault/pki.sh";
 

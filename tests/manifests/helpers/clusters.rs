@@ -3,7 +3,6 @@
 use std::path::PathBuf;
 use std::process::{Command, Output};
 use std::sync::OnceLock;
-use std::time::Duration;
 
 use anyhow::{Context as _, Result, anyhow, ensure};
 use futures::future::LocalBoxFuture;
@@ -13,10 +12,9 @@ use support::programs;
 use testbed::{Testbed, VaultOptions};
 use tokio::runtime::Runtime;
 
-pub(crate) type Case = for<'a> fn(&'a Clusters) -> LocalBoxFuture<'a, Result<()>>;
+use super::shell::Shell;
 
-/// For one step of a case, on two busy cores.
-pub(crate) const LIMIT: Duration = Duration::from_secs(120);
+pub(crate) type Case = for<'a> fn(&'a Clusters) -> LocalBoxFuture<'a, Result<()>>;
 
 /// Each replica of `production` needs its own node, and the quick start may be installed as well.
 const NODES: u8 = 4;
@@ -35,6 +33,21 @@ pub(crate) const DOCUMENTED: [(&str, &[&str]); 11] = [
     ("sample-app/secret-id", &["sample-app", "--mode=secret-id"]),
     ("sample-app/wrapped-secret-id", &["sample-app", "--mode=wrapped-secret-id"]),
 ];
+
+/// What our scripts and manifests create, apart from namespaces.
+pub(crate) const IN_VAULT: [&str; 7] = [
+    "sys/auth/approle",
+    "sys/mounts/pki",
+    "sys/mounts/secret",
+    "sys/policies/acl/sample-app",
+    "sys/policies/acl/kubernetes-vault",
+    "sys/policies/acl/kubernetes-vault-pki",
+    "auth/token/roles/kubernetes-vault",
+];
+const IN_CLUSTER: &str = "kubectl delete --ignore-not-found namespace kubernetes-vault team-a vault-system &&
+    kubectl delete --ignore-not-found -k deploy/production &&
+    kubernetes-vault manifests production --namespace=vault-system | kubectl delete --ignore-not-found -f - &&
+    kubectl -n default delete --ignore-not-found deployment/sample-app secret/sample-app";
 
 #[derive(Default)]
 pub(crate) struct Clusters {
@@ -90,6 +103,16 @@ impl Clusters {
             tokio::runtime::Builder::new_multi_thread().enable_all().build().expect("a runtime can be built")
         })
     }
+}
+
+/// The shared cluster in its initial state.
+pub(crate) async fn empty_cluster(clusters: &Clusters) -> Result<&Testbed> {
+    let bed = clusters.start_cluster().await?;
+    for path in IN_VAULT {
+        bed.vault()?.delete(path).await?;
+    }
+    Shell::new(bed, false)?.one(IN_CLUSTER).await?;
+    Ok(bed)
 }
 
 async fn cluster() -> Result<Testbed> {

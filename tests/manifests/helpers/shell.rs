@@ -15,7 +15,7 @@ use testbed::{NodeAgent, Testbed};
 use tokio::process::Command;
 use tokio::time::timeout;
 
-use super::clusters::LIMIT;
+use super::LIMIT;
 
 /// The testbed's nodes do not serve `kubectl logs` and `kubectl exec`: this wrapper records them, and the test answers.
 const KUBECTL: &str = "#!/bin/sh

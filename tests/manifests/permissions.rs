@@ -8,7 +8,7 @@ use futures::FutureExt as _;
 use serde_json::json;
 use testbed::Testbed;
 
-use super::clusters::{Case, Clusters, file, printed};
+use crate::helpers::clusters::{Case, Clusters, file, printed};
 
 pub(crate) const ALL: &[(&str, Case)] =
     &[("the_account_has_exactly_the_rights_check_asks_for", |clusters| exactly(clusters).boxed_local())];

@@ -1,0 +1,55 @@
+//! Runs Helm in the chart's directory, without a cluster or on the testbed's.
+
+use std::path::PathBuf;
+use std::process::Output;
+
+use anyhow::{Context as _, Result, ensure};
+use serde_json::Value;
+use support::installation::controller::documents;
+use support::paths::repository;
+use testbed::Testbed;
+
+pub(crate) const PRODUCTION: &str = "--values=cases/production.yaml";
+pub(crate) const EXTERNAL_CA: &str = "--values=cases/external-ca.yaml";
+pub(crate) const MONITORING: &str =
+    "--set=serviceMonitor.enabled=true,prometheusRule.enabled=true,grafanaDashboard.enabled=true";
+
+pub(crate) fn chart() -> PathBuf {
+    repository().join("charts/kubernetes-vault")
+}
+
+pub(crate) fn helm(arguments: &[&str]) -> Result<Output> {
+    let home = tempfile::tempdir()?;
+    let mut command = std::process::Command::new(testbed::helm()?);
+    command.args(arguments).current_dir(chart()).env("HOME", home.path()).env_remove("KUBECONFIG");
+    command.output().context("cannot start helm")
+}
+
+pub(crate) fn template(namespace: &str, arguments: &[&str]) -> Result<Output> {
+    helm(&[&["template", "kubernetes-vault", ".", "--namespace", namespace], arguments].concat())
+}
+
+pub(crate) fn rendered(namespace: &str, arguments: &[&str]) -> Result<Vec<Value>> {
+    let output = template(namespace, arguments)?;
+    ensure!(output.status.success(), "{arguments:?}: {}", String::from_utf8_lossy(&output.stderr));
+    let all = documents(std::str::from_utf8(&output.stdout)?)?;
+    Ok(all.into_iter().filter(|object| !object.is_null()).collect())
+}
+
+pub(crate) fn stateful_set(arguments: &[&str]) -> Result<Value> {
+    let mut all = rendered("kubernetes-vault", arguments)?.into_iter();
+    all.find(|object| object["kind"] == "StatefulSet").context("no StatefulSet")
+}
+
+pub(crate) async fn helm_in(bed: &Testbed, arguments: &[&str]) -> Result<Output> {
+    let mut command = tokio::process::Command::new(testbed::helm()?);
+    command.args(arguments).current_dir(chart()).env("HOME", bed.directory()).env("KUBECONFIG", bed.kubeconfig());
+    command.kill_on_drop(true).output().await.context("cannot start helm")
+}
+
+/// Runs Helm, which must succeed, and returns its output.
+pub(crate) async fn done(bed: &Testbed, arguments: &[&str]) -> Result<String> {
+    let output = helm_in(bed, arguments).await?;
+    ensure!(output.status.success(), "helm {arguments:?}: {}", String::from_utf8_lossy(&output.stderr));
+    Ok(String::from_utf8(output.stdout)?)
+}

@@ -1,0 +1,11 @@
+//! What the cases of this suite share. No case is in this directory.
+
+pub(crate) mod clusters;
+pub(crate) mod helm;
+pub(crate) mod pages;
+pub(crate) mod shell;
+
+use std::time::Duration;
+
+/// For one step of a case, on two busy cores.
+pub(crate) const LIMIT: Duration = Duration::from_secs(120);
