@@ -8,7 +8,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-use delivery::ports::Announcer;
+use delivery::ports::EventRecorder;
 use domain::announcement::Announcement;
 use domain::ids::{PodRef, PodUid};
 
@@ -74,7 +74,7 @@ pub(super) struct RecordingAnnouncer<A> {
     pub(super) memory: Arc<AnnouncementLog>,
 }
 
-impl<A: Announcer> Announcer for RecordingAnnouncer<A> {
+impl<A: EventRecorder> EventRecorder for RecordingAnnouncer<A> {
     fn announce(&self, pod: &PodRef, what: Announcement) {
         self.memory.record(&pod.uid, &what);
         self.inner.announce(pod, what);

@@ -52,7 +52,7 @@ pub(super) async fn start(
             tokens: tokens.clone(),
             pod_client: pod_client.clone(),
             is_watched: Box::new(move |namespace| watched.matches(namespace)),
-            meter: metrics.clone(),
+            metrics: metrics.clone(),
             log_limit: LogLimit::default(),
         };
         tasks.spawn(stop.clone().run_until_cancelled_owned(listener.run(socket)));

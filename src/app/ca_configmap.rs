@@ -30,6 +30,6 @@ impl CaConfigMap {
 
     /// Runs once for each leadership, and is dropped when it ends.
     pub(super) async fn publish(&self, ports: &Ports) {
-        self.0.run(ports.feed.events(), &*ports.announcer).await;
+        self.0.run(ports.feed.events(), &*ports.recorder).await;
     }
 }

@@ -12,7 +12,7 @@ use crate::metrics::Metrics;
 use cluster::raft::ports::Directory;
 use cluster::raft::service::{Error, Handle};
 use config::Config;
-use delivery::ports::Announcer;
+use delivery::ports::EventRecorder;
 use domain::announcement::Announcement;
 use domain::ids::{PodRef, PodUid};
 use domain::peers::{Listed, PodState};
@@ -30,12 +30,12 @@ pub(super) struct MissingIdentity {
     /// The namespace of this replica's pod, if an Event can be written there: with `raft.peers` there may be no pod,
     /// and the controller has rights only in watched namespaces.
     namespace: Option<Arc<str>>,
-    announcer: Arc<dyn Announcer>,
+    recorder: Arc<dyn EventRecorder>,
     metrics: Arc<Metrics>,
 }
 
 impl MissingIdentity {
-    pub(super) fn of(config: &Config, node: &Node, announcer: Arc<dyn Announcer>, metrics: &Arc<Metrics>) -> Self {
+    pub(super) fn of(config: &Config, node: &Node, recorder: Arc<dyn EventRecorder>, metrics: &Arc<Metrics>) -> Self {
         let namespace = config.kubernetes.service_namespace.as_str();
         let watched = config.kubernetes.watch_namespace.exact().is_none_or(|only| only == namespace);
         Self {
@@ -43,7 +43,7 @@ impl MissingIdentity {
             directory: node.directory.clone(),
             uid: node.uid.clone(),
             namespace: (watched && config.raft.peers.is_empty()).then(|| namespace.into()),
-            announcer,
+            recorder,
             metrics: metrics.clone(),
         }
     }
@@ -82,7 +82,7 @@ impl MissingIdentity {
         self.metrics.peer_identity_missed();
         if let Some(namespace) = self.namespace.clone() {
             let pod = PodRef { namespace, name: own.name.clone(), uid: self.uid.clone() };
-            self.announcer.announce(&pod, Announcement::NoPeerIdentity(why));
+            self.recorder.announce(&pod, Announcement::NoPeerIdentity(why));
         }
     }
 }

@@ -49,9 +49,9 @@ use crate::control::Socket;
 use crate::metrics::Metrics;
 use config::Config;
 use delivery::Ports;
-use delivery::ports::Announcer;
+use delivery::ports::EventRecorder;
 use kubernetes::client;
-use kubernetes::events::EventAnnouncer;
+use kubernetes::events::KubeEventRecorder;
 use kubernetes::standby::StandbyFeed;
 use kubernetes::watch::Feed;
 use util::clock::{Clock, RandomSource, SystemClock};
@@ -75,13 +75,13 @@ pub async fn run(config: Config, stop: CancellationToken) -> Result<(), Error> {
     let (feed, watch) = StandbyFeed::new(Feed::new(kube.clone(), namespaces), rules.clone());
     let feed = Arc::new(feed);
     let instance = std::env::var("HOSTNAME").unwrap_or_else(|_| "kubernetes-vault".to_owned());
-    let (announcer, event_writer) = EventAnnouncer::new(kube.clone(), &instance, clock.clone());
+    let (recorder, event_writer) = KubeEventRecorder::new(kube.clone(), &instance, clock.clone());
     let pages = Arc::new(ReplicaPages {
         metrics: metrics.clone(),
         clock: clock.clone(),
         watch: feed.health(),
         feed: feed.clone(),
-        events: announcer.counters(),
+        events: recorder.counters(),
         raft: OnceLock::new(),
         waits: StartWaits::default(),
         last: Mutex::default(),
@@ -131,17 +131,17 @@ pub async fn run(config: Config, stop: CancellationToken) -> Result<(), Error> {
                 issuer: Arc::new(issuer.clone()),
                 pod_client: authentication.pod_client.clone(),
                 ledger: Arc::new(node.handle.ledger.clone()),
-                announcer: Arc::new(RecordingAnnouncer { inner: announcer, memory: memory.clone() }),
-                meter: metrics.clone(),
+                recorder: Arc::new(RecordingAnnouncer { inner: recorder, memory: memory.clone() }),
+                metrics: metrics.clone(),
                 clock,
                 random: RandomSource::system(),
             };
-            let announcer = ports.announcer.clone();
+            let recorder = ports.recorder.clone();
             let explainer = Explainer::of(&config, &node, &ports, pages.watch.clone(), issuer, kube, memory);
             let deliveries =
                 Deliveries::new(ports, config.limits, metrics.clone(), explainer.queries(), authentication);
             let raft_dir = node.raft_dir.clone();
-            start_control_and_gossip(&config, &node, explainer, announcer, &pages, &tasks, &background).await;
+            start_control_and_gossip(&config, &node, explainer, recorder, &pages, &tasks, &background).await;
             tracing::info!(version = env!("CARGO_PKG_VERSION"), "kubernetes-vault has started");
             tasks.spawn(sampling::measure_storage(raft_dir, metrics.clone(), background.clone()));
             deliver_until_stopped(&config, node, deliveries, (vault_task, watch_task), &stop, &raft_stop).await
@@ -193,7 +193,7 @@ async fn start_control_and_gossip(
     config: &Config,
     node: &Node,
     explainer: Explainer,
-    announcer: Arc<dyn Announcer>,
+    recorder: Arc<dyn EventRecorder>,
     pages: &Arc<ReplicaPages>,
     tasks: &TaskTracker,
     stop: &CancellationToken,
@@ -214,7 +214,7 @@ async fn start_control_and_gossip(
         let deps = gossip::Deps::of(node, identity, metrics, &other_clusters);
         tasks.spawn(gossip::run(deps, stop.clone()));
     } else {
-        let (missing_identity, stop) = (MissingIdentity::of(config, node, announcer, metrics), stop.clone());
+        let (missing_identity, stop) = (MissingIdentity::of(config, node, recorder, metrics), stop.clone());
         tasks.spawn(async move { stop.run_until_cancelled(missing_identity.run()).await });
     }
 }

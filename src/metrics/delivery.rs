@@ -7,7 +7,7 @@ use prometheus::{Histogram, IntCounterVec, IntGauge};
 use super::Metrics;
 use super::catalogue::{Label, OptionalGauge, Registrar, Section, Values, go_metric, metric, whole};
 use super::roles::Roles;
-use delivery::ports::{Incident, Meter, Revocation};
+use delivery::ports::{self, Incident, Revocation};
 use domain::delivery::{Answer, Meaning, VaultError};
 use domain::ids::RoleName;
 use domain::limits::Limit;
@@ -201,7 +201,7 @@ fn revocation_label(how: Revocation) -> &'static str {
     }
 }
 
-impl Meter for Metrics {
+impl ports::DeliveryMetrics for Metrics {
     fn secret_id_requested(&self, role: &RoleName, error: Option<&VaultError>) {
         let label = self.delivery.roles.label(role, error.is_none());
         self.vault.requested(label, error);

@@ -7,7 +7,7 @@ use super::catalogue::{Kind, Label, Values};
 use super::cluster::MAX_PEERS;
 use super::roles::{MAX_ROLE_BYTES, SERIES_BYTES, SERIES_OF_A_ROLE, UNKNOWN_ROLE};
 use super::*;
-use ::delivery::ports::{Incident, Meter, Revocation};
+use ::delivery::ports::{DeliveryMetrics, Incident, Revocation};
 use ::tls::x509::Validity;
 use domain::delivery::{Answer, VaultError};
 use domain::ids::{RoleName, Timestamp};

@@ -4,14 +4,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
-use delivery::ports::Announcer as _;
+use delivery::ports::EventRecorder as _;
 use domain::announcement::Announcement;
 use domain::ids::{AttemptId, PodRef};
 use domain::problem::Problem;
 use k8s_openapi::api::events::v1::Event;
 use kube::Api;
 use kube::api::ListParams;
-use kubernetes::events::EventAnnouncer;
+use kubernetes::events::KubeEventRecorder;
 use testbed::fake_pods::FakePod;
 use testbed::poll_until;
 use tokio_util::sync::CancellationToken;
@@ -33,11 +33,11 @@ async fn pod(suite: &Suite, namespace: &str, name: &str) -> Result<PodRef> {
     Ok(PodRef { namespace: namespace.into(), name: name.into(), uid: uid.as_str().into() })
 }
 
-fn announcer(client: kube::Client, stop: &CancellationToken) -> EventAnnouncer {
+fn recorder(client: kube::Client, stop: &CancellationToken) -> KubeEventRecorder {
     let clock: Arc<dyn Clock> = Arc::new(SystemClock);
-    let (announcer, writer) = EventAnnouncer::new(client, "controller-0", clock);
+    let (recorder, writer) = KubeEventRecorder::new(client, "controller-0", clock);
     tokio::spawn(writer.run(stop.clone()));
-    announcer
+    recorder
 }
 
 async fn events(client: kube::Client, pod: &PodRef) -> Result<Vec<Event>> {
@@ -49,10 +49,10 @@ async fn an_event_names_the_pod_and_what_to_do(suite: &Suite) -> Result<()> {
     let namespace = namespace(suite, "events").await?;
     let pod = pod(suite, &namespace, "told").await?;
     let stop = CancellationToken::new();
-    let announcer = announcer(suite.bed.client(), &stop);
+    let recorder = recorder(suite.bed.client(), &stop);
     let attempt = AttemptId::from("0badcafe");
-    announcer.announce(&pod, Announcement::Delivered { attempt, after: Duration::from_millis(12) });
-    announcer.announce(&pod, Announcement::VaultUnavailable(Problem::new("Vault is sealed", "unseal it")));
+    recorder.announce(&pod, Announcement::Delivered { attempt, after: Duration::from_millis(12) });
+    recorder.announce(&pod, Announcement::VaultUnavailable(Problem::new("Vault is sealed", "unseal it")));
     let both = || async { Ok(Some(events(suite.bed.client(), &pod).await?).filter(|all| all.len() == 2)) };
     for event in poll_until("two Events", LIMIT, both).await? {
         let regarding = event.regarding.context("it names no object")?;
@@ -91,12 +91,12 @@ async fn repeated_events_become_one_series(suite: &Suite) -> Result<()> {
 async fn series(client: impl Future<Output = Result<kube::Client>>, pod: &PodRef) -> Result<()> {
     let client = client.await?;
     let stop = CancellationToken::new();
-    let announcer = announcer(client.clone(), &stop);
+    let recorder = recorder(client.clone(), &stop);
     let sealed = || Announcement::VaultUnavailable(Problem::new("Vault is sealed", "unseal it"));
     for _ in 0..5 {
-        announcer.announce(pod, sealed());
+        recorder.announce(pod, sealed());
     }
-    let counters = announcer.counters();
+    let counters = recorder.counters();
     // Time may only be moved while no request is open.
     let written = || async { Ok((counters.written() == 1).then_some(())) };
     poll_until("the first Event", LIMIT, written).await?;
@@ -106,7 +106,7 @@ async fn series(client: impl Future<Output = Result<kube::Client>>, pod: &PodRef
     tokio::time::pause();
     tokio::time::advance(Duration::from_secs(61)).await;
     tokio::time::resume();
-    announcer.announce(pod, sealed());
+    recorder.announce(pod, sealed());
     let counted = || async {
         let mut all = events(client.clone(), pod).await?;
         ensure!(all.len() == 1, "{} Events for one cause", all.len());
@@ -123,13 +123,13 @@ async fn events_without_permission_are_dropped_and_counted(suite: &Suite) -> Res
     let namespace = namespace(suite, "no-events").await?;
     let pod = pod(suite, &namespace, "untold").await?;
     let stop = CancellationToken::new();
-    let announcer = announcer(watcher_only(suite, &namespace).await?, &stop);
-    let counters = announcer.counters();
-    announcer.announce(&pod, Announcement::DeliveredEarlier);
+    let recorder = recorder(watcher_only(suite, &namespace).await?, &stop);
+    let counters = recorder.counters();
+    recorder.announce(&pod, Announcement::DeliveredEarlier);
     let failed = || async { Ok((counters.failed() == 1).then_some(())) };
     poll_until("a refused Event", LIMIT, failed).await?;
     for _ in 0..20 {
-        announcer.announce(&pod, Announcement::Reopened);
+        recorder.announce(&pod, Announcement::Reopened);
     }
     let dropped = || async { Ok((counters.dropped() == 20).then_some(())) };
     poll_until("dropped Events", LIMIT, dropped).await?;

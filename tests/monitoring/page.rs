@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use delivery::ports::Meter;
+use delivery::ports::DeliveryMetrics;
 use domain::delivery::{Answer, VaultError};
 use domain::ids::RoleName;
 use kubernetes_vault::metrics::{Metrics, RaftSample, Sample, StorageSpace, TlsUse};

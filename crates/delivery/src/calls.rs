@@ -99,7 +99,7 @@ impl Calls {
         };
         admitted.await.inspect_err(|error: &CallError| {
             if let Some(what) = error.announcement() {
-                ctx.ports.announcer.announce(&caller.pod, what);
+                ctx.ports.recorder.announce(&caller.pod, what);
             }
         })
     }
@@ -162,7 +162,7 @@ impl AdmittedCall {
         drop(in_flight);
         // No status of the pod will tell more about this push. Without an answer, its secret_id is kept.
         settle::by_fate(ctx, &job.key, &StartOutcome::Lost, &mut progress.tokens).await;
-        let announce = |what| ctx.ports.announcer.announce(&job.pod, what);
+        let announce = |what| ctx.ports.recorder.announce(&job.pod, what);
         match &attempted.end {
             AttemptEnd::Vault(error) => announce(Announcement::of_vault_error(&job.role, error)),
             AttemptEnd::LedgerFull => announce(Announcement::LedgerFull),

@@ -9,7 +9,9 @@ use tokio::sync::{Notify, Semaphore};
 use tokio::time::Instant;
 
 use super::circuit_breaker::CircuitBreakers;
-use super::ports::{Announcer, Leadership, LedgerPort, Meter, PodClient, PodFeed, RulesReceiver, SecretIssuer};
+use super::ports::{
+    DeliveryMetrics, EventRecorder, Leadership, LedgerPort, PodClient, PodFeed, RulesReceiver, SecretIssuer,
+};
 use util::clock::{Clock, RandomSource};
 
 /// The interfaces to Kubernetes, Vault and the ledger.
@@ -20,8 +22,8 @@ pub struct Ports {
     pub issuer: Arc<dyn SecretIssuer>,
     pub pod_client: Arc<dyn PodClient>,
     pub ledger: Arc<dyn LedgerPort>,
-    pub announcer: Arc<dyn Announcer>,
-    pub meter: Arc<dyn Meter>,
+    pub recorder: Arc<dyn EventRecorder>,
+    pub metrics: Arc<dyn DeliveryMetrics>,
     pub clock: Arc<dyn Clock>,
     pub random: RandomSource,
 }

@@ -18,7 +18,7 @@ const ANNOUNCE_AFTER: Duration = Duration::from_secs(5);
 
 impl Service {
     pub(super) fn delayed(&mut self, uid: &PodUid, limit: Limit) {
-        self.ctx.ports.meter.limited(limit);
+        self.ctx.ports.metrics.limited(limit);
         let now = Instant::now();
         let tracked = self.pods.by_uid.get_mut(uid);
         let Some(instance) = tracked.and_then(|tracked| tracked.instance.as_mut()) else { return };
@@ -38,7 +38,7 @@ impl Service {
             match waiter {
                 Waiter::Push(uid) => self.delayed(&uid, limit),
                 Waiter::Call(uid) => {
-                    self.ctx.ports.meter.limited(limit);
+                    self.ctx.ports.metrics.limited(limit);
                     self.waiting_calls.delayed(&uid, limit);
                 }
             }
@@ -50,7 +50,7 @@ impl Service {
             if let Some(Delay { limit, .. }) = delay.filter(|delay| delay.since + ANNOUNCE_AFTER == due) {
                 let (pod, waits_for) = (&tracked.pod.reference, limit.label());
                 tracing::debug!(%pod, pod.uid = %uid, waits_for, "a limit keeps the pod waiting");
-                self.ctx.ports.announcer.announce(pod, Announcement::Limited(limit));
+                self.ctx.ports.recorder.announce(pod, Announcement::Limited(limit));
             }
         }
     }

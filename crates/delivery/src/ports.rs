@@ -198,13 +198,13 @@ pub struct Leadership {
 
 /// Tells a pod's author with a Kubernetes Event. Never blocks: announcements beyond its limit are dropped and
 /// counted.
-pub trait Announcer: Send + Sync {
+pub trait EventRecorder: Send + Sync {
     fn announce(&self, pod: &PodRef, what: Announcement);
 }
 
 /// The workflow's metrics. Implementations use a role as a label only after Vault has issued a `secret_id` for it:
 /// otherwise a pod's author could create any number of labels.
-pub trait Meter: Send + Sync {
+pub trait DeliveryMetrics: Send + Sync {
     fn secret_id_requested(&self, role: &RoleName, error: Option<&VaultError>);
     fn pushed(&self, role: &RoleName, answer: &Answer);
     /// `after`: the time since the init container started.

@@ -14,8 +14,8 @@ pub(super) fn check(
     required: bool,
 ) -> Result<(), ProofError> {
     let (pod, uid) = (&job.pod, &job.pod.uid);
-    let announce = |what| ctx.ports.announcer.announce(pod, what);
-    ctx.ports.meter.proof_checked(proof.label(pod));
+    let announce = |what| ctx.ports.recorder.announce(pod, what);
+    ctx.ports.metrics.proof_checked(proof.label(pod));
     let Err(error) = proof.check(pod, &job.service_account, required) else {
         if let Proof::Invalid(error) = proof {
             tracing::warn!(%pod, pod.uid = %uid, "the pod is served without a proof: {}", error.problem());
@@ -35,7 +35,7 @@ pub(super) fn check(
         ProofError::AnotherPod(other) if progress.wrong_pod => {
             tracing::error!(%pod, pod.uid = %uid, %other, other.uid = %other.uid,
                 "SECURITY: the process at this pod's address shows the token of another pod");
-            ctx.ports.meter.record_incident(Incident::PodImpostor, 1);
+            ctx.ports.metrics.record_incident(Incident::PodImpostor, 1);
             announce(Announcement::Impostor);
         }
         // Usually the address was reused, and the status is behind. The pod is read again before the next attempt.

@@ -23,7 +23,7 @@ impl Service {
         let uid = pod.reference.uid.clone();
         let known = self.pods.by_uid.contains_key(&uid);
         if !known && pod.role_request.is_some() && self.pods.by_uid.len() >= MAX_TRACKED_PODS {
-            self.ctx.ports.meter.record_incident(Incident::TooManyPods, 1);
+            self.ctx.ports.metrics.record_incident(Incident::TooManyPods, 1);
             self.over_capacity = true;
             return;
         }
@@ -96,9 +96,9 @@ impl Service {
         {
             tracing::warn!(pod = %pod.reference, pod.uid = %uid, "no secret_id is delivered: {refusal}");
             if matches!(refusal, PodError::NotBound(..)) {
-                self.ctx.ports.meter.record_incident(Incident::NotBound, 1);
+                self.ctx.ports.metrics.record_incident(Incident::NotBound, 1);
             }
-            self.ctx.ports.announcer.announce(&pod.reference, Announcement::PodRefused(refusal.clone()));
+            self.ctx.ports.recorder.announce(&pod.reference, Announcement::PodRefused(refusal.clone()));
             tracked.refusal = Some(refusal);
         }
         for (key, start_outcome, tokens) in ended {
@@ -119,12 +119,12 @@ impl Service {
                 if tracked.pod.service_account.is_empty() {
                     let role = &candidate.role;
                     tracing::warn!(%pod, pod.uid = %uid, %role, "a mirror pod, which any node can create, asks for a secret_id");
-                    self.ctx.ports.announcer.announce(pod, Announcement::MirrorPod);
+                    self.ctx.ports.recorder.announce(pod, Announcement::MirrorPod);
                 }
                 if rules.is_denied(&tracked.pod, &candidate.role) {
                     let role = &candidate.role;
                     tracing::warn!(%pod, pod.uid = %uid, %role, "no binding matches; enforced bindings would refuse this pod");
-                    self.ctx.ports.meter.record_incident(Incident::NotBound, 1);
+                    self.ctx.ports.metrics.record_incident(Incident::NotBound, 1);
                 }
                 if !wait.is_zero() {
                     self.delayed(uid, Limit::Pod);

@@ -59,7 +59,7 @@ impl Service {
         if let Some(instance) = tracked.instance.as_mut() {
             instance.stage = Stage::Closed;
         }
-        self.ctx.ports.announcer.announce(&tracked.pod.reference, Announcement::GivenUp);
+        self.ctx.ports.recorder.announce(&tracked.pod.reference, Announcement::GivenUp);
         if tracked.removed { self.pod_removed(&uid) } else { self.evaluate(&uid) }
     }
 
@@ -87,7 +87,7 @@ impl Service {
             AttemptEnd::Rejected(ref cause) => {
                 let pod = &tracked.pod.reference;
                 tracing::warn!(%pod, pod.uid = %uid, "the init container does not trust the controller: {cause}");
-                self.ctx.ports.announcer.announce(pod, Announcement::ControllerRejected(cause.clone()));
+                self.ctx.ports.recorder.announce(pod, Announcement::ControllerRejected(cause.clone()));
                 Some(now + ATTEMPT.wait(attempt_failures, jitter))
             }
             AttemptEnd::NotProven(_) => Some(now + ROLE.wait(attempt_failures, jitter)),
@@ -148,9 +148,9 @@ impl Service {
             let (pod, attempt) = (&tracked.pod.reference, tracked.attempt().map(tracing::field::display));
             tracing::warn!(%pod, pod.uid = %uid, attempt, cause, "the init container does not answer");
             if tracked.pod.host_network {
-                self.ctx.ports.announcer.announce(pod, Announcement::HostNetwork);
+                self.ctx.ports.recorder.announce(pod, Announcement::HostNetwork);
             }
-            self.ctx.ports.announcer.announce(&tracked.pod.reference, Announcement::Unreachable(cause));
+            self.ctx.ports.recorder.announce(&tracked.pod.reference, Announcement::Unreachable(cause));
         }
     }
 
@@ -161,7 +161,7 @@ impl Service {
             let attempt = tracked.attempt().map(tracing::field::display);
             tracing::warn!(%pod, pod.uid = %uid, %role, attempt, cause = %error, "Vault issues no secret_id for this role");
         }
-        self.ctx.ports.announcer.announce(pod, Announcement::of_vault_error(role, error));
+        self.ctx.ports.recorder.announce(pod, Announcement::of_vault_error(role, error));
     }
 
     /// Until when a circuit breaker delays the pod. Announces the cause once.
@@ -170,7 +170,7 @@ impl Service {
         if self.blocked.insert(uid.clone())
             && let Some(tracked) = self.pods.by_uid.get(uid)
         {
-            self.ctx.ports.announcer.announce(&tracked.pod.reference, why);
+            self.ctx.ports.recorder.announce(&tracked.pod.reference, why);
         }
         Some(until)
     }
@@ -186,7 +186,7 @@ impl Service {
     }
 
     fn ledger_full(&mut self, uid: &PodUid) {
-        self.ctx.ports.meter.record_incident(Incident::LedgerFull, 1);
+        self.ctx.ports.metrics.record_incident(Incident::LedgerFull, 1);
         // All starting pods have this cause: one line a minute is enough.
         let now = Instant::now();
         if self.full_logged_at.is_none_or(|logged| now.duration_since(logged) >= FULL_LOG_INTERVAL) {
@@ -196,7 +196,7 @@ impl Service {
             );
         }
         if let Some(tracked) = self.pods.by_uid.get(uid) {
-            self.ctx.ports.announcer.announce(&tracked.pod.reference, Announcement::LedgerFull);
+            self.ctx.ports.recorder.announce(&tracked.pod.reference, Announcement::LedgerFull);
         }
     }
 
@@ -231,8 +231,8 @@ impl Service {
         instance.stage = Stage::Waiting;
         let (pod, generation) = (&tracked.pod.reference, instance.key.generation);
         tracing::warn!(%pod, pod.uid = %uid, generation, "the init container accepted a push but still waits; serving it again");
-        self.ctx.ports.meter.record_incident(Incident::Reopened, 1);
-        self.ctx.ports.announcer.announce(&tracked.pod.reference, Announcement::Reopened);
+        self.ctx.ports.metrics.record_incident(Incident::Reopened, 1);
+        self.ctx.ports.recorder.announce(&tracked.pod.reference, Announcement::Reopened);
         self.schedule(uid, now);
     }
 }

@@ -209,7 +209,7 @@ impl Service {
         if timeout(DRAIN, all).await.is_err() {
             tracing::warn!("stopped with pushes under way; the next leader settles them");
         }
-        self.ctx.ports.meter.load(0, 0);
+        self.ctx.ports.metrics.load(0, 0);
     }
 
     fn observe(&mut self, event: PodEvent) {
@@ -316,7 +316,7 @@ impl Service {
                 return Err(Some(self.started_at + LOGIN_GRACE));
             }
             let announcement = Announcement::VaultUnavailable(self.ctx.ports.issuer.login_problem());
-            self.ctx.ports.announcer.announce(&pod.reference, announcement);
+            self.ctx.ports.recorder.announce(&pod.reference, announcement);
             return Err(None);
         }
         let Some(role) = tracked.instance.as_ref().map(|instance| instance.role.clone()) else { return Err(None) };
@@ -325,7 +325,7 @@ impl Service {
         }
         if let Err(conflict) = self.pods.reserve_addresses(&pod) {
             if let Conflict::Shared(ip) = conflict {
-                self.ctx.ports.announcer.announce(&pod.reference, Announcement::AddressShared(ip.to_string()));
+                self.ctx.ports.recorder.announce(&pod.reference, Announcement::AddressShared(ip.to_string()));
             }
             return Err(Some(now + ADDRESS_PAUSE));
         }
@@ -367,7 +367,7 @@ impl Service {
         let queued = self.scheduler.backlog(now);
         if (queued == 0 && self.tasks.is_empty()) || now.duration_since(self.load_reported_at) >= LOAD_INTERVAL {
             self.load_reported_at = now;
-            self.ctx.ports.meter.load(queued, self.tasks.len());
+            self.ctx.ports.metrics.load(queued, self.tasks.len());
         }
     }
 }

@@ -37,15 +37,15 @@ pub(super) async fn by_answer(
         let settlement = settle_by_answer(&entry, &attempt, answer);
         apply(ctx, &job.key, &entry, settlement, &mut progress.tokens).await;
     }
-    let meter = &ctx.ports.meter;
+    let metrics = &ctx.ports.metrics;
     match answer.meaning() {
-        Meaning::Accepted => meter.delivered(waited),
-        Meaning::TokenRefused { used: true } => meter.record_incident(Incident::TokenUsedByAnother, 1),
+        Meaning::Accepted => metrics.delivered(waited),
+        Meaning::TokenRefused { used: true } => metrics.record_incident(Incident::TokenUsedByAnother, 1),
         _ => {}
     }
     log(job, progress.binding.as_deref(), &attempt, &accessor, answer, waited);
     if let Some(announcement) = announcement(&attempt, answer, waited, progress.wrong_pod) {
-        ctx.ports.announcer.announce(&job.pod, announcement);
+        ctx.ports.recorder.announce(&job.pod, announcement);
     }
     match answer.meaning() {
         Meaning::Accepted | Meaning::DoneEarlier => AttemptEnd::Settled,
@@ -171,12 +171,12 @@ async fn apply(
             tokens.iter().position(|unsettled| unsettled.attempt == *attempt).map(|at| tokens.swap_remove(at).token);
         let accessors = entry.attempt(attempt).and_then(|a| a.accessors.clone()).unwrap_or_default();
         let how = ctx.ports.issuer.revoke(&entry.role, &accessors, token).await;
-        ctx.ports.meter.revoked(how);
+        ctx.ports.metrics.revoked(how);
     }
     if !refusals.is_empty() {
         record(ctx, &entry.pod, outcome(refusals)).await;
     }
     if kept > 0 {
-        ctx.ports.meter.record_incident(Incident::FateUnknown, kept);
+        ctx.ports.metrics.record_incident(Incident::FateUnknown, kept);
     }
 }

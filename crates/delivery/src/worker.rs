@@ -148,7 +148,7 @@ async fn dial(
         }
         Err(DialError::Unreachable(cause)) => {
             progress.dial_failures += 1;
-            ctx.ports.meter.record_incident(Incident::Unreached, 1);
+            ctx.ports.metrics.record_incident(Incident::Unreached, 1);
             let (pod, uid) = (&job.pod, &job.pod.uid);
             tracing::debug!(%pod, pod.uid = %uid, %attempt, cause, "the init container does not answer yet");
             Err(AttemptReport { cause: Some(cause), ..AttemptEnd::Unreachable.into() })
@@ -210,7 +210,7 @@ async fn claim(ctx: &Context, job: &Job, progress: &mut Progress) -> Result<Atte
         }
         Ok(Reply::Refused(Refused::Closed)) => Err(already_closed(ctx, job)),
         Ok(Reply::Refused(refused @ Refused::TooManyAttempts)) => {
-            ctx.ports.announcer.announce(&job.pod, Announcement::PushRefused(refused.to_string().into()));
+            ctx.ports.recorder.announce(&job.pod, Announcement::PushRefused(refused.to_string().into()));
             Err(AttemptEnd::Closed)
         }
         Ok(Reply::Refused(Refused::Full)) => Err(AttemptEnd::LedgerFull),
@@ -227,7 +227,7 @@ fn already_closed(ctx: &Context, job: &Job) -> AttemptEnd {
     }
     // The earlier leader may have ended before it could announce this.
     let cause = "it refused an earlier leader's push".into();
-    ctx.ports.announcer.announce(&job.pod, Announcement::PushRefused(cause));
+    ctx.ports.recorder.announce(&job.pod, Announcement::PushRefused(cause));
     AttemptEnd::Closed
 }
 
@@ -269,10 +269,10 @@ async fn wrap(ctx: &Context, job: &Job, attempt: &AttemptId, terms: Terms) -> Re
     };
     let result = ctx.ports.issuer.wrap(&request).await;
     let error = result.as_ref().err();
-    ctx.ports.meter.secret_id_requested(&job.role, error);
+    ctx.ports.metrics.secret_id_requested(&job.role, error);
     if let Some(error) = error {
         if error.may_have_issued() {
-            ctx.ports.meter.record_incident(Incident::AnswerLost, 1);
+            ctx.ports.metrics.record_incident(Incident::AnswerLost, 1);
         }
         let (pod, uid, role) = (&job.pod, &job.pod.uid, &job.role);
         tracing::debug!(%pod, pod.uid = %uid, %role, %attempt, cause = %error, "Vault issued no secret_id");
@@ -307,9 +307,9 @@ async fn revoke_unsent(ctx: &Context, job: &Job, request: PushRequest) {
         close: false,
         at: ctx.ports.clock.now(),
     };
-    ctx.ports.meter.record_incident(Incident::NeverSent, 1);
+    ctx.ports.metrics.record_incident(Incident::NeverSent, 1);
     // Revoke before recording: if this leader dies in between, the next one finds the attempt unsettled.
     let how = ctx.ports.issuer.revoke(&job.role, &accessors, Some(token)).await;
-    ctx.ports.meter.revoked(how);
+    ctx.ports.metrics.revoked(how);
     settle::record(ctx, &job.pod, outcome).await;
 }

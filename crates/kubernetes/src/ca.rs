@@ -18,7 +18,7 @@ use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
 use self::observer::{Observation, Observer};
 pub use self::writer::{CaWriter, manifest};
 use super::watch::{Feed, NamespaceFilter};
-use delivery::ports::{Announcer, PodEvent, ReadError};
+use delivery::ports::{EventRecorder, PodEvent, ReadError};
 use domain::ca_configmap::{FailureKind, RETRY, Reconciler, Request, WriteFailure};
 use util::log_limit::LogLimit;
 
@@ -49,7 +49,7 @@ struct Run {
 
 impl CaPublisher {
     /// Only the leader runs this, because replicas have different CAs during a rotation.
-    pub async fn run(&self, mut pods: BoxStream<'static, PodEvent>, announcer: &dyn Announcer) {
+    pub async fn run(&self, mut pods: BoxStream<'static, PodEvent>, recorder: &dyn EventRecorder) {
         let mut run = Run::new();
         let feed = Feed::new(self.writer.client.clone(), self.watched.clone());
         let (sender, mut observations) = mpsc::channel(MAX_OBSERVATIONS);
@@ -86,7 +86,7 @@ impl CaPublisher {
                 answers.push(self.send(&feed, namespace, request, cas.clone()));
             }
             for (pod, what) in run.reconciler.take_announcements() {
-                announcer.announce(&pod, what);
+                recorder.announce(&pod, what);
             }
         }
     }

@@ -1,4 +1,4 @@
-//! Writes Kubernetes Events on pods: [`EventAnnouncer`] implements [`Announcer`].
+//! Writes Kubernetes Events on pods: [`KubeEventRecorder`] implements [`EventRecorder`].
 //!
 //! Needs `create` and `patch` on events of `events.k8s.io`. Without these it logs one warning and drops the Events.
 //! It never blocks the workflow, and its memory is bounded.
@@ -30,7 +30,7 @@ pub use self::past::{PastEvent, PastEventsError, past_events};
 use self::bucket::Bucket;
 use self::series::{EventWrite, SeriesTable};
 use super::truncate;
-use delivery::ports::Announcer;
+use delivery::ports::EventRecorder;
 use domain::announcement::Announcement;
 use domain::backoff::Backoff;
 use domain::ids::PodRef;
@@ -99,12 +99,12 @@ struct QueuedAnnouncement {
 
 /// Cheap to clone. Never blocks.
 #[derive(Clone)]
-pub struct EventAnnouncer {
+pub struct KubeEventRecorder {
     queue: mpsc::Sender<QueuedAnnouncement>,
     counters: Arc<EventCounters>,
 }
 
-impl EventAnnouncer {
+impl KubeEventRecorder {
     /// The caller has to run the writer. `instance`: the name of the controller's pod.
     pub fn new(client: kube::Client, instance: &str, clock: Arc<dyn Clock>) -> (Self, EventWriter) {
         let (sender, receiver) = mpsc::channel(QUEUE);
@@ -130,7 +130,7 @@ impl EventAnnouncer {
     }
 }
 
-impl Announcer for EventAnnouncer {
+impl EventRecorder for KubeEventRecorder {
     fn announce(&self, pod: &PodRef, what: Announcement) {
         let crowded = !what.is_warning() && self.queue.capacity() <= RESERVED_FOR_WARNINGS;
         if crowded || self.queue.try_send(QueuedAnnouncement { pod: pod.clone(), what }).is_err() {
@@ -156,7 +156,7 @@ pub struct EventWriter {
 }
 
 impl EventWriter {
-    /// Runs until `stop` is cancelled or all announcers are dropped. Then writes what is queued, within
+    /// Runs until `stop` is cancelled or all recorders are dropped. Then writes what is queued, within
     /// `DRAIN_LIMIT`.
     pub async fn run(mut self, stop: CancellationToken) {
         self.stop = stop.clone();

@@ -75,8 +75,8 @@ pub(crate) fn ports(controller: &Controller, by: Proposer, rng: Rng) -> Ports {
         issuer: port.clone(),
         pod_client: port.clone(),
         ledger: port.clone(),
-        announcer: port.clone(),
-        meter: port.clone(),
+        recorder: port.clone(),
+        metrics: port.clone(),
         clock: port,
         random: RandomSource::from_fn(move || rng.lock().next_u64()),
     }
@@ -420,7 +420,7 @@ impl PodConnection for SimConnection {
     }
 }
 
-impl Announcer for Port {
+impl EventRecorder for Port {
     fn announce(&self, pod: &PodRef, what: Announcement) {
         let mut env = self.controller.env.lock();
         if matches!(what, Announcement::PushRefused(_) | Announcement::PodRefused(_)) {
@@ -435,7 +435,7 @@ impl Announcer for Port {
     }
 }
 
-impl Meter for Port {
+impl DeliveryMetrics for Port {
     fn secret_id_requested(&self, _role: &RoleName, _error: Option<&VaultError>) {}
     fn pushed(&self, _role: &RoleName, _answer: &Answer) {}
     fn delivered(&self, _after: Duration) {}

@@ -21,7 +21,7 @@ use wire::limits::HEAD_BYTES_MAX;
 use wire::proof::{CALL_PATH, PROTOCOL};
 
 use super::{AdmittedCall, Calls};
-use crate::ports::{Meter, TokenVerifier};
+use crate::ports::{DeliveryMetrics, TokenVerifier};
 use crate::push::TlsPodClient;
 use domain::call::CallError;
 use domain::proof::ProvenPod;
@@ -47,7 +47,7 @@ pub struct CallListener {
     pub tokens: Arc<dyn TokenVerifier>,
     pub pod_client: Arc<TlsPodClient>,
     pub is_watched: Box<dyn Fn(&str) -> bool + Send + Sync>,
-    pub meter: Arc<dyn Meter>,
+    pub metrics: Arc<dyn DeliveryMetrics>,
     pub log_limit: LogLimit<(IpAddr, &'static str)>,
 }
 
@@ -75,7 +75,7 @@ impl CallListener {
                 drop(slot);
                 if let Some(admitted) = admitted {
                     let delivered = this.deliver(admitted, from).await;
-                    this.meter.called(if delivered { "delivered" } else { "failed" });
+                    this.metrics.called(if delivered { "delivered" } else { "failed" });
                 }
             });
         }
@@ -129,7 +129,7 @@ impl CallListener {
 
     fn refuse(&self, from: IpAddr, error: &CallError) -> Response<String> {
         let (status, label) = error.status();
-        self.meter.called(label);
+        self.metrics.called(label);
         if *error != CallError::NotLeading
             && let Some(omitted) = self.log_limit.admit((from, label))
         {
@@ -189,7 +189,7 @@ mod tests {
             tokens: Arc::new(Tokens),
             pod_client: Arc::new(TlsPodClient::new().unwrap()),
             is_watched: Box::new(|_| false),
-            meter: Arc::new(env.clone()),
+            metrics: Arc::new(env.clone()),
             log_limit: LogLimit::default(),
         };
         let statuses = async || {

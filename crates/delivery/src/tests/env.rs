@@ -151,8 +151,8 @@ impl TestEnv {
             issuer: env.clone(),
             pod_client: env.clone(),
             ledger: env.clone(),
-            announcer: env.clone(),
-            meter: env.clone(),
+            recorder: env.clone(),
+            metrics: env.clone(),
             clock: env.clone(),
             random: RandomSource::from_fn({
                 let rolls = std::sync::atomic::AtomicU64::new(1);
@@ -359,7 +359,7 @@ impl LedgerPort for TestEnv {
     }
 }
 
-impl Announcer for TestEnv {
+impl EventRecorder for TestEnv {
     fn announce(&self, _pod: &domain::ids::PodRef, what: Announcement) {
         let reason = what.reason();
         self.with(|state| state.announcements.push(what));
@@ -367,7 +367,7 @@ impl Announcer for TestEnv {
     }
 }
 
-impl Meter for TestEnv {
+impl DeliveryMetrics for TestEnv {
     fn secret_id_requested(&self, _role: &RoleName, _error: Option<&VaultError>) {}
     fn pushed(&self, _role: &RoleName, _answer: &Answer) {
         self.with(|state| state.pushes_counted += 1);

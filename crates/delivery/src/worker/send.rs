@@ -46,7 +46,7 @@ pub(super) async fn send(
     let proof = connection.proof().clone();
     loop {
         let answer = connection.push(&request).await;
-        ctx.ports.meter.pushed(&job.role, &answer);
+        ctx.ports.metrics.pushed(&job.role, &answer);
         if answer.meaning() != Meaning::Busy {
             return SendResult::Answered(request, answer);
         }

@@ -1,4 +1,4 @@
-//! The announcer against a scripted API server, with paused time.
+//! The recorder against a scripted API server, with paused time.
 
 use serde_json::Value;
 
@@ -39,11 +39,11 @@ fn forbidden() -> Answer {
     Answer::Json(403, status(403, "Forbidden", "cannot create resource"))
 }
 
-fn start(api: &Arc<FakeApi>) -> (EventAnnouncer, CancellationToken) {
-    let (announcer, writer) = EventAnnouncer::new(api.client(), "kubernetes-vault-0", fake_clock());
+fn start(api: &Arc<FakeApi>) -> (KubeEventRecorder, CancellationToken) {
+    let (recorder, writer) = KubeEventRecorder::new(api.client(), "kubernetes-vault-0", fake_clock());
     let stop = CancellationToken::new();
     tokio::spawn(writer.run(stop.clone()));
-    (announcer, stop)
+    (recorder, stop)
 }
 
 async fn after(api: &Arc<FakeApi>, time: Duration) -> Vec<RecordedRequest> {
@@ -54,8 +54,8 @@ async fn after(api: &Arc<FakeApi>, time: Duration) -> Vec<RecordedRequest> {
 #[tokio::test(start_paused = true)]
 async fn an_announcement_becomes_an_event_on_its_pod() {
     let api = FakeApi::new([], accepts());
-    let (announcer, _stop) = start(&api);
-    announcer.announce(&mk_pod("team-a", "web-0"), sealed());
+    let (recorder, _stop) = start(&api);
+    recorder.announce(&mk_pod("team-a", "web-0"), sealed());
     let asked = after(&api, Duration::from_secs(1)).await;
     assert_eq!((asked.len(), &*asked[0].method), (1, "POST"));
     assert_eq!(asked[0].path, "/apis/events.k8s.io/v1/namespaces/team-a/events");
@@ -66,14 +66,14 @@ async fn an_announcement_becomes_an_event_on_its_pod() {
     assert_eq!(event["reportingController"], "kubernetes-vault");
     assert_eq!(event["reportingInstance"], "kubernetes-vault-0");
     assert_eq!(event["eventTime"], "2026-08-01T10:00:00.000000Z");
-    assert_eq!(announcer.counters().written(), 1);
+    assert_eq!(recorder.counters().written(), 1);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_long_note_is_truncated() {
     let api = FakeApi::new([], accepts());
-    let (announcer, _stop) = start(&api);
-    announcer.announce(&mk_pod("team-a", "web-0"), Announcement::VaultUnavailable("ä".repeat(2_000).into()));
+    let (recorder, _stop) = start(&api);
+    recorder.announce(&mk_pod("team-a", "web-0"), Announcement::VaultUnavailable("ä".repeat(2_000).into()));
     let asked = after(&api, Duration::from_secs(1)).await;
     let note = asked[0].body["note"].as_str().unwrap();
     assert!((NOTE_BYTES - 3..=NOTE_BYTES).contains(&note.len()), "{}", note.len());
@@ -82,9 +82,9 @@ async fn a_long_note_is_truncated() {
 #[tokio::test(start_paused = true)]
 async fn a_repeated_cause_counts_one_event_up() {
     let api = FakeApi::new([], accepts());
-    let (announcer, _stop) = start(&api);
+    let (recorder, _stop) = start(&api);
     for _ in 0..60 {
-        announcer.announce(&mk_pod("team-a", "web-0"), sealed());
+        recorder.announce(&mk_pod("team-a", "web-0"), sealed());
         sleep(Duration::from_secs(5)).await;
     }
     let asked = after(&api, Duration::from_secs(600)).await;
@@ -98,10 +98,10 @@ async fn a_repeated_cause_counts_one_event_up() {
 #[tokio::test(start_paused = true)]
 async fn an_event_has_the_time_of_its_announcement() {
     let api = FakeApi::new([], accepts());
-    let (announcer, _stop) = start(&api);
-    announcer.announce(&mk_pod("team-a", "web-0"), sealed());
+    let (recorder, _stop) = start(&api);
+    recorder.announce(&mk_pod("team-a", "web-0"), sealed());
     sleep(Duration::from_secs(10)).await;
-    announcer.announce(&mk_pod("team-a", "web-0"), sealed());
+    recorder.announce(&mk_pod("team-a", "web-0"), sealed());
     let asked = after(&api, Duration::from_secs(600)).await;
     assert_eq!(asked.len(), 2);
     assert_eq!(asked[1].body["series"]["lastObservedTime"], "2026-08-01T10:00:10.000000Z");
@@ -110,10 +110,10 @@ async fn an_event_has_the_time_of_its_announcement() {
 #[tokio::test(start_paused = true)]
 async fn each_stolen_token_is_announced() {
     let api = FakeApi::new([], accepts());
-    let (announcer, _stop) = start(&api);
+    let (recorder, _stop) = start(&api);
     for attempt in ["first", "second"] {
         let used = Announcement::TokenUsedByAnother(AttemptId::from(attempt));
-        announcer.announce(&mk_pod("team-a", "web-0"), used);
+        recorder.announce(&mk_pod("team-a", "web-0"), used);
         sleep(Duration::from_secs(1)).await;
     }
     let asked = after(&api, Duration::from_secs(600)).await;
@@ -125,26 +125,26 @@ async fn each_stolen_token_is_announced() {
 #[tokio::test(start_paused = true)]
 async fn a_forbidden_namespace_is_retried_within_seconds() {
     let api = FakeApi::new([forbidden(), forbidden()], accepts());
-    let (announcer, _stop) = start(&api);
-    announcer.announce(&mk_pod("team-a", "p"), sealed());
+    let (recorder, _stop) = start(&api);
+    recorder.announce(&mk_pod("team-a", "p"), sealed());
     sleep(FORBIDDEN_RETRY_DELAY + Duration::from_millis(100)).await;
     for n in 0..100 {
-        announcer.announce(&mk_pod("team-a", &n.to_string()), sealed());
+        recorder.announce(&mk_pod("team-a", &n.to_string()), sealed());
     }
-    announcer.announce(&mk_pod("team-b", "q"), sealed());
+    recorder.announce(&mk_pod("team-b", "q"), sealed());
     assert_eq!(after(&api, Duration::from_secs(1)).await.len(), 3);
-    assert_eq!(announcer.counters().dropped(), 100);
+    assert_eq!(recorder.counters().dropped(), 100);
     sleep(Duration::from_secs(1)).await;
-    announcer.announce(&mk_pod("team-a", "p"), sealed());
+    recorder.announce(&mk_pod("team-a", "p"), sealed());
     assert_eq!(after(&api, Duration::from_secs(1)).await.len(), 4);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_lasting_403_is_retried_less_and_less_often() {
     let api = FakeApi::new([], forbidden());
-    let (announcer, _stop) = start(&api);
+    let (recorder, _stop) = start(&api);
     for n in 0..600 {
-        announcer.announce(&mk_pod("team-a", &n.to_string()), sealed());
+        recorder.announce(&mk_pod("team-a", &n.to_string()), sealed());
         sleep(Duration::from_secs(1)).await;
     }
     assert!((14..30).contains(&api.requests().len()), "{} requests in ten minutes", api.requests().len());
@@ -154,20 +154,20 @@ async fn a_lasting_403_is_retried_less_and_less_often() {
 #[tokio::test(start_paused = true)]
 async fn a_single_403_does_not_forbid_a_namespace() {
     let api = FakeApi::new([forbidden()], accepts());
-    let (announcer, _stop) = start(&api);
-    announcer.announce(&mk_pod("team-a", "p"), sealed());
-    announcer.announce(&mk_pod("team-a", "q"), sealed());
+    let (recorder, _stop) = start(&api);
+    recorder.announce(&mk_pod("team-a", "p"), sealed());
+    recorder.announce(&mk_pod("team-a", "q"), sealed());
     assert_eq!(after(&api, FORBIDDEN_RETRY_DELAY * 2).await.len(), 3);
-    assert_eq!((announcer.counters().written(), announcer.counters().dropped()), (2, 0));
+    assert_eq!((recorder.counters().written(), recorder.counters().dropped()), (2, 0));
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_terminating_namespace_is_not_forbidden() {
     let ending = status(403, "Forbidden", "forbidden: namespace team-a because it is being terminated");
     let api = FakeApi::new([Answer::Json(403, ending)], accepts());
-    let (announcer, _stop) = start(&api);
-    announcer.announce(&mk_pod("team-a", "p"), sealed());
-    announcer.announce(&mk_pod("team-a", "q"), sealed());
+    let (recorder, _stop) = start(&api);
+    recorder.announce(&mk_pod("team-a", "p"), sealed());
+    recorder.announce(&mk_pod("team-a", "q"), sealed());
     assert_eq!(after(&api, Duration::from_secs(1)).await.len(), 2);
 }
 
@@ -175,11 +175,11 @@ async fn a_terminating_namespace_is_not_forbidden() {
 async fn a_failed_event_is_retried_once_and_then_dropped() {
     let busy = || Answer::Json(500, status(500, "InternalError", "etcd"));
     let api = FakeApi::new([busy(), Answer::Never], accepts());
-    let (announcer, _stop) = start(&api);
-    announcer.announce(&mk_pod("team-a", "p"), sealed());
+    let (recorder, _stop) = start(&api);
+    recorder.announce(&mk_pod("team-a", "p"), sealed());
     sleep(Duration::from_secs(30)).await;
-    assert_eq!(announcer.counters().failed(), 1);
-    announcer.announce(&mk_pod("team-a", "p"), sealed());
+    assert_eq!(recorder.counters().failed(), 1);
+    recorder.announce(&mk_pod("team-a", "p"), sealed());
     let asked = after(&api, Duration::from_secs(1)).await;
     assert_eq!((asked.len(), &*asked[2].method), (3, "POST"));
 }
@@ -189,11 +189,11 @@ async fn an_event_with_a_lost_answer_is_written_once() {
     let lost = Answer::Json(500, status(500, "InternalError", "etcd timed out"));
     let exists = Answer::Json(409, status(409, "AlreadyExists", "it exists"));
     let api = FakeApi::new([lost, exists], accepts());
-    let (announcer, _stop) = start(&api);
-    announcer.announce(&mk_pod("team-a", "web-0"), sealed());
+    let (recorder, _stop) = start(&api);
+    recorder.announce(&mk_pod("team-a", "web-0"), sealed());
     assert_eq!(after(&api, Duration::from_secs(65)).await.len(), 2);
-    assert_eq!((announcer.counters().written(), announcer.counters().failed()), (1, 0));
-    announcer.announce(&mk_pod("team-a", "web-0"), sealed());
+    assert_eq!((recorder.counters().written(), recorder.counters().failed()), (1, 0));
+    recorder.announce(&mk_pod("team-a", "web-0"), sealed());
     let asked = after(&api, Duration::from_secs(1)).await;
     assert_eq!((asked.len(), &*asked[2].method), (3, "PATCH"));
 }
@@ -202,9 +202,9 @@ async fn an_event_with_a_lost_answer_is_written_once() {
 async fn a_deleted_event_is_created_again() {
     let script = [accepts(), Answer::Json(404, status(404, "NotFound", "not found"))];
     let api = FakeApi::new(script, accepts());
-    let (announcer, _stop) = start(&api);
+    let (recorder, _stop) = start(&api);
     for _ in 0..3 {
-        announcer.announce(&mk_pod("team-a", "p"), sealed());
+        recorder.announce(&mk_pod("team-a", "p"), sealed());
         sleep(Duration::from_secs(61)).await;
     }
     let kinds: Vec<_> = api.requests().iter().map(|asked| asked.method.clone()).collect();
@@ -214,24 +214,24 @@ async fn a_deleted_event_is_created_again() {
 #[tokio::test(start_paused = true)]
 async fn a_full_queue_drops_events_but_keeps_warnings() {
     let api = FakeApi::new([], Answer::Never);
-    let (announcer, _stop) = start(&api);
+    let (recorder, _stop) = start(&api);
     let begun = Instant::now();
     for n in 0..2 * QUEUE {
-        announcer.announce(&mk_pod("team-a", &n.to_string()), delivered());
+        recorder.announce(&mk_pod("team-a", &n.to_string()), delivered());
     }
-    assert_eq!(announcer.queue.capacity(), RESERVED_FOR_WARNINGS);
-    announcer.announce(&mk_pod("team-a", "bad"), sealed());
-    assert_eq!(announcer.queue.capacity(), RESERVED_FOR_WARNINGS - 1);
+    assert_eq!(recorder.queue.capacity(), RESERVED_FOR_WARNINGS);
+    recorder.announce(&mk_pod("team-a", "bad"), sealed());
+    assert_eq!(recorder.queue.capacity(), RESERVED_FOR_WARNINGS - 1);
     assert_eq!(begun.elapsed(), Duration::ZERO);
-    assert!(announcer.counters().dropped() > 0);
+    assert!(recorder.counters().dropped() > 0);
 }
 
 #[tokio::test(start_paused = true)]
 async fn queued_events_are_written_at_shutdown() {
     let api = FakeApi::new([], accepts());
-    let (announcer, writer) = EventAnnouncer::new(api.client(), "i", fake_clock());
+    let (recorder, writer) = KubeEventRecorder::new(api.client(), "i", fake_clock());
     for n in 0..150 {
-        announcer.announce(&mk_pod("team-a", &n.to_string()), delivered());
+        recorder.announce(&mk_pod("team-a", &n.to_string()), delivered());
     }
     let (stop, begun) = (CancellationToken::new(), Instant::now());
     stop.cancel();
@@ -243,9 +243,9 @@ async fn queued_events_are_written_at_shutdown() {
 #[tokio::test(start_paused = true)]
 async fn shutdown_ends_the_rate_limit() {
     let api = FakeApi::new([], accepts());
-    let (announcer, stop) = start(&api);
+    let (recorder, stop) = start(&api);
     for n in 0..1_000 {
-        announcer.announce(&mk_pod("team-a", &n.to_string()), delivered());
+        recorder.announce(&mk_pod("team-a", &n.to_string()), delivered());
     }
     let before = after(&api, Duration::from_secs(1)).await.len();
     assert!((60..100).contains(&before), "{before} in the first second");
@@ -256,10 +256,10 @@ async fn shutdown_ends_the_rate_limit() {
 #[tokio::test(start_paused = true)]
 async fn a_hanging_write_does_not_delay_shutdown() {
     let api = FakeApi::new([], Answer::Never);
-    let (announcer, writer) = EventAnnouncer::new(api.client(), "i", fake_clock());
+    let (recorder, writer) = KubeEventRecorder::new(api.client(), "i", fake_clock());
     let stop = CancellationToken::new();
     let writer = tokio::spawn(writer.run(stop.clone()));
-    announcer.announce(&mk_pod("team-a", "p"), sealed());
+    recorder.announce(&mk_pod("team-a", "p"), sealed());
     sleep(Duration::from_secs(1)).await;
     let begun = Instant::now();
     stop.cancel();
