@@ -11,7 +11,7 @@ let
   patches = map (patch: patch.path) (builtins.attrValues manifest.patch.crates-io);
   ownCrates = builtins.filter (member: !builtins.elem member.path patches) members;
 
-  # The sources of a member's tests and benchmarks, and where cargo looks for those without a path.
+  # The sources of a member's programs, tests and benchmarks, and where cargo looks for those without a path.
   targets =
     member: kind: directory:
     map (target: "${member.path}/${target.path or "${directory}/${target.name}.rs"}") (member.manifest.${kind} or [ ]);
@@ -21,7 +21,7 @@ let
       : > ${member.path}/src/lib.rs
       echo 'fn main() {}' > ${member.path}/src/main.rs
     fi
-    for target in ${toString (targets member "test" "tests" ++ targets member "bench" "benches")}; do
+    for target in ${toString (targets member "bin" "src/bin" ++ targets member "test" "tests" ++ targets member "bench" "benches")}; do
       mkdir -p "$(dirname "$target")"
       [ -e "$target" ] || echo 'fn main() {}' > "$target"
     done

@@ -5,6 +5,8 @@
 //! about Vault ([`words`]).
 //! [`proof`] says how both sides authenticate.
 //!
+//! The init container itself is in `program/`. All other files of this directory belong to the library.
+//!
 //! The library does no I/O and reads no clock. Neither `Debug` output nor errors contain a wrapping token.
 #![forbid(unsafe_code)]
 #![warn(missing_docs)]

@@ -2,64 +2,19 @@
 
 use std::sync::Arc;
 
-use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair, SanType};
-use rustls::crypto::ring::{default_provider, sign};
-use rustls::pki_types::PrivateKeyDer;
+use rustls::crypto::ring::default_provider;
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::{ClientConfig, ServerConfig};
-use tempfile::TempDir;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
-use crate::fake_vault::FakeVault;
-use crate::harness::{Init, NoVerification, push_body, sandboxed_test};
+use crate::support::fake_vault::FakeVault;
+use crate::support::harness::{Init, NoVerification, push_body, sandboxed_test};
+use crate::support::identity::{AUDIENCE, Ca, URI, token, variable, volume};
 
-const AUDIENCE: &str = "kubernetes-vault://system/kv";
-pub(crate) const URI: &str = "kubernetes-vault://system/kv/peer";
 const INIT: &str = "127.0.0.1:50000";
 const GET_PROOF: &str = "GET /proof HTTP/1.1\r\nconnection: close\r\n\r\n";
-
-pub(crate) struct Ca(CertifiedIssuer<'static, KeyPair>);
-
-impl Ca {
-    pub(crate) fn new() -> Self {
-        let mut params = CertificateParams::default();
-        params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-        Self(CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap())
-    }
-
-    /// A certificate for the DNS name of the controller's service, and for `uri`.
-    pub(crate) fn issue(&self, uri: Option<&str>) -> CertifiedKey {
-        let mut params = CertificateParams::new(["kv.system.svc".to_owned()]).unwrap();
-        params.subject_alt_names.extend(uri.map(|uri| SanType::URI(uri.try_into().unwrap())));
-        let key = KeyPair::generate().unwrap();
-        let chain = vec![params.signed_by(&key, &self.0).unwrap().der().clone()];
-        CertifiedKey::new(chain, sign::any_ecdsa_type(&PrivateKeyDer::try_from(key.serialize_der()).unwrap()).unwrap())
-    }
-
-    /// Of another CA, of another controller, of the metrics page, and a relay's copy of the right one without its key.
-    fn false_certificates(&self) -> [CertifiedKey; 4] {
-        let copy = CertifiedKey::new(self.issue(Some(URI)).cert, self.issue(None).key);
-        [Self::new().issue(Some(URI)), self.issue(Some("kubernetes-vault://team/kv/peer")), self.issue(None), copy]
-    }
-}
-
-fn token(audience: &str) -> String {
-    let claims = format!(r#"{{"aud":["{audience}"],"kubernetes.io":{{"pod":{{"uid":"uid-1"}}}}}}"#);
-    format!("header.{}.CANARY", wire::base64_encode(claims.as_bytes()).replace('=', ""))
-}
-
-pub(crate) fn volume(ca: &Ca) -> TempDir {
-    let volume = tempfile::tempdir().unwrap();
-    std::fs::write(volume.path().join("token"), token(AUDIENCE)).unwrap();
-    std::fs::write(volume.path().join("ca.crt"), ca.0.pem()).unwrap();
-    volume
-}
-
-pub(crate) fn variable(volume: &TempDir) -> (&'static str, &str) {
-    ("IDENTITY_PATH", volume.path().to_str().unwrap())
-}
 
 /// Everything that the init container answers to `request`.
 async fn ask(address: &str, certificate: Option<CertifiedKey>, request: &str) -> String {

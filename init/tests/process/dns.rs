@@ -4,11 +4,11 @@ use std::time::{Duration, Instant};
 
 use tokio::net::TcpListener;
 
-use crate::authentication::{Ca, variable, volume};
-use crate::fake_dns::Reply::{Addresses, Denied, Failed, Silent, Slow, Truncated};
-use crate::fake_dns::{A, AAAA, FakeDns, Reply};
-use crate::fake_vault::FakeVault;
-use crate::harness::{CLIENT_TOKEN, Init, files_with_token, post, push_body, sandboxed_test};
+use crate::support::fake_dns::Reply::{Addresses, Denied, Failed, Silent, Slow, Truncated};
+use crate::support::fake_dns::{A, AAAA, FakeDns, Reply};
+use crate::support::fake_vault::FakeVault;
+use crate::support::harness::{CLIENT_TOKEN, Init, files_with_token, post, push_body, sandboxed_test};
+use crate::support::identity::{Ca, variable, volume};
 
 const FIRST: &str = "127.0.0.53";
 const SECOND: &str = "127.0.0.54";

@@ -1,6 +1,6 @@
 //! Environment variables, and all ways to exit before a push.
 
-use crate::harness::{Init, sandboxed_test};
+use crate::support::harness::{Init, sandboxed_test};
 
 /// Expects this exit code and a single log line with `text`.
 async fn fails_with(env: &[(&str, &str)], code: i32, text: &str) {

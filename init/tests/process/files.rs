@@ -2,8 +2,8 @@
 
 use std::os::unix::fs::{PermissionsExt as _, symlink};
 
-use crate::fake_vault::FakeVault;
-use crate::harness::{
+use crate::support::fake_vault::FakeVault;
+use crate::support::harness::{
     CLIENT_TOKEN, Init, ROLE_ID, SECRET_ID, WRAPPING_TOKEN, post, push_body, push_body_with_ca, sandboxed_test,
 };
 

@@ -6,8 +6,8 @@ use hyper::Method;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
-use crate::fake_vault::FakeVault;
-use crate::harness::{Init, connect, post, push_body, request, sandboxed_test, send};
+use crate::support::fake_vault::FakeVault;
+use crate::support::harness::{Init, connect, post, push_body, request, sandboxed_test, send};
 
 /// Checks that a valid push is still accepted.
 async fn still_serves(init: Init) {

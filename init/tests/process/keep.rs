@@ -1,4 +1,4 @@
-//! `keep` and `ready`, without a controller. The schedule is tested in src/keep/model/.
+//! `keep` and `ready`, without a controller. The schedule is tested in src/program/keep/tests/.
 
 use std::os::fd::AsRawFd as _;
 use std::os::unix::fs::{PermissionsExt, chown};
@@ -7,10 +7,12 @@ use std::process::Command;
 use tempfile::TempDir;
 use tokio::time::timeout;
 
-use crate::fake_vault::{
+use crate::support::fake_vault::{
     Answer, FakeVault, LOOKUP, PREFLIGHT, RENEW, REVOKE, denied, errors, good, lease, without_default_policy,
 };
-use crate::harness::{CASE_TIMEOUT, CLIENT_TOKEN, Init, ROLE_ID, files_with_token, post, push_body, sandboxed_test};
+use crate::support::harness::{
+    CASE_TIMEOUT, CLIENT_TOKEN, Init, ROLE_ID, files_with_token, post, push_body, sandboxed_test,
+};
 
 const BARE: (&str, &str) = ("BARE_TOKEN", "true");
 const CHECK_OFTEN: (&str, &str) = ("TOKEN_CHECK_INTERVAL", "1s");

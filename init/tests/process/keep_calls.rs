@@ -5,11 +5,11 @@ use std::os::unix::fs::PermissionsExt as _;
 use tempfile::TempDir;
 use tokio::net::TcpListener;
 
-use crate::authentication::variable;
-use crate::fake_controller::FakeController;
-use crate::fake_dns::{FakeDns, Reply};
-use crate::fake_vault::{Answer, FakeVault, PREFLIGHT, RENEW, REVOKE, denied, good, lease};
-use crate::harness::{CLIENT_TOKEN, Init, files_with_token, push_body, push_body_with_ca, sandboxed_test};
+use crate::support::fake_controller::FakeController;
+use crate::support::fake_dns::{FakeDns, Reply};
+use crate::support::fake_vault::{Answer, FakeVault, PREFLIGHT, RENEW, REVOKE, denied, good, lease};
+use crate::support::harness::{CLIENT_TOKEN, Init, files_with_token, push_body, push_body_with_ca, sandboxed_test};
+use crate::support::identity::variable;
 
 const FIRST: &str = "hvs.CANARY-first-token";
 

@@ -9,15 +9,23 @@
 mod authentication;
 mod dns;
 mod environment;
-mod fake_controller;
-mod fake_dns;
-mod fake_vault;
 mod files;
-mod harness;
 mod http;
 mod keep;
 mod keep_calls;
+mod login;
 mod proxies;
 mod pushes;
 mod token_address;
-mod vault_errors;
+mod vault_outages;
+mod vault_trust;
+mod wrapping_tokens;
+
+mod support {
+    pub(crate) mod fake_controller;
+    pub(crate) mod fake_dns;
+    pub(crate) mod fake_vault;
+    pub(crate) mod harness;
+    pub(crate) mod identity;
+    pub(crate) mod refusals;
+}

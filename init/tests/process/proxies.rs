@@ -3,8 +3,8 @@ use std::sync::{Arc, Mutex};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, copy_bidirectional};
 use tokio::net::{TcpListener, TcpStream};
 
-use crate::fake_vault::{FakeVault, good};
-use crate::harness::{Init, OTHER_ADDRESS, post, push_body, push_body_with_ca, sandboxed_test};
+use crate::support::fake_vault::{FakeVault, good};
+use crate::support::harness::{Init, OTHER_ADDRESS, post, push_body, push_body_with_ca, sandboxed_test};
 
 sandboxed_test!(http_proxy_gets_the_full_url, async {
     // This proxy is a fake Vault, which looks only at the path.
@@ -52,7 +52,7 @@ sandboxed_test!(https_goes_through_a_tunnel, async {
 });
 
 sandboxed_test!(refusing_proxy_gives_503, async {
-    let proxy = FakeVault::start(|_, _| crate::fake_vault::errors(407, "who are you")).await;
+    let proxy = FakeVault::start(|_, _| crate::support::fake_vault::errors(407, "who are you")).await;
     let url = format!("http://{OTHER_ADDRESS}:{}", proxy.port);
     let init = Init::listening(&[("HTTPS_PROXY", &url)]).await;
     let reply = post(push_body("https://vault.test:8200", "")).await;

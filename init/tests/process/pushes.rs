@@ -3,8 +3,10 @@
 use hyper::Method;
 use tokio::io::AsyncWriteExt as _;
 
-use crate::fake_vault::{Answer, FakeVault, good};
-use crate::harness::{CLIENT_TOKEN, Init, WRAPPING_TOKEN, connect, post, push_body, request, sandboxed_test, send};
+use crate::support::fake_vault::{Answer, FakeVault, good};
+use crate::support::harness::{
+    CLIENT_TOKEN, Init, WRAPPING_TOKEN, connect, post, push_body, request, sandboxed_test, send,
+};
 
 const UID: &str = "0b1c9ee3-7b3c-4c5e-9d0f-1b2a3c4d5e6f";
 
@@ -110,7 +112,7 @@ sandboxed_test!(running_push_may_finish_after_the_timeout, async {
 sandboxed_test!(failed_push_after_the_timeout_exits, async {
     let vault = FakeVault::start(|path, _| match path {
         "sys/wrapping/lookup" => Answer::WhenReleased,
-        _ => crate::fake_vault::errors(403, "no"),
+        _ => crate::support::fake_vault::errors(403, "no"),
     })
     .await;
     let init = Init::listening(&[("TIMEOUT", "1s")]).await;

@@ -1,7 +1,7 @@
 //! With `verifyToken`, the init container writes a token only if it works from the pod's address.
 
-use crate::fake_vault::{Answer, FakeVault, PREFLIGHT, denied, errors, good, without_default_policy};
-use crate::harness::{End, Init, Reply, post, push_body, sandboxed_test};
+use crate::support::fake_vault::{Answer, FakeVault, PREFLIGHT, denied, errors, good, without_default_policy};
+use crate::support::harness::{End, Init, Reply, post, push_body, sandboxed_test};
 
 async fn push(vault: &FakeVault) -> (Reply, End) {
     let init = Init::listening(&[]).await;

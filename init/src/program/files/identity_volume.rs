@@ -1,0 +1,90 @@
+//! The volume at IDENTITY_PATH: the pod's token, and the CAs of the controller.
+//!
+//! The kubelet replaces both files, so they are read for each connection. The token is sent only after
+//! [`ControllerVerifier`] has accepted the other side.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use serde::Deserialize;
+use wire::limits::CA_BYTES_MAX;
+use wire::proof::{self, IDENTITY_PATH, TOKEN_BYTES_MAX};
+use zeroize::Zeroizing;
+
+use super::directory::read_file;
+use crate::exit::{Cause, Failure};
+use crate::net::controller_verifier::ControllerVerifier;
+
+pub(crate) struct IdentityVolume {
+    path: PathBuf,
+    pub(crate) pod_uid: String,
+    /// The DNS name of the controller's service.
+    pub(crate) controller_host: String,
+    controller_uri: String,
+}
+
+#[derive(Deserialize)]
+struct Claims {
+    aud: Vec<String>,
+    #[serde(rename = "kubernetes.io")]
+    kubernetes: Bound,
+}
+
+#[derive(Deserialize)]
+struct Bound {
+    pod: Pod,
+}
+
+#[derive(Deserialize)]
+struct Pod {
+    uid: String,
+}
+
+impl IdentityVolume {
+    /// `None` if IDENTITY_PATH is unset and the pod has no such volume.
+    pub(crate) fn open(configured: Option<String>, credentials: &Path) -> Result<Option<Self>, Failure> {
+        let path = match configured {
+            Some(path) => PathBuf::from(path),
+            // An older pod spec may use the default path for its credentials.
+            None if Path::new(IDENTITY_PATH).exists() && !credentials.starts_with(IDENTITY_PATH) => {
+                IDENTITY_PATH.into()
+            }
+            None => return Ok(None),
+        };
+        let file = path.join("token");
+        let token = read(&file, TOKEN_BYTES_MAX)?;
+        let claims = str::from_utf8(&token).ok().and_then(proof::unverified_claims);
+        let claims: Option<Claims> = claims.and_then(|json| serde_json::from_slice(&json).ok());
+        let claims = claims.ok_or_else(|| unusable(&file, "it is not the service account token of a pod"))?;
+        let controller = claims.aud.iter().find_map(|audience| proof::parse_audience(audience));
+        let (namespace, service) =
+            controller.ok_or_else(|| unusable(&file, "its audience is not kubernetes-vault://NAMESPACE/SERVICE"))?;
+        let volume = Self {
+            path,
+            pod_uid: claims.kubernetes.pod.uid,
+            controller_host: format!("{service}.{namespace}.svc"),
+            controller_uri: proof::controller_uri(namespace, service),
+        };
+        volume.verifier()?;
+        Ok(Some(volume))
+    }
+
+    pub(crate) fn token(&self) -> Result<Zeroizing<Vec<u8>>, Failure> {
+        read(&self.path.join("token"), TOKEN_BYTES_MAX)
+    }
+
+    pub(crate) fn verifier(&self) -> Result<Arc<ControllerVerifier>, Failure> {
+        let file = self.path.join("ca.crt");
+        let cas = wire::verifier::certificates(&read(&file, CA_BYTES_MAX)?).map_err(|why| unusable(&file, why))?;
+        let verifier = ControllerVerifier::new(cas, self.controller_uri.clone());
+        verifier.map(Arc::new).map_err(|e| unusable(&file, &e.to_string()))
+    }
+}
+
+fn read(file: &Path, most: usize) -> Result<Zeroizing<Vec<u8>>, Failure> {
+    read_file(file, most).map_err(|e| unusable(file, &e.to_string()))
+}
+
+fn unusable(file: &Path, why: &str) -> Failure {
+    Failure::new(Cause::Identity, format!("Cannot use {} in IDENTITY_PATH: {why}.", file.display()))
+}

@@ -1,0 +1,6 @@
+//! The pod's volumes: the credentials that this program writes, and the files that the kubelet mounts.
+
+pub(crate) mod ca_file;
+pub(crate) mod directory;
+pub(crate) mod identity_volume;
+pub(crate) mod token_file;

@@ -1,0 +1,186 @@
+//! Runs the machine: performs its actions, and brings it the answers, the time and SIGTERM. It decides nothing.
+
+use std::ops::ControlFlow;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::signal::unix::Signal;
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep};
+
+use super::decisions::{Action, Event, Exit, Loss, Machine, Notice, Settings, UNUSABLE_PAUSE};
+use super::requests::{self, TokenRequest};
+use super::token::{Answer, Request, TokenId};
+use super::volume::Volume;
+use crate::clock::Clocks;
+use crate::exit::{Cause, Failure};
+use crate::files::token_file;
+use crate::receive::push_handler::PushHandler;
+use crate::{entropy, log};
+
+/// Timers stand still while the node is suspended, so the clocks are read at least this often.
+const SLEEP_MAX: Duration = Duration::from_secs(2);
+
+type End = ControlFlow<Result<(), Failure>>;
+
+struct Driver {
+    handler: Arc<PushHandler>,
+    machine: Machine,
+    volume: Volume,
+    requests: JoinSet<Result<Event, Failure>>,
+    stop: watch::Sender<bool>,
+    now: Clocks,
+}
+
+/// Runs until SIGTERM, or until there is no token and no way to get one.
+pub(crate) async fn run(handler: Arc<PushHandler>, mut sigterm: Signal) -> Result<(), Failure> {
+    let config = handler.config();
+    let settings = Settings {
+        can_call: config.identity_volume.is_some(),
+        revokes: config.revoke_token,
+        check_interval: config.check_interval,
+    };
+    if !settings.can_call {
+        log::debug("There is no volume at IDENTITY_PATH: the token is renewed, but cannot be replaced.");
+    }
+    let now = Clocks::read();
+    let (volume, saved) = Volume::open(Arc::clone(&handler), now)?;
+    let machine = Machine::new(settings, saved, volume.id_in_file(), now.boot, entropy::random().unwrap_or(0));
+    let mut driver =
+        Driver { handler, machine, volume, requests: JoinSet::new(), stop: watch::Sender::new(false), now };
+    let mut event = Event::Tick;
+    loop {
+        if let ControlFlow::Break(result) = driver.handle(event) {
+            return result;
+        }
+        event = driver.next_event(&mut sigterm).await?;
+    }
+}
+
+impl Driver {
+    async fn next_event(&mut self, sigterm: &mut Signal) -> Result<Event, Failure> {
+        let wake_at = self.machine.wake_at().unwrap_or(Duration::MAX);
+        loop {
+            let now = Clocks::read();
+            if now.wall_jumped_since(std::mem::replace(&mut self.now, now)) {
+                return Ok(Event::ClockJumped);
+            }
+            let Some(wait) = wake_at.checked_sub(now.boot) else { return Ok(Event::Tick) };
+            tokio::select! {
+                _ = sigterm.recv() => {
+                    self.stop.send_replace(true);
+                    return Ok(Event::Stop);
+                }
+                Some(ended) = self.requests.join_next() => {
+                    return ended.map_err(|_| Failure::new(Cause::Internal, "A request has panicked."))?;
+                }
+                () = sleep(wait.min(SLEEP_MAX)) => {}
+            }
+        }
+    }
+
+    fn handle(&mut self, event: Event) -> End {
+        let now = Clocks::read();
+        if let Event::Answered(_, Answer::Renewed { .. } | Answer::Valid(_)) = event {
+            self.copy_vault_cas();
+        }
+        for event in self.volume.new_token(now.boot).map(Event::NewToken).into_iter().chain([event]) {
+            for action in self.machine.step(event, now.boot) {
+                self.perform(action, now)?;
+            }
+        }
+        End::Continue(())
+    }
+
+    fn perform(&mut self, action: Action, now: Clocks) -> End {
+        match action {
+            Action::Ask(id, Request::Renew, limit) => {
+                self.spawn(id, limit, move |request| async move { Event::Answered(id, request.renew().await) });
+            }
+            Action::Ask(id, Request::Lookup, limit) => {
+                self.spawn(id, limit, move |request| async move { Event::Answered(id, request.lookup().await) });
+            }
+            Action::Revoke(id, limit) => self.spawn(id, limit, move |request| async move {
+                Event::RevokeEnded { id, is_revoked: request.revoke().await }
+            }),
+            Action::Call(limit) => {
+                self.requests.spawn(requests::call(Arc::clone(&self.handler), limit, self.stop.subscribe()));
+            }
+            Action::Remove(id, loss) => match self.volume.remove(id) {
+                Ok(true) => log_removal(loss),
+                Ok(false) => {}
+                // `ready` would pass with the dead token, but a container that has exited is not ready.
+                Err(failure) => return End::Break(Err(failure)),
+            },
+            Action::Save(records) => {
+                if let Err(failure) = self.volume.save(&records, now) {
+                    log::error(&format!("{} If `keep` restarts, replaced tokens will expire.", failure.what));
+                }
+            }
+            Action::Log(notice) => log_notice(notice),
+            Action::Exit(Exit::Stopped) => return End::Break(Ok(())),
+            Action::Exit(Exit::NoToken) => {
+                let path = self.handler.config().credentials_path.join(token_file::NAME);
+                let why = self.volume.read_file().err().map_or_else(|| "it has expired".to_owned(), |e| e.to_string());
+                return End::Break(Err(Failure::new(Cause::NoToken, format!("Cannot use {}: {why}.", path.display()))));
+            }
+        }
+        End::Continue(())
+    }
+
+    fn spawn<F>(&mut self, id: TokenId, limit: Duration, send: impl FnOnce(TokenRequest) -> F)
+    where
+        F: Future<Output = Event> + Send + 'static,
+    {
+        let request = TokenRequest {
+            handler: Arc::clone(&self.handler),
+            vault_addr: self.volume.vault_addr().to_owned(),
+            token: self.volume.secret(id).expect("the machine uses only tokens that it has not dropped").clone(),
+            name: if self.machine.current() == Some(id) { "the token" } else { "a replaced token" },
+            deadline: Instant::now() + limit,
+        };
+        let sent = Box::pin(send(request));
+        self.requests.spawn(async move { Ok(sent.await) });
+    }
+
+    /// The application verifies Vault with `ca.crt`, so it must follow a VAULT_CACERT that has just worked.
+    fn copy_vault_cas(&self) {
+        let config = self.handler.config();
+        if let Some(pem) = config.vault_cas()
+            && token_file::read_cas(&config.credentials_path).as_ref() != Some(&pem)
+        {
+            match self.handler.directory().write(token_file::CA, &pem) {
+                Ok(()) => log::debug("Copied VAULT_CACERT to ca.crt."),
+                Err(failure) => log::error(&failure.what),
+            }
+        }
+    }
+}
+
+fn log_removal(loss: Loss) {
+    let cause = match loss {
+        Loss::Expired => "The token has expired, and there is no new one yet.",
+        Loss::Revoked => "Vault no longer accepts the token: it was revoked, or has expired.",
+        Loss::Unusable => {
+            "Vault does not accept the token from this pod. Either it was revoked, or Vault sees an address that is not \
+             in the binding's tokenCIDRs or the AppRole's token_bound_cidrs, as behind a proxy or NAT."
+        }
+        Loss::Stopped => return,
+    };
+    log::error(&format!("{cause} Removed vault-token."));
+}
+
+fn log_notice(notice: Notice) {
+    match notice {
+        Notice::MayNotRenew => log::error(
+            "The token may not renew itself, so it lasts only for its current lease. It needs the permission `update` on \
+             auth/token/renew-self, which the policy `default` has: check token_no_default_policy of the AppRole.",
+        ),
+        Notice::CallsPaused => log::error(&format!(
+            "A new token does not help, so the next call is in {} minutes. Fix the cause, and delete the pod.",
+            UNUSABLE_PAUSE.as_secs() / 60
+        )),
+        Notice::ReplacedTokenEnded => log::debug("A replaced token has expired or was revoked."),
+    }
+}

@@ -1,0 +1,38 @@
+//! `keep`: renews the Vault token, replaces it before it expires, and revokes it at the end.
+//!
+//! | file | job |
+//! |---|---|
+//! | `decisions.rs` | when to get a new token (`Machine::needs`), and which tokens to renew, remove and revoke |
+//! | `token.rs`, `lease.rs`, `retry.rs` | the schedule of one token. Like `decisions.rs`: no I/O, no clock, no secrets |
+//! | `driver.rs`, `requests.rs`, `volume.rs` | turn actions into requests and files, and answers into events |
+//! | `tests/` | a model of Vault and the controller that tests the decisions, and bugs that it must find |
+
+/// Whether a test has turned on this bug of `tests/seeded_bugs.rs`.
+#[cfg(test)]
+macro_rules! seeded_bug {
+    ($bug:ident) => {
+        $crate::keep::tests::seeded_bugs::Bug::$bug.is_on()
+    };
+}
+
+#[cfg(not(test))]
+macro_rules! seeded_bug {
+    ($bug:ident) => {
+        false
+    };
+}
+
+mod decisions;
+mod driver;
+mod lease;
+mod requests;
+mod retry;
+#[cfg(test)]
+mod tests;
+mod token;
+mod volume;
+
+pub(crate) use self::driver::run;
+
+/// A point in time, on a clock that also runs while the node is suspended.
+type Time = std::time::Duration;

@@ -1,0 +1,127 @@
+//! The init container: waits for one push, writes credentials to a shared volume, and exits. With the argument `keep`
+//! it is a sidecar that keeps the token valid.
+#![forbid(unsafe_code)]
+
+mod clock;
+mod config;
+mod entropy;
+mod exit;
+mod files;
+mod keep;
+mod log;
+mod net;
+mod receive;
+mod vault;
+
+use std::process::ExitCode;
+use std::sync::Arc;
+use std::time::Duration;
+
+use rustix::process::{Resource, Rlimit, setrlimit};
+use tokio::signal::unix::{Signal, SignalKind, signal};
+use tokio::time::Instant;
+
+use crate::config::{Config, Mode};
+use crate::exit::{Cause, Failure};
+use crate::files::directory::Directory;
+use crate::files::token_file;
+use crate::receive::push_handler::PushHandler;
+use crate::receive::{cert, listener};
+
+fn main() -> ExitCode {
+    let command = std::env::args().nth(1);
+    match command.as_deref() {
+        Some("version") => {
+            println!("{}", version());
+            return ExitCode::SUCCESS;
+        }
+        Some("ready") => return ready(),
+        // The Go version ignores its arguments.
+        _ => {}
+    }
+    // Memory with secrets must not be written to the node in a core dump. One byte is too small for any file, and if
+    // core dumps are piped to a program, Linux honours only this limit. The call fails if a stricter limit is set.
+    let least = Rlimit { current: Some(1), maximum: Some(1) };
+    let _ = setrlimit(Resource::Core, least);
+    match start(command.as_deref() == Some("keep")) {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(failure) => {
+            failure.report();
+            ExitCode::from(failure.cause.code())
+        }
+    }
+}
+
+/// A release build sets `KUBERNETES_VAULT_*`.
+fn version() -> String {
+    let version = env!("CARGO_PKG_VERSION");
+    let commit = option_env!("KUBERNETES_VAULT_COMMIT").unwrap_or("unknown");
+    let date = option_env!("KUBERNETES_VAULT_BUILD_DATE").unwrap_or("unknown");
+    format!("Kubernetes-Vault init container {version} ({commit}) built on {date}")
+}
+
+fn variable(name: &str) -> Option<String> {
+    std::env::var_os(name).map(|value| value.to_string_lossy().into_owned())
+}
+
+/// For a readiness probe.
+fn ready() -> ExitCode {
+    let directory = config::credentials_path(variable);
+    let Err(e) = token_file::read(&directory) else { return ExitCode::SUCCESS };
+    println!("Cannot use {}: {e}. The log of `keep` says why.", directory.join(token_file::NAME).display());
+    ExitCode::from(Cause::NoToken.code())
+}
+
+fn start(keeps: bool) -> Result<(), Failure> {
+    let started = Instant::now();
+    log::set_debug(config::debug_wanted(variable)?);
+    let config = Config::read(variable)?;
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()
+        .map_err(|e| Failure::new(Cause::Internal, format!("Cannot start: {e}.")))?;
+    runtime.block_on(async {
+        let sigterm = signal(SignalKind::terminate())
+            .map_err(|e| Failure::new(Cause::Internal, format!("Cannot listen for signals: {e}.")))?;
+        let directory = Directory::open(&config.credentials_path)?;
+        let handler = Arc::new(PushHandler::new(config, directory, keeps));
+        if keeps { keep_token(handler, sigterm).await } else { wait_for_push(handler, sigterm, started).await }
+    })
+}
+
+async fn keep_token(handler: Arc<PushHandler>, sigterm: Signal) -> Result<(), Failure> {
+    if handler.config().mode != Mode::Token {
+        return Err(Failure::new(Cause::Configuration, "`keep` needs a token, so RETRIEVE_TOKEN cannot be false."));
+    }
+    keep::run(handler, sigterm).await
+}
+
+async fn wait_for_push(handler: Arc<PushHandler>, mut sigterm: Signal, started: Instant) -> Result<(), Failure> {
+    let config = handler.config();
+    let timeout = config.timeout;
+    // A TIMEOUT beyond the range of the clock means no deadline.
+    let wait = Duration::try_from(timeout).unwrap_or(Duration::ZERO);
+    let deadline = started.checked_add(wait);
+    let listener = match listener::listen() {
+        Err(failure) if config.call_after.is_some() => {
+            log::debug(&format!("{} Calling the controller instead.", failure.what));
+            None
+        }
+        listener => Some(listener?),
+    };
+    let certificate = cert::create(timeout)?;
+    for line in config.overrides() {
+        log::debug(&line);
+    }
+    if listener.is_some() {
+        log::debug(&format!(
+            "Listening on port {}, waiting {} for the secret_id.",
+            wire::limits::PORT,
+            wire::duration::format(timeout)
+        ));
+    }
+    tokio::select! {
+        result = receive::serve(listener, certificate, handler, deadline) => result,
+        _ = sigterm.recv() => Err(Failure::new(Cause::Terminated, "Terminated while waiting for the secret_id.")),
+    }
+}

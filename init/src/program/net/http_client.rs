@@ -1,0 +1,330 @@
+//! An HTTP/1.1 client for Vault: one connection, with or without TLS, directly or through a proxy.
+//!
+//! Errors distinguish whether the request may have reached Vault.
+
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
+use std::time::Duration;
+
+use http_body_util::Full;
+use hyper::body::{Bytes, Incoming};
+use hyper::client::conn::http1::{self, SendRequest};
+use hyper::header::{HOST, HeaderMap, HeaderValue, PROXY_AUTHORIZATION};
+use hyper::{Method, Request, Response, StatusCode, Uri};
+use hyper_util::rt::TokioIo;
+use rustls::ClientConfig;
+use rustls::pki_types::ServerName;
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::net::TcpStream;
+use tokio::time::{Instant, timeout, timeout_at};
+use tokio_rustls::TlsConnector;
+use wire::words;
+use zeroize::Zeroizing;
+
+use super::body;
+use super::endpoint::Endpoint;
+use super::proxy::Proxy;
+use super::resolve::{self, LookupError};
+
+/// The time limit for one address. Shorter than the limit of a request, so that the next address is tried.
+pub(crate) const CONNECT_MAX: Duration = Duration::from_secs(3);
+
+/// The longest answer. Those of Vault have about a kilobyte.
+const ANSWER_BYTES_MAX: usize = 1 << 20;
+
+const BUFFER_BYTES_MAX: usize = 64 << 10;
+
+pub(crate) const SCHEME_REMEDY: &str =
+    "Correct http:// or https:// in the controller's vault.addr, or in VAULT_ADDR of this init container.";
+
+pub(crate) const CONNECT_REMEDY: &str =
+    "Let this pod connect to that address (NetworkPolicy, firewall, service mesh), or correct the address.";
+const NAME_REMEDY: &str = "Pods have to resolve that name: correct it in the controller's vault.addr, or set VAULT_ADDR in \
+                           this init container.";
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Problem {
+    pub(crate) text: String,
+    pub(crate) remedy: Option<&'static str>,
+}
+
+impl Problem {
+    pub(crate) fn new(text: impl Into<String>, remedy: &'static str) -> Self {
+        Self { text: text.into(), remedy: Some(remedy) }
+    }
+}
+
+impl From<String> for Problem {
+    fn from(text: String) -> Self {
+        Self { text, remedy: None }
+    }
+}
+
+impl From<&str> for Problem {
+    fn from(text: &str) -> Self {
+        text.to_owned().into()
+    }
+}
+
+#[derive(Debug)]
+pub(crate) enum Error {
+    /// No connection: the request was not sent.
+    Connect(Problem),
+    /// The server's certificate was rejected: the request was not sent, and a retry would fail, too.
+    Certificate(Problem),
+    /// The connection broke after the request was sent: Vault may have processed it.
+    Lost(String),
+    /// The deadline passed before or after the request was sent.
+    Timeout { sent: bool },
+    /// The deadline passed while the host name was being resolved.
+    ResolveTimeout(Problem),
+}
+
+pub(crate) struct Reply {
+    pub(crate) status: StatusCode,
+    pub(crate) headers: HeaderMap,
+    pub(crate) body: Zeroizing<Vec<u8>>,
+}
+
+pub(crate) struct RequestParts<'a> {
+    pub(crate) method: Method,
+    pub(crate) path: &'a str,
+    pub(crate) headers: HeaderMap,
+    pub(crate) body: Zeroizing<Vec<u8>>,
+}
+
+pub(crate) trait Stream: AsyncRead + AsyncWrite + Unpin + Send {}
+impl<T: AsyncRead + AsyncWrite + Unpin + Send> Stream for T {}
+
+type Sender = SendRequest<Full<Bytes>>;
+
+pub(crate) struct Client {
+    endpoint: Endpoint,
+    /// The name in the server's certificate, if it is not the endpoint's host.
+    server_name: Option<String>,
+    tls: Option<Arc<ClientConfig>>,
+    proxy: Option<(Proxy, Option<Arc<ClientConfig>>)>,
+    connection: Option<Sender>,
+}
+
+impl Client {
+    /// `tls` is required for https. `proxy` has its own TLS configuration if it is an https proxy.
+    pub(crate) fn new(
+        endpoint: Endpoint,
+        server_name: Option<String>,
+        tls: Option<Arc<ClientConfig>>,
+        proxy: Option<(Proxy, Option<Arc<ClientConfig>>)>,
+    ) -> Self {
+        Self { endpoint, server_name, tls, proxy, connection: None }
+    }
+
+    pub(crate) fn endpoint(&self) -> &Endpoint {
+        &self.endpoint
+    }
+
+    /// Sends one request. Never retries.
+    pub(crate) async fn send(&mut self, parts: RequestParts<'_>, deadline: Instant) -> Result<Reply, Error> {
+        let mut sender = self.connected(deadline).await?;
+        let request = self.request(parts)?;
+        let answered = timeout_at(deadline, async {
+            let response = sender.send_request(request).await?;
+            let (head, body) = response.into_parts();
+            let body = body::read(body, ANSWER_BYTES_MAX, None).await;
+            Ok::<_, hyper::Error>((head, body))
+        })
+        .await;
+        let (head, body) = match answered {
+            Err(_) => return Err(Error::Timeout { sent: true }),
+            // hyper reports this if the connection was closed before the request was sent.
+            Ok(Err(e)) if e.is_canceled() => return Err(Error::Connect(describe(&e).into())),
+            // The server answered plain HTTP with a TLS alert.
+            Ok(Err(e)) if e.is_parse() && !self.endpoint.https => {
+                return Err(Error::Connect(Problem::new(
+                    words::speaks_https(&self.endpoint.to_string()),
+                    SCHEME_REMEDY,
+                )));
+            }
+            Ok(Err(e)) => return Err(Error::Lost(describe(&e))),
+            Ok(Ok((head, Ok(body)))) => (head, body),
+            Ok(Ok((_, Err(e)))) => return Err(Error::Lost(format!("the answer broke off: {e}"))),
+        };
+        self.connection = Some(sender);
+        Ok(Reply { status: head.status, headers: head.headers, body })
+    }
+
+    fn request(&self, parts: RequestParts<'_>) -> Result<Request<Full<Bytes>>, Error> {
+        // An HTTP proxy expects the full URL; a server or a tunnel expects the path.
+        let through_proxy = self.proxy.as_ref().filter(|_| !self.endpoint.https);
+        let uri = match through_proxy {
+            Some(_) => format!("http://{}{}", self.endpoint.authority, parts.path),
+            None => parts.path.to_owned(),
+        };
+        let invalid = |_| Error::Connect("the request's address cannot be sent".into());
+        let uri: Uri = uri.parse().map_err(invalid)?;
+        // hyper then wipes the buffer when it is done with it.
+        let mut request = Request::new(Full::new(Bytes::from_owner(parts.body)));
+        *request.method_mut() = parts.method;
+        *request.uri_mut() = uri;
+        *request.headers_mut() = parts.headers;
+        let host = HeaderValue::from_str(&self.endpoint.authority)
+            .map_err(|_| Error::Connect("the host's name cannot be sent".into()))?;
+        request.headers_mut().insert(HOST, host);
+        if let Some(value) = through_proxy.and_then(|(proxy, _)| proxy_header(proxy)) {
+            request.headers_mut().insert(PROXY_AUTHORIZATION, value);
+        }
+        Ok(request)
+    }
+
+    /// Returns the open connection, or opens one.
+    async fn connected(&mut self, deadline: Instant) -> Result<Sender, Error> {
+        let late = |_| Error::Timeout { sent: false };
+        if let Some(mut sender) = self.connection.take()
+            && timeout_at(deadline, sender.ready()).await.map_err(late)?.is_ok()
+        {
+            return Ok(sender);
+        }
+        let first_hop = self.proxy.as_ref().map_or(&self.endpoint, |(proxy, _)| &proxy.endpoint);
+        let addresses = addresses(&first_hop.host, deadline).await?;
+        timeout_at(deadline, self.connect(first_hop, addresses)).await.map_err(late)?
+    }
+
+    async fn connect(&self, first_hop: &Endpoint, addresses: Vec<IpAddr>) -> Result<Sender, Error> {
+        let tcp = Box::new(dial(first_hop, addresses).await?);
+        let stream: Box<dyn Stream> = match &self.proxy {
+            None => tcp,
+            Some((proxy, tls)) => {
+                let stream = secured(tcp, &proxy.endpoint, None, tls.as_ref()).await?;
+                if self.endpoint.https { tunnel(stream, proxy, &self.endpoint).await? } else { stream }
+            }
+        };
+        let stream = secured(stream, &self.endpoint, self.server_name.as_deref(), self.tls.as_ref()).await?;
+        handshake(stream, false).await
+    }
+}
+
+async fn addresses(host: &str, deadline: Instant) -> Result<Vec<IpAddr>, Error> {
+    resolve::lookup(host, deadline).await.map_err(|why| {
+        let problem = Problem::new(format!("cannot resolve {host}: {why}"), why.remedy().unwrap_or(NAME_REMEDY));
+        if matches!(why, LookupError::Timeout { .. }) {
+            Error::ResolveTimeout(problem)
+        } else {
+            Error::Connect(problem)
+        }
+    })
+}
+
+async fn dial(endpoint: &Endpoint, addresses: Vec<IpAddr>) -> Result<TcpStream, Error> {
+    let mut last = format!("{} has no address", endpoint.host);
+    for address in addresses {
+        let address = SocketAddr::new(address, endpoint.port);
+        match timeout(CONNECT_MAX, TcpStream::connect(address)).await {
+            Ok(Ok(stream)) => {
+                // Each request is one small write, which Nagle's algorithm would only delay.
+                let _ = stream.set_nodelay(true);
+                return Ok(stream);
+            }
+            Ok(Err(e)) => last = format!("cannot connect to {address}: {e}"),
+            Err(_) => {
+                last = format!("cannot connect to {address}: no answer within {CONNECT_MAX:?}");
+            }
+        }
+    }
+    Err(Error::Connect(Problem::new(last, CONNECT_REMEDY)))
+}
+
+/// Starts TLS on `stream` if `endpoint` is https. `name`: the name in the certificate, if it is not the host.
+async fn secured(
+    stream: Box<dyn Stream>,
+    endpoint: &Endpoint,
+    name: Option<&str>,
+    tls: Option<&Arc<ClientConfig>>,
+) -> Result<Box<dyn Stream>, Error> {
+    if !endpoint.https {
+        return Ok(stream);
+    }
+    let tls = tls.ok_or_else(|| Error::Connect("no TLS configuration".into()))?;
+    let name = name.unwrap_or(&endpoint.host);
+    let name = ServerName::try_from(name.to_owned())
+        .map_err(|_| Error::Certificate(format!("{name} is no name a certificate can have").into()))?;
+    match TlsConnector::from(Arc::clone(tls)).connect(name, stream).await {
+        Ok(stream) => Ok(Box::new(stream)),
+        Err(e) => Err(handshake_error(endpoint, &e)),
+    }
+}
+
+/// Explains a failed TLS handshake.
+fn handshake_error(endpoint: &Endpoint, error: &std::io::Error) -> Error {
+    use rustls::{CertificateError as C, Error as E, InvalidMessage};
+    let text = format!("TLS with {}: {error}", endpoint.authority);
+    match error.get_ref().and_then(|inner| inner.downcast_ref::<E>()) {
+        Some(E::InvalidMessage(InvalidMessage::InvalidContentType)) => {
+            Error::Connect(Problem::new(words::speaks_http(&endpoint.to_string()), SCHEME_REMEDY))
+        }
+        Some(E::InvalidCertificate(why)) => Error::Certificate(Problem::new(
+            text,
+            match why {
+                C::Expired | C::ExpiredContext { .. } | C::NotValidYet | C::NotValidYetContext { .. } => {
+                    "Renew Vault's certificate, or set the clock of this pod's node."
+                }
+                C::NotValidForName | C::NotValidForNameContext { .. } => {
+                    "Use an address that is in Vault's certificate, or set vault.tls.serverName in the controller's \
+                     configuration."
+                }
+                _ => {
+                    "The CA of Vault's certificate has to be in the controller's vault.tls, or in VAULT_CACERT of this \
+                     init container."
+                }
+            },
+        )),
+        _ => Error::Connect(text.into()),
+    }
+}
+
+/// Opens a tunnel through `proxy` to `target`.
+async fn tunnel(stream: Box<dyn Stream>, proxy: &Proxy, target: &Endpoint) -> Result<Box<dyn Stream>, Error> {
+    let failed = |why: String| Error::Connect(format!("proxy {}: {why}", proxy.endpoint.authority).into());
+    let host = if target.host.contains(':') { format!("[{}]", target.host) } else { target.host.clone() };
+    let authority = format!("{host}:{}", target.port);
+    let mut request = Request::new(Full::new(Bytes::new()));
+    *request.method_mut() = Method::CONNECT;
+    *request.uri_mut() = authority.parse().map_err(|_| failed("cannot name the host".to_owned()))?;
+    let header = HeaderValue::from_str(&authority).map_err(|_| failed("cannot name the host".to_owned()))?;
+    request.headers_mut().insert(HOST, header);
+    if let Some(value) = proxy_header(proxy) {
+        request.headers_mut().insert(PROXY_AUTHORIZATION, value);
+    }
+    let mut sender = handshake(stream, true).await?;
+    let response: Response<Incoming> = sender.send_request(request).await.map_err(|e| failed(describe(&e)))?;
+    if !response.status().is_success() {
+        return Err(failed(format!("it answered {} to CONNECT", response.status())));
+    }
+    let upgraded = hyper::upgrade::on(response).await.map_err(|e| failed(describe(&e)))?;
+    Ok(Box::new(TokioIo::new(upgraded)))
+}
+
+pub(crate) async fn handshake(stream: Box<dyn Stream>, upgrades: bool) -> Result<Sender, Error> {
+    let (sender, connection) = http1::Builder::new()
+        .max_buf_size(BUFFER_BYTES_MAX)
+        .handshake(TokioIo::new(stream))
+        .await
+        .map_err(|e| Error::Connect(describe(&e).into()))?;
+    // The task ends when the sender is dropped or the server disconnects. The sender gets the error, too.
+    if upgrades {
+        tokio::spawn(async move { connection.with_upgrades().await.ok() });
+    } else {
+        tokio::spawn(async move { connection.await.ok() });
+    }
+    Ok(sender)
+}
+
+fn proxy_header(proxy: &Proxy) -> Option<HeaderValue> {
+    let mut value = HeaderValue::from_str(proxy.authorization.as_ref()?).ok()?;
+    value.set_sensitive(true);
+    Some(value)
+}
+
+/// hyper's `Display` omits the cause.
+pub(crate) fn describe(error: &hyper::Error) -> String {
+    use std::error::Error as _;
+    error.source().map_or_else(|| error.to_string(), |source| format!("{error}: {source}"))
+}

@@ -1,0 +1,9 @@
+//! Outgoing connections: addresses, DNS, proxies, TLS and HTTP.
+
+pub(crate) mod body;
+pub(crate) mod controller_verifier;
+pub(crate) mod endpoint;
+pub(crate) mod http_client;
+pub(crate) mod proxy;
+pub(crate) mod resolve;
+pub(crate) mod tls;

@@ -1,0 +1,348 @@
+//! Processes one push: checks and unwraps the token, logs in, and writes the credentials.
+//!
+//! Any answer but 200, 409 and 410 promises that nothing of the push will be used. Unwrapped secrets are then
+//! dropped, and an issued token is revoked.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use jiff::Timestamp;
+use tokio::time::Instant;
+use wire::answer::{self, TokenFault, attempt_body, with_remedy};
+use wire::gojson::{self, Value};
+use wire::limits::{LOOKUP_MAX, WORK_MAX};
+use wire::{Push, PushOptions, duration, words};
+
+use super::push_slot::PushResult;
+use crate::config::{Config, Mode};
+use crate::exit::{Cause, Failure};
+use crate::files::directory::Directory;
+use crate::files::token_file;
+use crate::net::endpoint::Endpoint;
+use crate::vault::creation_path;
+use crate::vault::{self, CallError, Login, SecretId, Vault, VaultError, VaultOptions};
+use crate::{clock, log};
+
+/// Vault's errors for an unknown role_id, in old and new versions.
+const UNKNOWN_ROLE_ID: [&str; 2] = ["invalid role ID", "invalid role_id"];
+
+/// The error in later versions. A performance standby also sends it for a secret_id that it has not replicated yet.
+/// The role_id therefore counts as wrong only after a second refused secret_id.
+const EITHER_ID: [&str; 1] = ["invalid role or secret ID"];
+
+/// The time to revoke a token that could not be written.
+const REVOKE_MAX: std::time::Duration = std::time::Duration::from_secs(3);
+
+/// The answer to the sender, and whether the process exits.
+pub(crate) struct Outcome {
+    pub(crate) status: u16,
+    pub(crate) body: String,
+    pub(crate) retry_after: Option<u64>,
+    pub(crate) result: PushResult,
+    /// Set if no push can succeed.
+    pub(crate) failure: Option<Failure>,
+}
+
+impl Outcome {
+    pub(crate) fn is_final(&self) -> bool {
+        !matches!(self.result, PushResult::Refused)
+    }
+}
+
+pub(crate) struct PushHandler {
+    config: Config,
+    directory: Directory,
+    /// This process is `keep`.
+    keeps: bool,
+    /// Vault has refused a login without saying which id is wrong.
+    refused_before: AtomicBool,
+}
+
+/// Why a push is refused, with the remedy if there is one.
+enum PushError {
+    Token(TokenFault, String, Option<String>),
+    Unavailable(String, Option<&'static str>, Option<u64>),
+    Fatal(Failure),
+}
+
+impl PushHandler {
+    pub(crate) fn new(config: Config, directory: Directory, keeps: bool) -> Self {
+        Self { config, directory, keeps, refused_before: AtomicBool::new(false) }
+    }
+
+    pub(crate) fn config(&self) -> &Config {
+        &self.config
+    }
+
+    pub(crate) fn directory(&self) -> &Directory {
+        &self.directory
+    }
+
+    pub(crate) async fn handle(&self, push: &Push, options: PushOptions) -> Outcome {
+        let outcome = match self.process(push, options, Instant::now()).await {
+            Ok(()) => Outcome {
+                status: answer::DONE,
+                body: push.attempt.as_deref().map(attempt_body).unwrap_or_default(),
+                retry_after: None,
+                result: PushResult::Accepted { attempt: push.attempt.clone() },
+                failure: None,
+            },
+            Err(error) => error.into_outcome(),
+        };
+        if !matches!(outcome.result, PushResult::Accepted { .. }) {
+            let next = if outcome.failure.is_some() { "Giving up." } else { "Waiting for another push." };
+            // The last log line contains the advice.
+            let what = outcome.failure.as_ref().map_or_else(|| outcome.body.replace('\n', " "), |end| end.what.clone());
+            let line = format!("Push not accepted ({}): {what} {next}", outcome.status);
+            if outcome.status == answer::TOKEN_REFUSED || (self.keeps && outcome.failure.is_none()) {
+                log::error(&line);
+            } else {
+                log::debug(&line);
+            }
+        }
+        outcome
+    }
+
+    async fn process(&self, push: &Push, wanted: PushOptions, started: Instant) -> Result<(), PushError> {
+        // Checked before unwrapping, so that the push stays usable.
+        self.directory.check()?;
+        // Vault checks the expiry, because this node's clock may be wrong.
+        if push.ttl_secs <= 0 {
+            let text = format!("its TTL is {} seconds", push.ttl_secs);
+            return Err(PushError::Token(TokenFault::Expired, text, None));
+        }
+        let address = self.config.vault_addr.as_ref().map_or(push.vault_addr.as_str(), |a| a.text.as_str());
+        let own_cas = self.config.vault_cas();
+        let bundle = own_cas.as_deref().or(push.vault_cas.as_deref());
+        if self.config.mode == Mode::WrappedSecretId {
+            let content = gojson::object(&[
+                ("roleId", Value::String(&self.config.role_id)),
+                ("wrappedSecretId", Value::String(&push.token)),
+                ("vaultAddr", Value::String(address)),
+                ("ttl", Value::Number(push.ttl_secs)),
+            ]);
+            return Ok(self.write(bundle, "vault-wrapped-secret-id", &content)?);
+        }
+        let unavailable = |why| PushError::Unavailable(why, None, None);
+        let (endpoint, server_name) =
+            self.config.vault_endpoint(push).map_err(|why| unavailable(format!("vaultAddr cannot be used: {why}")))?;
+        let options = VaultOptions { namespace: self.namespace(push).map(str::to_owned), server_name };
+        let mut vault = Vault::new(&self.config, endpoint, bundle, &options, push.vault_index.as_deref())
+            .map_err(|why| unavailable(why.to_string()))?;
+        let (mount, secret_id) = self.unwrap(&mut vault, push, started).await?;
+        if self.config.mode == Mode::SecretId {
+            let content = gojson::object(&[
+                ("roleId", Value::String(&self.config.role_id)),
+                ("secretId", Value::String(&secret_id.secret_id.0)),
+                ("accessor", Value::String(&secret_id.secret_id_accessor)),
+                ("vaultAddr", Value::String(address)),
+            ]);
+            return Ok(self.write(bundle, "vault-secret-id", &content)?);
+        }
+        let login = self.login(&mut vault, &mount, &secret_id, started).await?;
+        if wanted.verify_token {
+            verify(&mut vault, &login, started).await?;
+        }
+        let written = self.write_token(bundle, &login, address, &options);
+        if let Err(failure) = written {
+            discard(&mut vault, &login, started).await;
+            return Err(PushError::Fatal(failure));
+        }
+        Ok(())
+    }
+
+    /// Writes the CA bundle first, so that it exists when the credentials appear.
+    fn write(&self, bundle: Option<&[u8]>, name: &str, content: &[u8]) -> Result<(), Failure> {
+        if let Some(pem) = bundle {
+            self.directory.write(token_file::CA, pem)?;
+        }
+        self.directory.write(name, content)
+    }
+
+    fn write_token(
+        &self,
+        bundle: Option<&[u8]>,
+        login: &Login,
+        address: &str,
+        options: &VaultOptions,
+    ) -> Result<(), Failure> {
+        match bundle {
+            Some(pem) => self.directory.write(token_file::CA, pem)?,
+            // Vault now has a public certificate, which the bundle of an earlier push would reject.
+            None if self.keeps => self.directory.remove(token_file::CA)?,
+            None => {}
+        }
+        token_file::write(&self.directory, login, address, options, self.config.bare_token)
+    }
+
+    fn namespace<'a>(&'a self, push: &'a Push) -> Option<&'a str> {
+        self.config.vault_namespace.as_deref().or(push.namespace.as_deref())
+    }
+
+    /// Unwraps the secret_id, and returns it with its AppRole mount.
+    async fn unwrap(&self, vault: &mut Vault, push: &Push, started: Instant) -> Result<(String, SecretId), PushError> {
+        let path = vault.lookup(&push.token, started + LOOKUP_MAX).await;
+        // A lookup does not use the token up, so a lost answer does not matter.
+        let path = path.map_err(|failed| self.token_error(CallError { lost: false, ..failed }, push, vault.time))?;
+        let Some(mount) = creation_path::mount(&path, self.namespace(push)) else {
+            let text = format!(
+                "it was made at {path}, not at auth/<mount>/role/<role>/secret-id. SECURITY: an attacker may have \
+                 intercepted the push and replaced the secret_id"
+            );
+            return Err(PushError::Token(TokenFault::Path, text, None));
+        };
+        let unwrapped = vault.unwrap(&push.token, started + WORK_MAX).await;
+        let body = unwrapped.map_err(|failed| self.token_error(failed, push, vault.time))?;
+        match vault::secret_id_in(&body) {
+            Some(secret_id) => Ok((mount, secret_id)),
+            None => Err(PushError::Token(TokenFault::Path, "there is no secret_id in it".to_owned(), None)),
+        }
+    }
+
+    /// Explains why the wrapping token could not be looked up or unwrapped. `time`: Vault's clock.
+    fn token_error(&self, failed: CallError, push: &Push, time: Option<Timestamp>) -> PushError {
+        let error = token_error(failed, push, time);
+        let (PushError::Token(TokenFault::Used, text, _), Some(own)) = (&error, &self.config.vault_addr) else {
+            return error;
+        };
+        let pushed = Endpoint::parse(&push.vault_addr).ok().filter(|pushed| !pushed.same_server(&own.endpoint));
+        let Some(pushed) = pushed else { return error };
+        let remedy = format!(
+            "First look at VAULT_ADDR of this init container: it leads to {}, and the controller's Vault is at {pushed}. If \
+             both are the same Vault, look for the token's use in its audit log.",
+            own.endpoint
+        );
+        PushError::Token(TokenFault::Used, text.clone(), Some(remedy))
+    }
+
+    async fn login(
+        &self,
+        vault: &mut Vault,
+        mount: &str,
+        secret_id: &SecretId,
+        started: Instant,
+    ) -> Result<Login, PushError> {
+        let role_id = &self.config.role_id;
+        let failed = match vault.login(mount, role_id, &secret_id.secret_id.0, started + WORK_MAX).await {
+            Ok(login) => {
+                self.refused_before.store(false, Ordering::Relaxed);
+                return Ok(login);
+            }
+            Err(failed) => failed,
+        };
+        let text = format!("login at auth/{mount}: {}", failed.error.text());
+        let again = failed.error.contains(&EITHER_ID) && self.refused_before.swap(true, Ordering::Relaxed);
+        if again || failed.error.contains(&UNKNOWN_ROLE_ID) {
+            let what = format!("Vault does not know VAULT_ROLE_ID at auth/{mount}.");
+            return Err(PushError::Fatal(Failure::new(Cause::RoleId, what)));
+        }
+        Err(match &failed.error {
+            VaultError::MfaRequired => PushError::Token(
+                TokenFault::Refused,
+                text,
+                Some(format!("Have an administrator {}.", words::mfa_remedy(mount))),
+            ),
+            // An earlier try may have used the secret_id up; then the refusal does not mean that it is wrong.
+            VaultError::Refused { .. } if !failed.lost => PushError::Token(
+                TokenFault::Refused,
+                format!("{text}; perhaps VAULT_ROLE_ID is of another role than pod.boostport.com/vault-approle names"),
+                Some(format!("Compare VAULT_ROLE_ID with `vault read auth/{mount}/role/<role>/role-id`.")),
+            ),
+            error => PushError::Unavailable(text, error.remedy(), error.retry_after()),
+        })
+    }
+}
+
+/// Tries a token that is bound to addresses, because the login does not check them.
+async fn verify(vault: &mut Vault, login: &Login, started: Instant) -> Result<(), PushError> {
+    match vault.accepts_new(&login.client_token.0, started + WORK_MAX).await {
+        Ok(Some(true)) => Ok(()),
+        Ok(None) => {
+            log::error("Cannot check that the token works from this pod: sys/internal/ui/mounts is not served.");
+            Ok(())
+        }
+        // Vault would refuse to revoke it, too.
+        Ok(Some(false)) => Err(PushError::Fatal(Failure::new(
+            Cause::TokenAddress,
+            "Vault does not accept the new token from this pod: the address that Vault sees is not in tokenCIDRs.",
+        ))),
+        Err(error) => {
+            discard(vault, login, started).await;
+            let text = format!("check of the new token: {}", error.text());
+            Err(PushError::Unavailable(text, error.remedy(), error.retry_after()))
+        }
+    }
+}
+
+/// Revokes a token that is not written.
+async fn discard(vault: &mut Vault, login: &Login, started: Instant) {
+    let deadline = (started + WORK_MAX).min(Instant::now() + REVOKE_MAX);
+    if vault.revoke_self(&login.client_token.0, deadline).await.is_err() {
+        log::error(&format!(
+            "The token with accessor {} could not be written and could not be revoked; it expires by itself in {} seconds.",
+            login.accessor, login.lease_duration
+        ));
+    }
+}
+
+/// Like [`PushHandler::token_error`], without the advice about VAULT_ADDR.
+fn token_error(failed: CallError, push: &Push, time: Option<Timestamp>) -> PushError {
+    let text = failed.error.text();
+    if !failed.error.is_unknown_token() {
+        return match failed.error {
+            VaultError::Refused { .. } => PushError::Token(TokenFault::Refused, text, None),
+            error => PushError::Unavailable(text, error.remedy(), error.retry_after()),
+        };
+    }
+    if failed.lost {
+        let text = "the connection broke while Vault unwrapped the secret_id, which is lost".to_owned();
+        return PushError::Unavailable(text, None, None);
+    }
+    let left = push.expires_at().duration_since(time.unwrap_or_else(clock::now));
+    if !left.is_positive() {
+        return PushError::Token(TokenFault::Expired, "it expired before it was used".to_owned(), None);
+    }
+    let text = format!(
+        "Vault does not know it after several tries, although it expires only in {}. SECURITY: ANOTHER CLIENT MAY HAVE \
+         UNWRAPPED IT, and then has a secret_id of this role",
+        duration::format(jiff::SignedDuration::from_secs(left.as_secs()))
+    );
+    let remedy = "First check that VAULT_ADDR is the controller's Vault, and that no standby of Vault lags behind. Then look for the token's use in Vault's audit log.";
+    PushError::Token(TokenFault::Used, text, Some(remedy.to_owned()))
+}
+
+impl From<Failure> for PushError {
+    fn from(failure: Failure) -> Self {
+        Self::Fatal(failure)
+    }
+}
+
+impl PushError {
+    fn into_outcome(self) -> Outcome {
+        let again = |status, body, retry_after| Outcome {
+            status,
+            body,
+            retry_after,
+            result: PushResult::Refused,
+            failure: None,
+        };
+        match self {
+            Self::Token(error, text, remedy) => {
+                let cause = error.body(&format!("{text}."));
+                again(answer::TOKEN_REFUSED, with_remedy(&cause, remedy.as_deref()), None)
+            }
+            Self::Unavailable(text, remedy, retry_after) => {
+                again(answer::CANNOT_NOW, with_remedy(&format!("{text}."), remedy), retry_after)
+            }
+            Self::Fatal(failure) => Outcome {
+                status: answer::NO_PUSH_CAN_MEND,
+                body: with_remedy(&failure.what, Some(failure.cause.advice())),
+                retry_after: None,
+                result: PushResult::Fatal { why: failure.what.clone() },
+                failure: Some(failure),
+            },
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;
