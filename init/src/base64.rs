@@ -1,27 +1,23 @@
-//! Base64 (standard alphabet, padded) for the CA bundle in a push. Not constant-time, so not for secrets.
-//!
-//! Written here to keep one more crate out of the init container's supply chain.
+//! Base64 as Go reads and writes it: the standard alphabet, with padding. Not constant-time.
 
-const ALPHABET: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-const PAD: u8 = b'=';
+use base64::Engine as _;
+use base64::alphabet::STANDARD;
+use base64::engine::general_purpose::{GeneralPurpose, PAD};
+
+/// Go ignores the unused bits of the last digit.
+const GO: GeneralPurpose = GeneralPurpose::new(&STANDARD, PAD.with_decode_allow_trailing_bits(true));
 
 /// Encodes `bytes`.
 #[must_use]
 pub fn encode(bytes: &[u8]) -> String {
-    let mut out = Vec::with_capacity(encoded_len(bytes.len()));
-    encode_into(bytes, &mut out);
-    out.into_iter().map(char::from).collect()
+    GO.encode(bytes)
 }
 
+/// Appends without a temporary copy, because a CA bundle may have almost 1 MiB.
 pub(crate) fn encode_into(bytes: &[u8], out: &mut Vec<u8>) {
-    for chunk in bytes.chunks(3) {
-        let at = |i: usize| u32::from(chunk.get(i).copied().unwrap_or(0));
-        let bits = at(0) << 16 | at(1) << 8 | at(2);
-        for i in 0..4 {
-            let digit = (bits >> (18 - 6 * i)) & 63;
-            out.push(if i <= chunk.len() { ALPHABET[digit as usize] } else { PAD });
-        }
-    }
+    let start = out.len();
+    out.resize(start + encoded_len(bytes.len()), 0);
+    GO.encode_slice(bytes, &mut out[start..]).expect("the slice has the encoded length");
 }
 
 pub(crate) const fn encoded_len(len: usize) -> usize {
@@ -31,35 +27,7 @@ pub(crate) const fn encoded_len(len: usize) -> usize {
 /// Decodes as Go does: skips line breaks, requires padding, and rejects anything after it.
 pub(crate) fn decode(text: &str) -> Option<Vec<u8>> {
     let digits: Vec<u8> = text.bytes().filter(|b| !matches!(b, b'\r' | b'\n')).collect();
-    if !digits.len().is_multiple_of(4) {
-        return None;
-    }
-    let mut out = Vec::with_capacity(digits.len() / 4 * 3);
-    let groups = digits.len() / 4;
-    for (index, group) in digits.chunks(4).enumerate() {
-        let padding = group.iter().rev().take_while(|&&b| b == PAD).count();
-        if padding > 2 || (padding > 0 && index + 1 != groups) {
-            return None;
-        }
-        let mut bits = 0_u32;
-        for &digit in &group[..4 - padding] {
-            bits = bits << 6 | u32::from(value(digit)?);
-        }
-        bits <<= 6 * padding;
-        out.extend_from_slice(&bits.to_be_bytes()[1..4 - padding]);
-    }
-    Some(out)
-}
-
-fn value(digit: u8) -> Option<u8> {
-    Some(match digit {
-        b'A'..=b'Z' => digit - b'A',
-        b'a'..=b'z' => digit - b'a' + 26,
-        b'0'..=b'9' => digit - b'0' + 52,
-        b'+' => 62,
-        b'/' => 63,
-        _ => return None,
-    })
+    GO.decode(digits).ok()
 }
 
 #[cfg(test)]
@@ -83,6 +51,7 @@ mod tests {
             assert_eq!(decode(coded).unwrap(), plain.as_bytes());
         }
         assert_eq!(decode("Zm9v\r\nYg==\n").unwrap(), b"foob");
+        assert_eq!(decode("Zh==").unwrap(), b"f");
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! Writes JSON with the same bytes as Go's `encoding/json`.
 //!
 //! Programs compare the push and the credential files with those of the Go version, so `<`, `>`, `&`, U+2028 and
-//! U+2029 are escaped as in Go.
+//! U+2029 are escaped as in Go. `serde_json` does not escape them.
 //!
 //! The buffer never grows while it holds a secret, because a reallocation leaves a copy in memory. Callers reserve
 //! space with [`string_len_max`].

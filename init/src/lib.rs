@@ -23,8 +23,7 @@ pub mod proof;
 pub mod verifier;
 pub mod words;
 
-pub use base64::encode as base64_encode;
-pub use message::{DecodeError, Push, PushOptions, VERIFY_TOKEN_FIELD, encode_cas};
-pub use no_proxy::NoProxy;
-
-pub use answer::{attempt_body, parse_attempt};
+pub use self::answer::{attempt_body, parse_attempt};
+pub use self::base64::encode as base64_encode;
+pub use self::message::{DecodeError, Push, PushOptions, VERIFY_TOKEN_FIELD, encode_cas};
+pub use self::no_proxy::NoProxy;

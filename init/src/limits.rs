@@ -37,6 +37,6 @@ pub const SENDER_WAIT: Duration = Duration::from_secs(30);
 /// The time limit for processing a push, from its last byte to the answer.
 pub const WORK_MAX: Duration = Duration::from_secs(20);
 
-/// The part of [`WORK_MAX`] within which Vault has to confirm the wrapping token. A push with an invalid token
+/// The part of [`WORK_MAX`] within which Vault must confirm the wrapping token. A push with an invalid token
 /// therefore blocks other pushes for half the time.
 pub const LOOKUP_MAX: Duration = Duration::from_secs(10);

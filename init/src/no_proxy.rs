@@ -1,6 +1,7 @@
 //! NO_PROXY in Go's syntax: the servers that are reached without a proxy.
 //!
-//! The controller and the init container share it, so that both reach Vault the same way.
+//! The controller and the init container share it, so that both reach Vault the same way. The matcher of `reqwest`
+//! differs from Go: it ignores ports, and `.svc` matches `svc` itself.
 
 use std::net::IpAddr;
 

@@ -1,6 +1,6 @@
 //! The configuration, read from environment variables once at startup.
 //!
-//! Variables are checked in the order of the Go version, so that the same mistake gives the same message.
+//! Variables are checked in the order of the Go version, so that the same error gives the same message.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -109,7 +109,7 @@ impl Config {
         };
         let server_name = get("VAULT_TLS_SERVER_NAME");
         if server_name.as_deref().is_some_and(|name| ServerName::try_from(name).is_err()) {
-            return Err(invalid("Invalid VAULT_TLS_SERVER_NAME: it is neither a host name nor an address."));
+            return Err(invalid("Invalid VAULT_TLS_SERVER_NAME: it is not a host name or an IP address."));
         }
         let ca_file = get("VAULT_CACERT").map(CaFile::open).transpose().map_err(|e| invalid(e.to_string()))?;
         let proxies = Proxies::read(&get);

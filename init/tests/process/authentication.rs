@@ -80,7 +80,7 @@ sandboxed_test!(a_changed_ca_applies_without_a_restart, async {
     let (old, new) = (Ca::new(), Ca::new());
     let volume = volume(&old);
     let mut init = Init::listening(&[variable(&volume)]).await;
-    for (pem, line) in [(old.0.pem(), "not from a CA in ca.crt"), (String::new(), "ca.crt in IDENTITY_PATH")] {
+    for (pem, line) in [(old.0.pem(), "not signed by a CA in ca.crt"), (String::new(), "ca.crt in IDENTITY_PATH")] {
         std::fs::write(volume.path().join("ca.crt"), pem).unwrap();
         assert_eq!(ask(INIT, Some(new.issue(Some(URI))), GET_PROOF).await, "");
         init.wait_for_log(line).await;

@@ -137,7 +137,7 @@ sandboxed_test!(vault_cacert_is_read_again, async {
     // The last valid content still verifies Vault.
     std::fs::write(&mounted, "").unwrap();
     let end = keep.stop().await;
-    assert!(end.log.contains("Using its earlier content") && vault.tokens_at(REVOKE).len() == 1, "{}", end.log);
+    assert!(end.log.contains("Using its previous content") && vault.tokens_at(REVOKE).len() == 1, "{}", end.log);
 });
 
 sandboxed_test!(failed_removal_is_not_reported_as_done, async {

@@ -39,7 +39,7 @@ impl CaFile {
             Ok(pem) => *last = (pem, false),
             Err(_) if last.1 => {}
             Err(error) => {
-                log::error(&format!("{error} Using its earlier content."));
+                log::error(&format!("{error} Using its previous content."));
                 last.1 = true;
             }
         }

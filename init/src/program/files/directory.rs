@@ -107,7 +107,8 @@ impl Directory {
     }
 
     fn make_temporary(&self) -> io::Result<(File, String)> {
-        let random = crate::entropy::random().ok_or_else(|| io::Error::other("the kernel gives no random bytes"))?;
+        let random =
+            crate::entropy::random().ok_or_else(|| io::Error::other("cannot get random bytes from the kernel"))?;
         let name = format!("{TEMPORARY}{random:016x}");
         let flags = OFlags::WRONLY | OFlags::CREATE | OFlags::EXCL | OFlags::NOFOLLOW | OFlags::CLOEXEC;
         let fd = openat(&self.fd, &name, flags, Mode::RUSR | Mode::WUSR)?;

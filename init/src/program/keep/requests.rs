@@ -42,7 +42,7 @@ impl TokenRequest {
         match renewed.await {
             Ok(renewal) => {
                 AVOID_LOOKUP.fetch_or(renewal.has_limited_uses, Ordering::Relaxed);
-                let cap = if renewal.is_capped { " Its maximum TTL allows no more." } else { "" };
+                let cap = if renewal.is_capped { " It has reached its maximum TTL." } else { "" };
                 log::debug(&format!("Renewed {} for {} s.{cap}", self.name, renewal.lease.as_secs()));
                 Answer::Renewed { granted: renewal.lease, is_capped: renewal.is_capped }
             }
@@ -152,7 +152,7 @@ pub(super) async fn call(
     };
     match receive::serve_call(Arc::clone(&handler), stream, peer).await {
         Ok(true) => log::debug("Replaced the token."),
-        Ok(false) => log::error("The call brought no new token; the pod's Events name the cause. Trying again."),
+        Ok(false) => log::error("The call returned no new token; the pod's Events name the cause. Trying again."),
         Err(failure) if failure.cause == Cause::TokenAddress => {
             log::error(&format!("{} {}", failure.what, failure.cause.advice()));
             return Ok(Event::CallUnusable);

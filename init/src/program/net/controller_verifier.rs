@@ -46,7 +46,7 @@ impl ControllerVerifier {
 pub(crate) fn explain(error: &std::io::Error) -> String {
     match error.get_ref().and_then(|inner| inner.downcast_ref()) {
         Some(Error::InvalidCertificate(CertificateError::UnknownIssuer | CertificateError::BadSignature)) => {
-            "its certificate is not from a CA in ca.crt of IDENTITY_PATH".to_owned()
+            "its certificate is not signed by a CA in ca.crt of IDENTITY_PATH".to_owned()
         }
         Some(Error::InvalidCertificate(CertificateError::NotValidForName)) => {
             "its certificate does not name the controller in the audience of the pod's token".to_owned()

@@ -22,9 +22,9 @@ pub(crate) enum EndpointError {
     NoUrl,
     #[error("it does not start with http:// or https://")]
     Scheme,
-    #[error("it holds a user or password (an @ in its path is written %40)")]
+    #[error("it contains a user name or password (write an @ in its path as %40)")]
     User,
-    #[error("it names no host")]
+    #[error("it has no host")]
     NoHost,
     #[error("its port is not a number from 1 to 65535")]
     Port,

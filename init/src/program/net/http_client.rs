@@ -1,6 +1,7 @@
 //! An HTTP/1.1 client for Vault: one connection, with or without TLS, directly or through a proxy.
 //!
-//! Errors distinguish whether the request may have reached Vault.
+//! It uses `hyper` directly. `reqwest` would make the image much larger, and its errors do not say whether a request
+//! may have reached Vault.
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -39,7 +40,7 @@ pub(crate) const SCHEME_REMEDY: &str =
 
 pub(crate) const CONNECT_REMEDY: &str =
     "Let this pod connect to that address (NetworkPolicy, firewall, service mesh), or correct the address.";
-const NAME_REMEDY: &str = "Pods have to resolve that name: correct it in the controller's vault.addr, or set VAULT_ADDR in \
+const NAME_REMEDY: &str = "Pods must resolve that name: correct it in the controller's vault.addr, or set VAULT_ADDR in \
                            this init container.";
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -146,7 +147,7 @@ impl Client {
             }
             Ok(Err(e)) => return Err(Error::Lost(describe(&e))),
             Ok(Ok((head, Ok(body)))) => (head, body),
-            Ok(Ok((_, Err(e)))) => return Err(Error::Lost(format!("the answer broke off: {e}"))),
+            Ok(Ok((_, Err(e)))) => return Err(Error::Lost(format!("the response is incomplete: {e}"))),
         };
         self.connection = Some(sender);
         Ok(Reply { status: head.status, headers: head.headers, body })
@@ -159,7 +160,7 @@ impl Client {
             Some(_) => format!("http://{}{}", self.endpoint.authority, parts.path),
             None => parts.path.to_owned(),
         };
-        let invalid = |_| Error::Connect("the request's address cannot be sent".into());
+        let invalid = |_| Error::Connect("invalid request URL".into());
         let uri: Uri = uri.parse().map_err(invalid)?;
         // hyper then wipes the buffer when it is done with it.
         let mut request = Request::new(Full::new(Bytes::from_owner(parts.body)));
@@ -167,7 +168,7 @@ impl Client {
         *request.uri_mut() = uri;
         *request.headers_mut() = parts.headers;
         let host = HeaderValue::from_str(&self.endpoint.authority)
-            .map_err(|_| Error::Connect("the host's name cannot be sent".into()))?;
+            .map_err(|_| Error::Connect("invalid Host header".into()))?;
         request.headers_mut().insert(HOST, host);
         if let Some(value) = through_proxy.and_then(|(proxy, _)| proxy_header(proxy)) {
             request.headers_mut().insert(PROXY_AUTHORIZATION, value);
@@ -245,7 +246,7 @@ async fn secured(
     let tls = tls.ok_or_else(|| Error::Connect("no TLS configuration".into()))?;
     let name = name.unwrap_or(&endpoint.host);
     let name = ServerName::try_from(name.to_owned())
-        .map_err(|_| Error::Certificate(format!("{name} is no name a certificate can have").into()))?;
+        .map_err(|_| Error::Certificate(format!("{name} is not a valid TLS server name").into()))?;
     match TlsConnector::from(Arc::clone(tls)).connect(name, stream).await {
         Ok(stream) => Ok(Box::new(stream)),
         Err(e) => Err(handshake_error(endpoint, &e)),
@@ -271,7 +272,7 @@ fn handshake_error(endpoint: &Endpoint, error: &std::io::Error) -> Error {
                      configuration."
                 }
                 _ => {
-                    "The CA of Vault's certificate has to be in the controller's vault.tls, or in VAULT_CACERT of this \
+                    "The CA of Vault's certificate must be in the controller's vault.tls, or in VAULT_CACERT of this \
                      init container."
                 }
             },
@@ -287,8 +288,8 @@ async fn tunnel(stream: Box<dyn Stream>, proxy: &Proxy, target: &Endpoint) -> Re
     let authority = format!("{host}:{}", target.port);
     let mut request = Request::new(Full::new(Bytes::new()));
     *request.method_mut() = Method::CONNECT;
-    *request.uri_mut() = authority.parse().map_err(|_| failed("cannot name the host".to_owned()))?;
-    let header = HeaderValue::from_str(&authority).map_err(|_| failed("cannot name the host".to_owned()))?;
+    *request.uri_mut() = authority.parse().map_err(|_| failed("invalid host name".to_owned()))?;
+    let header = HeaderValue::from_str(&authority).map_err(|_| failed("invalid host name".to_owned()))?;
     request.headers_mut().insert(HOST, header);
     if let Some(value) = proxy_header(proxy) {
         request.headers_mut().insert(PROXY_AUTHORIZATION, value);

@@ -2,6 +2,7 @@
 //!
 //! Errors never contain a proxy's address, because it may hold a password.
 
+use percent_encoding::percent_decode_str;
 use wire::NoProxy;
 use zeroize::Zeroizing;
 
@@ -15,7 +16,7 @@ pub(crate) struct ProxyError(&'static str, #[source] AddressError);
 enum AddressError {
     #[error("SOCKS proxies are not supported, only http:// and https:// ones")]
     Socks,
-    #[error("in a user or password, / is written %2F, ? is %3F, # is %23")]
+    #[error("in a user name or password, write / as %2F, ? as %3F and # as %23")]
     NotEscaped,
     #[error(transparent)]
     Endpoint(#[from] EndpointError),
@@ -77,29 +78,19 @@ impl Proxy {
         };
         let mut endpoint = Endpoint::parse(&format!("{scheme}://{host}"))?;
         endpoint.base.clear();
-        let authorization = user.map(|user| {
-            let plain = Zeroizing::new(percent_decoded(user));
-            let plain = if plain.contains(&b':') { plain } else { Zeroizing::new([&plain[..], b":"].concat()) };
-            Zeroizing::new(format!("Basic {}", wire::base64_encode(&plain)))
-        });
-        Ok(Self { endpoint, authorization })
+        Ok(Self { endpoint, authorization: user.map(basic_authorization) })
     }
 }
 
-fn percent_decoded(text: &str) -> Vec<u8> {
-    let mut out = Vec::with_capacity(text.len());
-    let mut rest = text.as_bytes();
-    while let [first, tail @ ..] = rest {
-        let hex = tail.get(..2).filter(|_| *first == b'%').and_then(|two| std::str::from_utf8(two).ok());
-        if let Some(byte) = hex.and_then(|two| u8::from_str_radix(two, 16).ok()) {
-            out.push(byte);
-            rest = &tail[2..];
-        } else {
-            out.push(*first);
-            rest = tail;
-        }
+/// No buffer grows here, because a reallocation would leave a copy of the password in memory.
+fn basic_authorization(user_and_password: &str) -> Zeroizing<String> {
+    let mut plain = Zeroizing::new(Vec::with_capacity(user_and_password.len() + 1));
+    percent_decode_str(user_and_password).for_each(|byte| plain.push(byte));
+    if !plain.contains(&b':') {
+        plain.push(b':');
     }
-    out
+    let encoded = Zeroizing::new(wire::base64_encode(&plain));
+    Zeroizing::new(["Basic ", &encoded].concat())
 }
 
 #[cfg(test)]
@@ -136,6 +127,11 @@ mod tests {
             proxy(&[("HTTP_PROXY", "http://us%65r:p%40ss@proxy:3128/")], "http://vault").ok().flatten().unwrap();
         assert_eq!(proxy.endpoint.authority, "proxy:3128");
         assert_eq!(proxy.authorization.unwrap().as_str(), "Basic dXNlcjpwQHNz");
+    }
+
+    #[test]
+    fn invalid_escape_stays_as_written() {
+        assert_eq!(*basic_authorization("a%+5%4"), format!("Basic {}", wire::base64_encode(b"a%+5%4:")));
     }
 
     #[test]

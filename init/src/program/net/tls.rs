@@ -35,7 +35,7 @@ struct NoKeys;
 
 impl KeyProvider for NoKeys {
     fn load_private_key(&self, _: PrivateKeyDer<'static>) -> Result<Arc<dyn SigningKey>, Error> {
-        Err(Error::General("no keys from outside".to_owned()))
+        Err(Error::General("loading private keys is not supported".to_owned()))
     }
 }
 

@@ -28,7 +28,7 @@ use crate::{entropy, log};
 /// glibc's two attempts at a silent name server. The next call joins a lookup that takes longer.
 const RESOLVE_MAX: Duration = Duration::from_secs(10);
 
-const CALL_REMEDY: &str = "It needs calls.address in its configuration, and no NetworkPolicy may close the port.";
+const CALL_REMEDY: &str = "It needs calls.address in its configuration, and NetworkPolicies must allow that port.";
 
 const NAME_REMEDY: &str = "A pod with hostNetwork needs dnsPolicy: ClusterFirstWithHostNet to resolve the names of \
                            services. Otherwise check that the controller's service exists and has endpoints.";

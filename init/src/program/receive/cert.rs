@@ -30,7 +30,7 @@ const LIFETIME_MIN: SignedDuration = SignedDuration::from_mins(1);
 const LIFETIME_MAX: SignedDuration = SignedDuration::from_hours(10 * 366 * 24);
 
 fn failed(what: &str, e: &dyn std::fmt::Display) -> Failure {
-    Failure::new(Cause::Internal, format!("Cannot make a certificate ({what}): {e}."))
+    Failure::new(Cause::Internal, format!("Cannot create a certificate ({what}): {e}."))
 }
 
 /// Signs with rustls. rcgen's own signing would link RSA, too.

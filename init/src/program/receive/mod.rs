@@ -210,7 +210,7 @@ async fn serve_requests(state: &Arc<State>, id: u64, stream: Box<dyn Stream>, pe
         .serve_connection(TokioIo::new(stream), service);
     let served = std::future::poll_fn(|cx| connection.poll_without_shutdown(cx)).await;
     if let Err(e) = served {
-        log::debug_limited(&format!("Broken request from {peer}: {e}."));
+        log::debug_limited(&format!("Invalid request from {peer}: {e}."));
     }
     linger(connection.into_parts().io.into_inner()).await;
     if last.load(Ordering::Relaxed) {

@@ -185,7 +185,7 @@ impl PushHandler {
         let path = path.map_err(|failed| self.token_error(CallError { lost: false, ..failed }, push, vault.time))?;
         let Some(mount) = creation_path::mount(&path, self.namespace(push)) else {
             let text = format!(
-                "it was made at {path}, not at auth/<mount>/role/<role>/secret-id. SECURITY: an attacker may have \
+                "it was created at {path}, not at auth/<mount>/role/<role>/secret-id. SECURITY: an attacker may have \
                  intercepted the push and replaced the secret_id"
             );
             return Err(PushError::Token(TokenFault::Path, text, None));
@@ -207,7 +207,7 @@ impl PushHandler {
         let pushed = Endpoint::parse(&push.vault_addr).ok().filter(|pushed| !pushed.same_server(&own.endpoint));
         let Some(pushed) = pushed else { return error };
         let remedy = format!(
-            "First look at VAULT_ADDR of this init container: it leads to {}, and the controller's Vault is at {pushed}. If \
+            "First check VAULT_ADDR of this init container: it points to {}, and the controller's Vault is at {pushed}. If \
              both are the same Vault, look for the token's use in its audit log.",
             own.endpoint
         );
@@ -239,12 +239,12 @@ impl PushHandler {
             VaultError::MfaRequired => PushError::Token(
                 TokenFault::Refused,
                 text,
-                Some(format!("Have an administrator {}.", words::mfa_remedy(mount))),
+                Some(format!("Ask an administrator to {}.", words::mfa_remedy(mount))),
             ),
             // An earlier try may have used the secret_id up; then the refusal does not mean that it is wrong.
             VaultError::Refused { .. } if !failed.lost => PushError::Token(
                 TokenFault::Refused,
-                format!("{text}; perhaps VAULT_ROLE_ID is of another role than pod.boostport.com/vault-approle names"),
+                format!("{text}; VAULT_ROLE_ID may not belong to the role in pod.boostport.com/vault-approle"),
                 Some(format!("Compare VAULT_ROLE_ID with `vault read auth/{mount}/role/<role>/role-id`.")),
             ),
             error => PushError::Unavailable(text, error.remedy(), error.retry_after()),
@@ -278,7 +278,7 @@ async fn discard(vault: &mut Vault, login: &Login, started: Instant) {
     let deadline = (started + WORK_MAX).min(Instant::now() + REVOKE_MAX);
     if vault.revoke_self(&login.client_token.0, deadline).await.is_err() {
         log::error(&format!(
-            "The token with accessor {} could not be written and could not be revoked; it expires by itself in {} seconds.",
+            "The token with accessor {} could not be written and could not be revoked; it expires in {} seconds.",
             login.accessor, login.lease_duration
         ));
     }

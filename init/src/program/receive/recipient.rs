@@ -53,14 +53,14 @@ impl Identity {
             return self.uid.is_some().then(|| "it names no pod UID, and POD_UID is set".to_owned());
         };
         if let Some(own) = &self.uid {
-            return differ(own, named).then(|| format!("it names pod UID {named}, and POD_UID is another"));
+            return differ(own, named).then(|| format!("it names pod UID {named}, and POD_UID is different"));
         }
         let uids = uids(&mountinfo()?);
         let differs = !uids.is_empty() && uids.iter().all(|own| differ(own, named));
         // In a virtual cluster the mounts belong to the pod of the host cluster.
         differs.then(|| {
             format!(
-                "it names pod UID {named}, and this pod's mounts belong to another; in a virtual cluster set POD_UID"
+                "it names pod UID {named}, and this pod's mounts belong to another pod; in a virtual cluster set POD_UID"
             )
         })
     }

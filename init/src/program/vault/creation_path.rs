@@ -1,7 +1,12 @@
 //! Checks that a wrapping token was created for a secret_id.
 //!
-//! An attacker who has unwrapped the token could wrap other data and send that. The creation path shows it, so it has
-//! to match exactly.
+//! An attacker who has unwrapped the token could wrap other data and send that. The creation path shows it, so it must
+//! match exactly.
+
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+
+/// All but the unreserved characters of RFC 3986, and the slash.
+const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~').remove(b'/');
 
 /// The AppRole mount, encoded for a URL path, if `path` is `auth/<mount>/role/<role>/secret-id`.
 ///
@@ -14,19 +19,7 @@ pub(crate) fn mount(path: &str, namespace: Option<&str>) -> Option<String> {
     let (head, role) = path.strip_prefix("auth/")?.strip_suffix("/secret-id")?.rsplit_once('/')?;
     let mount = head.strip_suffix("/role")?;
     let usable = |segment: &str| !matches!(segment, "" | "." | "..") && !segment.contains(char::is_control);
-    if !usable(role) || !mount.split('/').all(usable) {
-        return None;
-    }
-    let mut encoded = String::with_capacity(mount.len());
-    for byte in mount.bytes() {
-        match byte {
-            b'A'..=b'Z' | b'a'..=b'z' | b'0'..=b'9' | b'-' | b'.' | b'_' | b'~' | b'/' => {
-                encoded.push(char::from(byte));
-            }
-            _ => encoded.push_str(&format!("%{byte:02X}")),
-        }
-    }
-    Some(encoded)
+    (usable(role) && mount.split('/').all(usable)).then(|| utf8_percent_encode(mount, ESCAPED).to_string())
 }
 
 #[cfg(test)]

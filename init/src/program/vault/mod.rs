@@ -240,7 +240,7 @@ impl Vault {
             tokio::time::sleep(wait).await;
         }
         // The loop always returns.
-        Err(CallError { error: VaultError::Unreachable("no more tries".into()), lost })
+        Err(CallError { error: VaultError::Unreachable("no retries left".into()), lost })
     }
 
     async fn once(&mut self, call: &Call<'_>, deadline: Instant) -> Result<Zeroizing<Vec<u8>>, CallError> {
@@ -263,7 +263,7 @@ impl Vault {
             }
             return Err(classify(&reply, own, call.secrets));
         }
-        Err(seen(VaultError::Permanent(format!("{} redirects in a circle", self.client.endpoint()).into())))
+        Err(seen(VaultError::Permanent(format!("{} redirects in a loop", self.client.endpoint()).into())))
     }
 
     /// Converts an error without an answer from Vault. Each text names the address.
@@ -291,7 +291,7 @@ impl Vault {
         if let Some(token) = token {
             let mut value = HeaderValue::from_str(token).map_err(|_| VaultError::Refused {
                 status: 0,
-                words: "the token holds characters that no token has".to_owned(),
+                words: "the token contains invalid characters".to_owned(),
             })?;
             value.set_sensitive(true);
             headers.insert(HeaderName::from_static("x-vault-token"), value);

@@ -95,7 +95,7 @@ impl VaultError {
 }
 
 fn not_from_vault(status: u16) -> String {
-    format!("the answer {status} does not come from Vault, but from something before it")
+    format!("the answer {status} does not come from Vault, but from a proxy in front of it")
 }
 
 /// An error from Vault. `lost`: Vault may have processed the request, or an earlier try of it, although no answer
@@ -160,7 +160,7 @@ pub(super) fn classify(reply: &Reply, own: &Endpoint, secrets: &[&str]) -> CallE
 
 /// A successful answer with unexpected content. Without the parser's error, which may quote the content.
 pub(super) fn unexpected(what: &str) -> Problem {
-    Problem::new(format!("the answer to the {what} does not come from a Vault"), PROXY_REMEDY)
+    Problem::new(format!("the answer to the {what} does not come from Vault"), PROXY_REMEDY)
 }
 
 /// Vault's time when it answered, from the `Date` header: `Wed, 23 Dec 2026 03:10:02 GMT`.
@@ -192,7 +192,7 @@ pub(super) enum RedirectError {
     #[error("redirects to an invalid address: {0}")]
     Invalid(#[from] EndpointError),
     #[error(
-        "redirects to {0}; the token is not sent to another host. Name the active Vault, or let standbys forward requests"
+        "redirects to {0}; the token is not sent to another host. Use the address of the active Vault node, or let standbys forward requests"
     )]
     AnotherHost(String),
 }
