@@ -4,12 +4,10 @@
 mod pod;
 
 use std::ffi::OsString;
-use std::fmt;
 use std::path::{Path, PathBuf};
 
 use clap::error::ErrorKind;
 use clap::{CommandFactory, Parser, Subcommand};
-use serde::Serialize;
 
 pub use self::pod::{PodArgument, PodArgumentError};
 use config::{DEFAULT_PATH, Format, IMAGE_PATH, Level, Source};
@@ -200,32 +198,6 @@ impl Cli {
     pub fn source(&self, variable: Option<OsString>) -> Source {
         let default = if self.entry_point { IMAGE_PATH } else { DEFAULT_PATH };
         Source::choose(self.config.as_deref(), variable, default)
-    }
-}
-
-/// The output of `version`.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize)]
-#[serde(rename_all = "camelCase")]
-pub struct Version {
-    pub version: &'static str,
-    pub commit: &'static str,
-    pub build_date: &'static str,
-}
-
-impl Version {
-    pub fn of_this_build() -> Self {
-        Self {
-            version: env!("CARGO_PKG_VERSION"),
-            commit: option_env!("KUBERNETES_VAULT_COMMIT").unwrap_or("unknown"),
-            build_date: option_env!("KUBERNETES_VAULT_BUILD_DATE").unwrap_or("unknown"),
-        }
-    }
-}
-
-impl fmt::Display for Version {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { version, commit, build_date } = self;
-        write!(f, "Kubernetes-Vault controller {version} ({commit}) built on {build_date}")
     }
 }
 

@@ -1,13 +1,17 @@
 //! kubernetes-vault: gives every annotated pod a single-use, response-wrapped AppRole `secret_id`.
 //!
-//! This package is the program. Its libraries are in `crates/`.
+//! This package is the program: [`app`] is the controller, and [`commands`] has the other commands. Its libraries are
+//! in `crates/`.
 
 #![forbid(unsafe_code)]
 
-pub mod admin;
 pub mod app;
+mod bind;
 pub mod cli;
 pub mod commands;
-pub mod control;
+mod http;
+pub mod logging;
 pub mod metrics;
-pub mod telemetry;
+mod socket;
+mod tasks;
+mod tls_reload;

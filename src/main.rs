@@ -9,22 +9,22 @@ use std::time::Duration;
 
 use config::{self, Config, Diagnostic, Source};
 use kubernetes_vault::cli::{self, Cli, Command};
-use kubernetes_vault::{app, commands, telemetry};
+use kubernetes_vault::{app, commands, logging};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tls::crypto;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio_util::sync::CancellationToken;
 use util::print;
 
-/// Work that cannot be cancelled, such as a DNS lookup, must not delay the end.
-const LAST_WAIT: Duration = Duration::from_secs(1);
+/// Work that cannot be cancelled, such as a DNS lookup, must not delay the exit.
+const RUNTIME_SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
 
 fn main() -> ExitCode {
     // Must run before a second thread starts. If it fails, the process only uses more memory.
     let _ = heap::share();
     // All TLS connections of this process use this provider. This fails only if one is installed already.
     if crypto::provider().install_default().is_err() {
-        return fail("a second TLS provider is in this binary", 1);
+        return fail("a second TLS provider is in this binary", cli::EXIT_FAILURE);
     }
     let cli = match Cli::read(std::env::args_os()) {
         Ok(cli) => cli,
@@ -35,27 +35,11 @@ fn main() -> ExitCode {
     };
     match &cli.command {
         None | Some(Command::Run) => run_controller(&cli),
-        Some(Command::Manifests(flags)) => print_manifests(flags),
         Some(command) => run_command(command, &cli),
     }
 }
 
-fn print_manifests(flags: &manifests::Flags) -> ExitCode {
-    match manifests::generate(flags) {
-        Ok(manifests::Output::Text(text)) => print::out(&text),
-        Ok(manifests::Output::Files(paths)) => {
-            let lines: String = paths.iter().map(|path| format!("{}\n", path.display())).collect();
-            print::out(&lines);
-        }
-        Err(error) => {
-            let code = if error.is_usage() { cli::EXIT_USAGE } else { cli::EXIT_FAILURE };
-            return fail(&format!("{:#}", anyhow::Error::from(error)), code);
-        }
-    }
-    ExitCode::SUCCESS
-}
-
-/// Runs a command that ends by itself.
+/// Runs a command that exits by itself.
 fn run_command(command: &Command, cli: &Cli) -> ExitCode {
     let runtime = match tokio::runtime::Builder::new_current_thread().enable_all().build() {
         Ok(runtime) => runtime,
@@ -69,7 +53,7 @@ fn run_command(command: &Command, cli: &Cli) -> ExitCode {
         is_workstation: !in_pod && cli.config.is_none(),
     };
     let output = runtime.block_on(commands::run(command, &context, paint));
-    runtime.shutdown_timeout(LAST_WAIT);
+    runtime.shutdown_timeout(RUNTIME_SHUTDOWN_TIMEOUT);
     match output {
         Ok(output) => {
             print::out(&output.text);
@@ -90,15 +74,15 @@ fn run_controller(cli: &Cli) -> ExitCode {
     // No core dumps: memory contains secrets such as vault.token. A limit of one byte is too small for any file. Linux
     // ignores a limit of 0 if dumps are piped to a program such as systemd-coredump, but respects 1. If this fails, a
     // stricter limit is already set.
-    let least = Rlimit { current: Some(1), maximum: Some(1) };
-    let _ = setrlimit(Resource::Core, least);
+    let one_byte = Rlimit { current: Some(1), maximum: Some(1) };
+    let _ = setrlimit(Resource::Core, one_byte);
     let (config, warnings) = match Config::load(&source(cli)) {
         Ok(loaded) => loaded,
         Err(error) => return fail(&error.to_string(), cli::EXIT_USAGE),
     };
     let level = cli.log_level.unwrap_or(config.log.level);
     let format = cli.log_format.unwrap_or(config.log.format);
-    if let Err(error) = telemetry::start(level, format) {
+    if let Err(error) = logging::start(level, format) {
         return fail(&format!("logs cannot be written: {error}"), cli::EXIT_FAILURE);
     }
     run_until_signal(config, &warnings)
@@ -121,17 +105,17 @@ fn run_until_signal(config: Config, warnings: &[Diagnostic]) -> ExitCode {
     raise_file_limit();
     let runtime = match tokio::runtime::Builder::new_multi_thread().enable_all().build() {
         Ok(runtime) => runtime,
-        Err(error) => return fail(&format!("no threads can be started: {error}"), 1),
+        Err(error) => return fail(&format!("no threads can be started: {error}"), cli::EXIT_FAILURE),
     };
-    let ended = runtime.block_on(async {
+    let result = runtime.block_on(async {
         let stop = CancellationToken::new();
         let signals = tokio::spawn(stop_on_signal(stop.clone()));
-        let ended = app::run(config, stop).await;
+        let result = app::run(config, stop).await;
         signals.abort();
-        ended
+        result
     });
-    runtime.shutdown_timeout(LAST_WAIT);
-    match ended {
+    runtime.shutdown_timeout(RUNTIME_SHUTDOWN_TIMEOUT);
+    match result {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             let code = if error.is_misconfiguration() { cli::EXIT_USAGE } else { cli::EXIT_FAILURE };

@@ -1,4 +1,4 @@
-//! Why the controller ends.
+//! Why the controller exits.
 
 use super::peers::OwnAddressError;
 use cluster::raft::service as raft;
@@ -7,7 +7,7 @@ use cluster::store::rocks::OpenError;
 use config::BindingsError;
 use kubernetes::client::ClientError;
 
-/// Why the controller ended without a signal.
+/// Why the controller exited without a signal.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     #[error("Kubernetes cannot be used")]
@@ -20,7 +20,7 @@ pub enum Error {
     #[error("metrics cannot be registered")]
     Metrics(#[from] prometheus::Error),
     #[error("metrics cannot be served over TLS")]
-    ScraperTls(#[source] tls::Error),
+    MetricsTls(#[source] tls::Error),
     #[error("this replica has no identity for its peers")]
     Identity(#[from] tls::Error),
     #[error(transparent)]
@@ -43,13 +43,13 @@ pub enum Error {
 }
 
 impl Error {
-    /// Whether the configuration has to be changed before a restart can help.
+    /// Whether the configuration must be changed before a restart can help.
     pub fn is_misconfiguration(&self) -> bool {
         matches!(
             self,
             Self::Bindings(_)
                 | Self::Identity(_)
-                | Self::ScraperTls(_)
+                | Self::MetricsTls(_)
                 | Self::Peers(_)
                 | Self::Raft(raft::Error::NeedIdentity)
         )

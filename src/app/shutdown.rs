@@ -3,7 +3,7 @@
 use tokio_util::sync::CancellationToken;
 
 use super::deliveries::Deliveries;
-use super::node::Node;
+use super::raft_node::Node;
 use config::Config;
 
 /// Stops claiming, hands over the leadership, and waits for pushes that are under way. Then leaves the cluster if

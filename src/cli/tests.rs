@@ -190,17 +190,9 @@ fn every_help_text_lists_the_exit_codes() {
     }
 }
 
-/// The output has the form of the Go version: `Kubernetes-Vault controller dev (739fb5a) built on 2026-11-23`.
 #[test]
 fn version() {
     let text = Some(Command::Version { output: Output::Text });
     assert_eq!(read(&["version"]).unwrap().command, text);
     assert_eq!(read(&["-log-level=error", "version"]).unwrap().command, text);
-    let line = Version::of_this_build().to_string();
-    let rest = line.strip_prefix("Kubernetes-Vault controller ").unwrap();
-    let (version, rest) = rest.split_once(" (").unwrap();
-    let (commit, date) = rest.split_once(") built on ").unwrap();
-    assert!([version, commit, date].iter().all(|part| !part.is_empty() && !part.contains(' ')), "{line}");
-    let json = serde_json::to_value(Version::of_this_build()).unwrap();
-    assert_eq!(json, serde_json::json!({"version": version, "commit": commit, "buildDate": date}));
 }

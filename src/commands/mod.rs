@@ -1,15 +1,22 @@
-//! The commands except `run` and `manifests`: each returns its output and exit code. All waits have a limit.
+//! One module for each command; `run` is `crate::app`. `status`, `explain`, `recover` and `ca` ask the running
+//! controller through `crate::socket`. All waits have a limit.
 
 mod check;
+pub(crate) mod explain;
+mod manifests;
+mod output;
+pub(crate) mod recover;
+pub mod status;
+mod version;
 
 use std::io::ErrorKind;
 
 use serde_json::json;
 
-use crate::cli::{Command, EXIT_FAILURE, EXIT_OK, EXIT_USAGE, Output, PodArgumentError, Version};
-use crate::control::{self, Answer, ClientError, Request};
+pub use self::output::CommandOutput;
+use crate::cli::{Command, EXIT_FAILURE, EXIT_USAGE, Output, PodArgumentError};
+use crate::socket::{self, Answer, ClientError, Request};
 use config::{Config, ConfigError, Source};
-use domain::findings::{Level, worst};
 use util::causes::with_causes;
 use util::print::{Paint, View, pretty};
 
@@ -23,7 +30,7 @@ pub struct Context {
 }
 
 impl Context {
-    /// Whether `error` only means that the command belongs into the controller's pod.
+    /// Whether `error` only means that the command must run in the controller's pod.
     fn is_misplaced(&self, error: &ConfigError) -> bool {
         self.is_workstation && matches!(error, ConfigError::Read { cause, .. } if cause.kind() == ErrorKind::NotFound)
     }
@@ -35,21 +42,15 @@ fn kubectl_exec(namespace: Option<&str>, command: &str) -> String {
     format!("kubectl -n {namespace} exec service/kubernetes-vault -- kubernetes-vault {command}")
 }
 
-/// The output of a command.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct CommandOutput {
-    /// Ends with a newline.
-    pub text: String,
-    pub code: u8,
-}
-
 /// Why a command has no output.
 #[derive(Debug, thiserror::Error)]
 pub enum CommandError {
     #[error(transparent)]
     Config(#[from] ConfigError),
     #[error(transparent)]
-    Control(#[from] ClientError),
+    Socket(#[from] ClientError),
+    #[error(transparent)]
+    Manifests(#[from] ::manifests::Error),
     #[error(transparent)]
     Pod(#[from] PodArgumentError),
     #[error("this command asks the controller in the same container, so run it in the controller's pod: {0}")]
@@ -62,7 +63,8 @@ impl CommandError {
     pub fn code(&self) -> u8 {
         match self {
             Self::Config(_) | Self::Pod(_) | Self::NotInPod(_) | Self::OtherNamespace(_) => EXIT_USAGE,
-            Self::Control(_) => EXIT_FAILURE,
+            Self::Manifests(error) if error.is_usage() => EXIT_USAGE,
+            Self::Manifests(_) | Self::Socket(_) => EXIT_FAILURE,
         }
     }
 }
@@ -77,22 +79,11 @@ pub async fn run(command: &Command, context: &Context, paint: Paint) -> Result<C
         Output::Json => View::Json,
     };
     let (request, view) = match command {
-        // The caller handles these.
-        Command::Run | Command::Manifests(_) => return Ok(CommandOutput { text: String::new(), code: EXIT_OK }),
-        Command::Version { output } => {
-            let version = Version::of_this_build();
-            let text = if *output == Output::Json { pretty(&version) } else { format!("{version}\n") };
-            return Ok(CommandOutput { text, code: EXIT_OK });
-        }
-        Command::Check { flags, output } => {
-            let checked = check::check(context, flags).await;
-            let code = match (checked.configured, worst(&checked.findings)) {
-                (false, _) => EXIT_USAGE,
-                (true, Level::Error) => EXIT_FAILURE,
-                (true, Level::Ok | Level::Warning) => EXIT_OK,
-            };
-            return Ok(CommandOutput { text: check::report::report(&checked, view(output)), code });
-        }
+        // `main` runs the controller.
+        Command::Run => return Ok(CommandOutput::ok(String::new())),
+        Command::Manifests(flags) => return Ok(manifests::run(flags)?),
+        Command::Version { output } => return Ok(version::output(view(output))),
+        Command::Check { flags, output } => return Ok(check::run(context, flags, view(output)).await),
         Command::Ca => (Request::Ca, View::Text(paint)),
         Command::Status { output } => (Request::Status, view(output)),
         Command::Explain { pod, output } => {
@@ -103,10 +94,11 @@ pub async fn run(command: &Command, context: &Context, paint: Paint) -> Result<C
         }
     };
     match ask(context, &request).await {
-        Ok(answer) => {
-            let report = control::report(&answer, view);
-            Ok(CommandOutput { text: report.text, code: if report.well { EXIT_OK } else { EXIT_FAILURE } })
-        }
+        Ok(Answer::Status(status)) => Ok(status::output(&status, view)),
+        Ok(Answer::Explanation(explanation)) => Ok(explain::output(&explanation, view)),
+        Ok(Answer::Recovery(recovery)) => Ok(recover::output(&recovery, view)),
+        Ok(Answer::Ca(yaml)) => Ok(CommandOutput::ok(yaml)),
+        Ok(Answer::Error(why)) => Err(ClientError::Controller(why).into()),
         Err(error) if view == View::Json => {
             Ok(CommandOutput { text: pretty(&json!({ "error": with_causes(&error) })), code: error.code() })
         }
@@ -132,7 +124,7 @@ async fn ask(context: &Context, request: &Request) -> Result<Answer, CommandErro
     if own_namespace.is_some_and(|namespace| namespace != config.kubernetes.service_namespace) {
         return Err(CommandError::OtherNamespace(config.kubernetes.service_namespace));
     }
-    Ok(control::ask(&config.raft_dir, request).await?)
+    Ok(socket::ask(&config.raft_dir, request).await?)
 }
 
 #[cfg(test)]
@@ -141,17 +133,17 @@ mod tests {
 
     #[tokio::test]
     async fn errors_fit_the_situation_as_text_and_json() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("kubernetes-vault.yml");
-        let sound = "vault: {addr: 'http://vault:8200', token: x}\n\
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("kubernetes-vault.yml");
+        let valid = "vault: {addr: 'http://vault:8200', token: x}\n\
                      kubernetes: {watchNamespace: a, serviceNamespace: b, service: c}\n";
-        std::fs::write(&path, format!("raftDir: {}\n{sound}", folder.path().display())).unwrap();
+        std::fs::write(&path, format!("raftDir: {}\n{valid}", directory.path().display())).unwrap();
         let context = |path: &std::path::Path, namespace: &str, is_workstation| Context {
             config: Source::file(path),
             namespace: Some(namespace.to_owned()),
             is_workstation,
         };
-        let nowhere = folder.path().join("nowhere.yml");
+        let nowhere = directory.path().join("nowhere.yml");
         for (source, code, words) in [
             (context(&path, "b", true), EXIT_FAILURE, "is the controller running"),
             (context(&path, "a", false), EXIT_USAGE, "runs in the namespace b"),
@@ -166,8 +158,8 @@ mod tests {
             let json: serde_json::Value = serde_json::from_str(&output.text).unwrap();
             assert!(json["error"].as_str().is_some_and(|error| error.contains(words)), "{}", output.text);
             assert_eq!(output.code, code);
-            let announced = run(&Command::Status { output: Output::Text }, &source, Paint::PLAIN).await.unwrap_err();
-            assert_eq!(announced.code(), code, "text errors go to standard error");
+            let error = run(&Command::Status { output: Output::Text }, &source, Paint::PLAIN).await.unwrap_err();
+            assert_eq!(error.code(), code, "text errors go to standard error");
         }
     }
 }

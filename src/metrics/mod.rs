@@ -2,7 +2,7 @@
 //!
 //! To add one, add a field to the file of its subject (`delivery.rs`, `cluster.rs`, ...) and register it in `new`
 //! there; then update docs/metrics.md, which is generated from the descriptions. Every label must have a bounded number
-//! of values, so that the page stays small.
+//! of values, so that a scrape stays small.
 
 mod bindings;
 pub mod catalogue;
@@ -38,8 +38,8 @@ pub use self::kubernetes::{EventsSample, WatchSample};
 pub use self::process::StorageSpace;
 pub use self::tls::TlsUse;
 
-/// The initial buffer: the page of three replicas with a dozen roles.
-const USUAL_PAGE_BYTES: usize = 24 << 10;
+/// The initial buffer: the metrics of three replicas with a dozen roles.
+const USUAL_BYTES: usize = 24 << 10;
 
 pub struct Metrics {
     clock: Arc<dyn Clock>,
@@ -52,11 +52,11 @@ pub struct Metrics {
     kubernetes: KubernetesMetrics,
     tls: TlsMetrics,
     process: ProcessMetrics,
-    /// Only one page is built at a time, because the sampled values belong to one page.
-    page: Mutex<()>,
+    /// Only one scrape is encoded at a time, because the sampled values belong to it.
+    encoding: Mutex<()>,
 }
 
-/// Values that are read from other modules for each page.
+/// Values that are read from other modules for each scrape.
 #[derive(Clone, Debug, Default)]
 pub struct Sample {
     pub waiting: Waiting,
@@ -84,8 +84,8 @@ impl Metrics {
         let tls = TlsMetrics::new(&mut metrics)?;
         let process = ProcessMetrics::new(&mut metrics)?;
         let (registry, described) = metrics.finish();
-        let page = Mutex::new(());
-        Ok(Self { clock, registry, described, delivery, bindings, vault, cluster, kubernetes, tls, process, page })
+        let encoding = Mutex::new(());
+        Ok(Self { clock, registry, described, delivery, bindings, vault, cluster, kubernetes, tls, process, encoding })
     }
 
     /// The descriptions of all metrics, by section.
@@ -94,17 +94,17 @@ impl Metrics {
     }
 
     /// The content of `/metrics`.
-    pub fn page(&self, sampled: &Sample) -> Vec<u8> {
-        let _one_at_a_time = self.page.lock();
+    pub fn encode(&self, sampled: &Sample) -> Vec<u8> {
+        let _one_at_a_time = self.encoding.lock();
         self.delivery.observe(&sampled.waiting);
         self.cluster.observe(sampled);
         self.kubernetes.observe(&sampled.watch, &sampled.events);
         self.process.observe(sampled.ready);
-        let mut page = Vec::with_capacity(USUAL_PAGE_BYTES);
-        if let Err(error) = TextEncoder::new().encode(&self.registry.gather(), &mut page) {
+        let mut body = Vec::with_capacity(USUAL_BYTES);
+        if let Err(error) = TextEncoder::new().encode(&self.registry.gather(), &mut body) {
             tracing::error!(%error, "metrics could not be written");
         }
-        page
+        body
     }
 
     fn now_seconds(&self) -> i64 {

@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 /// The label for other roles.
 pub(super) const UNKNOWN_ROLE: &str = "unknown";
 
-/// The maximum size of all role labels on a page, in bytes. The page must stay below 64 KiB, because some Prometheus
+/// The maximum size of all role labels in a scrape, in bytes. A scrape must stay below 64 KiB, because some Prometheus
 /// servers reject larger ones. Everything else needs the rest. With names of 20 bytes, 75 roles fit.
 pub(super) const MAX_ROLE_BYTES: usize = 30 << 10;
 

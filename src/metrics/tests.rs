@@ -9,6 +9,7 @@ use super::roles::{MAX_ROLE_BYTES, SERIES_BYTES, SERIES_OF_A_ROLE, UNKNOWN_ROLE}
 use super::*;
 use ::delivery::ports::{DeliveryMetrics, Incident, Revocation};
 use ::tls::x509::Validity;
+use ::vault::Meter as _;
 use domain::delivery::{Answer, VaultError};
 use domain::ids::{RoleName, Timestamp};
 use domain::limits::Limit;
@@ -31,7 +32,7 @@ pub(super) fn page(metrics: &Metrics) -> String {
 }
 
 fn page_with(metrics: &Metrics, sampled: &Sample) -> String {
-    String::from_utf8(metrics.page(sampled)).unwrap()
+    String::from_utf8(metrics.encode(sampled)).unwrap()
 }
 
 /// `series` has no prefix.
@@ -127,7 +128,7 @@ fn full_page_is_built_quickly() {
     fill(&metrics, |n| format!("role-{n}"));
     let fastest = (0..20).map(|_| {
         let start = Instant::now();
-        metrics.page(&sampled());
+        metrics.encode(&sampled());
         start.elapsed()
     });
     assert!(fastest.min().unwrap() < Duration::from_millis(50));

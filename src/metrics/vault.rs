@@ -2,10 +2,11 @@
 
 use prometheus::{IntCounter, IntCounterVec, IntGauge};
 
-use super::Metrics;
 use super::catalogue::{Label, OptionalGauge, Registrar, Section, Values, go_metric, metric, whole};
 use super::delivery::APPROLE;
+use super::{Metrics, TlsUse};
 use domain::delivery::VaultError;
+use tls::x509::validity_in;
 
 const ERRORS: &[Label] = &[Label {
     name: "cause",
@@ -87,28 +88,42 @@ impl VaultMetrics {
     }
 }
 
-impl Metrics {
-    /// A renewal of the Vault token ended. Called once per series of retries.
-    pub fn token_renewed(&self, failed: bool) {
+impl vault::Meter for Metrics {
+    fn renewal(&self, failed: bool) {
         self.vault.renewals.inc();
         if failed {
             self.vault.renewal_failures.inc();
         }
     }
 
-    /// The TTL of the renewed Vault token, and the longest one so far.
-    pub fn token_granted(&self, ttl_seconds: u64, longest_seconds: u64) {
+    fn token_granted(&self, ttl_seconds: u64, longest_seconds: u64) {
         self.vault.token_ttl.set(Some(whole(longest_seconds)));
         self.vault.token_expiry.set(Some(self.now_seconds().saturating_add(whole(ttl_seconds))));
     }
 
-    /// The Vault token has expired or was revoked.
-    pub fn token_gone(&self) {
+    fn token_gone(&self) {
         self.vault.token_ttl.set(None);
         self.vault.token_expiry.set(None);
     }
 
-    pub fn vault_usable(&self, usable: bool) {
-        self.vault.usable.set(usable.into());
+    fn vault_state(&self, state: &vault::State) {
+        self.vault.usable.set(matches!(state, vault::State::Usable).into());
+    }
+
+    fn certificate(&self, failed: bool) {
+        self.certificate_renewed(failed);
+    }
+
+    fn ca_changed(&self) {
+        self.vault_ca_changed();
+    }
+
+    fn reloaded(&self, failed: bool) {
+        self.tls_reloaded(TlsUse::Vault, failed);
+    }
+
+    fn trusts(&self, ca_bundle: Option<&str>, client_cert: Option<&str>) {
+        self.certificate_expires(TlsUse::Vault, ca_bundle.and_then(validity_in));
+        self.certificate_expires(TlsUse::VaultClient, client_cert.and_then(validity_in));
     }
 }

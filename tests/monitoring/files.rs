@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use kubernetes_vault::control::WAITS_TOO_LONG;
+use kubernetes_vault::commands::status::WAITS_TOO_LONG;
 use kubernetes_vault::metrics::catalogue::Kind;
 use serde_yaml::Value;
 

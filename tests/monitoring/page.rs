@@ -10,6 +10,7 @@ use domain::ids::RoleName;
 use kubernetes_vault::metrics::{Metrics, RaftSample, Sample, StorageSpace, TlsUse};
 use tls::x509::Validity;
 use util::clock::SystemClock;
+use vault::Meter as _;
 
 use super::tool::promtool;
 
@@ -45,7 +46,7 @@ pub(crate) fn full_page(metrics: &Metrics) -> String {
         ..RaftSample::default()
     };
     let other_secrets = [("10.0.0.7".to_owned(), 1)].into();
-    String::from_utf8(metrics.page(&Sample { raft: Some(raft), other_secrets, ..Sample::default() })).unwrap()
+    String::from_utf8(metrics.encode(&Sample { raft: Some(raft), other_secrets, ..Sample::default() })).unwrap()
 }
 
 #[test]

@@ -13,14 +13,20 @@ use tokio::net::lookup_host;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
-use super::{LOG_INTERVAL, NO_ADDRESS, PORT, RETRY_INTERVAL};
+use super::network::{NO_ADDRESS, PORT};
 use cluster::raft::ports::{Directory, ListError};
 use config::PeerAddr;
 use domain::ids::PodUid;
 use domain::peers::Listed;
 
+/// The interval of retries while this replica does not know which pod or which of `raft.peers` it is.
+pub(super) const RETRY_INTERVAL: Duration = Duration::from_secs(1);
+
+/// One in this many retries is logged: every ten seconds.
+pub(super) const LOG_EVERY: u32 = 10;
+
 /// A resolver that is down takes 5 s and more. After this limit, the last addresses are used.
-const RESOLVE_LIMIT: Duration = Duration::from_secs(1);
+const RESOLVE_TIMEOUT: Duration = Duration::from_secs(1);
 
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub enum OwnAddressError {
@@ -34,7 +40,7 @@ pub enum OwnAddressError {
 }
 
 /// The peers, this replica included. Each is identified by its address as written.
-pub(in crate::app) struct StaticPeers {
+pub(super) struct StaticPeers {
     peers: Vec<PeerAddr>,
     last: Mutex<Last>,
     changes: watch::Sender<u64>,
@@ -42,31 +48,31 @@ pub(in crate::app) struct StaticPeers {
 
 struct Last {
     /// Each peer with its last address.
-    places: BTreeMap<PodUid, Listed>,
+    by_uid: BTreeMap<PodUid, Listed>,
     /// The errors of the last lookup, to log only changes.
-    announced: Vec<String>,
+    errors: Vec<String>,
 }
 
 impl StaticPeers {
-    pub(in crate::app) fn new(peers: Vec<PeerAddr>) -> Self {
-        let places = peers.iter().map(|peer| listed(peer, NO_ADDRESS)).map(|peer| (peer.uid.clone(), peer)).collect();
-        Self { peers, last: Mutex::new(Last { places, announced: Vec::new() }), changes: watch::Sender::new(0) }
+    pub(super) fn new(peers: Vec<PeerAddr>) -> Self {
+        let by_uid = peers.iter().map(|peer| listed(peer, NO_ADDRESS)).map(|peer| (peer.uid.clone(), peer)).collect();
+        Self { peers, last: Mutex::new(Last { by_uid, errors: Vec::new() }), changes: watch::Sender::new(0) }
     }
 
     /// Finds this replica in the list. Names of stopped replicas may not resolve. They delay the start only if one of
     /// them could be this replica.
-    pub(in crate::app) async fn own(&self) -> Result<(PodUid, IpAddr), OwnAddressError> {
-        let mut asked: u32 = 0;
+    pub(super) async fn own(&self) -> Result<(PodUid, IpAddr), OwnAddressError> {
+        let mut attempts: u32 = 0;
         loop {
             let (listed, unknown) = self.resolve().await;
             let is_local = |address: IpAddr| UdpSocket::bind((address, 0)).is_ok();
             if let Some(me) = own(listed, unknown.is_empty(), is_local)? {
                 return Ok((me.uid, me.address));
             }
-            if asked.is_multiple_of(LOG_INTERVAL) {
+            if attempts.is_multiple_of(LOG_EVERY) {
                 tracing::warn!("cannot find out which of raft.peers this replica is: {}", unknown.join("; "));
             }
-            asked += 1;
+            attempts += 1;
             sleep(RETRY_INTERVAL).await;
         }
     }
@@ -80,15 +86,15 @@ impl StaticPeers {
                 Err(error) => unknown.push(format!("{peer}: {error}")),
             }
         }
-        self.last.lock().places.extend(listed.iter().map(|peer| (peer.uid.clone(), peer.clone())));
+        self.last.lock().by_uid.extend(listed.iter().map(|peer| (peer.uid.clone(), peer.clone())));
         (listed, unknown)
     }
 }
 
 async fn resolve(peer: &PeerAddr) -> io::Result<Listed> {
     // The port is ignored: all replicas use the same one.
-    let asked = timeout(RESOLVE_LIMIT, lookup_host((peer.host.as_str(), 0))).await;
-    let mut found = asked.map_err(|_| io::Error::other("the resolver does not answer"))??;
+    let lookup = timeout(RESOLVE_TIMEOUT, lookup_host((peer.host.as_str(), 0))).await;
+    let mut found = lookup.map_err(|_| io::Error::other("the resolver does not answer"))??;
     let address = found.next().ok_or_else(|| io::Error::other("the name has no address"))?.ip();
     Ok(listed(peer, address))
 }
@@ -123,11 +129,11 @@ impl Directory for StaticPeers {
     async fn listed(&self) -> Result<Vec<Listed>, ListError> {
         let (_, unknown) = self.resolve().await;
         let mut last = self.last.lock();
-        if !unknown.is_empty() && unknown != last.announced {
+        if !unknown.is_empty() && unknown != last.errors {
             tracing::warn!("some of raft.peers cannot be resolved and count as unreachable: {}", unknown.join("; "));
         }
-        last.announced = unknown;
-        Ok(last.places.values().cloned().collect())
+        last.errors = unknown;
+        Ok(last.by_uid.values().cloned().collect())
     }
 
     fn changed(&self) -> watch::Receiver<u64> {
@@ -172,7 +178,7 @@ mod tests {
         assert_eq!(directory.pods(&seen).await, BTreeMap::new(), "nothing shows that it is absent");
         // If the resolver fails, the last address is used.
         let known = Listed { address: HERE, ..listed(&peer(name), NO_ADDRESS) };
-        directory.last.lock().places.insert(known.uid.clone(), known);
+        directory.last.lock().by_uid.insert(known.uid.clone(), known);
         assert_eq!(address(&directory.listed().await.unwrap()), Some(HERE));
     }
 

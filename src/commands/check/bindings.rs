@@ -8,6 +8,8 @@ use config::{BindingFiles, Config, WrappingTtl};
 use domain::binding::{Field, Judgement, Rules};
 use domain::findings::{Finding, Group, Level};
 use domain::ids::RoleName;
+use kubernetes::client::Client;
+use kubernetes::namespaces;
 
 /// `check --bindings`: needs no configuration, cluster or Vault.
 pub(super) fn offline(path: &Path, flags: &CheckFlags, namespace: Option<&str>) -> Checked {
@@ -42,6 +44,24 @@ fn load(files: &BindingFiles, wrapping_ttl: &WrappingTtl) -> (Option<Rules>, Vec
     };
     let warnings = warnings.into_iter().map(|warning| finding(Level::Warning, warning));
     (Some(rules), std::iter::once(count).chain(warnings).collect())
+}
+
+/// `rules` with the Namespaces, if they need them.
+pub(super) async fn with_namespaces(kube: &Client, rules: Rules, findings: &mut Vec<Finding>) -> Rules {
+    if !rules.needs_namespaces() {
+        return rules;
+    }
+    match namespaces::list(kube).await {
+        Ok((all, _)) => rules.with_namespaces(all),
+        Err(error) => {
+            findings.push(Finding::new(
+                Group::Kubernetes,
+                Level::Error,
+                format!("cannot list the Namespaces: {error}"),
+            ));
+            rules
+        }
+    }
 }
 
 /// Whether the bindings would let a pod in `namespace` have each AppRole of `--approle`.

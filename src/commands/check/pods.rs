@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tokio::time::timeout;
 
-use crate::app::settings::accepts_calls;
+use crate::app::options::accepts_calls;
 use config::Config;
 use domain::binding::Rules;
 use domain::explain::ENABLE_CALLS;
@@ -21,17 +21,17 @@ use kubernetes::watch::Feed;
 use util::causes::with_causes;
 
 /// Listing the pods of a large cluster takes seconds.
-const LIST_LIMIT: Duration = Duration::from_secs(30);
+const LIST_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The API server forgets the rest of a list after about five minutes.
-const LIST_ALL_LIMIT: Duration = Duration::from_secs(4 * 60);
+const LIST_ALL_TIMEOUT: Duration = Duration::from_secs(4 * 60);
 
 fn warning(cause: String, remedy: &str) -> Finding {
-    Finding { group: Group::Kubernetes, level: Level::Warning, cause, remedy: Some(remedy.to_owned()) }
+    Finding::new(Group::Kubernetes, Level::Warning, cause).remedy(remedy)
 }
 
 /// Whether the controller's service selects its replicas. `None` with `raft.peers`, or if the endpoints cannot be read;
-/// the check of the rights reports that.
+/// the check of the permissions reports that.
 pub(super) async fn service(kube: &Client, config: &Config) -> Option<Finding> {
     if !config.raft.peers.is_empty() {
         return None;
@@ -59,7 +59,7 @@ pub(super) async fn service(kube: &Client, config: &Config) -> Option<Finding> {
 pub(super) async fn unserved_pods(kube: &Client, config: &Config) -> Vec<Finding> {
     let watched = &config.kubernetes.watch_namespace;
     let find = async |namespace| unserved(kube, namespace, |namespace| watched.matches(namespace)).await;
-    let found = timeout(LIST_LIMIT, async {
+    let found = timeout(LIST_TIMEOUT, async {
         match find(None).await {
             // A Role allows listing one namespace only.
             Err(_) if watched.exact().is_some() => find(watched.exact()).await,
@@ -103,7 +103,7 @@ pub(super) async fn unbound(
         compared.compare(pod, rules);
         visit(pod);
     };
-    let listed = timeout(LIST_ALL_LIMIT, feed.all(read)).await;
+    let listed = timeout(LIST_ALL_TIMEOUT, feed.all(read)).await;
     let failed = match listed {
         Ok(Ok(rest)) => {
             findings.extend(compared.findings());
@@ -113,7 +113,7 @@ pub(super) async fn unbound(
             return Some(compared.into_unbound());
         }
         Ok(Err(error)) => error.0,
-        Err(_) => format!("no complete list within {} s", LIST_ALL_LIMIT.as_secs()),
+        Err(_) => format!("no complete list within {} s", LIST_ALL_TIMEOUT.as_secs()),
     };
     findings.push(warning(
         format!("not all pods can be listed, so those without a binding are not known: {failed}"),
@@ -125,14 +125,14 @@ pub(super) async fn unbound(
 /// The annotated pods that are pending. `None` if they cannot be listed.
 pub(super) async fn pending(feed: &Feed, findings: &mut Vec<Finding>) -> Option<Vec<Pod>> {
     let warning = |text: &str| Finding::new(Group::Kubernetes, Level::Warning, text);
-    let waiting = match timeout(LIST_LIMIT, feed.waiting()).await {
+    let waiting = match timeout(LIST_TIMEOUT, feed.waiting()).await {
         Ok(Ok(waiting)) => waiting,
         Ok(Err(error)) => {
             findings.push(warning(&format!("the pods that wait cannot be listed: {}", error.0)));
             return None;
         }
         Err(_) => {
-            findings.push(warning(&format!("the pods that wait were not listed within {} s", LIST_LIMIT.as_secs())));
+            findings.push(warning(&format!("the pods that wait were not listed within {} s", LIST_TIMEOUT.as_secs())));
             return None;
         }
     };
@@ -154,7 +154,7 @@ pub(super) async fn keep_without_calls(kube: &Client, config: &Config, scope: Op
         return None;
     }
     let watched = |namespace: &str| config.kubernetes.watch_namespace.matches(namespace);
-    let failed = match timeout(LIST_ALL_LIMIT, pods_with_keep(kube, scope, watched)).await {
+    let failed = match timeout(LIST_ALL_TIMEOUT, pods_with_keep(kube, scope, watched)).await {
         Ok(Ok(pods)) if pods.is_empty() => return None,
         Ok(Ok(pods)) => {
             let cause = format!(
@@ -165,7 +165,7 @@ pub(super) async fn keep_without_calls(kube: &Client, config: &Config, scope: Op
             return Some(warning(cause, ENABLE_CALLS));
         }
         Ok(Err(error)) => with_causes(&error),
-        Err(_) => format!("no complete list within {} s", LIST_ALL_LIMIT.as_secs()),
+        Err(_) => format!("no complete list within {} s", LIST_ALL_TIMEOUT.as_secs()),
     };
     Some(warning(format!("the pods with the sidecar keep are not known: {failed}"), "run check --all-pods again"))
 }

@@ -10,27 +10,28 @@ use domain::unbound_pods::UnboundPod;
 use util::print::{Color, Paint, View, pretty, wrap};
 
 #[derive(Default)]
-pub(in crate::commands) struct Checked {
-    pub(in crate::commands) findings: Vec<Finding>,
-    pub(in crate::commands) configured: bool,
+pub(super) struct Checked {
+    pub(super) findings: Vec<Finding>,
+    pub(super) configured: bool,
     /// `None` unless they were asked for and could be listed.
-    pub(in crate::commands) unbound_pods: Option<Vec<UnboundPod>>,
+    pub(super) unbound_pods: Option<Vec<UnboundPod>>,
 }
 
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
 struct Report<'a> {
-    well: bool,
+    #[serde(rename = "well")]
+    passed: bool,
     errors: usize,
     warnings: usize,
-    findings: Vec<ShownFinding<'a>>,
+    findings: Vec<JsonFinding<'a>>,
     /// Only with `--all-pods`.
     #[serde(skip_serializing_if = "Option::is_none")]
-    unbound_pods: Option<Vec<ShownPod<'a>>>,
+    unbound_pods: Option<Vec<JsonPod<'a>>>,
 }
 
 #[derive(Serialize)]
-struct ShownFinding<'a> {
+struct JsonFinding<'a> {
     group: &'static str,
     level: &'static str,
     cause: &'a str,
@@ -40,7 +41,7 @@ struct ShownFinding<'a> {
 /// A pod that no binding matches.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
-struct ShownPod<'a> {
+struct JsonPod<'a> {
     namespace: &'a str,
     name: &'a str,
     service_account: &'a str,
@@ -48,7 +49,7 @@ struct ShownPod<'a> {
 }
 
 /// The problems of a configuration that cannot be used.
-pub(crate) fn of_error(error: &ConfigError) -> Vec<Finding> {
+pub(super) fn of_error(error: &ConfigError) -> Vec<Finding> {
     let (problems, warnings) = match error {
         ConfigError::Invalid { problems, warnings } => (problems, warnings),
         ConfigError::Read { path, cause } => {
@@ -60,35 +61,35 @@ pub(crate) fn of_error(error: &ConfigError) -> Vec<Finding> {
     problems.chain(of_warnings(warnings)).collect()
 }
 
-pub(crate) fn of_warnings(warnings: &[Diagnostic]) -> Vec<Finding> {
+pub(super) fn of_warnings(warnings: &[Diagnostic]) -> Vec<Finding> {
     warnings.iter().map(|warning| finding(Level::Warning, warning.to_string())).collect()
 }
 
 /// No remedy: the messages of the configuration say what is accepted.
 fn finding(level: Level, cause: String) -> Finding {
-    Finding { group: Group::Configuration, level, cause, remedy: None }
+    Finding::new(Group::Configuration, level, cause)
 }
 
 /// Ends with a newline.
-pub(in crate::commands) fn report(checked: &Checked, view: View) -> String {
+pub(super) fn report(checked: &Checked, view: View) -> String {
     let findings = &checked.findings;
     let count = |level: Level| findings.iter().filter(|finding| finding.level == level).count();
     let (errors, warnings) = (count(Level::Error), count(Level::Warning));
     let in_order = || Group::ALL.into_iter().flat_map(|group| findings.iter().filter(move |one| one.group == group));
     match view {
         View::Json => pretty(&Report {
-            well: worst(findings) < Level::Error,
+            passed: worst(findings) < Level::Error,
             errors,
             warnings,
             findings: in_order()
-                .map(|finding| ShownFinding {
+                .map(|finding| JsonFinding {
                     group: finding.group.label(),
                     level: finding.level.label(),
                     cause: &finding.cause,
                     remedy: finding.remedy.as_deref(),
                 })
                 .collect(),
-            unbound_pods: checked.unbound_pods.as_ref().map(|pods| pods.iter().map(shown).collect()),
+            unbound_pods: checked.unbound_pods.as_ref().map(|pods| pods.iter().map(json_pod).collect()),
         }),
         View::Text(paint) => {
             let mut text = String::new();
@@ -104,8 +105,8 @@ pub(in crate::commands) fn report(checked: &Checked, view: View) -> String {
     }
 }
 
-fn shown(unbound: &UnboundPod) -> ShownPod<'_> {
-    ShownPod {
+fn json_pod(unbound: &UnboundPod) -> JsonPod<'_> {
+    JsonPod {
         namespace: &unbound.pod.namespace,
         name: &unbound.pod.name,
         service_account: &unbound.service_account,
@@ -114,13 +115,13 @@ fn shown(unbound: &UnboundPod) -> ShownPod<'_> {
 }
 
 fn line(finding: &Finding, paint: Paint) -> String {
-    let tone = match finding.level {
+    let color = match finding.level {
         Level::Ok => Color::Green,
         Level::Warning => Color::Yellow,
         Level::Error => Color::Red,
     };
     let lead = format!("  {:<9}", finding.level.label());
-    let mut text = paint.wrap(tone, &lead, &finding.cause);
+    let mut text = paint.wrap(color, &lead, &finding.cause);
     if let Some(remedy) = &finding.remedy {
         text += &wrap("           -> ", remedy);
     }
@@ -143,7 +144,7 @@ mod tests {
             Finding::new(
                 Group::Kubernetes,
                 Level::Warning,
-                "the right to create events is missing: pods get no Events",
+                "the permission to create events is missing: pods get no Events",
             )
             .remedy("grant it"),
         ]
@@ -160,7 +161,7 @@ Configuration
   ok       /a.yml has no problem
 
 Kubernetes
-  warning  the right to create events is missing: pods get no Events
+  warning  the permission to create events is missing: pods get no Events
            -> grant it
 
 Vault
@@ -179,8 +180,12 @@ Vault
         assert_eq!(json["findings"][2]["group"], "vault");
         assert_eq!(json["findings"][2]["remedy"], "unseal it (vault operator unseal)");
         assert!(json["findings"][0]["remedy"].is_null());
-        let well = report(&Checked { findings: findings().split_off(1), ..Checked::default() }, View::Json);
-        assert_eq!(serde_json::from_str::<serde_json::Value>(&well).unwrap()["well"], true, "a warning is well");
+        let passed = report(&Checked { findings: findings().split_off(1), ..Checked::default() }, View::Json);
+        assert_eq!(
+            serde_json::from_str::<serde_json::Value>(&passed).unwrap()["well"],
+            true,
+            "a warning does not fail"
+        );
     }
 
     #[test]

@@ -1,4 +1,6 @@
-//! The facts behind a conclusion, one per line. Programs read their names, so these never change.
+//! The texts of the facts behind a conclusion, one per line. Programs read their names, so these never change.
+
+use serde::{Deserialize, Serialize};
 
 use super::{AddressTaken, Facts, Found, Replica, Stage, Work, status};
 use crate::binding::{Judgement, Rules};
@@ -12,15 +14,15 @@ const MAX_ATTEMPTS: usize = 5;
 /// Starts per pod: a crash loop has many, and the last ones suffice.
 const MAX_STARTS: usize = 5;
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Fact {
-    pub name: &'static str,
+    pub name: String,
     pub text: String,
 }
 
 pub fn facts(known: &Facts<'_>, now: Timestamp) -> Vec<Fact> {
     let mut all = Vec::new();
-    let mut add = |name, text: String| all.push(Fact { name, text });
+    let mut add = |name: &str, text: String| all.push(Fact { name: name.to_owned(), text });
     match &known.found {
         Found::Pod(pod) => {
             add("pod", of_pod(pod));

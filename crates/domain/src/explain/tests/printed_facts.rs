@@ -9,8 +9,8 @@ fn facts_contain_no_accessors() {
     known.attempts[0].accessors =
         Some(crate::ledger::Accessors { wrapping: "accessor-canary".into(), secret_id: None });
     case.ledger = vec![(key, known)];
-    let announced = facts(&case.facts(), Timestamp(10_000));
-    let text = |name: &str| announced.iter().find(|fact| fact.name == name).map(|fact| fact.text.as_str());
+    let printed = facts(&case.facts(), Timestamp(10_000));
+    let text = |name: &str| printed.iter().find(|fact| fact.name == name).map(|fact| fact.text.as_str());
     assert_eq!(text("pod"), Some("uid uid-1, Pending, node node-1, address 10.0.0.7"));
     assert_eq!(text("annotations"), Some("AppRole \"web\", init container \"install\""));
     assert_eq!(text("initContainer"), Some("running for 9 s, containerd://a"));
@@ -18,7 +18,7 @@ fn facts_contain_no_accessors() {
     assert_eq!(text("replica"), Some("leads"));
     assert_eq!(text("work"), Some("waits for its next attempt, seen running for 9 s, its turn comes in 2 s"));
     assert_eq!((text("vault"), text("watch")), (Some("usable"), None));
-    assert!(!format!("{announced:?}").contains("accessor-canary"));
+    assert!(!format!("{printed:?}").contains("accessor-canary"));
 }
 
 #[test]
@@ -31,8 +31,8 @@ fn many_starts_and_attempts_are_shortened() {
         (key, one)
     };
     case.ledger = (0..40).map(many).collect();
-    let announced = facts(&case.facts(), Timestamp(10_000));
-    let ledger: Vec<&Fact> = announced.iter().filter(|fact| fact.name == "ledger").collect();
+    let printed = facts(&case.facts(), Timestamp(10_000));
+    let ledger: Vec<&Fact> = printed.iter().filter(|fact| fact.name == "ledger").collect();
     assert_eq!(ledger.len(), 5);
     assert!(ledger[0].text.contains("59 earlier attempts") && ledger[0].text.len() < 500, "{}", ledger[0].text);
 }

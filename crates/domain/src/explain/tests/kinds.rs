@@ -1,0 +1,55 @@
+//! The kinds of conclusions, which programs read.
+
+use super::*;
+
+#[test]
+fn every_kind_is_unique_and_documented() {
+    let text = || "words".to_owned();
+    let all = [
+        Conclusion::NotFound,
+        Conclusion::Deleted(None),
+        Conclusion::Unreadable(text()),
+        Conclusion::NotWatched,
+        Conclusion::NotAnnotated,
+        Conclusion::Refused(PodError::NoSuchContainer("x".into())),
+        Conclusion::Deleting,
+        Conclusion::Delivered(None),
+        Conclusion::PodFailed(Phase::Failed),
+        Conclusion::KeepFails(text(), true),
+        Conclusion::CaConfigMapNotWritten(text().into()),
+        Conclusion::InitWaiting,
+        Conclusion::InitFailed(1),
+        Conclusion::NoAddress,
+        Conclusion::NoContainerId,
+        Conclusion::NoCluster(vec![]),
+        Conclusion::NoLeader,
+        Conclusion::NoQuorum,
+        Conclusion::DeliveredStillRuns("0a".into()),
+        Conclusion::Reopened,
+        Conclusion::DoneEarlier,
+        Conclusion::WrongPod,
+        Conclusion::RefusedForGood(None),
+        Conclusion::RoleRefused(RoleName::parse("web").unwrap(), text().into()),
+        Conclusion::VaultUnavailable(text().into()),
+        Conclusion::LedgerFull,
+        Conclusion::AddressShared(text()),
+        Conclusion::TokenUsedByAnother("0a".into()),
+        Conclusion::HostNetworkClash,
+        Conclusion::Unreachable(None),
+        Conclusion::Retrying(None),
+        Conclusion::CrashLoop(2),
+        Conclusion::Limited(Limit::Role),
+        Conclusion::Delivering,
+        Conclusion::Queued,
+        Conclusion::NotSeen(None),
+        Conclusion::AskTheLeader(text(), None),
+    ];
+    let kinds: std::collections::BTreeSet<&str> = all.iter().map(Conclusion::kind).collect();
+    assert_eq!(kinds.len(), all.len());
+    let page = include_str!("../../../../../docs/troubleshooting.md");
+    for conclusion in &all {
+        says(conclusion, &[]);
+        let kind = conclusion.kind();
+        assert!(page.contains(&format!("`{kind}`")), "docs/troubleshooting.md does not mention {kind}");
+    }
+}

@@ -1,0 +1,165 @@
+//! The facts that the tests start from.
+
+mod cluster_and_vault;
+mod delivery;
+mod kinds;
+mod pod;
+mod printed_facts;
+mod running_pods;
+
+use super::*;
+use crate::ids::{BootId, PodRef, PodUid, RoleName, Term, Timestamp};
+use crate::ledger::{Attempt, Proposer};
+use crate::pod::{RoleRequest, Termination};
+
+fn name() -> PodName {
+    "team-a/web".parse().unwrap()
+}
+
+fn running() -> ContainerState {
+    ContainerState::Running { id: Some("containerd://a".into()), since: Some(Timestamp(1_000)) }
+}
+
+fn ended(code: i32) -> Termination {
+    Termination { id: Some("containerd://a".into()), exit_code: code, at: Some(Timestamp(5_000)), message: None }
+}
+
+/// `state` and `last` are the status of its init container.
+fn pod(state: ContainerState, last: Option<Termination>) -> Pod {
+    Pod {
+        reference: PodRef { namespace: "team-a".into(), name: "web".into(), uid: PodUid::from("uid-1") },
+        node: "node-1".into(),
+        service_account: "default".into(),
+        host_network: false,
+        deleting: false,
+        grace_ends: None,
+        phase: Phase::Pending,
+        ips: vec!["10.0.0.7".parse().unwrap()],
+        role_request: Some(RoleRequest {
+            role: Some("web".into()),
+            container: Some("install".into()),
+            misspelt: None,
+            target: Target::Init {
+                sidecar: false,
+                never_restarts: false,
+                restarts: 0,
+                status: ContainerStatus { state, last },
+            },
+        }),
+    }
+}
+
+fn entry(state: AttemptState, closed: bool) -> (InstanceKey, Entry) {
+    let key = InstanceKey {
+        pod: PodUid::from("uid-1"),
+        container: "install".into(),
+        container_id: "containerd://a".into(),
+        generation: 0,
+    };
+    let attempt = Attempt {
+        id: AttemptId::from("0a"),
+        by: Proposer { term: Term(7), boot: BootId(1) },
+        state,
+        accessors: None,
+        pushed_until: None,
+    };
+    let entry = Entry {
+        pod: PodRef { namespace: "team-a".into(), name: "web".into(), uid: PodUid::from("uid-1") },
+        role: RoleName::parse("web").unwrap(),
+        attempts: vec![attempt],
+        closed: closed.then_some(Timestamp(6_000)),
+    };
+    (key, entry)
+}
+
+const ACCEPTED: AttemptState = AttemptState::Over(Verdict::Accepted);
+
+fn work() -> Work {
+    Work {
+        stage: Some(Stage::Waiting),
+        in_progress: false,
+        next: Some(Duration::from_secs(2)),
+        seen_for: Some(Duration::from_secs(9)),
+        dial_failures: 0,
+        attempt_failures: 0,
+        crashes: 0,
+        gate: None,
+        address: None,
+        limit: None,
+        wrong_pod: false,
+    }
+}
+
+/// What one replica knows about the pod.
+struct Case {
+    name: PodName,
+    pod: Option<Pod>,
+    watched: bool,
+    ledger: Vec<(InstanceKey, Entry)>,
+    replica: Replica,
+    vault: Option<Problem>,
+    watch: Option<String>,
+    work: Option<Work>,
+    last_event: Option<Announcement>,
+}
+
+/// A pod that waits for its push, as a healthy leader sees it.
+fn case() -> Case {
+    Case {
+        name: name(),
+        pod: Some(pod(running(), None)),
+        watched: true,
+        ledger: Vec::new(),
+        replica: Replica::Leads,
+        vault: None,
+        watch: None,
+        work: Some(work()),
+        last_event: None,
+    }
+}
+
+impl Case {
+    fn facts(&self) -> Facts<'_> {
+        Facts {
+            rules: &Rules::Open,
+            name: &self.name,
+            watched: self.watched,
+            found: self.pod.as_ref().map_or(Found::Missing, Found::Pod),
+            ledger: &self.ledger,
+            replica: self.replica.clone(),
+            vault: self.vault.clone(),
+            watch: self.watch.clone(),
+            work: self.work.clone(),
+            last_event: self.last_event.clone(),
+            spec: Spec::default(),
+            ca_failure: None,
+            accepts_calls: false,
+        }
+    }
+
+    fn concludes(&self) -> Conclusion {
+        conclude(&self.facts())
+    }
+}
+
+/// The conclusion for a changed [`case`].
+fn with(change: impl FnOnce(&mut Case)) -> Conclusion {
+    let mut case = case();
+    change(&mut case);
+    case.concludes()
+}
+
+/// The conclusion for a changed pod.
+fn of(change: impl FnOnce(&mut Pod)) -> Conclusion {
+    with(|case| change(case.pod.as_mut().unwrap()))
+}
+
+/// Checks that the text is one sentence with the pod's name and `words`.
+fn says(conclusion: &Conclusion, words: &[&str]) {
+    let sentence = conclusion.sentence(&name());
+    assert!(sentence.contains("team-a/web") && sentence.ends_with('.') && !sentence.contains('\n'), "{sentence}");
+    assert_eq!(sentence.matches(". ").count(), 0, "more than one sentence: {sentence}");
+    for word in words {
+        assert!(sentence.contains(word), "{word:?} is not in: {sentence}");
+    }
+}

@@ -1,0 +1,62 @@
+//! Starts what pods that authenticate need: the keys for their tokens, the port for their calls, and the ConfigMap with
+//! the controller's CAs.
+
+use std::sync::Arc;
+
+use crate::app::error::Error;
+use crate::app::options;
+use crate::bind::bind_configured;
+use crate::metrics::Metrics;
+use crate::tasks::Tasks;
+use config::Config;
+use delivery::calls::{CallListener, Calls};
+use delivery::push::TlsPodClient;
+use kubernetes::ca::CaPublisher;
+use kubernetes::client::Client;
+use kubernetes::pod_tokens::PodTokens;
+use tls::ClusterIdentity;
+use util::log_limit::LogLimit;
+
+#[derive(Clone)]
+pub(in crate::app) struct Authentication {
+    pub(in crate::app) pod_client: Arc<TlsPodClient>,
+    pub(super) calls: Calls,
+    /// `None` without a certificate.
+    pub(super) ca: Option<Arc<CaPublisher>>,
+}
+
+pub(in crate::app) async fn start(
+    config: &Config,
+    identity: Option<ClusterIdentity>,
+    kube: &Client,
+    metrics: &Arc<Metrics>,
+    tasks: &Tasks,
+) -> Result<Authentication, Error> {
+    let (pod_client, calls) = (TlsPodClient::new()?, Calls::default());
+    let Some(identity) = identity else {
+        return Ok(Authentication { pod_client: Arc::new(pod_client), calls, ca: None });
+    };
+    let tokens = Arc::new(PodTokens::new(kube.clone(), &options::scope(config).audience()));
+    let pod_client = Arc::new(pod_client.authenticating(identity.clone(), tokens.clone()));
+    if let Some(address) = config.calls {
+        let socket = bind_configured(address).await.map_err(Error::Calls)?;
+        let watched = config.kubernetes.watch_namespace.clone();
+        let listener = CallListener {
+            calls: calls.clone(),
+            identity: identity.clone(),
+            tokens: tokens.clone(),
+            pod_client: pod_client.clone(),
+            is_watched: Box::new(move |namespace| watched.matches(namespace)),
+            metrics: metrics.clone(),
+            log_limit: LogLimit::default(),
+        };
+        tasks.spawn(listener.run(socket));
+    }
+    tasks.spawn(async move { tokens.run().await });
+    let ca = CaPublisher {
+        writer: options::ca_writer(config, kube),
+        watched: options::namespaces(&config.kubernetes.watch_namespace),
+        cas: Box::new(move || identity.cas()),
+    };
+    Ok(Authentication { pod_client, calls, ca: Some(Arc::new(ca)) })
+}

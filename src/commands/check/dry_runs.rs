@@ -1,0 +1,97 @@
+//! Tries the controller's writes as dry runs. RBAC alone does not show a quota or an admission policy.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use futures::future::join_all;
+
+use crate::app::options;
+use crate::socket::{self, Answer, Request};
+use config::{Config, PeerIdentity};
+use domain::ca_configmap::FailureKind;
+use domain::findings::{Finding, Group, Level};
+use domain::requested_roles::named;
+use domain::rights::ca_config_map;
+use kubernetes::access::{self, AccessError};
+use kubernetes::client::Client;
+use kubernetes::pod_specs::is_awaited;
+use util::clock::{Clock, SystemClock};
+
+/// Each costs two requests, which admission webhooks see too.
+const MAX_NAMESPACES: usize = 20;
+
+/// `is_named`: the user has named the namespace, so a future pod needs the writes. `may_write_events`: RBAC allows it.
+/// A missing permission has a finding of its own.
+pub(super) async fn try_all(
+    kube: &Client,
+    config: &Config,
+    (namespaces, is_named): (&[String], bool),
+    may_write_events: bool,
+) -> Vec<Finding> {
+    let mut seen = BTreeSet::new();
+    let mut tried: Vec<&String> = namespaces.iter().filter(|namespace| seen.insert(*namespace)).collect();
+    tried.truncate(MAX_NAMESPACES);
+    let mut findings = Vec::new();
+    if !matches!(config.raft.identity, PeerIdentity::None { .. }) {
+        findings.extend(config_maps(kube, config, &tried, is_named).await);
+    }
+    if may_write_events {
+        findings.extend(events(kube, &tried).await);
+    }
+    let left_out = seen.len() - tried.len();
+    let untried = match (tried.len(), left_out) {
+        (0, _) => "no write was tried, because no annotated pod is pending".to_owned(),
+        (_, 0) => return findings,
+        _ => format!("no write was tried in {left_out} more namespaces"),
+    };
+    findings.push(Finding::ok(Group::Kubernetes, format!("{untried}: check --namespace NAME tries them")));
+    findings
+}
+
+async fn config_maps(kube: &Client, config: &Config, tried: &[&String], is_named: bool) -> Vec<Finding> {
+    // Only a running controller has the CAs. Without them, a dry run cannot show a conflict.
+    let cas = match socket::ask(&config.raft_dir, &Request::Cas).await {
+        Ok(Answer::Ca(cas)) => Some(cas),
+        _ => None,
+    };
+    let writer = options::ca_writer(config, kube);
+    let results = join_all(tried.iter().map(|namespace| writer.dry_run(namespace, cas.as_deref()))).await;
+    let name = ca_config_map(&config.kubernetes.service);
+    let (mut written, mut findings) = (Vec::new(), Vec::new());
+    for (&namespace, result) in tried.iter().zip(results) {
+        let Err(failure) = result else {
+            written.push(namespace.clone());
+            continue;
+        };
+        let level = match failure.kind {
+            FailureKind::NoPermission => continue,
+            FailureKind::Other if is_named || is_awaited(kube, namespace, &name).await => Level::Error,
+            _ => Level::Warning,
+        };
+        findings.push(Finding::of(Group::Kubernetes, level, &failure.problem));
+    }
+    if !written.is_empty() {
+        let text = format!("a dry run writes the ConfigMap with the controller's CA in {}", named(&written));
+        findings.push(Finding::ok(Group::Kubernetes, text));
+    }
+    findings
+}
+
+async fn events(kube: &Client, tried: &[&String]) -> Vec<Finding> {
+    let results = join_all(tried.iter().map(|namespace| access::try_event(kube, namespace, SystemClock.now()))).await;
+    let mut refused: BTreeMap<String, Vec<String>> = BTreeMap::new();
+    for (&namespace, result) in tried.iter().zip(results) {
+        match result {
+            Ok(()) | Err(AccessError::Answered { code: 404, .. }) => {}
+            Err(error) => refused.entry(error.to_string()).or_default().push(namespace.clone()),
+        }
+    }
+    let warning = |(error, namespaces): (String, Vec<String>)| {
+        Finding::new(
+            Group::Kubernetes,
+            Level::Warning,
+            format!("pods in {} get no Events: {error}", named(&namespaces)),
+        )
+        .remedy("exempt the controller from the admission policy")
+    };
+    refused.into_iter().map(warning).collect()
+}

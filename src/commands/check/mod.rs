@@ -1,0 +1,218 @@
+//! `check`: checks the configuration, then Kubernetes and Vault with the controller's own permissions.
+//!
+//! It does not disturb a running controller: it binds no port, writes nothing to `raftDir`, and uses no token that it
+//! would have to revoke.
+
+mod authentication;
+mod bindings;
+mod dry_runs;
+mod kubernetes;
+mod pods;
+mod report;
+
+use url::Host;
+
+use self::report::{Checked, of_error, of_warnings};
+use super::{CommandOutput, Context, kubectl_exec};
+use crate::app::{identity, options};
+use crate::cli::{CheckFlags, EXIT_FAILURE, EXIT_OK, EXIT_USAGE};
+use crate::http::metrics_tls;
+use config::{ClientCas, Config, PeerIdentity, ServingCertificate};
+use domain::findings::{Finding, Group, Level, worst};
+use domain::ids::Timestamp;
+use domain::requested_roles::RequestedRoles;
+use tls::{self, ClusterIdentity};
+use util::causes::with_causes;
+use util::clock::{Clock, SystemClock};
+use util::print::View;
+
+pub(super) async fn run(context: &Context, flags: &CheckFlags, view: View) -> CommandOutput {
+    let checked = check(context, flags).await;
+    let code = match (checked.configured, worst(&checked.findings)) {
+        (false, _) => EXIT_USAGE,
+        (true, Level::Error) => EXIT_FAILURE,
+        (true, Level::Ok | Level::Warning) => EXIT_OK,
+    };
+    CommandOutput { text: report::report(&checked, view), code }
+}
+
+/// Checks the configuration and everything that it names.
+async fn check(context: &Context, flags: &CheckFlags) -> Checked {
+    let (source, namespace) = (&context.config, context.namespace.as_deref());
+    if let Some(path) = &flags.bindings {
+        return bindings::offline(path, flags, namespace);
+    }
+    let (config, warnings) = match Config::load(source) {
+        Ok(loaded) => loaded,
+        Err(error) if context.is_misplaced(&error) => {
+            let finding = Finding::new(Group::Configuration, Level::Error, format!("there is no {source} here"));
+            let in_pod = kubectl_exec(None, "check");
+            let remedy = format!("use --config PATH or --bindings PATH, or run this in the controller's pod: {in_pod}");
+            return Checked { findings: vec![finding.remedy(remedy)], ..Checked::default() };
+        }
+        Err(error) => return Checked { findings: of_error(&error), ..Checked::default() },
+    };
+    let mut findings = of_warnings(&warnings);
+    let unusable = unusable_files(&config, SystemClock.now());
+    let (rules, of_bindings) = bindings::configured(&config);
+    findings.extend(of_bindings);
+    let configured = unusable.is_empty() && rules.is_some();
+    if configured {
+        findings.push(Finding::ok(Group::Configuration, format!("{source} can be used")));
+    }
+    findings.extend(unusable);
+    findings.extend(peers(&config.raft.identity));
+    findings.extend(address_for_pods(&config));
+    let watched = namespace.filter(|namespace| config.kubernetes.watch_namespace.matches(namespace));
+    if let (Some(namespace), None) = (namespace, watched) {
+        let text = format!("kubernetes.watchNamespace does not include the namespace {namespace}");
+        let error = Finding::new(Group::Configuration, Level::Error, text);
+        findings.push(error.remedy("add it, or its pods wait without an Event"));
+    }
+    let kubernetes = kubernetes::check(&config, rules, flags, namespace).await;
+    findings.extend(kubernetes.findings);
+    findings.extend(vault_and_roles(&config, kubernetes.requested_roles, flags).await);
+    Checked { findings, configured, unbound_pods: kubernetes.unbound_pods }
+}
+
+/// `requested`: `None` if the pods cannot be listed.
+async fn vault_and_roles(config: &Config, requested: Option<RequestedRoles>, flags: &CheckFlags) -> Vec<Finding> {
+    let unknown = requested.is_none();
+    let mut requested = requested.unwrap_or_default();
+    for role in &flags.approles {
+        requested.roles.entry(role.clone()).or_default().insert(0, "--approle".to_owned());
+    }
+    let no_role = requested.roles.is_empty() && requested.running.is_empty() && requested.refused.is_empty();
+    let options = options::vault(config);
+    let mut findings = vault::inspect(&options, &requested, &certificates(config), &mounts(config)).await;
+    findings.extend(requested.refused);
+    if unknown {
+        let text = "which AppRoles pods ask for is not known";
+        findings.push(Finding::new(Group::AppRoles, Level::Warning, text).remedy("see Kubernetes"));
+    } else if no_role {
+        let text =
+            "no annotated pod is pending, so no AppRole was checked: check --approle NAME -n NAMESPACE does that";
+        findings.push(Finding::ok(Group::AppRoles, text));
+    }
+    findings
+}
+
+/// The certificates, keys and CA files that would prevent a start. Those for Vault are checked together with Vault.
+fn unusable_files(config: &Config, now: Timestamp) -> Vec<Finding> {
+    let mut errors: Vec<tls::Error> = Vec::new();
+    if let Some(tls) = &config.prometheus.tls {
+        if let Some(ClientCas::File(path)) = &tls.clients {
+            errors.extend(metrics_tls::read_cas(path).err());
+        }
+        if let ServingCertificate::Files { cert, key } = &tls.certificate {
+            errors.extend(metrics_tls::read_certificate(cert, key, now).err());
+        }
+    }
+    if let PeerIdentity::Files(paths) = &config.raft.identity {
+        errors.extend(ClusterIdentity::from_files(&options::scope(config), paths, now).err());
+    }
+    // The message already says what to do.
+    errors.iter().map(|error| Finding::new(Group::Configuration, Level::Error, with_causes(error))).collect()
+}
+
+fn peers(identity: &PeerIdentity) -> Option<Finding> {
+    let PeerIdentity::None { why } = identity else { return None };
+    let text = format!("there can be only one replica: replicas could not authenticate each other ({why})");
+    Some(Finding::new(Group::Configuration, Level::Warning, text).remedy("set raft.secrets, or run one replica"))
+}
+
+/// Pods get `vault.addr` as written, and it may lead them to another address than the controller.
+fn address_for_pods(config: &Config) -> Option<Finding> {
+    let host = config.vault.addr.url().host()?;
+    let home = &config.kubernetes.service_namespace;
+    let finding =
+        |cause: String, remedy: String| Finding::new(Group::Configuration, Level::Warning, cause).remedy(remedy);
+    let is_own = match &host {
+        Host::Domain(name) => name.trim_end_matches('.') == "localhost",
+        Host::Ipv4(address) => address.is_loopback(),
+        Host::Ipv6(address) => address.is_loopback(),
+    };
+    if is_own {
+        let cause = format!("vault.addr is {host}, which in a pod is the pod itself");
+        return Some(finding(cause, "write an address that pods can reach, or set VAULT_ADDR in them".to_owned()));
+    }
+    let is_short = matches!(&host, Host::Domain(name) if !name.contains('.'));
+    if !is_short || config.kubernetes.watch_namespace.exact() == Some(home) {
+        return None;
+    }
+    let cause =
+        format!("vault.addr has the host {host} without a namespace, so pods look for it in their own namespace");
+    Some(finding(cause, format!("add its namespace: {host}.{home}.svc, if Vault is in {home}")))
+}
+
+fn certificates(config: &Config) -> Vec<vault::CertificateRole> {
+    let metrics = config.prometheus.tls.as_ref().and_then(|tls| match &tls.certificate {
+        ServingCertificate::VaultPki { mount, role } => Some((mount, role)),
+        ServingCertificate::Files { .. } => None,
+    });
+    let of = |section, (mount, role): (&String, &String)| vault::CertificateRole {
+        section,
+        mount: mount.clone(),
+        role: role.clone(),
+    };
+    let peers = match &config.raft.identity {
+        PeerIdentity::VaultPki(pki) => Some((&pki.mount, &pki.role)),
+        _ => None,
+    };
+    let metrics = metrics.map(|issuer| of("prometheus.tls", issuer));
+    metrics.into_iter().chain(peers.map(|issuer| of("raft.tls", issuer))).collect()
+}
+
+/// The PKI mounts that issue certificates or provide CAs, each once, with the key that names it.
+fn mounts(config: &Config) -> Vec<(&'static str, String)> {
+    let mut mounts: Vec<(&'static str, String)> = Vec::new();
+    let mut add = |key, mount: &String| {
+        if mounts.iter().all(|(_, known)| known != mount) {
+            mounts.push((key, mount.clone()));
+        }
+    };
+    if let Some(tls) = &config.prometheus.tls {
+        if let ServingCertificate::VaultPki { mount, .. } = &tls.certificate {
+            add("prometheus.tls.vaultCertBackend", mount);
+        }
+        if let Some(ClientCas::VaultPki(cas)) = &tls.clients {
+            for mount in cas {
+                add(metrics_tls::CA_BACKENDS, mount);
+            }
+        }
+    }
+    if let PeerIdentity::VaultPki(pki) = &config.raft.identity {
+        add("raft.tls.vaultCertBackend", &pki.mount);
+        for mount in &pki.cas {
+            add(identity::CA_BACKENDS, mount);
+        }
+    }
+    mounts
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn address_that_pods_cannot_use_is_a_warning() {
+        let warning = |host: &str, watched: &str| {
+            let yaml = format!(
+                "vault: {{addr: '{host}:8200', token: t}}\nkubernetes: {{watchNamespace: {watched}, \
+                 serviceNamespace: home, service: kv}}\n"
+            );
+            let (config, _) = Config::parse(&yaml, &|_: &str| None).ok().unwrap();
+            address_for_pods(&config).map(|finding| finding.cause + &finding.remedy.unwrap_or_default())
+        };
+        let (home, other, all) = ("home", "team-a", "'~'");
+        assert!(warning("http://vault", other).is_some_and(|text| text.contains("vault.home.svc")));
+        assert!(warning("https://VAULT", all).is_some());
+        assert_eq!(warning("http://vault", home), None);
+        for host in ["http://vault.vault", "https://vault.example", "http://10.0.0.1"] {
+            assert_eq!(warning(host, all), None, "{host}");
+        }
+        for host in ["http://localhost", "http://127.0.0.1", "http://[::1]"] {
+            assert!(warning(host, home).is_some_and(|text| text.contains("VAULT_ADDR")), "{host}");
+        }
+    }
+}
