@@ -9,13 +9,13 @@ use futures::{StreamExt as _, TryStreamExt as _, stream};
 use reqwest::Client as Http;
 use testbed::fake_pods::{self, FakePod, simulated_ip};
 
-use crate::controller::{Controller, Settings};
-use crate::cpu::Cpu;
-use crate::receivers::Receivers;
+use crate::helpers::controller::{Controller, Settings};
+use crate::helpers::cpu::Cpu;
+use crate::helpers::receivers::Receivers;
+use crate::helpers::report::{Report, Target, quantile};
+use crate::helpers::rig::Rig;
+use crate::helpers::sizes::Sizes;
 use crate::replicas::Replicas;
-use crate::report::{Report, Target, quantile};
-use crate::rig::Rig;
-use crate::sizes::Sizes;
 
 const SECTION: &str = "burst";
 const SECTION_OF_THREE: &str = "burst3";

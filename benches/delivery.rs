@@ -7,11 +7,11 @@ use anyhow::{Context as _, Result};
 use futures::future::try_join_all;
 use testbed::fake_pods::{self, FakePod, simulated_ip};
 
-use crate::controller::Controller;
-use crate::receivers::Receivers;
-use crate::report::{Report, Target, quantile};
-use crate::rig::Rig;
-use crate::sizes::Sizes;
+use crate::helpers::controller::Controller;
+use crate::helpers::receivers::Receivers;
+use crate::helpers::report::{Report, Target, quantile};
+use crate::helpers::rig::Rig;
+use crate::helpers::sizes::Sizes;
 
 const SECTION: &str = "random";
 /// The first address of this section.

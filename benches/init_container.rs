@@ -12,10 +12,10 @@ use tokio::process::{Child, Command};
 use tokio::time::timeout;
 use wire::limits;
 
-use crate::controller::{Controller, rss_kib};
-use crate::report::{Report, Target, quantile};
-use crate::rig::Rig;
-use crate::sizes::Sizes;
+use crate::helpers::controller::{Controller, rss_kib};
+use crate::helpers::report::{Report, Target, quantile};
+use crate::helpers::rig::Rig;
+use crate::helpers::sizes::Sizes;
 
 const SECTION: &str = "tokens";
 /// Between two attempts to connect.

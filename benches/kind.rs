@@ -4,7 +4,7 @@ use anyhow::{Context as _, Result};
 use serde_json::Value;
 use support::paths::target_directory;
 
-use crate::report::{Report, Target};
+use crate::helpers::report::{Report, Target};
 
 const ROWS: [&str; 2] = ["kind_pod_start_p50_ms", "kind_init_p50_ms"];
 /// Row, image, and its limit in MiB, as in nix/checks.nix.

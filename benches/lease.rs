@@ -5,11 +5,11 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result};
 
-use crate::controller::Settings;
+use crate::helpers::controller::Settings;
+use crate::helpers::report::{Report, quantile};
+use crate::helpers::rig::Rig;
+use crate::helpers::sizes::Sizes;
 use crate::replicas::{Failure, Replicas, SECTION, gap_ms};
-use crate::report::{Report, quantile};
-use crate::rig::Rig;
-use crate::sizes::Sizes;
 use crate::{burst, delivery};
 
 /// The default, and the longest lease with a fail-over within 200 ms.

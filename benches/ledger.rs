@@ -33,9 +33,9 @@ use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 use util::clock::{Clock as _, RandomSource, SystemClock};
 
-use crate::report::{Report, Target};
-use crate::rig::Rig;
-use crate::sizes::Sizes;
+use crate::helpers::report::{Report, Target};
+use crate::helpers::rig::Rig;
+use crate::helpers::sizes::Sizes;
 
 /// The Raft port.
 pub(crate) const PORT: u16 = 45_679;

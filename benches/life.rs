@@ -7,11 +7,11 @@ use std::time::Duration;
 use anyhow::{Context as _, Result};
 use testbed::fake_pods::{self, FakePod, simulated_ip};
 
-use crate::controller::{Controller, Settings};
-use crate::receivers::Receivers;
-use crate::report::{Report, Target, quantile};
-use crate::rig::Rig;
-use crate::sizes::Sizes;
+use crate::helpers::controller::{Controller, Settings};
+use crate::helpers::receivers::Receivers;
+use crate::helpers::report::{Report, Target, quantile};
+use crate::helpers::rig::Rig;
+use crate::helpers::sizes::Sizes;
 
 /// Of this controller, and of the released one.
 pub(crate) const NAMESPACES: [&str; 2] = ["life", "life-released"];

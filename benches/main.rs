@@ -3,11 +3,8 @@
 //! Prints a table and writes `target/bench.json`. docs/benchmarks.md has the options and the methods.
 
 mod burst;
-mod certificates;
-mod controller;
-mod cpu;
 mod delivery;
-mod etcd;
+mod helpers;
 mod init_container;
 mod kind;
 mod lease;
@@ -15,20 +12,15 @@ mod ledger;
 mod life;
 mod memory;
 mod operators;
-mod receivers;
-mod rejected_clients;
 mod replicas;
-mod report;
-mod rig;
-mod sizes;
 mod trust;
 
 use anyhow::Result;
 
-use crate::controller::Controller;
-use crate::report::Report;
-use crate::rig::Rig;
-use crate::sizes::{Section, Sizes};
+use crate::helpers::controller::Controller;
+use crate::helpers::report::Report;
+use crate::helpers::rig::Rig;
+use crate::helpers::sizes::{Section, Sizes};
 
 /// The namespaces that the shared controller serves, out of a watch on the whole cluster.
 const SERVED: &str = "~^(tokens|random)$";

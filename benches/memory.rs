@@ -9,12 +9,12 @@ use serde_json::Value;
 use testbed::fake_pods::{self, FakePod, simulated_ip};
 use testbed::poll_until;
 
-use crate::controller::Controller;
-use crate::etcd;
-use crate::receivers::Receivers;
-use crate::report::{Report, Target};
-use crate::rig::Rig;
-use crate::sizes::Sizes;
+use crate::helpers::controller::Controller;
+use crate::helpers::etcd;
+use crate::helpers::receivers::Receivers;
+use crate::helpers::report::{Report, Target};
+use crate::helpers::rig::Rig;
+use crate::helpers::sizes::Sizes;
 
 const CROWD: &str = "crowd";
 const PENDING: &str = "pending";

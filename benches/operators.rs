@@ -9,15 +9,15 @@ use futures::future::try_join_all;
 use testbed::fake_pods::{self, FakePod, simulated_ip};
 use tokio_util::sync::CancellationToken;
 
-use crate::certificates::Certificates;
-use crate::controller::{Controller, MetricsTls, Settings};
-use crate::cpu::Cpu;
-use crate::receivers::Receivers;
-use crate::rejected_clients::{self, Handshakes, RejectedClients};
+use crate::helpers::certificates::Certificates;
+use crate::helpers::controller::{Controller, MetricsTls, Settings};
+use crate::helpers::cpu::Cpu;
+use crate::helpers::receivers::Receivers;
+use crate::helpers::rejected_clients::{self, Handshakes, RejectedClients};
+use crate::helpers::report::{Report, Target, quantile};
+use crate::helpers::rig::Rig;
+use crate::helpers::sizes::Sizes;
 use crate::replicas::Replicas;
-use crate::report::{Report, Target, quantile};
-use crate::rig::Rig;
-use crate::sizes::Sizes;
 use crate::{delivery, ledger};
 
 /// The namespace of both parts' pods.

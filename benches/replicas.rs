@@ -13,11 +13,11 @@ use testbed::fake_pods::{self, FakePod, simulated_ip};
 use testbed::{network, poll_until};
 use tokio::net::TcpStream;
 
-use crate::controller::{Controller, Settings};
-use crate::receivers::Receivers;
-use crate::report::{Report, Target, quantile};
-use crate::rig::Rig;
-use crate::sizes::Sizes;
+use crate::helpers::controller::{Controller, Settings};
+use crate::helpers::receivers::Receivers;
+use crate::helpers::report::{Report, Target, quantile};
+use crate::helpers::rig::Rig;
+use crate::helpers::sizes::Sizes;
 use crate::{delivery, ledger};
 
 pub(crate) const SECTION: &str = "failover";

@@ -9,10 +9,10 @@ use domain::ids::RoleName;
 use serde_json::json;
 use tokio::process::Command;
 
-use crate::controller::{Controller, Settings, rss_kib};
-use crate::report::{Report, Target, quantile};
-use crate::rig::{PROVEN, Rig};
-use crate::sizes::Sizes;
+use crate::helpers::controller::{Controller, Settings, rss_kib};
+use crate::helpers::report::{Report, Target, quantile};
+use crate::helpers::rig::{PROVEN, Rig};
+use crate::helpers::sizes::Sizes;
 use crate::{burst, delivery};
 
 const PLAIN: &str = "burst";

@@ -50,6 +50,6 @@ in
   sample-app = static {
     package = "sample-app";
     profile = "init";
-    paths = [ "sample-app" ];
+    paths = [ "examples/sample-app" ];
   };
 }

@@ -23,7 +23,6 @@ pkgs.rustPlatform.buildRustPackage {
       "init"
       "offline/servers"
       "rustfmt.toml"
-      "sample-app"
       "src"
       "stand-ins"
       "tests"

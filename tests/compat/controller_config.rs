@@ -9,11 +9,11 @@ use support::programs;
 use testbed::poll_until;
 use tokio::process::Command;
 
-use crate::case::Case;
-use crate::controller::{Controller, Settings, program};
 use crate::controller_push::deliver;
-use crate::tls::BOTH;
-use crate::world::{PKI, World};
+use crate::helpers::case::Case;
+use crate::helpers::controller::{Controller, Settings, program};
+use crate::helpers::tls::BOTH;
+use crate::helpers::world::{PKI, World};
 
 pub(crate) fn cases() -> Vec<Case> {
     vec![

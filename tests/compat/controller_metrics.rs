@@ -2,13 +2,13 @@
 
 use anyhow::{Context as _, Result, ensure};
 
-use crate::case::Case;
-use crate::controller::{Controller, Settings};
 use crate::controller_push::{SimulatedPod, deliver};
-use crate::go_init::GoInit;
-use crate::tls::BOTH;
-use crate::vectors::{Section, sections};
-use crate::world::{ROLE, World};
+use crate::helpers::case::Case;
+use crate::helpers::controller::{Controller, Settings};
+use crate::helpers::go_init::GoInit;
+use crate::helpers::tls::BOTH;
+use crate::helpers::vectors::{Section, sections};
+use crate::helpers::world::{ROLE, World};
 
 /// The number of recorded pushes.
 const PUSHES: usize = 4;

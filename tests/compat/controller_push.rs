@@ -6,12 +6,12 @@ use anyhow::{Context as _, Result, bail, ensure};
 use serde_json::Value;
 use testbed::fake_pods::{self, FakePod};
 
-use crate::case::Case;
-use crate::controller::{Controller, Settings};
-use crate::go_init::{GoInit, Received};
-use crate::tls::{BOTH, TLS12, Versions};
-use crate::vectors::{Section, sections, shape};
-use crate::world::{PKI, ROLE, World};
+use crate::helpers::case::Case;
+use crate::helpers::controller::{Controller, Settings};
+use crate::helpers::go_init::{GoInit, Received};
+use crate::helpers::tls::{BOTH, TLS12, Versions};
+use crate::helpers::vectors::{Section, sections, shape};
+use crate::helpers::world::{PKI, ROLE, World};
 
 /// Headers of Go's HTTP client, which no init container reads.
 const IGNORED_HEADERS: [&str; 2] = ["User-Agent", "Accept-Encoding"];

@@ -3,10 +3,10 @@
 use anyhow::{Result, bail, ensure};
 use support::process::Exited;
 
-use crate::case::Case;
-use crate::controller::program;
+use crate::helpers::case::Case;
+use crate::helpers::controller::program;
+use crate::helpers::vectors::{Section, sections};
 use crate::init_environment::same_version_line;
-use crate::vectors::{Section, sections};
 
 /// Exit code for mistakes in arguments and configuration. The Go version exits with 1 or 255.
 const USAGE: i32 = 2;

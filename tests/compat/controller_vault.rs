@@ -5,10 +5,10 @@ use serde_json::{Value, json};
 use support::process::LIMIT;
 use testbed::ROOT_TOKEN;
 
-use crate::case::Case;
-use crate::controller::{Controller, Settings, program};
-use crate::vectors::{Section, sections};
-use crate::world::World;
+use crate::helpers::case::Case;
+use crate::helpers::controller::{Controller, Settings, program};
+use crate::helpers::vectors::{Section, sections};
+use crate::helpers::world::World;
 
 /// The recorded controller exited because it could not join another one, although none was configured.
 const ALONE: &str = "a single replica needs no peers";

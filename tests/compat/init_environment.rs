@@ -6,10 +6,10 @@ use anyhow::{Context as _, Result, ensure};
 use tokio::time::Instant;
 use wire::duration;
 
-use crate::case::Case;
-use crate::pod::Pod;
-use crate::vectors::{Section, sections};
-use crate::world::World;
+use crate::helpers::case::Case;
+use crate::helpers::pod::Pod;
+use crate::helpers::vectors::{Section, sections};
+use crate::helpers::world::World;
 
 /// The variables for titles without NAME=VALUE. An empty value unsets a variable.
 const SETTINGS: &[(&str, &[(&str, &str)])] = &[

@@ -3,12 +3,12 @@
 use anyhow::{Result, ensure};
 use serde_json::Value;
 
-use crate::case::Case;
-use crate::go_controller::push;
-use crate::pod::Pod;
-use crate::tls::BOTH;
-use crate::vectors::{Section, sections, shape};
-use crate::world::World;
+use crate::helpers::case::Case;
+use crate::helpers::go_controller::push;
+use crate::helpers::pod::Pod;
+use crate::helpers::tls::BOTH;
+use crate::helpers::vectors::{Section, sections, shape};
+use crate::helpers::world::World;
 
 /// The variables that select each file.
 const FILES: &[(&str, &[(&str, &str)])] = &[

@@ -2,12 +2,12 @@
 
 use anyhow::{Context as _, Result, bail, ensure};
 
-use crate::case::Case;
-use crate::go_controller::{Reply, exchange, push};
-use crate::pod::Pod;
-use crate::tls::BOTH;
-use crate::vectors::{Section, sections};
-use crate::world::World;
+use crate::helpers::case::Case;
+use crate::helpers::go_controller::{Reply, exchange, push};
+use crate::helpers::pod::Pod;
+use crate::helpers::tls::BOTH;
+use crate::helpers::vectors::{Section, sections};
+use crate::helpers::world::World;
 
 /// Answers that differ from the Go version, and why.
 const DIFFERENT_ANSWERS: &[(&str, &str, u16, &str)] = &[(

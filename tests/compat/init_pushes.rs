@@ -5,12 +5,12 @@ use std::os::unix::fs::{PermissionsExt as _, symlink};
 use anyhow::{Result, ensure};
 use support::process::Process;
 
-use crate::case::Case;
-use crate::go_controller::{Reply, push};
-use crate::pod::Pod;
-use crate::tls::{BOTH, TLS12, Versions};
-use crate::vectors::{Section, sections};
-use crate::world::{World, Wrapped};
+use crate::helpers::case::Case;
+use crate::helpers::go_controller::{Reply, push};
+use crate::helpers::pod::Pod;
+use crate::helpers::tls::{BOTH, TLS12, Versions};
+use crate::helpers::vectors::{Section, sections};
+use crate::helpers::world::{World, Wrapped};
 
 /// The Go version answers 200 before it has processed the push.
 const ANSWERS: &str = "200 only after the credentials are written; after another failure it waits for the next push";

@@ -3,33 +3,27 @@
 //! `vectors/` has recordings of the Go version. Each section of them needs a case. If the behaviour differs on
 //! purpose, the case gives the reason.
 
-mod case;
-mod controller;
 mod controller_config;
 mod controller_metrics;
 mod controller_push;
 mod controller_start;
 mod controller_vault;
-mod go_controller;
-mod go_init;
+mod helpers;
 mod init_environment;
 mod init_files;
 mod init_http;
 mod init_pushes;
-mod pod;
-mod tls;
 mod users;
-mod vectors;
-mod world;
 
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::process::ExitCode;
 use std::sync::Arc;
 
+use helpers::case::check_coverage;
+use helpers::world::World;
 use libtest_mimic::{Arguments, Failed, Trial};
 use testbed::Shared;
-use world::World;
 
 /// Cases mostly wait for processes, so more threads than cores are faster.
 const THREADS: usize = 8;
@@ -63,7 +57,7 @@ fn main() -> ExitCode {
         let shared = shared.clone();
         trials.push(Trial::test(case.name.clone(), move || to_failed(shared.run(|&world| (case.run)(world), false))));
     }
-    trials.push(Trial::test("no recording is left out", move || to_failed(case::check_coverage(&covered))));
+    trials.push(Trial::test("no recording is left out", move || to_failed(check_coverage(&covered))));
     let conclusion = libtest_mimic::run(&arguments, trials);
     shared.stop(|world| &world.bed);
     conclusion.exit_code()

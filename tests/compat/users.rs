@@ -4,13 +4,13 @@
 use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;
 
-use crate::case::Case;
-use crate::controller::{Controller, Settings, program};
 use crate::controller_push::deliver;
-use crate::go_controller::push;
-use crate::pod::Pod;
-use crate::tls::BOTH;
-use crate::world::{PKI, World};
+use crate::helpers::case::Case;
+use crate::helpers::controller::{Controller, Settings, program};
+use crate::helpers::go_controller::push;
+use crate::helpers::pod::Pod;
+use crate::helpers::tls::BOTH;
+use crate::helpers::world::{PKI, World};
 
 pub(crate) fn cases() -> Vec<Case> {
     vec![

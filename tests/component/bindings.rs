@@ -2,16 +2,16 @@
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
-use support::receivers::{Reaction, Receiver};
+use support::simulated_init_container::{Reaction, Receiver};
 use tempfile::TempDir;
 use testbed::fake_pods::{self, FakePod};
 use testbed::{ControllerPolicy, poll_until};
 
 use crate::commands::{Checked, Printed, explained, program};
-use crate::controller::{Controller, Pod, Settings, namespace};
-use crate::fault_proxy::{Fault, FaultProxy};
-use crate::push_pods::custom_pod;
-use crate::suite::{LIMIT, Suite, cases};
+use crate::helpers::controller::{Controller, Pod, Settings, namespace};
+use crate::helpers::fault_proxy::{Fault, FaultProxy};
+use crate::helpers::suite::{LIMIT, Suite, cases};
+use crate::push::pods::custom_pod;
 
 cases! { ALL:
     an_unbound_pod_waits_for_a_binding,

@@ -11,10 +11,10 @@ use tokio::net::{TcpSocket, TcpStream};
 use tokio_rustls::TlsConnector;
 use wire::proof::CALL_PORT;
 
-use crate::controller::{Controller, Pod, Settings, namespace};
-use crate::fault_proxy::{Fault, FaultProxy};
+use crate::helpers::controller::{Controller, Pod, Settings, namespace};
+use crate::helpers::fault_proxy::{Fault, FaultProxy};
+use crate::helpers::suite::{Suite, cases};
 use crate::proofs::token;
-use crate::suite::{Suite, cases};
 
 cases! { ALL:
     stolen_token_fails_from_another_address,
@@ -64,7 +64,7 @@ async fn call_once(from: IpAddr, to: IpAddr, token: &str) -> Result<String> {
 async fn call(from: IpAddr, to: IpAddr, token: &str, status: u16) -> Result<String> {
     let is_final = |sent: &String| !sent.starts_with("HTTP/1.1 421") && !sent.starts_with("HTTP/1.1 503");
     let answered = || async { Ok(Some(call_once(from, to, token).await?).filter(is_final)) };
-    let sent = testbed::poll_until("an answer to the call", crate::suite::LIMIT, answered).await?;
+    let sent = testbed::poll_until("an answer to the call", crate::helpers::suite::LIMIT, answered).await?;
     ensure!(sent.starts_with(&format!("HTTP/1.1 {status}")), "not {status}: {:?}", sent.lines().next());
     Ok(sent)
 }
@@ -116,7 +116,7 @@ async fn a_call_gets_one_secret_id_despite_crashes(suite: &Suite) -> Result<()> 
     ensure!(!interrupted.contains("podName"));
     // A call in the same second has the same key in the ledger, so it gets no push.
     let pushed = || async { Ok(call(pod.ip, address, &token, 101).await?.contains("podName").then_some(())) };
-    testbed::poll_until("a push", crate::suite::LIMIT, pushed).await?;
+    testbed::poll_until("a push", crate::helpers::suite::LIMIT, pushed).await?;
     pod.event(suite, "SecretIdDelivered").await?;
     controller.crash().await?;
     call(pod.ip, address, &token, 429).await?;

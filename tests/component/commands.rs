@@ -7,15 +7,15 @@ use std::process::{Output, Stdio};
 use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;
 use support::programs;
-use support::receivers::{Reaction, Receiver};
+use support::simulated_init_container::{Reaction, Receiver};
 use testbed::fake_pods::FakePod;
 use testbed::{ControllerPolicy, ROOT_TOKEN, poll_until};
 use tokio::process::Command;
 
-use crate::controller::{Controller, Pod, Settings, create, namespace};
-use crate::fault_proxy::{Fault, FaultProxy};
-use crate::kubernetes_watch::watcher_kubeconfig;
-use crate::suite::{LIMIT, Suite, cases};
+use crate::helpers::controller::{Controller, Pod, Settings, create, namespace};
+use crate::helpers::fault_proxy::{Fault, FaultProxy};
+use crate::helpers::suite::{LIMIT, Suite, cases};
+use crate::kubernetes::watch::watcher_kubeconfig;
 
 cases! { ALL:
     check_without_findings_exits_0_and_changes_nothing,

@@ -4,13 +4,13 @@ use anyhow::{Context as _, Result, ensure};
 use reqwest::StatusCode;
 use serde_json::Value;
 use support::paths::repository;
-use support::receivers::Reaction;
+use support::simulated_init_container::Reaction;
 use testbed::poll_until;
 use tokio::process::Command;
 use url::Url;
 
-use crate::controller::{Controller, Pod};
-use crate::suite::{LIMIT, Suite, cases};
+use crate::helpers::controller::{Controller, Pod};
+use crate::helpers::suite::{LIMIT, Suite, cases};
 
 cases! { ALL:
     each_panel_of_the_dashboard_has_data,

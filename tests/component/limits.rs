@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use support::receivers::{Reaction, Receiver};
+use support::simulated_init_container::{Reaction, Receiver};
 use testbed::fake_pods::{self, FakePod};
 use testbed::poll_until;
 
-use crate::controller::{Controller, Pod, Settings, namespace};
-use crate::suite::{LIMIT, Suite, cases};
+use crate::helpers::controller::{Controller, Pod, Settings, namespace};
+use crate::helpers::suite::{LIMIT, Suite, cases};
 
 cases! { ALL:
     a_rate_limit_shows_in_metrics_and_events,

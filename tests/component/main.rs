@@ -2,49 +2,58 @@
 //!
 //! One testbed without nodes serves all cases; pods and init containers are simulated. Proxies inject faults into Vault
 //! and the network. Cases have their own roles, namespaces and addresses; those that stop a server run alone.
+//!
+//! A case is named after its file and its function: `push_answers::NAME` is in `push/answers.rs`.
 
-mod api_proxy;
 mod bindings;
 mod calls;
-mod check_failures;
-mod check_pods;
 mod commands;
-mod controller;
 mod dashboard;
-mod explain_answers;
-mod explain_failures;
-mod explain_outages;
-mod fault_proxy;
-mod kubernetes_ca;
-mod kubernetes_events;
-mod kubernetes_faults;
-mod kubernetes_peers;
-mod kubernetes_watch;
+mod helpers;
 mod limits;
 mod proofs;
-mod push_answers;
-mod push_life;
-mod push_outages;
-mod push_pods;
-mod push_start;
-mod push_unknown;
 mod secret_id_limits;
 mod secrets;
-mod suite;
-mod vault_adapter;
-mod vault_faults;
-mod vault_logins;
-mod vault_outages;
-mod vault_revoke;
-mod vault_secret_ids;
-mod vault_tls;
-mod vault_tokens;
+mod check {
+    pub(crate) mod failures;
+    pub(crate) mod pods;
+}
+mod explain {
+    pub(crate) mod answers;
+    pub(crate) mod failures;
+    pub(crate) mod outages;
+}
+mod kubernetes {
+    pub(crate) mod ca;
+    pub(crate) mod events;
+    pub(crate) mod faults;
+    pub(crate) mod peers;
+    pub(crate) mod watch;
+}
+mod push {
+    pub(crate) mod answers;
+    pub(crate) mod life;
+    pub(crate) mod outages;
+    pub(crate) mod pods;
+    pub(crate) mod start;
+    pub(crate) mod unknown;
+}
+mod vault {
+    pub(crate) mod faults;
+    pub(crate) mod logins;
+    pub(crate) mod outages;
+    pub(crate) mod revoke;
+    pub(crate) mod secret_ids;
+    pub(crate) mod tls;
+    pub(crate) mod tokens;
+}
 
 use std::process::ExitCode;
 use std::sync::Arc;
 
+use helpers::controller::with_logs;
+use helpers::suite::{Case, Suite};
 use libtest_mimic::{Arguments, Failed, Trial};
-use suite::{Case, Suite};
 use testbed::Shared;
 
 /// Cases mostly wait for timers and servers.
@@ -56,47 +65,47 @@ fn main() -> ExitCode {
     arguments.test_threads.get_or_insert(CASES_AT_ONCE);
     let shared = Arc::new(Shared::new(|| Box::pin(Suite::start())));
     // Slow cases start first; those that run alone come last.
-    let parallel: [&[(&str, Case)]; _] = [
+    let parallel: [&[(&str, &str, Case)]; _] = [
         secrets::ALL,
         limits::ALL,
-        kubernetes_ca::ALL,
-        push_unknown::ALL,
-        push_answers::ALL,
-        push_pods::ALL,
-        push_life::ALL,
-        explain_answers::ALL,
-        explain_failures::ALL,
+        kubernetes::ca::ALL,
+        push::unknown::ALL,
+        push::answers::ALL,
+        push::pods::ALL,
+        push::life::ALL,
+        explain::answers::ALL,
+        explain::failures::ALL,
         commands::ALL,
-        check_failures::ALL,
-        check_pods::ALL,
-        vault_faults::ALL,
-        vault_logins::ALL,
-        vault_revoke::ALL,
-        vault_secret_ids::ALL,
-        vault_tls::ALL,
-        vault_tokens::ALL,
-        kubernetes_watch::ALL,
-        kubernetes_events::ALL,
-        kubernetes_faults::ALL,
-        kubernetes_peers::ALL,
-        push_start::ALL,
+        check::failures::ALL,
+        check::pods::ALL,
+        vault::faults::ALL,
+        vault::logins::ALL,
+        vault::revoke::ALL,
+        vault::secret_ids::ALL,
+        vault::tls::ALL,
+        vault::tokens::ALL,
+        kubernetes::watch::ALL,
+        kubernetes::events::ALL,
+        kubernetes::faults::ALL,
+        kubernetes::peers::ALL,
+        push::start::ALL,
         bindings::ALL,
         proofs::PARALLEL,
         calls::ALL,
         secret_id_limits::ALL,
         dashboard::ALL,
-        push_outages::PARALLEL,
-        explain_outages::PARALLEL,
+        push::outages::PARALLEL,
+        explain::outages::PARALLEL,
     ];
     let alone =
-        [vault_outages::ALONE, push_outages::ALONE, kubernetes_watch::ALONE, explain_outages::ALONE, proofs::ALONE];
+        [vault::outages::ALONE, push::outages::ALONE, kubernetes::watch::ALONE, explain::outages::ALONE, proofs::ALONE];
     let mut trials = Vec::new();
     for (cases, is_alone) in parallel.into_iter().map(|c| (c, false)).chain(alone.into_iter().map(|c| (c, true))) {
-        for &(name, case) in cases {
+        for &(module, function, case) in cases {
             let shared = shared.clone();
-            let name = name.strip_prefix("component::").unwrap_or(name);
+            let name = format!("{}::{function}", module.trim_start_matches("component::").replace("::", "_"));
             trials.push(Trial::test(name, move || {
-                controller::with_logs(shared.run(case, is_alone)).map_err(|error| Failed::from(format!("{error:#}")))
+                with_logs(shared.run(case, is_alone)).map_err(|error| Failed::from(format!("{error:#}")))
             }));
         }
     }

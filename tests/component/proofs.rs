@@ -9,15 +9,15 @@ use ring::hmac;
 use ring::rand::SystemRandom;
 use ring::signature::{ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair};
 use serde_json::{Value, json};
-use support::receivers::{Reaction, Receiver};
+use support::simulated_init_container::{Reaction, Receiver};
 use testbed::{fake_pods, poll_until};
 
-use crate::api_proxy::ApiProxy;
 use crate::bindings::Files;
 use crate::commands::explained;
-use crate::controller::{Controller, Pod, Settings, namespace};
-use crate::fault_proxy::{Fault, FaultProxy};
-use crate::suite::{LIMIT, Suite, cases};
+use crate::helpers::api_proxy::ApiProxy;
+use crate::helpers::controller::{Controller, Pod, Settings, namespace};
+use crate::helpers::fault_proxy::{Fault, FaultProxy};
+use crate::helpers::suite::{LIMIT, Suite, cases};
 
 cases! { PARALLEL:
     a_binding_can_require_a_proof,

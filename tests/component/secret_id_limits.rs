@@ -2,11 +2,11 @@
 
 use anyhow::{Result, ensure};
 use serde_json::json;
-use support::receivers::{Reaction, Receiver};
+use support::simulated_init_container::{Reaction, Receiver};
 
 use crate::bindings::{Files, first_secret_id};
-use crate::controller::{Controller, Pod, Settings, namespace};
-use crate::suite::{Suite, cases};
+use crate::helpers::controller::{Controller, Pod, Settings, namespace};
+use crate::helpers::suite::{Suite, cases};
 
 cases! { ALL:
     secret_id_limits_reach_vault,

@@ -13,12 +13,12 @@ use kube::api::ListParams;
 use rcgen::{CertificateParams, KeyPair};
 use reqwest::Method;
 use serde_json::Value;
-use support::receivers::{Reaction, Receiver};
+use support::simulated_init_container::{Reaction, Receiver};
 use testbed::{ControllerPolicy, KnownSecrets};
 
-use crate::controller::{Controller, Pod, Settings, namespace};
-use crate::fault_proxy::{Fault, FaultProxy};
-use crate::suite::{Suite, cases};
+use crate::helpers::controller::{Controller, Pod, Settings, namespace};
+use crate::helpers::fault_proxy::{Fault, FaultProxy};
+use crate::helpers::suite::{Suite, cases};
 
 cases! { ALL:
     no_output_contains_a_secret,

@@ -10,7 +10,7 @@ use support::installation::controller::sample;
 use support::installation::setup::{Plan, Setup};
 use support::installation::workload::INIT;
 
-use super::clusters::{Case, On};
+use crate::helpers::clusters::{Case, On};
 
 pub(crate) const ALL: [(&str, On, Case); 3] = [
     ("an_unknown_role_gets_an_event_and_few_retries", On::Any, |cluster| role(cluster).boxed_local()),

@@ -17,8 +17,8 @@ use tls::Channel;
 use tokio::net::TcpStream;
 use wire::limits::PORT;
 
-use super::clusters::{Case, On};
-use super::unauthorized_peers::UnauthorizedPeers;
+use crate::helpers::clusters::{Case, On};
+use crate::helpers::unauthorized_peers::UnauthorizedPeers;
 
 const MAP: &str = "kubernetes-vault-ca";
 

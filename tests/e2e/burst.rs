@@ -11,7 +11,7 @@ use support::installation::cluster::{Cluster, eventually};
 use support::installation::setup::{Plan, Policy, Setup};
 use support::installation::workload::field;
 
-use super::clusters::{Case, On};
+use crate::helpers::clusters::{Case, On};
 
 const PODS: usize = 200;
 /// Parallel requests to the API server while pods are created and watched.

@@ -15,7 +15,7 @@ use support::installation::cluster::Cluster;
 use support::installation::setup::{Plan, Setup};
 use testbed::KnownSecrets;
 
-use super::clusters::{Case, On};
+use crate::helpers::clusters::{Case, On};
 
 /// A secret in the KV store that must not be in any log.
 const KV_CANARY: &str = "canary-7f3a9c51d0e84b62";

@@ -20,8 +20,8 @@ use support::installation::controller::{NAME, sample};
 use support::installation::setup::{Plan, Setup};
 use tokio::time::{Instant, sleep};
 
-use super::clusters::{Case, On};
-use super::scraper::{FileCa, Folder, LIFE, PORT, Pair, VaultPki, scrape};
+use crate::helpers::clusters::{Case, On};
+use crate::helpers::scraper::{FileCa, Folder, LIFE, PORT, Pair, VaultPki, scrape};
 
 const ROTATIONS: usize = 2;
 /// Files are replaced this often, long before the old certificate expires.

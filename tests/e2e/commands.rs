@@ -10,7 +10,7 @@ use support::installation::controller::NAME;
 use support::installation::replicas::Replicas;
 use support::installation::setup::{Plan, Setup};
 
-use super::clusters::{Case, On};
+use crate::helpers::clusters::{Case, On};
 
 pub(crate) const ALL: [(&str, On, Case); 2] = [
     ("check_and_explain_work_in_the_controllers_pod", On::Node, |cluster| commands(cluster).boxed_local()),

@@ -10,8 +10,8 @@ use support::installation::controller::sample;
 use support::installation::setup::{Plan, Policy, Setup};
 use support::installation::workload::INIT;
 
-use super::clusters::{Case, On};
-use super::rollout::ensured;
+use crate::helpers::clusters::{Case, On};
+use crate::rollout::ensured;
 
 /// Pods that are being served when the controller dies.
 const PODS: usize = 10;

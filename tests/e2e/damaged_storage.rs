@@ -15,9 +15,9 @@ use support::installation::replicas::Replicas;
 use support::installation::setup::Plan;
 use testbed::Signal;
 
-use super::clusters::{Case, On};
-use super::failover::{create, served};
-use super::full_disk::wait_for_lost_member;
+use crate::failover::{create, served};
+use crate::full_disk::wait_for_lost_member;
+use crate::helpers::clusters::{Case, On};
 
 const FOLDER: &str = "/var/lib/damaged-storage";
 /// In the first record of RocksDB's log. More records follow it, so a crash cannot explain the damage.

@@ -19,8 +19,8 @@ use tokio::io::copy_bidirectional;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::timeout;
 
-use super::clusters::{Case, On};
-use super::rollout::roll;
+use crate::helpers::clusters::{Case, On};
+use crate::rollout::roll;
 
 const GO_VERSION: &str = include_str!("../fixtures/reference/kubernetes-vault.yaml");
 /// Pods that are being served when the leader fails.

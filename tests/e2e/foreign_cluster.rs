@@ -8,7 +8,7 @@ use futures::FutureExt as _;
 use tokio::process::Command;
 use tokio::time::timeout;
 
-use crate::clusters::{Case, On};
+use crate::helpers::clusters::{Case, On};
 
 /// It refuses before it connects.
 const RUN_LIMIT: Duration = Duration::from_secs(60);

@@ -10,8 +10,8 @@ use support::installation::controller::{NAME, lasting_set};
 use support::installation::replicas::{Replicas, read};
 use support::installation::setup::Plan;
 
-use super::clusters::{Case, On};
-use super::failover::{create, served};
+use crate::failover::{create, served};
+use crate::helpers::clusters::{Case, On};
 
 const FOLDER: &str = "/var/lib/full-disk";
 /// A replica takes 8 MiB, most of it reserved for its log. With less, the disk would be full too early.

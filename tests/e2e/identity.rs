@@ -8,7 +8,7 @@ use support::installation::cluster::{Cluster, LIMIT, eventually};
 use support::installation::setup::{Plan, Setup};
 use support::installation::workload::field;
 
-use super::clusters::{Case, On};
+use crate::helpers::clusters::{Case, On};
 
 pub(crate) const ALL: [(&str, On, Case); 3] = [
     ("same_named_pods_get_one_token_each", On::Any, |cluster| same_names(cluster).boxed_local()),

@@ -12,7 +12,7 @@ use support::installation::replicas::Replicas;
 use support::installation::setup::{Plan, Setup};
 use support::installation::workload::{APP, field};
 
-use super::clusters::{Case, On};
+use crate::helpers::clusters::{Case, On};
 
 pub(crate) const ALL: [(&str, On, Case); 4] = [
     ("keep_replaces_token_before_max_ttl", On::Node, |cluster| replaces(cluster).boxed_local()),

@@ -15,8 +15,8 @@ use support::installation::cluster::{Cluster, LIMIT, eventually};
 use support::installation::controller::sample;
 use support::installation::setup::{Plan, Setup, controller_policy, controller_token};
 
-use super::clusters::{Case, On};
-use super::rollout::ensured;
+use crate::helpers::clusters::{Case, On};
+use crate::rollout::ensured;
 
 /// The period of the controller's token in the first case.
 const PERIOD: &str = "20s";

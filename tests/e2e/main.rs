@@ -12,13 +12,13 @@ mod authentication;
 mod burst;
 mod canary;
 mod certificates;
-mod clusters;
 mod commands;
 mod crashes;
 mod damaged_storage;
 mod failover;
 mod foreign_cluster;
 mod full_disk;
+mod helpers;
 mod identity;
 mod keep;
 mod kind;
@@ -30,16 +30,14 @@ mod outages;
 mod peer_certificates;
 mod rollout;
 mod scope;
-mod scraper;
 mod secured;
 mod two_clusters;
-mod unauthorized_peers;
 
 use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Instant;
 
-use clusters::{Case, Clusters, On};
+use helpers::clusters::{Case, Clusters, On};
 use libtest_mimic::{Arguments, Conclusion, Failed, Trial};
 use support::installation::cluster::Place;
 

@@ -12,8 +12,8 @@ use support::installation::replicas::{Replicas, read};
 use support::installation::setup::Plan;
 use testbed::Signal;
 
-use super::clusters::{Case, On};
-use super::failover::{create, served};
+use crate::failover::{create, served};
+use crate::helpers::clusters::{Case, On};
 
 pub(crate) const ALL: [(&str, On, Case); 5] = [
     ("one_replica_grows_to_three_and_shrinks_to_one", On::Node, |cluster| emptied(cluster).boxed_local()),

@@ -8,7 +8,7 @@ use support::installation::cluster::Cluster;
 use support::installation::setup::{Plan, Policy, Setup};
 use support::installation::workload::field;
 
-use super::clusters::{Case, On};
+use crate::helpers::clusters::{Case, On};
 
 pub(crate) const ALL: [(&str, On, Case); 3] = [
     ("a_pod_holds_a_token_that_reads_a_secret", On::Any, |cluster| token(cluster).boxed_local()),

@@ -15,9 +15,9 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
-use super::clusters::{Case, On};
-use super::failover::{create, served};
-use super::unauthorized_peers::UnauthorizedPeers;
+use crate::failover::{create, served};
+use crate::helpers::clusters::{Case, On};
+use crate::helpers::unauthorized_peers::UnauthorizedPeers;
 
 const PORTS: [(u16, Channel); 2] = [(45_678, Channel::Gossip), (45_679, Channel::Raft)];
 /// The controller allows 2 s for a handshake.

@@ -12,7 +12,7 @@ use support::installation::cluster::{Cluster, LIMIT};
 use support::installation::setup::{Plan, Setup};
 use support::installation::workload::field;
 
-use super::clusters::{Case, On};
+use crate::helpers::clusters::{Case, On};
 
 /// The length of the outage under test, not a timeout.
 const SEALED: Duration = Duration::from_secs(20);

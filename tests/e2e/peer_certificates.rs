@@ -18,9 +18,9 @@ use testbed::Signal;
 use tokio::process::{Child, Command};
 use tokio::time::Instant;
 
-use super::clusters::{Case, On};
-use super::failover::{create, served};
-use super::scraper::{FileCa, Folder, LIFE, PORT, Pair, VaultPki, scrape};
+use crate::failover::{create, served};
+use crate::helpers::clusters::{Case, On};
+use crate::helpers::scraper::{FileCa, Folder, LIFE, PORT, Pair, VaultPki, scrape};
 
 const ROTATIONS: usize = 3;
 /// Vault's certificates are renewed after half of their lifetime. Allow twice that time.

@@ -14,7 +14,7 @@ use support::installation::replicas::Replicas;
 use support::installation::setup::{Plan, Setup};
 use support::installation::workload::{INIT, Workload};
 
-use super::clusters::{Case, On};
+use crate::helpers::clusters::{Case, On};
 
 /// Between two new pods. All replicas are replaced within three seconds.
 const TRICKLE: Duration = Duration::from_millis(300);

@@ -8,7 +8,7 @@ use support::installation::cluster::{Cluster, LIMIT, eventually};
 use support::installation::controller::Rbac;
 use support::installation::setup::{Plan, Setup};
 
-use super::clusters::{Case, On};
+use crate::helpers::clusters::{Case, On};
 
 pub(crate) const ALL: [(&str, On, Case); 3] = [
     ("a_regular_expression_selects_namespaces", On::Any, |cluster| expression(cluster).boxed_local()),

@@ -16,9 +16,9 @@ use support::installation::setup::Plan;
 use support::paths::repository;
 use tokio::process::Command;
 
-use super::clusters::{Case, On};
-use super::failover::{create, served};
-use super::scraper::{Folder, Pair, VaultPki, scrape};
+use crate::failover::{create, served};
+use crate::helpers::clusters::{Case, On};
+use crate::helpers::scraper::{Folder, Pair, VaultPki, scrape};
 
 const PAGE: &str = include_str!("../../docs/certificates.md");
 pub(crate) const EXTERNAL_CA_SCRIPT: &str = include_str!("../../examples/external-ca.sh");

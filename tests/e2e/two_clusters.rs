@@ -13,9 +13,9 @@ use support::installation::replicas::{Replicas, read};
 use support::installation::setup::Plan;
 use testbed::Signal;
 
-use super::clusters::{Case, On};
-use super::failover::{create, served};
-use super::rollout::ensured;
+use crate::failover::{create, served};
+use crate::helpers::clusters::{Case, On};
+use crate::rollout::ensured;
 
 /// The label that the service selects pods by, also set on the separate pod.
 const LABEL: &str = "app.kubernetes.io/name";

@@ -5,8 +5,7 @@ use std::fmt::Write as _;
 
 use kubernetes_vault::metrics::catalogue::{Description, Label, Section, Values};
 
-use super::page::metrics;
-use super::tool::{path, read};
+use crate::helpers::{metrics, path, read};
 
 const FILE: &str = "docs/metrics.md";
 

@@ -6,8 +6,7 @@ use kubernetes_vault::commands::status::WAITS_TOO_LONG;
 use kubernetes_vault::metrics::catalogue::Kind;
 use serde_yaml::Value;
 
-use super::page::metrics;
-use super::tool::{path, promtool, read};
+use crate::helpers::{metrics, path, promtool, read};
 
 const RULES: &str = "deploy/monitoring/rules.yaml";
 const CASES: &str = "deploy/monitoring/rules-test.yaml";

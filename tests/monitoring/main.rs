@@ -7,5 +7,5 @@
 
 mod document;
 mod files;
+mod helpers;
 mod page;
-mod tool;

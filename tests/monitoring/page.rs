@@ -1,7 +1,6 @@
 //! Checks the metrics page with Prometheus' linter.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 use std::time::Duration;
 
 use delivery::ports::DeliveryMetrics;
@@ -9,10 +8,9 @@ use domain::delivery::{Answer, VaultError};
 use domain::ids::RoleName;
 use kubernetes_vault::metrics::{Metrics, RaftSample, Sample, StorageSpace, TlsUse};
 use tls::x509::Validity;
-use util::clock::SystemClock;
 use vault::Meter as _;
 
-use super::tool::promtool;
+use crate::helpers::{metrics, promtool};
 
 /// Names of the Go version that promtool complains about. Existing dashboards use them, so they stay.
 const EXCEPTED: [(&str, &str); 2] = [
@@ -20,12 +18,8 @@ const EXCEPTED: [(&str, &str); 2] = [
     ("kubernetesvault_raft_nodes_total", "non-counter metrics should not have \"_total\" suffix"),
 ];
 
-pub(crate) fn metrics() -> Metrics {
-    Metrics::new(Arc::new(SystemClock)).unwrap()
-}
-
 /// A page on which every metric has a series.
-pub(crate) fn full_page(metrics: &Metrics) -> String {
+fn full_page(metrics: &Metrics) -> String {
     let role = RoleName::parse("web").unwrap();
     metrics.secret_id_requested(&role, None);
     metrics.secret_id_requested(&role, Some(&VaultError::Sealed));

@@ -4,10 +4,10 @@ use domain::ids::{AttemptId, BootId, ClusterId, Epoch, InstanceKey, RoleName, Ti
 use domain::ledger::{Command, Outcome, Reply, Verdict};
 use libtest_mimic::Trial;
 
-use crate::history::EventKind::{self, *};
-use crate::history::{History, PROVEN_ROLE};
-use crate::receivers::Kind;
-use crate::{invariants, oracle};
+use crate::helpers::history::EventKind::{self, *};
+use crate::helpers::history::{History, PROVEN_ROLE};
+use crate::helpers::receivers::Kind;
+use crate::helpers::{invariants, oracle};
 
 const FIRST: ClusterId = ClusterId(1);
 

@@ -1,30 +1,25 @@
 //! The fault suite: one model of the ledger and one set of rules, checked on simulated and real runs.
 //!
-//! `sim` simulates a whole cluster from a seed; `store` checks what reaches the disk. `proc/`, which runs the real
-//! program on the testbed, is a separate target. See `README.md` in this folder.
+//! `simulation` runs a whole cluster from each seed; `store` checks what reaches the disk. `proc/`, which runs the
+//! real program on the testbed, is a separate target. See `README.md` in this directory.
 
 mod excuses;
-mod history;
-mod invariants;
-mod model;
-mod oracle;
-mod receivers;
+mod helpers;
 #[cfg(feature = "seeded-bugs")]
 mod seeded;
-mod sim;
+mod simulation;
 mod store;
-mod suite;
 
 use libtest_mimic::Arguments;
 
 fn main() {
     let mut arguments: Vec<String> = std::env::args().collect();
-    let replayed = suite::take_seed(&mut arguments);
+    let replayed = simulation::take_seed(&mut arguments);
     let arguments = Arguments::from_iter(arguments);
     if let Some(seed) = replayed {
-        suite::replay(seed);
+        simulation::replay(seed);
     }
-    let mut trials = suite::sim_trials();
+    let mut trials = simulation::trials();
     trials.extend(store::trials());
     trials.extend(excuses::trials());
     #[cfg(feature = "seeded-bugs")]

@@ -3,8 +3,9 @@
 use domain::seeded::{Bug, here};
 use libtest_mimic::{Failed, Trial};
 
-use crate::sim::nemesis::Fault;
-use crate::{sim, store};
+use crate::helpers::sim;
+use crate::helpers::sim::nemesis::Fault;
+use crate::store;
 
 /// Seeds without a finding that are allowed. Most bugs are found by the fifth seed, one by the fourteenth; changes of
 /// Raft's timing move that.

@@ -26,7 +26,7 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use util::clock::RandomSource;
 
-use crate::sim::rng::Rng;
+use crate::helpers::sim::rng::Rng;
 
 /// Commands that are proposed one by one.
 const COMMANDS: u32 = 50;

@@ -9,8 +9,8 @@ use support::installation::controller::stateful_set;
 use support::installation::replicas::Replicas;
 use support::installation::setup::Plan;
 
-use crate::clusters::{Case, On};
 use crate::failover::{create, served};
+use crate::helpers::clusters::{Case, On};
 
 const PODS: usize = 3;
 

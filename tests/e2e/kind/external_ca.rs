@@ -15,8 +15,8 @@ use support::installation::replicas::Replicas;
 use support::installation::setup::Plan;
 use tokio::process::Command;
 
-use crate::clusters::{Case, On};
 use crate::failover::{create, served};
+use crate::helpers::clusters::{Case, On};
 use crate::secured::{EXTERNAL_CA, EXTERNAL_CA_SCRIPT, configured};
 
 const PRIORITY_CLASS: &str = include_str!("../../../deploy/external-ca/priority-class.yaml");

@@ -12,7 +12,7 @@ use support::installation::setup::{Plan, Setup};
 use support::installation::workload::{APP, INIT};
 use support::paths::target_directory;
 
-use crate::clusters::{Case, On};
+use crate::helpers::clusters::{Case, On};
 
 /// One after another: this measures one pod, not a busy node.
 const PODS: usize = 15;

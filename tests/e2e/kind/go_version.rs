@@ -13,9 +13,9 @@ use support::installation::controller::{Rbac, documents};
 use support::installation::replicas::Replicas;
 use support::installation::setup::{Plan, Policy};
 
-use crate::clusters::{Case, On};
 use crate::failover::{create, served};
-use crate::scraper::VaultPki;
+use crate::helpers::clusters::{Case, On};
+use crate::helpers::scraper::VaultPki;
 
 const RBAC: &str = include_str!("../../../deploy/reference/rbac.yaml");
 const SERVICE: &str = include_str!("../../../deploy/reference/service.yaml");

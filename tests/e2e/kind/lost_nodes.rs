@@ -16,7 +16,7 @@ use support::installation::replicas::{Replicas, check_duration};
 use support::installation::setup::Plan;
 use support::installation::workload::INIT;
 
-use crate::clusters::{Case, On};
+use crate::helpers::clusters::{Case, On};
 
 /// It runs the API server and etcd, so it must not be lost.
 const CONTROL_PLANE: &str = "control-plane";

@@ -10,7 +10,7 @@ pub(crate) mod lost_nodes;
 pub(crate) mod shapes;
 pub(crate) mod upgrade;
 
-use crate::clusters::On;
+use crate::helpers::clusters::On;
 
 /// The name of the cluster's definition, set by `kind/suite`.
 pub(crate) fn shape() -> String {

@@ -13,7 +13,7 @@ use support::installation::replicas::Replicas;
 use support::installation::setup::{Plan, Setup};
 use support::installation::workload::{APP, field};
 
-use crate::clusters::{Case, On};
+use crate::helpers::clusters::{Case, On};
 
 pub(crate) const ALL: [(&str, On, Case); 4] = [
     ("all_pods_run_in_restricted_namespaces", On::Kind, |cluster| restricted(cluster).boxed_local()),

@@ -10,8 +10,8 @@ use support::installation::controller::{NAME, lasting_set};
 use support::installation::replicas::Replicas;
 use support::installation::setup::Plan;
 
-use crate::clusters::{Case, On};
 use crate::failover::{create, served};
+use crate::helpers::clusters::{Case, On};
 
 /// The tag that `kind/suite` gives the released controller's image on each node.
 const EARLIER: &str = "localhost/kubernetes-vault/controller:earlier";

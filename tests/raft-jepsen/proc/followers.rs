@@ -13,7 +13,7 @@ use support::installation::setup::Plan;
 use testbed::Signal;
 use tokio::time::{Instant, sleep};
 
-use crate::machine::{self, Fault};
+use crate::helpers::machine::{self, Fault};
 use crate::update::run_pod;
 
 const CASE: &str = "followers";
@@ -34,7 +34,7 @@ pub(crate) async fn run(cluster: &Arc<Cluster>) -> Result<()> {
     replicas.with_logs(slow_disks(cluster, &replicas).await).await?;
     replicas.with_logs(unlisted(cluster, &replicas).await).await?;
     replicas.with_logs(lost(cluster, &replicas).await).await?;
-    crate::logs::are_plain(&replicas)
+    crate::helpers::logs::are_plain(&replicas)
 }
 
 async fn roles(replicas: &Replicas) -> Result<(String, Vec<String>)> {

@@ -18,7 +18,7 @@ use testbed::Image;
 use tokio::process::Command;
 use tokio::sync::watch;
 
-use crate::sidecars::applications::{Applications, Kind, RULES};
+use crate::helpers::applications::{Applications, Kind, RULES};
 use crate::update;
 
 const OLD_CONTROLLER: &str = "localhost/previous/controller";

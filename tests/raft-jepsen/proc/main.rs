@@ -12,12 +12,8 @@
 //! Must never happen: a run that passes although some kind of fault did not happen.
 
 mod followers;
+mod helpers;
 mod installations;
-mod logs;
-mod machine;
-mod nemesis;
-mod oracle;
-mod pods;
 mod sidecars;
 mod update;
 
@@ -27,6 +23,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result};
+use helpers::{logs, machine, nemesis, oracle, pods};
 use support::installation::cluster::Cluster;
 use support::installation::replicas::Replicas;
 use support::installation::setup::Plan;

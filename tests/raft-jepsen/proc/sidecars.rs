@@ -3,8 +3,6 @@
 //!
 //! `KV_SIDECARS` is their number. `KV_SIDECAR_SECONDS` is the least duration; each kind of fault happens at least once.
 
-pub(crate) mod applications;
-
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -22,7 +20,7 @@ use support::installation::workload::KEEP;
 use testbed::Signal;
 use tokio::time::sleep;
 
-use self::applications::{Applications, Kind, LEASE, RULES};
+use crate::helpers::applications::{Applications, Kind, LEASE, RULES};
 use crate::number;
 
 const CASE: &str = "sidecars";

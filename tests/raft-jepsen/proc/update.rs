@@ -20,7 +20,7 @@ use support::installation::replicas::Replicas;
 use support::installation::setup::Plan;
 use support::paths::repository;
 use support::programs::controller_image;
-use support::receivers::{Reaction, Receiver};
+use support::simulated_init_container::{Reaction, Receiver};
 use testbed::fake_pods::{self, FakePod, simulated_ip};
 use tokio::sync::{Semaphore, watch};
 use tokio::task::JoinSet;

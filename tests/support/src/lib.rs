@@ -8,4 +8,4 @@ pub mod installation;
 pub mod paths;
 pub mod process;
 pub mod programs;
-pub mod receivers;
+pub mod simulated_init_container;

@@ -1,0 +1,7 @@
+//! What the cases of this suite share. There are no cases here.
+
+pub(crate) mod api_proxy;
+pub(crate) mod controller;
+pub(crate) mod fault_proxy;
+pub(crate) mod suite;
+pub(crate) mod vault_adapter;

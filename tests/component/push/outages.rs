@@ -1,0 +1,135 @@
+//! While a server is away, pods wait and get an Event; they are served once it is back.
+
+use anyhow::{Result, ensure};
+use support::simulated_init_container::{Reaction, Receiver};
+use testbed::ControllerPolicy;
+
+use crate::helpers::controller::{Controller, Pod, Settings, namespace};
+use crate::helpers::fault_proxy::{Fault, FaultProxy};
+use crate::helpers::suite::{Suite, cases};
+use crate::push::unknown::settled;
+
+cases! { PARALLEL:
+    pods_wait_while_vault_limits_the_rate,
+    a_lost_vault_answer_leaves_one_secret_id_to_expire,
+    a_redirect_to_another_host_is_an_event,
+}
+
+cases! { ALONE:
+    pods_wait_for_a_sealed_vault,
+    pods_that_start_during_an_api_outage_are_served,
+}
+
+struct Setup {
+    proxy: FaultProxy,
+    controller: Controller,
+    pod: Pod,
+    receiver: Receiver,
+}
+
+/// A controller behind a fault proxy, and a pod whose init container has not started.
+async fn setup(suite: &Suite, stem: &str) -> Result<Setup> {
+    let namespace = namespace(suite, stem).await?;
+    let proxy = FaultProxy::start(suite).await?;
+    let settings = Settings { vault: Some(proxy.url()), policy: ControllerPolicy::Full, ..Settings::default() };
+    let controller = Controller::start_with(suite, &namespace, settings).await?;
+    let pod = Pod::pending(suite, &namespace, stem).await?;
+    let receiver = Receiver::start(pod.ip, &[Reaction::Accepts]).await?;
+    Ok(Setup { proxy, controller, pod, receiver })
+}
+
+async fn pods_wait_while_vault_limits_the_rate(suite: &Suite) -> Result<()> {
+    let setup = setup(suite, "limited").await?;
+    setup.proxy.inject("/secret-id", Fault::Answer(429, vec![("retry-after", "2".into())], "{}"), 2);
+    setup.pod.run(suite).await?;
+    let note = setup.pod.event(suite, "VaultUnavailable").await?;
+    ensure!(note.contains("limits the rate"), "{note}");
+    setup.receiver.wait_for(1).await?;
+    ensure!(setup.proxy.seen("/secret-id").len() == 3, "asked {} times", setup.proxy.seen("/secret-id").len());
+    ensure!(suite.secret_ids(&setup.pod.role).await?.len() == 1);
+    Ok(())
+}
+
+async fn a_lost_vault_answer_leaves_one_secret_id_to_expire(suite: &Suite) -> Result<()> {
+    let setup = setup(suite, "lost-answer").await?;
+    setup.proxy.inject("/secret-id", Fault::LoseAnswer, 1);
+    setup.pod.run(suite).await?;
+    setup.receiver.wait_for(1).await?;
+    setup.pod.event(suite, "SecretIdDelivered").await?;
+    ensure!(suite.secret_ids(&setup.pod.role).await?.len() == 2);
+    let metrics = setup.controller.local.metrics().await?;
+    ensure!(metrics.lines().any(|l| l.contains("answer_lost") && l.ends_with(" 1")), "{metrics}");
+    Ok(())
+}
+
+async fn a_redirect_to_another_host_is_an_event(suite: &Suite) -> Result<()> {
+    let setup = setup(suite, "redirect").await?;
+    let other = FaultProxy::start(suite).await?;
+    let to = format!("{}/v1/auth/approle/role/{}/secret-id", other.url(), setup.pod.role);
+    setup.proxy.inject("/secret-id", Fault::Answer(307, vec![("location", to)], ""), 2);
+    setup.pod.run(suite).await?;
+    let note = setup.pod.event(suite, "VaultUnavailable").await?;
+    ensure!(note.contains("redirects to another host") && note.contains(&other.url()), "{note}");
+    setup.receiver.wait_for(1).await?;
+    ensure!(other.seen("").is_empty(), "the other host was asked");
+    Ok(())
+}
+
+async fn pods_wait_for_a_sealed_vault(suite: &Suite) -> Result<()> {
+    let (namespace, _controller) = Controller::in_new_namespace(suite, "sealed").await?;
+    let mut pods = Vec::new();
+    for index in 0..5 {
+        let pod = Pod::pending(suite, &namespace, &format!("sealed-{index}")).await?;
+        pods.push((Receiver::start(pod.ip, &[Reaction::Accepts]).await?, pod));
+    }
+    suite.vault()?.seal().await?;
+    let waiting = async {
+        for (_, pod) in &pods {
+            pod.run(suite).await?;
+        }
+        for (receiver, pod) in &pods {
+            let note = pod.event(suite, "VaultUnavailable").await?;
+            ensure!(note.contains("sealed"), "{note}");
+            ensure!(receiver.pushes().is_empty());
+        }
+        anyhow::Ok(())
+    };
+    let waiting = waiting.await;
+    suite.vault()?.unseal().await?;
+    waiting?;
+    for (receiver, pod) in &pods {
+        receiver.wait_for(1).await?;
+        pod.event(suite, "SecretIdDelivered").await?;
+        ensure!(suite.secret_ids(&pod.role).await?.len() == 1);
+    }
+    Ok(())
+}
+
+async fn pods_that_start_during_an_api_outage_are_served(suite: &Suite) -> Result<()> {
+    let (namespace, controller) = Controller::in_new_namespace(suite, "restart").await?;
+    // An open attempt whose pod is deleted before the watch is back.
+    let gone = Pod::pending(suite, &namespace, "gone").await?;
+    let third = Receiver::start_for_one(gone.ip, Reaction::Closes).await?;
+    gone.run(suite).await?;
+    third.wait_for(1).await?;
+    // The last attempt before the outage: its retry comes half a second later.
+    let (before, first) = Pod::running(suite, &namespace, "before", &[Reaction::Closes, Reaction::Accepts]).await?;
+    first.wait_for(1).await?;
+    let plane = suite.bed.control_plane();
+    plane.kill_api_server().await;
+    // A retry needs no API server.
+    let during = first.wait_for(2).await;
+    plane.start_api_server().await?;
+    during?;
+    testbed::fake_pods::delete(&suite.bed.client(), &gone.fake).await?;
+    let (after, second) = Pod::running(suite, &namespace, "after", &[Reaction::Accepts]).await?;
+    second.wait_for(1).await?;
+    after.event(suite, "SecretIdDelivered").await?;
+    suite.wait_for_secret_ids(&before.role, 1).await?;
+    settled(&controller, &gone).await?;
+    ensure!(suite.secret_ids(&gone.role).await?.len() == 1, "destroyed although it may have been used");
+    ensure!(first.pushes().len() == 2, "served again after the restart");
+    let complaints = controller.log().matches("the watch of pods was interrupted").count();
+    ensure!(complaints <= 10, "{complaints} lines about one outage");
+    Ok(())
+}

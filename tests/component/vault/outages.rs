@@ -1,0 +1,66 @@
+//! Outages of Vault itself. These cases run alone.
+
+use std::time::Duration;
+
+use anyhow::{Result, ensure};
+use domain::delivery::VaultError;
+use testbed::ControllerPolicy;
+use tokio::time::Instant;
+use vault::State;
+
+use crate::helpers::suite::{Suite, cases};
+use crate::helpers::vault_adapter::{Adapter, options, vault_error};
+
+cases! { ALONE:
+    a_sealed_vault_is_reported_until_it_is_unsealed,
+    the_start_waits_for_a_sealed_vault,
+    a_paused_vault_is_a_timeout,
+}
+
+async fn a_sealed_vault_is_reported_until_it_is_unsealed(suite: &Suite) -> Result<()> {
+    let role = suite.approle("sealed").await?;
+    let adapter = Adapter::ready(options(suite, &suite.token(ControllerPolicy::Full).await?)?).await?;
+    suite.vault()?.seal().await?;
+    let found = adapter.wrap(&role).await;
+    let state = adapter.handle.state().borrow().clone();
+    suite.vault()?.unseal().await?;
+    let found = vault_error(found?)?;
+    ensure!(found == VaultError::Sealed && !found.may_have_issued(), "{found:?}");
+    ensure!(matches!(&state, State::Unavailable(why) if why.remedy() == Some("unseal it")), "{state:?}");
+    // The adapter notices without a request.
+    adapter.until("usable again", |state| *state == State::Usable).await?;
+    adapter.wrap(&role).await??;
+    adapter.stop().await
+}
+
+async fn the_start_waits_for_a_sealed_vault(suite: &Suite) -> Result<()> {
+    let token = suite.token(ControllerPolicy::Full).await?;
+    suite.vault()?.seal().await?;
+    let adapter = Adapter::start(options(suite, &token)?);
+    let sealed = match &adapter {
+        Ok(adapter) => {
+            adapter.until("seen sealed", |s| matches!(s, State::Starting(w) if w.cause().contains("sealed"))).await
+        }
+        Err(_) => Ok(()),
+    };
+    suite.vault()?.unseal().await?;
+    sealed?;
+    let adapter = adapter?;
+    adapter.until("usable", |state| *state == State::Usable).await?;
+    adapter.stop().await
+}
+
+async fn a_paused_vault_is_a_timeout(suite: &Suite) -> Result<()> {
+    let role = suite.approle("paused").await?;
+    let adapter = Adapter::ready(options(suite, &suite.token(ControllerPolicy::Full).await?)?).await?;
+    suite.vault()?.pause().await?;
+    let began = Instant::now();
+    let found = adapter.wrap(&role).await;
+    let took = began.elapsed();
+    suite.vault()?.resume().await?;
+    let found = vault_error(found?)?;
+    ensure!(matches!(found, VaultError::TimedOut(_)), "{found:?}");
+    ensure!(took < Duration::from_secs(15), "it took {took:?}");
+    adapter.wrap(&role).await??;
+    adapter.stop().await
+}

@@ -1,0 +1,118 @@
+//! Which tokens the adapter refuses, with cause and remedy, and how it renews a valid one.
+
+use std::sync::atomic::Ordering;
+
+use anyhow::{Context as _, Result, ensure};
+use domain::delivery::VaultError;
+use serde_json::{Value, json};
+use testbed::{ControllerPolicy, ROOT_TOKEN, TokenRole, poll_until};
+use vault::Login;
+
+use crate::helpers::fault_proxy::FaultProxy;
+use crate::helpers::suite::{LIMIT, Suite, cases};
+use crate::helpers::vault_adapter::{Adapter, options, plain, static_token, vault_error};
+
+cases! { ALL:
+    a_root_token_is_refused,
+    a_non_renewable_token_is_refused,
+    a_token_without_a_token_role_is_refused,
+    a_token_role_with_a_max_ttl_is_refused,
+    a_token_role_without_a_period_is_refused,
+    an_unreadable_token_role_is_refused,
+    an_unknown_token_is_refused,
+    a_token_with_a_short_period_is_renewed,
+    a_revoked_token_does_not_refuse_the_role,
+}
+
+async fn refused(suite: &Suite, token: &str, words: &[&str]) -> Result<()> {
+    let text = Adapter::fatal(options(suite, token)?).await?;
+    for word in words {
+        ensure!(text.contains(word), "{word:?} is not in {text:?}");
+    }
+    ensure!(!text.contains(token), "the token is in the message");
+    Ok(())
+}
+
+pub(crate) async fn created(suite: &Suite, path: &str, body: Value) -> Result<String> {
+    let answer = suite.vault()?.write(path, &body).await?;
+    let token = answer.pointer("/auth/client_token").and_then(Value::as_str);
+    Ok(token.context("no token")?.to_owned())
+}
+
+/// A token of a token role with this definition.
+pub(crate) async fn of_role(suite: &Suite, definition: Value) -> Result<String> {
+    let name = suite.name("odd");
+    let rules = testbed::controller_rules(ControllerPolicy::Full, "approle", &name);
+    suite.vault()?.write_policy(&name, &rules).await?;
+    suite.vault()?.write(&format!("auth/token/roles/{name}"), &definition).await?;
+    created(suite, &format!("auth/token/create/{name}"), json!({"policies": [name]})).await
+}
+
+async fn a_root_token_is_refused(suite: &Suite) -> Result<()> {
+    refused(suite, ROOT_TOKEN, &["vault.token must not be used", "root token", "vault token create -role"]).await
+}
+
+async fn a_non_renewable_token_is_refused(suite: &Suite) -> Result<()> {
+    let body = json!({"policies": ["default"], "renewable": false, "ttl": "1h"});
+    let token = created(suite, "auth/token/create", body).await?;
+    refused(suite, &token, &["not renewable", "renewable=true", "not created from a token role"]).await
+}
+
+async fn a_token_without_a_token_role_is_refused(suite: &Suite) -> Result<()> {
+    let token = created(suite, "auth/token/create", json!({"policies": ["default"], "period": "1h"})).await?;
+    refused(suite, &token, &["not created from a token role", "vault.skipTokenRoleNameValidation"]).await?;
+    let mut options = options(suite, &token)?;
+    options.login = Login::Token { token: token.as_str().into(), skip_token_role: true };
+    Adapter::ready(options).await?.stop().await
+}
+
+async fn a_token_role_with_a_max_ttl_is_refused(suite: &Suite) -> Result<()> {
+    let token = of_role(suite, json!({"period": "1h", "explicit_max_ttl": "2h", "renewable": true})).await?;
+    refused(suite, &token, &["explicit max TTL", "explicit_max_ttl=0"]).await
+}
+
+async fn a_token_role_without_a_period_is_refused(suite: &Suite) -> Result<()> {
+    let token = of_role(suite, json!({"renewable": true})).await?;
+    refused(suite, &token, &["has no period", "set period="]).await
+}
+
+async fn an_unreadable_token_role_is_refused(suite: &Suite) -> Result<()> {
+    let name = suite.name("hidden");
+    let path = format!("auth/token/roles/{name}");
+    suite.vault()?.write(&path, &json!({"period": "1h", "renewable": true})).await?;
+    let token = created(suite, &format!("auth/token/create/{name}"), json!({"policies": ["default"]})).await?;
+    refused(suite, &token, &["cannot be read", "permission denied", &format!("allow read on {path}")]).await
+}
+
+async fn an_unknown_token_is_refused(suite: &Suite) -> Result<()> {
+    let unknown = "hvs.this-token-was-never-made";
+    refused(suite, unknown, &["Vault refuses vault.token", "give a token that is valid"]).await
+}
+
+async fn a_token_with_a_short_period_is_renewed(suite: &Suite) -> Result<()> {
+    let role = TokenRole { name: suite.name("short"), period: "4s".into() };
+    let token = suite.vault()?.create_controller_token(ControllerPolicy::Full, &role).await?;
+    let approle = suite.approle("renewed").await?;
+    let adapter = Adapter::ready(options(suite, &token)?).await?;
+    // Four renewals take two periods: without them the token would have expired.
+    let renewed = || async { Ok((adapter.meter.renewals.load(Ordering::Relaxed) >= 4).then_some(())) };
+    poll_until("four renewals", LIMIT, renewed).await?;
+    ensure!(adapter.meter.failed_renewals.load(Ordering::Relaxed) == 0);
+    adapter.wrap(&approle).await?.map_err(|vault_error| anyhow::anyhow!("{vault_error}"))?;
+    adapter.stop().await
+}
+
+async fn a_revoked_token_does_not_refuse_the_role(suite: &Suite) -> Result<()> {
+    let proxy = FaultProxy::start(suite).await?;
+    let (token, role) = (suite.token(ControllerPolicy::Full).await?, suite.approle("revoked").await?);
+    let adapter = Adapter::ready(plain(&proxy.url(), static_token(&token))).await?;
+    suite.vault()?.write("auth/token/revoke", &json!({"token": token})).await?;
+    let found = vault_error(adapter.wrap(&role).await?)?;
+    ensure!(matches!(found, VaultError::NotLoggedIn(_)) && !found.concerns_role_alone(), "{found:?}");
+    // The adapter does not use the revoked token again.
+    let asked = proxy.seen("/secret-id").len();
+    let found = vault_error(adapter.wrap(&role).await?)?;
+    ensure!(matches!(found, VaultError::NotLoggedIn(_)), "{found:?}");
+    ensure!(proxy.seen("/secret-id").len() == asked, "Vault was asked again");
+    adapter.stop().await
+}
