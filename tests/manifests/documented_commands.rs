@@ -1,5 +1,5 @@
-//! Runs the commands of README.md, docs/install.md and the Vault scripts as written: to install, to install again, and
-//! to uninstall. Each case starts and ends with an empty cluster and an empty Vault.
+//! Runs the commands of README.md and of the Vault scripts as written: to install, to install again, and to
+//! uninstall. Each case starts and ends with an empty cluster and an empty Vault.
 
 use anyhow::{Context as _, Result, ensure};
 use futures::FutureExt as _;
@@ -11,17 +11,20 @@ use testbed::{Testbed, poll_until};
 use crate::documented_pod;
 use crate::helpers::LIMIT;
 use crate::helpers::clusters::{Case, Clusters, IN_VAULT, empty_cluster};
-use crate::helpers::pages::{page, printed_commands, replaced, steps};
+use crate::helpers::pages::{page, printed_commands, steps};
 use crate::helpers::shell::Shell;
 
 /// The last line of the sample application's log starts with this.
-const READ: &str = "hello from Vault";
-const WAIT: &str = "kubectl -n kubernetes-vault rollout status --timeout=120s statefulset/kubernetes-vault";
+pub(crate) const READ: &str = "hello from Vault";
+pub(crate) const WAIT: &str = "kubectl -n kubernetes-vault rollout status --timeout=120s statefulset/kubernetes-vault";
 /// The next steps are on standard output. Notes about existing objects go to standard error.
 const SETUP: &str = "sh deploy/vault/setup.sh 2> kept";
 pub(crate) const PKI: &str = "sh deploy/vault/pki.sh 2> kept";
-/// The folder of a case in docs/install.md. Readers with their own manifests name a file instead.
-pub(crate) const CASE_FOLDER: &str = "-k \"deploy/${CASE:?}\"";
+pub(crate) const HELM: &str = "docs/install-helm.md";
+pub(crate) const KUSTOMIZE: &str = "docs/install-kustomize.md";
+/// All kinds that an installation creates.
+pub(crate) const KINDS: &str = "all,configmap,secret,serviceaccount,role,rolebinding,networkpolicy,poddisruptionbudget,\
+                                clusterrole,clusterrolebinding,priorityclass";
 
 pub(crate) const ALL: &[(&str, Case)] = &[
     ("the_readme_installs_and_uninstalls_everything", |clusters| readme(clusters).boxed_local()),
@@ -31,21 +34,21 @@ pub(crate) const ALL: &[(&str, Case)] = &[
     ("one_replica_works_without_pods_behind_its_service", |clusters| lone_service(clusters).boxed_local()),
 ];
 
-/// Runs the uninstall for `manifest`, and checks that nothing of it is left and that the reader's token still works.
-pub(crate) async fn uninstall(bed: &Testbed, shell: &Shell<'_>, namespace: &str, manifest: &str) -> Result<()> {
-    let secret = format!("kubectl -n {namespace} get secret kubernetes-vault");
-    let token = shell.one(&format!("{secret} -o jsonpath='{{.data.token}}' | base64 -d")).await?;
-    shell.one(&format!("NAMESPACE={namespace}")).await?;
-    let mut steps = replaced(steps("docs/install.md", "## Uninstall")?, CASE_FOLDER, manifest)?;
+/// Runs `commands` and then cleans up Vault, in a shell that has the guide's variables. Checks that nothing is left,
+/// and that the reader's token still works.
+pub(crate) async fn uninstall(bed: &Testbed, shell: &Shell<'_>, commands: &[String]) -> Result<()> {
+    let secret = "kubectl -n \"${NAMESPACE:?}\" get secret kubernetes-vault -o jsonpath='{.data.token}' | base64 -d";
+    let token = shell.one(secret).await?;
+    shell.all(commands).await?;
+    let mut steps = steps("docs/install.md", "## Uninstall")?;
     let has_pki = bed.vault()?.read("sys/mounts/pki").await.is_ok();
     steps.retain(|step| has_pki || step != "vault secrets disable pki");
     shell.all(&steps).await?;
     let lookup = bed.vault()?.call(reqwest::Method::GET, "auth/token/lookup-self", Some(&token), None).await;
     ensure!(lookup.is_err(), "the controller's token is still valid");
     shell.one("vault token lookup").await.context("the reader's own token was revoked")?;
-    let kinds = "all,configmap,secret,role,rolebinding,networkpolicy,poddisruptionbudget,clusterrole,clusterrolebinding,priorityclass";
     let left =
-        shell.one(&format!("kubectl get -A -o name {kinds} | grep -E 'kubernetes-vault|sample-app' || true")).await?;
+        shell.one(&format!("kubectl get -A -o name {KINDS} | grep -E 'kubernetes-vault|sample-app' || true")).await?;
     ensure!(left.is_empty(), "this is left in the cluster:\n{left}");
     for path in IN_VAULT.iter().filter(|path| !["sys/auth/approle", "sys/mounts/secret"].contains(path)) {
         ensure!(bed.vault()?.read(path).await.is_err(), "{path} is left in Vault");
@@ -62,8 +65,8 @@ async fn readme(clusters: &Clusters) -> Result<()> {
     documented_pod::run(bed, &shell).await?;
     let printed = shell.all(&steps("README.md", "### 4. ")?).await?;
     ensure!(printed.contains("kubernetes-vault-2"), "status does not show three replicas:\n{printed}");
-    shell.one("helm uninstall kubernetes-vault -n kubernetes-vault").await?;
-    uninstall(bed, &shell, "kubernetes-vault", "-k deploy/replicated").await
+    shell.all(&steps(HELM, "## 1. ")?).await?;
+    uninstall(bed, &shell, &steps(HELM, "## Uninstall")?).await
 }
 
 async fn printed(clusters: &Clusters) -> Result<()> {
@@ -87,22 +90,29 @@ async fn printed(clusters: &Clusters) -> Result<()> {
     ensure!(kept.lines().count() == 2 && kept.lines().all(is_secret), "a second run says:\n{kept}");
     https.one("kubectl -n kubernetes-vault delete pod kubernetes-vault-1").await?;
     https.one(WAIT).await.context("a replica of production does not come back beside the quick start")?;
-    uninstall(bed, &https, "kubernetes-vault", "-k deploy/production").await
+    https.all(&steps(KUSTOMIZE, "## 1. ")?).await?;
+    uninstall(bed, &https, &steps(KUSTOMIZE, "## Uninstall")?).await
 }
 
 /// With Kubernetes auth the Secret has no token.
 async fn no_token(clusters: &Clusters) -> Result<()> {
     let bed = empty_cluster(clusters).await?;
-    let shell = Shell::new(bed, false)?;
-    shell.one("kubectl create namespace team-a && CASE=one-namespace && NAMESPACE=team-a").await?;
-    shell.one("kubectl -n team-a create secret generic kubernetes-vault --from-literal=addr=x").await?;
-    let steps = steps("docs/install.md", "## Uninstall")?;
-    let (last, before): (Vec<String>, Vec<String>) = steps.into_iter().partition(|step| step.starts_with("vault "));
-    shell.all(&before).await?;
-    let revoke = last.iter().find(|step| step.contains("revoke")).context("nothing is revoked")?;
-    let refused = shell.one(revoke).await.err().with_context(|| format!("{revoke} takes an empty token"))?;
-    ensure!(format!("{refused:#}").contains("TOKEN"), "{refused:#}");
-    shell.one("vault token lookup").await.map(drop).context("the reader's own token was revoked")
+    bed.kubectl(&["create", "namespace", "team-a"]).await?;
+    // Helm is last, because its guide deletes the namespace.
+    for (guide, heading) in [(KUSTOMIZE, "## Uninstall"), (HELM, "### Remove the rest")] {
+        let shell = Shell::new(bed, false)?;
+        shell.all(&steps(guide, "## 1. ")?).await?;
+        shell.one("PROFILE=one-namespace NAMESPACE=team-a").await?;
+        shell.one("kubectl -n team-a create secret generic kubernetes-vault --from-literal=addr=x").await?;
+        let (last, before): (Vec<_>, Vec<_>) =
+            steps(guide, heading)?.into_iter().partition(|step| step.starts_with("vault "));
+        shell.all(&before).await?;
+        let revoke = last.iter().find(|step| step.contains("revoke")).context("nothing is revoked")?;
+        let refused = shell.one(revoke).await.err().with_context(|| format!("{revoke} takes an empty token"))?;
+        ensure!(format!("{refused:#}").contains("TOKEN"), "{refused:#}");
+        shell.one("vault token lookup").await.context("the reader's own token was revoked")?;
+    }
+    Ok(())
 }
 
 /// The controller exits at each start with a root token, before it writes an Event.
@@ -110,7 +120,7 @@ async fn ended(clusters: &Clusters) -> Result<()> {
     let bed = empty_cluster(clusters).await?;
     let shell = Shell::new(bed, false)?;
     let secret = "kubectl -n kubernetes-vault create secret generic kubernetes-vault \
-                  --from-literal=addr=\"$ADDR\" --from-literal=token=\"$VAULT_TOKEN\"";
+                  --from-literal=addr=\"$VAULT_ADDR\" --from-literal=token=\"$VAULT_TOKEN\"";
     let apply = ["kubectl apply -f deploy/quick-start/namespace.yaml", secret, "kubectl apply -k deploy/quick-start"];
     shell.all(&apply.map(str::to_owned)).await?;
     let pods: Api<Pod> = Api::namespaced(bed.client(), "kubernetes-vault");
@@ -134,7 +144,7 @@ async fn ended(clusters: &Clusters) -> Result<()> {
 async fn lone_service(clusters: &Clusters) -> Result<()> {
     let bed = empty_cluster(clusters).await?;
     let shell = Shell::new(bed, false)?;
-    let chart = "kubernetes-vault manifests reference --vault-addr=\"$ADDR\" |
+    let chart = "kubernetes-vault manifests reference --vault-addr=\"$VAULT_ADDR\" |
         sed 's/replicas: 3/replicas: 1/; /^kind: Service$/,/^---/s/run: kubernetes-vault/run: another/' > chart.yaml";
     let secret = "kubectl create secret generic kubernetes-vault \
                   --from-literal=token=\"$(vault token create -role=kubernetes-vault -field=token)\"";

@@ -1,5 +1,5 @@
-//! Installs in a separate namespace with the steps of docs/install.md: from an empty Vault to a secret in a pod, and
-//! back.
+//! Follows the Kustomize guide with printed manifests in another namespace: from an empty Vault to a secret in a pod,
+//! and back.
 
 use anyhow::{Context as _, Result, ensure};
 use futures::FutureExt as _;
@@ -9,16 +9,17 @@ use kube::{Api, ResourceExt as _};
 use serde_json::json;
 use testbed::{Testbed, poll_until};
 
-use crate::documented_commands::{CASE_FOLDER, PKI, uninstall};
+use crate::documented_commands::{KUSTOMIZE, PKI, READ, uninstall};
 use crate::helpers::LIMIT;
 use crate::helpers::clusters::{Case, Clusters, empty_cluster};
 use crate::helpers::pages::{replaced, steps};
 use crate::helpers::shell::Shell;
 
-/// Not the documented case's namespace, so that the test shows that the flags work everywhere.
+/// Not the guide's namespace, so that the test shows that the flags work everywhere.
 const SYSTEM: &str = "vault-system";
 const TEAM: &str = "team-a";
-const PAGE: &str = "docs/install.md";
+/// The manifests that the guide applies.
+const PROFILE: &str = "-k \"${MANIFESTS:?}/${PROFILE:?}\"";
 /// The manifests that the reader has printed.
 const OWN: &str = "-f kubernetes-vault.yaml";
 /// By default Vault locks a role after this many failed logins.
@@ -52,15 +53,16 @@ async fn installed(bed: &Testbed) -> Result<()> {
     let own = "kubernetes-vault manifests production --bindings";
     shell.one(&format!("{own} --namespace={SYSTEM} --watch-namespace='~^team-' > kubernetes-vault.yaml")).await?;
     let namespace = format!("NAMESPACE={SYSTEM}");
-    let mut secrets = replaced(steps(PAGE, "## 4. Secrets")?, "NAMESPACE=kubernetes-vault", &namespace)?;
-    secrets.retain(|command| !command.contains("peer.crt"));
-    shell.all(&secrets).await?;
-    let printed = shell.all(&replaced(steps(PAGE, "## 5. Apply, and check")?, CASE_FOLDER, OWN)?).await?;
-    ensure!(printed.contains("hello from Vault"), "the sample has read no secret:\n{printed}");
+    shell.all(&replaced(steps(KUSTOMIZE, "## 1. ")?, "NAMESPACE=kubernetes-vault", &namespace)?).await?;
+    shell.all(&steps(KUSTOMIZE, "## 4. ")?).await?;
+    shell.all(&replaced(steps(KUSTOMIZE, "## 5. ")?, PROFILE, OWN)?).await?;
+    let printed = shell.all(&steps(KUSTOMIZE, "## 6. ")?).await?;
+    ensure!(printed.contains(READ), "the sample has read no secret:\n{printed}");
     apart(bed).await?;
-    for mode in ["secret-id", "wrapped-secret-id"] {
-        let sample = format!("kubernetes-vault manifests sample-app --namespace={TEAM} --mode={mode}");
-        shell.one(&format!("{sample} | kubectl apply --server-side -f -")).await?;
+    let sample = format!("kubernetes-vault manifests sample-app --namespace={TEAM}");
+    // The first pod does not authenticate, and the second does.
+    for flags in ["--mode=secret-id", &format!("--mode=wrapped-secret-id --controller-namespace={SYSTEM}")] {
+        shell.one(&format!("{sample} {flags} | kubectl apply --server-side -f -")).await?;
     }
     let pods: Api<Pod> = Api::namespaced(bed.client(), TEAM);
     poll_until("three applications that have read their secret", LIMIT, || async {
@@ -68,7 +70,7 @@ async fn installed(bed: &Testbed) -> Result<()> {
         let has_read = |pod: &&Pod| {
             // There is no log before the container has started.
             let log = bed.logs(TEAM, &pod.name_any(), "sample-app").unwrap_or_default();
-            log.contains("hello from Vault")
+            log.contains(READ)
         };
         Ok((pods.iter().filter(has_read).count() == 3).then_some(()))
     })
@@ -81,7 +83,7 @@ async fn installed(bed: &Testbed) -> Result<()> {
         "no binding allows the service account default in the namespace team-a to have the AppRole sample-app";
     ensure!(words.contains("without a binding: 3") && words.contains(missing), "{checked}");
     shell.one(&format!("kubectl delete namespace {TEAM}")).await?;
-    uninstall(bed, &shell, SYSTEM, OWN).await
+    uninstall(bed, &shell, &replaced(steps(KUSTOMIZE, "## Uninstall")?, PROFILE, OWN)?).await
 }
 
 /// As a pod does with a role_id of another role. Pods with the right role_id must not be locked out.

@@ -11,6 +11,7 @@ mod chart_install;
 mod chart_values;
 mod command;
 mod documented_commands;
+mod documented_guides;
 mod documented_pod;
 mod helpers;
 mod install;
@@ -35,9 +36,10 @@ fn main() -> ExitCode {
     testbed::enter();
     let arguments = Arguments::from_args();
     let clusters = Arc::new(Clusters::default());
-    let parts: [&[(&'static str, Case)]; 15] = [
+    let parts: [&[(&'static str, Case)]; 16] = [
         install::ALL,
         documented_commands::ALL,
+        documented_guides::ALL,
         documented_pod::ALL,
         setup::ALL,
         apply::ALL,

@@ -36,7 +36,7 @@ fn quoted(text: &str) -> impl Iterator<Item = String> {
 
 /// The chart in `charts/` names the image `localhost/...`, which only the node that built it has.
 fn one_chart() -> Result<()> {
-    for name in ["README.md", "docs/install.md", "docs/operations.md"] {
+    for name in ["README.md", "docs/install-helm.md", "docs/operations.md", "docs/upgrading.md"] {
         let text = page(name)?;
         let is_helm = |command: &String| command.starts_with("helm install") || command.starts_with("helm upgrade k");
         let all: Vec<String> = commands(&text).into_iter().chain(quoted(&text)).filter(is_helm).collect();
@@ -57,12 +57,12 @@ fn named_tests() -> Result<()> {
     let names: Vec<String> = quoted(&page("docs/security.md")?).filter(is_test).collect();
     ensure!(names.len() > 10, "{names:?}");
     let mut sources = String::new();
-    let mut folders: Vec<PathBuf> = ["tests", "crates", "src", "init"].map(|name| repository().join(name)).into();
-    while let Some(folder) = folders.pop() {
-        for entry in std::fs::read_dir(folder)? {
+    let mut directories: Vec<PathBuf> = ["tests", "crates", "src", "init"].map(|name| repository().join(name)).into();
+    while let Some(directory) = directories.pop() {
+        for entry in std::fs::read_dir(directory)? {
             let path = entry?.path();
             if path.is_dir() {
-                folders.push(path);
+                directories.push(path);
             } else if path.extension().is_some_and(|extension| extension == "rs") {
                 sources += &std::fs::read_to_string(path)?;
             }
@@ -89,7 +89,7 @@ fn harm(command: &str) -> Option<&'static str> {
 }
 
 fn no_harm() -> Result<()> {
-    // An uninstall that revoked the administrator's token, similar mistakes, and correct commands.
+    // An uninstall that revoked the administrator's token, similar errors, and correct commands.
     for (command, is_harmful) in [
         ("VAULT_TOKEN=$TOKEN vault token revoke -self", true),
         ("vault token revoke $TOKEN", true),
@@ -106,9 +106,9 @@ fn no_harm() -> Result<()> {
         ensure!(harm(command).is_some() == is_harmful, "{command}: {:?}", harm(command));
     }
     let mut pages: Vec<PathBuf> = vec!["README.md".into(), "CONTRIBUTING.md".into()];
-    for folder in ["docs", "deploy/vault"] {
-        let entries = std::fs::read_dir(repository().join(folder))?;
-        pages.extend(entries.filter_map(|entry| Some(Path::new(folder).join(entry.ok()?.file_name()))));
+    for directory in ["docs", "deploy/vault"] {
+        let entries = std::fs::read_dir(repository().join(directory))?;
+        pages.extend(entries.filter_map(|entry| Some(Path::new(directory).join(entry.ok()?.file_name()))));
     }
     let variable = Regex::new(r"([^\\])(\$(\w+|\{[^}]*\}))+")?;
     let mut seen = 0;

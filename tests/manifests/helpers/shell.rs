@@ -44,6 +44,7 @@ impl<'a> Shell<'a> {
         }
         let images = folder.path().join("target/images");
         std::fs::create_dir_all(&images)?;
+        symlink(root.join("deploy"), images.join("deploy"))?;
         let chart = root.join("charts/kubernetes-vault");
         let copied = std::process::Command::new("cp").arg("-r").arg(chart).arg(images).status()?;
         ensure!(copied.success(), "cp: {copied}");
@@ -60,7 +61,7 @@ impl<'a> Shell<'a> {
         let mut environment = bed.variables()?;
         environment.retain(|(name, _)| https || name != "VAULT_CACERT");
         let path = format!("{}:{}", bin.display(), std::env::var("PATH").unwrap_or_default());
-        for (name, value) in [("VAULT_ADDR", address.clone()), ("ADDR", address), ("PATH", path)] {
+        for (name, value) in [("VAULT_ADDR", address), ("PATH", path)] {
             environment.push((name.to_owned(), value));
         }
         environment.push(("REAL_KUBECTL".to_owned(), bed.tools().join("kubectl").display().to_string()));

@@ -67,7 +67,7 @@ pub(crate) async fn run(cluster: &Arc<Cluster>, released: &Path) -> Result<()> {
     start(&replicas, seeded_set()?).await?;
     there_and_back(&replicas, "empty storage", SECOND_PODS).await?;
     upgrade(&replicas, 2 * SECOND_PODS, "the cluster has the format 2, and this replica knows 1 at most").await?;
-    // The way back that docs/operations.md gives.
+    // The rollback that docs/upgrading.md gives.
     stop_all(&replicas).await?;
     replicas.scale(REPLICAS).await?;
     replicas.settled(REPLICAS).await?;
