@@ -23,7 +23,7 @@ pub const EXIT_OK: u8 = 0;
 /// A command found a problem or got no answer, or the controller cannot use Kubernetes, Vault or its storage.
 pub const EXIT_FAILURE: u8 = 1;
 
-/// The command line or the configuration is wrong, so a retry does not help.
+/// The command line or the configuration is invalid, so a retry does not help.
 pub const EXIT_USAGE: u8 = 2;
 
 /// The Go version's entry point, a shell script. In the image it is a link to this program.
@@ -37,7 +37,7 @@ Exit codes:
   0  no problem found (the controller: it was stopped)
   1  a problem was found, or the controller does not answer
      (the controller: it cannot use Kubernetes, Vault or its storage)
-  2  the command line or the configuration is wrong";
+  2  the command line or the configuration is invalid";
 
 /// Gives every annotated pod a single-use, response-wrapped AppRole secret_id from Vault.
 ///
@@ -46,7 +46,7 @@ Exit codes:
 #[command(name = NAME, disable_help_subcommand = false, after_help = EXIT_CODES)]
 pub struct Cli {
     /// Path of the configuration file [default: kubernetes-vault.yml; for the image's entry point
-    /// /kubernetes-vault/kubernetes-vault.yml]. Without this option, the variable KUBERNETES_VAULT_LOCAL_CONFIG, if it
+    /// /kubernetes-vault/kubernetes-vault.yml]. Without this option, the KUBERNETES_VAULT_LOCAL_CONFIG variable, if it
     /// is set, overrides both files.
     #[arg(long, global = true, value_name = "PATH")]
     pub config: Option<PathBuf>,
@@ -63,7 +63,7 @@ pub struct Cli {
     #[arg(short, long, global = true, value_name = "NAME", value_parser = namespace)]
     pub namespace: Option<String>,
 
-    /// Print the version, like the command `version`.
+    /// Print the version, like the `version` command.
     #[arg(short = 'V', long)]
     version: bool,
 
@@ -87,10 +87,10 @@ pub enum Command {
         #[arg(short, long, value_name = "FORMAT", default_value = "text", value_parser = one_of(&Output::ALL))]
         output: Output,
     },
-    /// Check the configuration, then the rights in Kubernetes, Vault, its token, and the AppRoles that pods wait for.
+    /// Check the configuration, Kubernetes permissions, Vault, the token, and the AppRoles of pending pods.
     ///
     /// Does not disturb a running controller, and creates no secret_id. In a pod it uses the pod's service account,
-    /// elsewhere KUBECONFIG or ~/.kube/config. Warnings alone do not fail.
+    /// elsewhere KUBECONFIG or ~/.kube/config. Exits with 0 if there are only warnings.
     #[command(after_help = EXIT_CODES)]
     Check {
         #[command(flatten)]
@@ -106,7 +106,7 @@ pub enum Command {
         #[arg(short, long, value_name = "FORMAT", default_value = "text", value_parser = one_of(&Output::ALL))]
         output: Output,
     },
-    /// Explain why a pod has or has not got its secret_id. Exits with 0 if the pod is served or will be.
+    /// Explain why a pod has no secret_id yet. Exits with 0 if it has one or will get one.
     ///
     /// Asks the controller in this container, which asks the leader.
     #[command(after_help = EXIT_CODES)]
@@ -117,7 +117,7 @@ pub enum Command {
         #[arg(short, long, value_name = "FORMAT", default_value = "text", value_parser = one_of(&Output::ALL))]
         output: Output,
     },
-    /// Recover a cluster that has permanently lost most of its voters. Without --yes, only show what is left.
+    /// Recover a cluster that has permanently lost most of its voters. Without --yes, this is a dry run.
     ///
     /// Asks each listed peer first, and refuses if a quorum may still answer. Run it on one surviving replica.
     #[command(after_help = EXIT_CODES)]
@@ -132,7 +132,7 @@ pub enum Command {
         #[arg(short, long, value_name = "FORMAT", default_value = "text", value_parser = one_of(&Output::ALL))]
         output: Output,
     },
-    /// Print the ConfigMap with which pods verify the controller. Only needed if the controller may not write it.
+    /// Print the ConfigMap with the controller's CA certificates. Only needed if the controller may not write it.
     ///
     /// Asks the controller in this container.
     #[command(after_help = EXIT_CODES)]
@@ -146,10 +146,10 @@ pub enum Command {
 
 #[derive(clap::Args, Clone, PartialEq, Eq, Debug, Default)]
 pub struct CheckFlags {
-    /// Also check running pods: their bindings, their AppRoles, and whether their sidecar keep can call.
+    /// Also check running pods: their bindings, their AppRoles, and whether their keep sidecar can get a new token.
     #[arg(short = 'A', long)]
     pub all_pods: bool,
-    /// Also check this AppRole for a future pod in --namespace. Can be repeated.
+    /// Also check this AppRole for a pod in --namespace that does not exist yet. Can be repeated.
     #[arg(long = "approle", value_name = "NAME", value_parser = RoleName::parse)]
     pub approles: Vec<RoleName>,
     /// The service account of that pod [default: default].

@@ -128,7 +128,9 @@ fn run_until_signal(config: Config, warnings: &[Diagnostic]) -> ExitCode {
 async fn stop_on_signal(stop: CancellationToken) {
     let (Ok(mut terminate), Ok(mut interrupt)) = (signal(SignalKind::terminate()), signal(SignalKind::interrupt()))
     else {
-        tracing::warn!("signals cannot be handled: this process will end without finishing pushes that are under way");
+        tracing::warn!(
+            "signals cannot be handled: this process will exit without finishing pushes that are in progress"
+        );
         return;
     };
     tokio::select! {

@@ -27,10 +27,10 @@ pub enum Error {
     Bindings(#[from] BindingsError),
     #[error("raft.peers cannot be used")]
     Peers(#[source] OwnAddressError),
-    #[error("the replicated ledger cannot be kept in raftDir")]
+    #[error("the replicated ledger cannot be stored in raftDir")]
     Storage(#[from] OpenError),
     /// The storage belongs to another replica or cluster.
-    #[error("the replicated ledger cannot be kept in raftDir")]
+    #[error("the replicated ledger cannot be stored in raftDir")]
     Marker(#[from] MarkerError),
     #[error("the replicated ledger has failed")]
     Raft(#[from] raft::Error),
@@ -38,7 +38,7 @@ pub enum Error {
     Calls(#[source] std::io::Error),
     #[error("no threads can be started")]
     Threads(#[source] std::io::Error),
-    #[error("the {0} ended unexpectedly; this is a bug")]
+    #[error("the {0} stopped unexpectedly; this is a bug")]
     Ended(&'static str),
 }
 

@@ -15,7 +15,7 @@ pub struct PodArgument {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PodArgumentError {
-    #[error("name one pod: explain pod NAMESPACE/NAME, or explain pod NAME -n NAMESPACE")]
+    #[error("specify one pod: explain pod NAMESPACE/NAME, or explain pod NAME -n NAMESPACE")]
     Usage,
     #[error("NAMESPACE/NAME and --namespace name different namespaces")]
     TwoNamespaces,

@@ -78,7 +78,7 @@ fn invalid_names_are_rejected_with_a_list() {
 }
 
 #[test]
-fn usage_mistakes_exit_2_and_help_exits_0() {
+fn usage_errors_exit_2_and_help_exits_0() {
     for args in [["--nope"].as_slice(), &["nope"], &["--config"], &["-c", "x"]] {
         assert_eq!(read(args).unwrap_err().exit_code(), i32::from(EXIT_USAGE), "{args:?}");
     }
@@ -183,7 +183,7 @@ fn every_help_text_lists_the_exit_codes() {
     for one in std::iter::once(&command).chain(command.get_subcommands().filter(|one| one.get_name() != "help")) {
         let help = one.clone().render_help().to_string();
         for line in
-            ["0  no problem found", "1  a problem was found", "2  the command line or the configuration is wrong"]
+            ["0  no problem found", "1  a problem was found", "2  the command line or the configuration is invalid"]
         {
             assert!(help.contains(line), "{}: {help}", one.get_name());
         }

@@ -55,7 +55,7 @@ pub enum CommandError {
     Pod(#[from] PodArgumentError),
     #[error("this command asks the controller in the same container, so run it in the controller's pod: {0}")]
     NotInPod(String),
-    #[error("this controller runs in the namespace {0}, not in that of --namespace")]
+    #[error("this controller runs in the namespace {0}, which differs from --namespace")]
     OtherNamespace(String),
 }
 

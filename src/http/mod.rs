@@ -1,5 +1,5 @@
-//! The two HTTP servers: metrics on `prometheus.address`, and the kubelet's probes on `health.address`. [`start`] starts
-//! both. Their content comes from `app/monitoring`.
+//! The two HTTP servers: metrics on `prometheus.address`, and the kubelet's probes on `health.address`. [`start`]
+//! starts both. Their content comes from `app/monitoring`.
 
 mod endpoints;
 pub(crate) mod metrics_tls;
@@ -54,7 +54,7 @@ async fn listen(address: ListenAddr, key: &str, routes: Router, options: Options
     match bind_configured(address).await {
         Ok(listener) => _ = tasks.spawn_graceful(|stop| serve(listener, routes, options, stop)),
         Err(error) => {
-            tracing::warn!(%address, %error, "nothing is served there; choose an address that this process may bind with {key}");
+            tracing::warn!(%address, %error, "cannot listen on {key}; choose an address that this process may bind");
         }
     }
 }

@@ -19,11 +19,11 @@ impl BindingMetrics {
             count: metrics.gauge(metric("bindings", "Bindings in use."))?,
             enforced: metrics.gauge(metric(
                 "bindings_enforced",
-                "1 if pods that no binding matches are refused; 0 if every pod may have every AppRole.",
+                "1 if pods that no binding matches are refused; 0 if every pod may use every AppRole.",
             ))?,
             failing: metrics.gauge(metric(
                 "bindings_reload_failing",
-                "1 while the files of the bindings have an error, so that earlier bindings stay in use.",
+                "1 while the binding files have an error, so the previous bindings stay in use.",
             ))?,
         })
     }

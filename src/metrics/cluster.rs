@@ -10,7 +10,7 @@ pub const MAX_PEERS: usize = 24;
 
 const NODE: &[Label] = &[Label {
     name: "node",
-    values: Values::Open("the peer's IP address; `other` beyond the first 24 in the life of a process"),
+    values: Values::Open("the peer's IP address; `other` after the first 24 since the process started"),
 }];
 
 const CLUSTER: &[Label] = &[
@@ -29,7 +29,7 @@ const REFUSALS: &[Label] = &[Label {
         ("stranger", "no valid handshake: a port scanner or another program, not a replica"),
         ("another_secret", "a replica with another secret or an untrusted certificate; the log has the reason"),
         ("crowded_out", "too many connections at once"),
-        ("bad_frame", "a frame that cannot be read: too large, another version, damaged, cut off"),
+        ("bad_frame", "a frame that cannot be read: too large, another version, corrupt, truncated"),
         ("misdirected", "a frame for another cluster, epoch or node; one or two are usual while a cluster forms"),
         ("not_member", "a frame from a node that is no longer a member"),
         (ANOTHER_CLUSTER, "a peer behind the same service belongs to another cluster; each of its greetings counts"),
@@ -85,45 +85,44 @@ impl ClusterMetrics {
     pub(super) fn new(metrics: &mut Registrar) -> prometheus::Result<Self> {
         metrics.begin(Section::Cluster);
         Ok(Self {
-            leads: metrics.gauge(metric("raft_leader", "1 while this replica leads; the leader delivers."))?,
+            leads: metrics.gauge(metric("raft_leader", "1 while this replica is the leader, which delivers."))?,
             leader_known: metrics.gauge(metric(
                 "raft_leader_known",
                 "1 while this replica knows of a leader that a majority answers. 0 everywhere: nothing is delivered.",
             ))?,
             leader_changes: metrics.counter(go_metric(
                 "raft_leader_changes_seen_total",
-                "The total number of leader changes seen: how often this replica gained or lost the lead.",
+                "The total number of leader changes seen: how often this replica gained or lost leadership.",
             ))?,
-            voters: metrics.gauge(metric("raft_voters", "Members that vote."))?,
+            voters: metrics.gauge(metric("raft_voters", "Raft members that vote."))?,
             reachable: metrics.optional_gauge(metric(
                 "raft_voters_reachable",
-                "Voters that have answered within the last second, the leader included; only the leader has it.",
+                "Voters that have answered within the last second, including the leader. Only the leader reports it.",
             ))?,
             nodes: metrics.gauge(go_metric("raft_nodes_total", "The total number of raft nodes in the cluster."))?,
             discovered: metrics.gauge(go_metric(
                 "kubernetes_discovered_nodes_total",
-                "The total number of nodes discovered using the kubernetes endpoint. Set once, at the start.",
+                "The total number of nodes discovered using the kubernetes endpoint. Set once, at startup.",
             ))?,
-            term: metrics.gauge(metric("raft_term", "Raft's term: it grows with each election."))?,
+            term: metrics.gauge(metric("raft_term", "The Raft term. It increases with each election."))?,
             lag: metrics
                 .gauge(metric("raft_lag_entries", "Committed entries that this replica has not applied yet."))?,
             most_behind: metrics.optional_gauge(metric(
                 "raft_most_behind_entries",
-                "Entries that the member furthest behind lacks; only the leader has it.",
+                "Log entries that the slowest member is behind. Only the leader reports it.",
             ))?,
-            entries: metrics.gauge(metric("ledger_entries", "Entries of the ledger, tombstones included."))?,
-            tombstones: metrics.gauge(metric(
-                "ledger_tombstones",
-                "Settled entries of the ledger that are still remembered, for ten minutes.",
-            ))?,
+            entries: metrics.gauge(metric("ledger_entries", "Ledger entries, including tombstones."))?,
+            tombstones: metrics
+                .gauge(metric("ledger_tombstones", "Settled ledger entries, which are kept for ten minutes."))?,
             format: metrics
                 .gauge(metric("ledger_format", "The cluster's format. Versions that do not know it cannot join."))?,
             capacity: metrics.gauge(metric(
                 "ledger_capacity_entries",
-                "Entries that the ledger may hold. If all are unsettled, new pods wait.",
+                "The maximum number of ledger entries. If all are unsettled, new pods wait.",
             ))?,
-            info: metrics
-                .gauges(metric("raft_cluster_info", "1, with the cluster that this replica is in.").by(CLUSTER))?,
+            info: metrics.gauges(
+                metric("raft_cluster_info", "Always 1. The labels identify this replica's cluster.").by(CLUSTER),
+            )?,
             refused: metrics.counters(
                 metric("peers_refused_total", "Handshakes and frames refused on the peers' ports, by cause.")
                     .by(REFUSALS),

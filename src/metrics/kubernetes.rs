@@ -7,8 +7,8 @@ use super::catalogue::{Label, Registrar, Section, Values, metric, raise};
 const RESULTS: &[Label] = &[Label {
     name: "result",
     values: Values::Known(&[
-        ("written", "created, or counted up"),
-        ("dropped", "never tried: the queue was full, or the right to write Events is missing in that namespace"),
+        ("written", "created, or its count was increased"),
+        ("dropped", "never tried: the queue was full, or the permission to write Events is missing in that namespace"),
         ("failed", "the API server rejected it"),
     ]),
 }];
@@ -48,11 +48,11 @@ impl KubernetesMetrics {
             ))?,
             restarts: metrics.counter(metric(
                 "watch_restarts_total",
-                "How often all pending pods were listed: once at the start, and each time the watch could not resume.",
+                "How often all pending pods were listed: once at startup, and each time the watch could not resume.",
             ))?,
             errors: metrics.counter(metric(
                 "watch_errors_total",
-                "Failures of the watch: connections lost or refused, answers that were errors, silence.",
+                "Failures of the watch: lost or refused connections, error responses, timeouts.",
             ))?,
             undecodable: metrics.counter(metric(
                 "watch_undecodable_pods_total",

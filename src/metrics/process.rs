@@ -6,8 +6,8 @@ use super::Metrics;
 use super::catalogue::{Label, OptionalGauge, Registrar, Section, Values, metric, whole};
 
 const BUILD: &[Label] = &[
-    Label { name: "version", values: Values::Open("of this program") },
-    Label { name: "commit", values: Values::Open("of the build, or `unknown`") },
+    Label { name: "version", values: Values::Open("the controller's version") },
+    Label { name: "commit", values: Values::Open("the commit of the build, or `unknown`") },
 ];
 
 /// The storage space of `raftDir`.
@@ -30,10 +30,10 @@ impl ProcessMetrics {
     pub(super) fn new(metrics: &mut Registrar) -> prometheus::Result<Self> {
         metrics.begin(Section::Process);
         let made = Self {
-            ready: metrics.gauge(metric("ready", "1 while /readyz answers 200."))?,
+            ready: metrics.gauge(metric("ready", "1 while /readyz returns 200."))?,
             used: metrics.optional_gauge(metric("storage_used_bytes", "Size of raftDir."))?,
             free: metrics.optional_gauge(metric("storage_free_bytes", "Free space on the file system of raftDir."))?,
-            info: metrics.gauges(metric("build_info", "1, with the version as a label.").by(BUILD))?,
+            info: metrics.gauges(metric("build_info", "Always 1. The labels identify the build.").by(BUILD))?,
         };
         #[cfg(target_os = "linux")]
         metrics.external(prometheus::process_collector::ProcessCollector::for_self())?;

@@ -1,4 +1,4 @@
-//! Tests of the complete page: its initial content, and its maximum size.
+//! Tests of a complete scrape: its initial content, and its maximum size.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -27,22 +27,22 @@ pub(super) fn metrics() -> Metrics {
     Metrics::new(Arc::new(FixedClock)).unwrap()
 }
 
-pub(super) fn page(metrics: &Metrics) -> String {
-    page_with(metrics, &Sample::default())
+pub(super) fn scrape(metrics: &Metrics) -> String {
+    scrape_with(metrics, &Sample::default())
 }
 
-fn page_with(metrics: &Metrics, sampled: &Sample) -> String {
+fn scrape_with(metrics: &Metrics, sampled: &Sample) -> String {
     String::from_utf8(metrics.encode(sampled)).unwrap()
 }
 
 /// `series` has no prefix.
 pub(super) fn value(metrics: &Metrics, series: &str) -> Option<f64> {
-    read(&page(metrics), series)
+    read(&scrape(metrics), series)
 }
 
-fn read(page: &str, series: &str) -> Option<f64> {
+fn read(scrape: &str, series: &str) -> Option<f64> {
     let start = format!("kubernetesvault_{series} ");
-    page.lines().find_map(|line| line.strip_prefix(&start)?.parse().ok())
+    scrape.lines().find_map(|line| line.strip_prefix(&start)?.parse().ok())
 }
 
 fn role(name: &str) -> RoleName {
@@ -57,7 +57,7 @@ fn answer(status: u16) -> Answer {
 fn only_roles_that_vault_knows_become_labels() {
     let metrics = metrics();
     metrics.secret_id_requested(&role("made-up"), Some(&VaultError::UnknownRole));
-    assert!(!page(&metrics).contains("made-up"));
+    assert!(!scrape(&metrics).contains("made-up"));
     assert_eq!(value(&metrics, r#"vault_secret_id_requests_total{approle="unknown"}"#), Some(1.0));
     metrics.secret_id_requested(&role("made-up"), None);
     assert_eq!(value(&metrics, r#"vault_secret_id_requests_total{approle="made-up"}"#), Some(1.0));
@@ -99,14 +99,14 @@ fn sampled() -> Sample {
 }
 
 #[test]
-fn page_stays_below_64_kib() {
+fn scrape_stays_below_64_kib() {
     for length in [1, 20, 63, 512] {
         let metrics = metrics();
         fill(&metrics, |n| format!("{n:03}-{}", "r".repeat(length))[..length.max(3)].to_owned());
-        let page = page_with(&metrics, &sampled());
+        let scrape = scrape_with(&metrics, &sampled());
         // Count ten digits for each value.
         let bytes = |of_role: bool| -> usize {
-            let lines = page.lines().filter(|line| line.contains("{approle=") == of_role);
+            let lines = scrape.lines().filter(|line| line.contains("{approle=") == of_role);
             lines.map(|line| line.len() + if line.starts_with('#') { 1 } else { "\n4294967296".len() }).sum()
         };
         let (roles, rest) = (bytes(true), bytes(false));
@@ -115,7 +115,7 @@ fn page_stays_below_64_kib() {
         let unknown = SERIES_OF_A_ROLE * (SERIES_BYTES + UNKNOWN_ROLE.len());
         assert!(roles <= MAX_ROLE_BYTES + unknown, "{length}: {roles} bytes of roles");
         assert!(roles + rest < 64 << 10, "{length}: {roles} and {rest} bytes");
-        let labels = page.lines().filter(|line| line.starts_with("kubernetesvault_vault_secret_id_requests_total{"));
+        let labels = scrape.lines().filter(|line| line.starts_with("kubernetesvault_vault_secret_id_requests_total{"));
         assert!(labels.count() > 10, "{length}: hardly any role is a label");
     }
 }
@@ -123,7 +123,7 @@ fn page_stays_below_64_kib() {
 // The limit is 5 ms in a release build. This generous limit for debug builds on shared machines finds only large
 // regressions.
 #[test]
-fn full_page_is_built_quickly() {
+fn full_scrape_is_encoded_quickly() {
     let metrics = metrics();
     fill(&metrics, |n| format!("role-{n}"));
     let fastest = (0..20).map(|_| {
@@ -139,18 +139,18 @@ fn sampled_counters_never_decrease() {
     let metrics = metrics();
     let watch = |restarts| Sample { watch: WatchSample { restarts, ..WatchSample::default() }, ..Sample::default() };
     for (counted, shown) in [(1, 1.0), (3, 3.0), (3, 3.0), (2, 3.0)] {
-        assert_eq!(read(&page_with(&metrics, &watch(counted)), "watch_restarts_total"), Some(shown));
+        assert_eq!(read(&scrape_with(&metrics, &watch(counted)), "watch_restarts_total"), Some(shown));
     }
     metrics.another_cluster_met();
     metrics.another_epoch_met();
     metrics.peer_identity_missed();
     let other_secrets = [("10.0.0.7".to_owned(), 4)].into();
     let refused = Sample { refused: vec![("stranger", 2)], other_secrets, ..Sample::default() };
-    let page = page_with(&metrics, &refused);
-    assert_eq!(read(&page, r#"peers_with_another_secret_total{node="10.0.0.7"}"#), Some(4.0));
+    let scrape = scrape_with(&metrics, &refused);
+    assert_eq!(read(&scrape, r#"peers_with_another_secret_total{node="10.0.0.7"}"#), Some(4.0));
     let counted = [("stranger", 2.0), ("another_cluster", 1.0), ("another_epoch", 1.0), ("no_identity", 1.0)];
     for (cause, times) in counted.into_iter().chain([("not_member", 0.0)]) {
-        assert_eq!(read(&page, &format!(r#"peers_refused_total{{cause="{cause}"}}"#)), Some(times));
+        assert_eq!(read(&scrape, &format!(r#"peers_refused_total{{cause="{cause}"}}"#)), Some(times));
     }
 }
 
@@ -159,18 +159,18 @@ fn cluster_gauges_are_reset_without_a_cluster() {
     let metrics = metrics();
     let raft = RaftSample { leads: true, leader_known: true, voters: 3, members: 4, ..sampled().raft.unwrap() };
     let raft = RaftSample { term: 5, lag: 6, entries: 7, tombstones: 8, capacity: 9, ..raft };
-    let page = page_with(&metrics, &Sample { raft: Some(raft), ..Sample::default() });
+    let scrape = scrape_with(&metrics, &Sample { raft: Some(raft), ..Sample::default() });
     let gauges = ["raft_leader", "raft_leader_known", "raft_voters", "raft_nodes_total", "raft_term"];
     let gauges = gauges.into_iter().chain(["raft_lag_entries", "ledger_entries", "ledger_tombstones"]);
     for gauge in gauges.clone() {
-        assert!(read(&page, gauge) > Some(0.0), "{gauge}");
+        assert!(read(&scrape, gauge) > Some(0.0), "{gauge}");
     }
-    assert_eq!(read(&page, r#"raft_cluster_info{cluster_id="0123456789abcdef",epoch="0"}"#), Some(1.0));
-    let page = self::page(&metrics);
+    assert_eq!(read(&scrape, r#"raft_cluster_info{cluster_id="0123456789abcdef",epoch="0"}"#), Some(1.0));
+    let scrape = self::scrape(&metrics);
     for gauge in gauges {
-        assert_eq!(read(&page, gauge), Some(0.0), "{gauge}");
+        assert_eq!(read(&scrape, gauge), Some(0.0), "{gauge}");
     }
-    assert!(!page.contains("raft_cluster_info{") && !page.contains("\nkubernetesvault_raft_voters_reachable "));
+    assert!(!scrape.contains("raft_cluster_info{") && !scrape.contains("\nkubernetesvault_raft_voters_reachable "));
 }
 
 #[test]
@@ -202,8 +202,8 @@ fn last_delivery_is_absent_before_the_first() {
 }
 
 /// The names and labels of all series.
-fn series(page: &str) -> BTreeSet<String> {
-    let lines = page.lines().filter(|line| !line.starts_with('#'));
+fn series(scrape: &str) -> BTreeSet<String> {
+    let lines = scrape.lines().filter(|line| !line.starts_with('#'));
     lines.filter_map(|line| Some(line.rsplit_once(' ')?.0.to_owned())).collect()
 }
 
@@ -211,7 +211,7 @@ fn series(page: &str) -> BTreeSet<String> {
 #[test]
 fn all_counted_label_values_start_at_zero() {
     let metrics = metrics();
-    let before = series(&page(&metrics));
+    let before = series(&scrape(&metrics));
     for incident in Incident::ALL {
         metrics.record_incident(incident, 1);
     }
@@ -229,7 +229,7 @@ fn all_counted_label_values_start_at_zero() {
     for error in errors() {
         metrics.secret_id_requested(&made_up, Some(&error));
     }
-    let new: Vec<String> = series(&page(&metrics)).difference(&before).cloned().collect();
+    let new: Vec<String> = series(&scrape(&metrics)).difference(&before).cloned().collect();
     assert!(new.iter().all(|name| name.ends_with(r#"{approle="unknown"}"#)), "{new:?}");
 }
 
@@ -251,11 +251,11 @@ fn errors() -> [VaultError; 12] {
 }
 
 #[test]
-fn descriptions_match_the_full_page() {
+fn descriptions_match_a_full_scrape() {
     let metrics = metrics();
     fill(&metrics, |n| format!("role-{n}"));
-    let page = page_with(&metrics, &sampled());
-    let types: BTreeSet<&str> = page.lines().filter_map(|line| line.strip_prefix("# TYPE ")).collect();
+    let scrape = scrape_with(&metrics, &sampled());
+    let types: BTreeSet<&str> = scrape.lines().filter_map(|line| line.strip_prefix("# TYPE ")).collect();
     let described: Vec<String> =
         metrics.descriptions().iter().map(|one| format!("{} {}", one.name, one.kind)).collect();
     assert_eq!(types, described.iter().map(String::as_str).collect());

@@ -43,7 +43,7 @@ const USE: Label = Label {
 
 const RESULT: Label = Label {
     name: "result",
-    values: Values::Known(&[("ok", "they are in use"), ("failed", "the old ones stay in use")]),
+    values: Values::Known(&[("ok", "the new ones are in use"), ("failed", "the old ones stay in use")]),
 };
 
 /// For all other causes.
@@ -57,7 +57,7 @@ const REFUSALS: &[Label] = &[Label {
         ("handshake_timeout", "its handshake took too long"),
         ("not_tls", "it did not use TLS: usually plain HTTP"),
         ("too_many", "there were too many connections at once"),
-        (OTHER, "anything else; the log has it"),
+        (OTHER, "any other cause; see the log"),
     ]),
 }];
 
@@ -79,7 +79,7 @@ impl TlsMetrics {
             expiry: metrics.gauges(
                 metric(
                     "certificate_expiry_timestamp_seconds",
-                    "When the first certificate of this use expires, Unix time; absent where there is none.",
+                    "Unix time at which the first certificate for this use expires. Absent if there is none.",
                 )
                 .by(&[USE]),
             )?,
@@ -91,11 +91,11 @@ impl TlsMetrics {
                 .by(&[USE]),
             )?,
             reloads: metrics.counters(
-                metric("tls_reloads_total", "Attempts to load changed certificates, keys or CAs, by how they ended.")
+                metric("tls_reloads_total", "Attempts to load changed certificates, keys or CAs, by result.")
                     .by(&[USE, RESULT]),
             )?,
             failing: metrics.gauges(
-                metric("tls_reload_failing", "1 while the last attempt to load them has failed and the old ones are in use.")
+                metric("tls_reload_failing", "1 while the last reload has failed, so the old content is in use.")
                     .by(&[USE]),
             )?,
             renewals: metrics.counter(go_metric(
@@ -171,20 +171,20 @@ impl Metrics {
 
 #[cfg(test)]
 mod tests {
-    use super::super::tests::{metrics, page, value};
+    use super::super::tests::{metrics, scrape, value};
     use super::*;
 
     #[test]
     fn missing_certificate_has_no_expiry_metric() {
         let metrics = metrics();
-        let is_there = || page(&metrics).contains("certificate_expiry_timestamp_seconds{");
+        let is_there = || scrape(&metrics).contains("certificate_expiry_timestamp_seconds{");
         assert!(!is_there());
         let validity = Validity { not_before: 1_799_000_000, not_after: 1_800_000_000 };
         metrics.certificate_expires(TlsUse::Peers, Some(validity));
         assert_eq!(value(&metrics, r#"certificate_expiry_timestamp_seconds{use="peers"}"#), Some(1_800_000_000.0));
         metrics.certificate_expires(TlsUse::Peers, None);
         metrics.certificate_expires(TlsUse::Peers, None);
-        assert!(!is_there() && !page(&metrics).contains("certificate_lifetime_seconds{"));
+        assert!(!is_there() && !scrape(&metrics).contains("certificate_lifetime_seconds{"));
     }
 
     // The alert compares it with the remaining time, so it must be the whole lifetime even if the process started late.
@@ -229,7 +229,7 @@ mod tests {
             let series = format!(r#"metrics_connections_refused_total{{cause="{cause}"}}"#);
             assert_eq!(value(&metrics, &series), Some(times), "{series}");
         }
-        assert!(!page(&metrics).contains("made up"));
+        assert!(!scrape(&metrics).contains("made up"));
     }
 
     #[test]

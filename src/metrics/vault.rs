@@ -13,12 +13,12 @@ const ERRORS: &[Label] = &[Label {
     values: Values::Known(&[
         ("unknown_role", "the AppRole does not exist"),
         ("forbidden", "the controller's policy does not cover the role"),
-        ("rejected", "Vault refuses the request for another reason; the Event has its message"),
+        ("rejected", "Vault refuses the request for another reason; the Event has Vault's message"),
         ("wrong_answer", "its answer is unusable: another creation path, or not wrapped"),
         ("sealed", "it is sealed"),
-        ("standby", "it is a standby that forwards nothing"),
-        ("rate_limited", "429"),
-        ("unavailable", "another 5xx"),
+        ("standby", "it is a standby that does not forward requests"),
+        ("rate_limited", "it returns 429"),
+        ("unavailable", "it returns another 5xx"),
         ("redirected", "it redirects to another host, to which the token is not sent"),
         ("unreachable", "no connection, a broken one, or a certificate that does not verify"),
         ("timed_out", "no answer in time"),
@@ -61,11 +61,11 @@ impl VaultMetrics {
             )?,
             token_expiry: metrics.optional_gauge(metric(
                 "vault_token_expiry_timestamp_seconds",
-                "When this replica's Vault token expires, Unix time; absent while there is none.",
+                "Unix time at which this replica's Vault token expires. Absent if there is none.",
             ))?,
             token_ttl: metrics.optional_gauge(metric(
                 "vault_token_ttl_seconds",
-                "The longest TTL that this replica has seen of that token. It is renewed at half of its current TTL.",
+                "The longest TTL that Vault has granted for that token. It is renewed at half of its current TTL.",
             ))?,
             renewals: metrics.counter(go_metric(
                 "vault_token_renewal_requests_total",

@@ -22,7 +22,7 @@ pub enum ClientError {
     /// The kernel limits the length of a Unix socket's path.
     #[error(
         "{path} has {bytes} bytes, and the path of a Unix socket has at most {MAX_PATH_BYTES}: \
-         the controller has no control socket there; give it a shorter raftDir"
+         the controller has no control socket there; use a shorter raftDir"
     )]
     TooLong { path: PathBuf, bytes: usize },
     #[error(
@@ -31,21 +31,21 @@ pub enum ClientError {
     )]
     NoSocket(PathBuf),
     /// The file exists, but no process listens.
-    #[error("no process listens at {0}: the controller that created it has ended")]
+    #[error("no process listens at {0}: the controller that created it has exited")]
     NotListening(PathBuf),
     /// The file belongs to another user.
     #[error("no permission to open {0}: run this as the controller's user, or as root")]
     Denied(PathBuf),
     #[error("the controller at {0} did not answer in {seconds} s", seconds = TIMEOUT.as_secs())]
     TimedOut(PathBuf),
-    #[error("the connection to the controller at {path} broke")]
+    #[error("the connection to the controller at {path} was lost")]
     ConnectionLost {
         path: PathBuf,
         #[source]
         cause: io::Error,
     },
     /// The answer comes from another program or another version.
-    #[error("the answer from {path} is invalid: is the controller of the same version?")]
+    #[error("the answer from {path} is invalid: does the controller run the same version?")]
     InvalidAnswer {
         path: PathBuf,
         #[source]

@@ -44,7 +44,7 @@ pub(crate) enum BindError {
          `status`, `explain` and `recover` need a shorter raftDir"
     )]
     TooLong { path: PathBuf, bytes: usize },
-    #[error("another process answers at {0}; two controllers must not share a raftDir")]
+    #[error("another process listens at {0}; two controllers must not share a raftDir")]
     Occupied(PathBuf),
     /// Another file has this name.
     #[error("{0} exists and is not a socket: remove it to use `status`, `explain` and `recover`")]

@@ -149,7 +149,7 @@ async fn check_names_each_missing_right_and_its_consequence(suite: &Suite) -> Re
     let printed = wide.run().await?;
     let errors = printed.findings("error")?.join("\n");
     ensure!(errors.contains("list pods in all namespaces") && errors.contains("ClusterRole"), "{errors}");
-    ensure!(printed.findings("warning")?.join("\n").contains("AppRoles pods ask for is not known"), "{}", printed.text);
+    ensure!(printed.findings("warning")?.join("\n").contains("that pods request are unknown"), "{}", printed.text);
     Ok(())
 }
 
@@ -303,7 +303,7 @@ async fn explain_names_the_cause_for_each_pod(suite: &Suite) -> Result<()> {
     explained(&controller, &name("parent"), "podRefused", 1, &["not a valid AppRole name"]).await?;
     fallen.exit(suite, 5, "").await?;
     explained(&controller, &name("fallen"), "initContainerFailed", 1, &["exit code 5", "port 50000"]).await?;
-    explained(&controller, &name("plain"), "notAnnotated", 1, &["no annotations of kubernetes-vault"]).await?;
+    explained(&controller, &name("plain"), "notAnnotated", 1, &["no kubernetes-vault annotations"]).await?;
     explained(&controller, &name("half"), "podRefused", 1, &["vault-init-container is missing"]).await?;
     explained(&controller, &name(&idle.fake.name), "initContainerNotStarted", 0, &[]).await?;
     explained(&controller, &name("absent"), "notFound", 1, &["There is no pod"]).await?;

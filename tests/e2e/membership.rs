@@ -117,11 +117,11 @@ async fn recovered(cluster: Arc<Cluster>) -> Result<()> {
     let node = &was[survivor];
     let plan = [
         format!("With --yes, node {node}, which has the newest log"),
-        "forms the cluster again under epoch 1".to_owned(),
-        format!("Nothing is known of the voters {}:", voters.join(", ")),
+        "forms the cluster again from its own ledger, with epoch 1".to_owned(),
+        format!("The voters {} were not found:", voters.join(", ")),
     ];
     recover(&replicas, survivor, &["recover"], &[&plan[..], &pods].concat()).await?;
-    let done = [format!("Node {node} has formed the cluster again, under epoch 1.")];
+    let done = [format!("Node {node} has formed the cluster again, with epoch 1.")];
     recover(&replicas, survivor, &["recover", "--yes"], &done).await?;
     replicas.settled(3).await?;
     let after = create(&replicas.setup, "after", 1).await?;

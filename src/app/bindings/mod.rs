@@ -23,7 +23,7 @@ pub(super) fn start(
     tasks: &Tasks,
 ) -> Result<RulesReceiver, BindingsError> {
     let Some(files) = files.cloned() else {
-        tracing::warn!("there are no bindings: every pod in a watched namespace may have every AppRole of the policy");
+        tracing::warn!("there are no bindings: every pod in a watched namespace may use any AppRole of the policy");
         return Ok(watch::Sender::new(Arc::default()).subscribe());
     };
     let loader = Loader { seen: files.read(), files, wrapping_ttl: wrapping_ttl.clone() };
@@ -62,7 +62,7 @@ async fn reload(mut loader: Loader, sender: watch::Sender<Arc<Rules>>, metrics: 
         (loaded, loader) = match spawn_blocking(move || (loader.load_changes(), loader)).await {
             Ok(done) => done,
             Err(error) => {
-                tracing::error!("changes of the bindings are no longer loaded: {error}. Restart this replica");
+                tracing::error!("changes to the bindings are no longer loaded: {error}. Restart this replica");
                 return metrics.bindings_failing();
             }
         };
@@ -73,7 +73,7 @@ async fn reload(mut loader: Loader, sender: watch::Sender<Arc<Rules>>, metrics: 
                 sender.send_replace(report_loaded(loaded, &metrics));
             }
             Some(Err(error)) => {
-                tracing::warn!("{error}. The bindings from before the change stay in use");
+                tracing::warn!("{error}. The previous bindings stay in use");
                 metrics.bindings_failing();
             }
         }

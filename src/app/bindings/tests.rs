@@ -67,7 +67,7 @@ async fn invalid_files_keep_the_old_bindings() {
         let log = running.change(|directory| fs::write(directory.join("teams.yaml"), &content).unwrap()).await;
         let shown = &content[..content.floor_char_boundary(200)];
         assert!(log.contains("WARN") && log.contains(cause), "{shown}\n{log}");
-        assert!(log.contains("The bindings from before the change stay in use"), "{log}");
+        assert!(log.contains("The previous bindings stay in use"), "{log}");
         assert!(!running.rules.has_changed().unwrap() && running.is_failing(), "{shown}");
     }
     let log = running.change(|directory| fs::write(directory.join("teams.yaml"), &second).unwrap()).await;

@@ -218,7 +218,7 @@ async fn first_certificate(
                     metrics.certificate_renewed(false);
                     return (issued, identity);
                 }
-                // An operator has to change the role. Retry rarely, because Vault stores each certificate until it
+                // An operator must change the role. Retry rarely, because Vault stores each certificate until it
                 // expires.
                 Err(error) => (with_causes(&error), backoff::ROLE),
             },

@@ -52,7 +52,7 @@ fn store(path: &Path, issued: &IssuedPeer) {
         tracing::warn!(
             path = %path.display(),
             %error,
-            "cannot store the certificate for peers; after a restart this replica has to wait for Vault"
+            "cannot store the certificate for peers; after a restart this replica must wait for Vault"
         );
     }
 }

@@ -64,7 +64,7 @@ impl ServicePeers {
     fn or_unknown(&self, states: Result<BTreeMap<PodUid, PodState>, PeersError>) -> BTreeMap<PodUid, PodState> {
         states.unwrap_or_else(|error| {
             if let Some(omitted) = self.log.admit("pods") {
-                tracing::warn!(%error, omitted, "no peer counts as absent or gone");
+                tracing::warn!(%error, omitted, "cannot read the peers' pods, so none counts as absent or gone");
             }
             BTreeMap::new()
         })

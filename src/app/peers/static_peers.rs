@@ -30,10 +30,10 @@ const RESOLVE_TIMEOUT: Duration = Duration::from_secs(1);
 
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub enum OwnAddressError {
-    #[error("none of the addresses of raft.peers is this machine's and free: name all replicas there, this one too")]
+    #[error("no address in raft.peers is local and has a free Raft port: list all replicas there, including this one")]
     NotListed,
     #[error(
-        "{0} is {1} on this machine (see /etc/hosts), where the others cannot reach it: write its IP address in place of \
+        "{0} is {1} on this machine (see /etc/hosts), where the others cannot reach it: use its IP address instead of \
          the name, on all replicas"
     )]
     Loopback(String, IpAddr),
@@ -165,7 +165,7 @@ mod tests {
         let me = own(listed.clone(), false, |address| address == HERE).unwrap();
         assert_eq!(me.map(|me| me.address), Some(HERE));
         assert_eq!(own(listed.clone(), false, |_| false), Ok(None), "this one may be behind the other name");
-        assert!(own(listed, true, |_| false).unwrap_err().to_string().contains("name all replicas"));
+        assert!(own(listed, true, |_| false).unwrap_err().to_string().contains("list all replicas"));
     }
 
     #[tokio::test]

@@ -35,7 +35,7 @@ pub(super) async fn check(kube: &Client, source: ConfigSource, config: &Config, 
         }
         Some(Err(problem)) => problem,
         None => {
-            let text = "the authentication of pods was not tried: this user has no service account token";
+            let text = "pod authentication was not tested: this user has no service account token";
             return Finding::new(Group::Kubernetes, Level::Warning, text).remedy("run check in the controller's pod");
         }
     };

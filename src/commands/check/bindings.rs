@@ -1,4 +1,4 @@
-//! Checks the bindings, and the AppRoles of `--approle`, for which no pod has to exist.
+//! Checks the bindings, and the AppRoles of `--approle`, which need no existing pod.
 
 use std::path::Path;
 
@@ -23,7 +23,7 @@ pub(super) fn offline(path: &Path, flags: &CheckFlags, namespace: Option<&str>) 
 /// `None` if the bindings have an error.
 pub(super) fn configured(config: &Config) -> (Option<Rules>, Vec<Finding>) {
     let Some(files) = &config.bindings else {
-        let text = "there are no bindings: every pod in a watched namespace may have every AppRole of the policy";
+        let text = "there are no bindings: every pod in a watched namespace may use any AppRole of the policy";
         let warning = Finding::new(Group::Configuration, Level::Warning, text);
         return (Some(Rules::Open), vec![warning.remedy("set bindings.path, see docs/bindings.md")]);
     };

@@ -81,8 +81,7 @@ async fn connect(findings: &mut Vec<Finding>) -> Result<(Client, ConfigSource), 
     let name = name.map_or_else(String::new, |name| format!(" to {name}"));
     findings.push(Finding::ok(Group::Kubernetes, format!("the API server answers{name}")));
     if source == ConfigSource::Kubeconfig {
-        let text =
-            "the following rights are those of the kubeconfig's user, not those of the controller's service account";
+        let text = "the permissions below belong to the kubeconfig's user, not to the controller's service account";
         let warning = Finding::new(Group::Kubernetes, Level::Warning, text);
         findings.push(warning.remedy("run check in the controller's pod to check the service account"));
     }

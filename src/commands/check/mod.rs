@@ -87,11 +87,10 @@ async fn vault_and_roles(config: &Config, requested: Option<RequestedRoles>, fla
     let mut findings = vault::inspect(&options, &requested, &certificates(config), &mounts(config)).await;
     findings.extend(requested.refused);
     if unknown {
-        let text = "which AppRoles pods ask for is not known";
-        findings.push(Finding::new(Group::AppRoles, Level::Warning, text).remedy("see Kubernetes"));
+        let text = "the AppRoles that pods request are unknown";
+        findings.push(Finding::new(Group::AppRoles, Level::Warning, text).remedy("see the findings under Kubernetes"));
     } else if no_role {
-        let text =
-            "no annotated pod is pending, so no AppRole was checked: check --approle NAME -n NAMESPACE does that";
+        let text = "no annotated pod is pending, so no AppRole was checked: use check --approle NAME -n NAMESPACE";
         findings.push(Finding::ok(Group::AppRoles, text));
     }
     findings
@@ -134,7 +133,7 @@ fn address_for_pods(config: &Config) -> Option<Finding> {
     };
     if is_own {
         let cause = format!("vault.addr is {host}, which in a pod is the pod itself");
-        return Some(finding(cause, "write an address that pods can reach, or set VAULT_ADDR in them".to_owned()));
+        return Some(finding(cause, "use an address that pods can reach, or set VAULT_ADDR in them".to_owned()));
     }
     let is_short = matches!(&host, Host::Domain(name) if !name.contains('.'));
     if !is_short || config.kubernetes.watch_namespace.exact() == Some(home) {

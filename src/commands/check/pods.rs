@@ -72,17 +72,15 @@ pub(super) async fn unserved_pods(kube: &Client, config: &Config) -> Vec<Finding
     if !not_annotated.is_empty() {
         let pods = named(&not_annotated);
         findings.push(warning(
-            format!(
-                "init containers wait in vain, as their pods have none of the annotations of kubernetes-vault: {pods}"
-            ),
-            "annotate the pods themselves (of a Deployment: its template), see docs/applications.md",
+            format!("these pods get no secret_id, because they have no kubernetes-vault annotations: {pods}"),
+            "annotate the pods (in a Deployment: the pod template), see docs/applications.md",
         ));
     }
     if !not_watched.is_empty() {
         let pods = named(&not_watched);
         findings.push(warning(
             format!(
-                "init containers wait in vain, as kubernetes.watchNamespace does not match their namespaces: {pods}"
+                "these pods get no secret_id, because kubernetes.watchNamespace does not match their namespaces: {pods}"
             ),
             "watch these namespaces, unless another controller serves them",
         ));
@@ -116,7 +114,7 @@ pub(super) async fn unbound(
         Err(_) => format!("no complete list within {} s", LIST_ALL_TIMEOUT.as_secs()),
     };
     findings.push(warning(
-        format!("not all pods can be listed, so those without a binding are not known: {failed}"),
+        format!("not all pods can be listed, so those without a binding are unknown: {failed}"),
         "run check --all-pods again",
     ));
     None
@@ -128,11 +126,11 @@ pub(super) async fn pending(feed: &Feed, findings: &mut Vec<Finding>) -> Option<
     let waiting = match timeout(LIST_TIMEOUT, feed.waiting()).await {
         Ok(Ok(waiting)) => waiting,
         Ok(Err(error)) => {
-            findings.push(warning(&format!("the pods that wait cannot be listed: {}", error.0)));
+            findings.push(warning(&format!("pending pods cannot be listed: {}", error.0)));
             return None;
         }
         Err(_) => {
-            findings.push(warning(&format!("the pods that wait were not listed within {} s", LIST_TIMEOUT.as_secs())));
+            findings.push(warning(&format!("pending pods were not listed within {} s", LIST_TIMEOUT.as_secs())));
             return None;
         }
     };
@@ -142,7 +140,7 @@ pub(super) async fn pending(feed: &Feed, findings: &mut Vec<Finding>) -> Option<
     if !waiting.rest.undecodable.is_empty() {
         let pods = named(&waiting.rest.undecodable);
         let text = format!("pods that cannot be decoded are not served: {pods}");
-        findings.push(warning(&text).remedy("explain pod tells why"));
+        findings.push(warning(&text).remedy("explain pod shows why"));
     }
     findings.push(Finding::ok(Group::Kubernetes, format!("annotated pods that are pending: {}", waiting.pods.len())));
     Some(waiting.pods)
@@ -158,7 +156,7 @@ pub(super) async fn keep_without_calls(kube: &Client, config: &Config, scope: Op
         Ok(Ok(pods)) if pods.is_empty() => return None,
         Ok(Ok(pods)) => {
             let cause = format!(
-                "the controller accepts no calls, so the sidecar keep cannot replace a token that reaches its maximum \
+                "the controller accepts no calls, so the keep sidecar cannot replace a token that reaches its maximum \
                  TTL or is revoked: {}",
                 named(&pods)
             );
@@ -167,5 +165,5 @@ pub(super) async fn keep_without_calls(kube: &Client, config: &Config, scope: Op
         Ok(Err(error)) => with_causes(&error),
         Err(_) => format!("no complete list within {} s", LIST_ALL_TIMEOUT.as_secs()),
     };
-    Some(warning(format!("the pods with the sidecar keep are not known: {failed}"), "run check --all-pods again"))
+    Some(warning(format!("the pods with a keep sidecar are unknown: {failed}"), "run check --all-pods again"))
 }

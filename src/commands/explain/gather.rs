@@ -61,8 +61,8 @@ impl Explainer {
             pod_specs::read(&self.kube, name, &config_map, self.clock.now()),
             past_events(&self.kube, name)
         );
-        let known = self.handle.ledger_now().unwrap_or_default();
-        let entries = known.named(name.namespace(), name.name()).map(|(key, entry)| (key.clone(), entry.clone()));
+        let all = self.handle.ledger_now().unwrap_or_default();
+        let entries = all.named(name.namespace(), name.name()).map(|(key, entry)| (key.clone(), entry.clone()));
         let mut ledger: Vec<(InstanceKey, Entry)> = entries.collect();
         if let Ok(Some(pod)) = &found {
             ledger.retain(|(key, _)| key.pod == pod.reference.uid);

@@ -22,7 +22,7 @@ pub(super) fn text(of: &Explanation, paint: Paint) -> String {
         text += &wrap(&format!("{name:<NAME_COLUMN$} "), &fact.text);
     }
     if !of.events.is_empty() || of.events_incomplete.is_some() {
-        text += "\nEvents by the controller\n";
+        text += "\nEvents from the controller\n";
     }
     for event in &of.events {
         let times = if event.count > 1 { format!(" ({} times)", event.count) } else { String::new() };
@@ -53,7 +53,7 @@ mod tests {
             pod: "team-a/web".to_owned(),
             kind: "vaultUnavailable".to_owned(),
             outlook: DeliveryStatus::Stuck,
-            conclusion: "team-a/web waits, because Vault issues nothing now: Vault is sealed.".to_owned(),
+            conclusion: "team-a/web waits, because Vault is unavailable: Vault is sealed.".to_owned(),
             facts: vec![
                 fact("pod", "uid 1f2e, Pending, node node-1, address 10.0.0.7"),
                 fact("ledger", "install containerd://a: open; attempt 0a claimed in term 7"),
@@ -74,14 +74,14 @@ mod tests {
     #[test]
     fn conclusion_comes_first() {
         let golden = "\
-team-a/web waits, because Vault issues nothing now: Vault is sealed.
+team-a/web waits, because Vault is unavailable: Vault is sealed.
 
 pod            uid 1f2e, Pending, node node-1, address 10.0.0.7
 ledger         install containerd://a: open; attempt 0a claimed in term 7
                install containerd://b: settled 20 s ago; attempt 0b refused in
                term 7
 
-Events by the controller
+Events from the controller
 - VaultUnavailable (3 times), 1.5s ago: Vault cannot issue a secret_id now:
   Vault is sealed; unseal it.
 

@@ -1,4 +1,4 @@
-//! `recover`: forms a cluster again after the permanent loss of its quorum. `domain::quorum` decides whether that is safe.
+//! `recover`: forms a cluster again that has permanently lost its quorum. `domain::quorum` decides if that is safe.
 
 mod answer;
 #[cfg(test)]

@@ -61,15 +61,15 @@ fn possible_recovery_describes_its_effects() {
     let golden = "\
 Nothing was changed yet.
 The quorum is lost. With --yes, node a1b2c3d4e5f60718, which has the newest log
-(term 7, index 812), forms the cluster again under epoch 1, with its own ledger.
-Nothing is known of the voters 0f1e2d3c4b5a6978: entries that only they have
-stored are lost, and they are rejected if they come back. Make sure that they
-are permanently lost before you continue.
+(term 7, index 812), forms the cluster again from its own ledger, with epoch 1.
+The voters 0f1e2d3c4b5a6978 were not found: entries that only they have stored
+are lost, and they are rejected if they come back. Make sure that they are
+permanently lost before you continue.
 ";
     assert_eq!(text(&possible), format!("{TABLE}{golden}"));
     let done = Recovery { has_leader: false, peers: peers(), verdict: Verdict::Done(plan()) };
     let golden = "\
-Node a1b2c3d4e5f60718 has formed the cluster again, under epoch 1. The others
+Node a1b2c3d4e5f60718 has formed the cluster again, with epoch 1. The others
 join it automatically.
 ";
     assert_eq!(text(&done), format!("{TABLE}{golden}"));
@@ -103,7 +103,7 @@ fn recover_names_pods_lost_voters_or_the_leader() {
         "77665544 - empty 10.88.0.1 kubernetes-vault-1",
         "- - no answer 10.88.0.2 kubernetes-vault-2",
         "With --yes, node a1b2c3d400000000, which has the newest log (term 2, index 9), forms",
-        "Nothing is known of the voters 0000000000000005, 0000000000000006: entries",
+        "The voters 0000000000000005, 0000000000000006 were not found: entries",
     ] {
         assert!(possible.contains(words), "{words}: {possible}");
     }

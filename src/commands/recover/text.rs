@@ -30,7 +30,7 @@ pub(super) fn text(of: &Recovery, paint: Paint) -> String {
             text += &wrap(
                 "",
                 &format!(
-                    "Node {} has formed the cluster again, under epoch {}. The others join it automatically.",
+                    "Node {} has formed the cluster again, with epoch {}. The others join it automatically.",
                     plan.survivor, plan.epoch
                 ),
             );
@@ -46,10 +46,10 @@ fn describe_plan(of: &Recovery, plan: &Plan) -> String {
     if let Some(LogPosition { term, index }) = log {
         text += &format!(", which has the newest log (term {term}, index {index}),");
     }
-    text += &format!(" forms the cluster again under epoch {}, with its own ledger.", plan.epoch);
+    text += &format!(" forms the cluster again from its own ledger, with epoch {}.", plan.epoch);
     if !plan.unaccounted.is_empty() {
         text += &format!(
-            " Nothing is known of the voters {}: entries that only they have stored are lost, and they are rejected \
+            " The voters {} were not found: entries that only they have stored are lost, and they are rejected \
              if they come back. Make sure that they are permanently lost before you continue.",
             plan.unaccounted.join(", ")
         );

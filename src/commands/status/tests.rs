@@ -62,11 +62,12 @@ role     leader, term 7
 leader   a1b2c3d4e5f60718, pod kubernetes-vault-7d9c5b7f4-x2k8p
 vault    usable
 watch    up to date
-waiting  no pod
+waiting  no pods
 log      committed 8120, applied 8120, last 8121, snapshot none
 ledger   42 entries: 1 open, 41 tombstones
-format   1; upgrades to 2 after raft.rollbackWindow
-storage  /var/lib/kubernetes-vault/, 12.3 MiB, goes with the pod
+format   1, no action needed. You can roll back to older versions until all
+         replicas have run this one for raft.rollbackWindow
+storage  /var/lib/kubernetes-vault/, 12.3 MiB, ephemeral
 identity a key derived from vault.token
 
 NODE      KIND    LAG  ACKED  UP   ADDRESS     POD
@@ -91,13 +92,13 @@ fn follower_shows_unknown_values_as_question_marks() {
 NODE      KIND     LAG  ACKED  UP  ADDRESS                POD
 a1b2c3d4  learner    ?      ?  ?   …33:4444:5555:6666     …me-kubernetes-vault-0
 
-? is known to the leader only.
+?: only the leader knows this value.
 ";
     let table: String = text.lines().skip_while(|line| !line.is_empty()).map(|line| line.to_owned() + "\n").collect();
     let squeezed = |text: &str| text.split_whitespace().map(str::to_owned).collect::<Vec<_>>();
     assert_eq!(squeezed(&table)[..7], squeezed(golden)[..7]);
     assert!(table.contains("  …") && table.contains(":6666  ") && table.contains("kubernetes-vault-0\n"), "{table}");
-    assert!(table.ends_with("\n? is known to the leader only.\n"));
+    assert!(table.ends_with("\n?: only the leader knows this value.\n"));
 }
 
 #[test]
@@ -132,7 +133,7 @@ version  0.1.0
 fn waiting_and_rejected_pods_are_counted() {
     let line = |pods, oldest_ms, refused| waiting(Waiting { pods, oldest_ms, refused });
     assert_eq!(line(1, 4_200, 0), "1 pod, for 4.2s");
-    assert_eq!(line(30, 180_000, 2), "30 pods, the first for 3m; rejected until changed: 2");
+    assert_eq!(line(30, 180_000, 2), "30 pods, the oldest for 3m; rejected until changed: 2");
     let mut status = healthy();
     (status.vault, status.watch) = (Some("Vault is sealed".to_owned()), Some("connection refused".to_owned()));
     let text = text(&status);
@@ -149,7 +150,7 @@ fn json_is_the_answer_itself() {
 #[test]
 fn sizes_are_short() {
     let sizes = [None, Some(0), Some(1_025), Some(1 << 20), Some(u64::MAX)].map(size);
-    assert_eq!(sizes, ["of unknown size", "0 KiB", "2 KiB", "1.0 MiB", "17592186044415.9 MiB"]);
+    assert_eq!(sizes, ["size unknown", "0 KiB", "2 KiB", "1.0 MiB", "17592186044415.9 MiB"]);
 }
 
 #[test]

@@ -16,7 +16,7 @@ pub(super) fn text(of: &Status, paint: Paint) -> String {
     let pod = of.pod.as_deref().map_or_else(String::new, |pod| format!(", pod {pod}"));
     let leader_pod = of.leader_pod().map_or_else(String::new, |pod| format!(", pod {pod}"));
     let cluster = of.cluster.as_ref().map_or_else(|| "none yet".to_owned(), |id| format!("{id}, epoch {}", of.epoch));
-    let bound = if of.storage.bound_to_pod { "goes with the pod" } else { "outlives the pod" };
+    let bound = if of.storage.bound_to_pod { "ephemeral" } else { "persistent" };
     let (log, ledger) = (&of.log, &of.ledger);
     // Without a connection to a majority, it stays Raft's leader until it hears from another one, but it delivers
     // nothing.
@@ -53,7 +53,7 @@ pub(super) fn text(of: &Status, paint: Paint) -> String {
         text += &table(&["NODE", "KIND", ">LAG", ">ACKED", "UP", "ADDRESS", "POD"], of.members.iter().map(member_row));
     }
     if of.members.iter().any(|member| member.progress.is_none()) {
-        text += "\n? is known to the leader only.\n";
+        text += "\n?: only the leader knows this value.\n";
     }
     if let Some((pod, why)) = of.leader_pod().zip(of.leader_error.as_ref()) {
         text += &wrap("", &format!("Run status in the pod {pod}: {why}."));
@@ -64,16 +64,19 @@ pub(super) fn text(of: &Status, paint: Paint) -> String {
 fn cluster_format(format: Format) -> String {
     match format {
         Format(0) => "none".to_owned(),
-        Format::NEWEST => format.to_string(),
-        _ => format!("{format}; upgrades to {} after raft.rollbackWindow", Format::NEWEST),
+        Format::NEWEST => format!("{format}, the latest"),
+        _ => format!(
+            "{format}, no action needed. You can roll back to older versions until all replicas have run this one \
+             for raft.rollbackWindow"
+        ),
     }
 }
 
 pub(super) fn waiting(of: Waiting) -> String {
     let pods = match of.pods {
-        0 => "no pod".to_owned(),
+        0 => "no pods".to_owned(),
         1 => format!("1 pod, for {}", short_time(of.oldest_ms)),
-        pods => format!("{pods} pods, the first for {}", short_time(of.oldest_ms)),
+        pods => format!("{pods} pods, the oldest for {}", short_time(of.oldest_ms)),
     };
     if of.refused == 0 { pods } else { format!("{pods}; rejected until changed: {}", of.refused) }
 }
@@ -111,7 +114,7 @@ fn index(index: Option<u64>) -> String {
 
 pub(super) fn size(bytes: Option<u64>) -> String {
     match bytes {
-        None => "of unknown size".to_owned(),
+        None => "size unknown".to_owned(),
         Some(bytes) if bytes < 1 << 20 => format!("{} KiB", bytes.div_ceil(1 << 10)),
         Some(bytes) => format!("{}.{} MiB", bytes >> 20, ((bytes % (1 << 20)) * 10) >> 20),
     }

@@ -57,7 +57,7 @@ async fn check_finds_a_missing_service_and_annotation(suite: &Suite) -> Result<(
     std::fs::write(&checked.config, config.replace("service: kubernetes", "service: kubernets"))?;
     let printed = checked.run().await?;
     found(&printed, 0, "warning", &["no service default/kubernets", "correct kubernetes.service"])?;
-    found(&printed, 0, "warning", &["wait in vain", &format!("{namespace}/bare"), "annotate"])
+    found(&printed, 0, "warning", &["these pods get no secret_id", &format!("{namespace}/bare"), "annotate"])
 }
 
 /// Creates one pod for each mistake. Returns each name with the expected words.
@@ -135,7 +135,7 @@ async fn check_explains_each_api_server_error(suite: &Suite) -> Result<()> {
         let printed = checked.run().await?;
         found(&printed, 1, "error", &words)?;
         // The consequence is a warning, not a second error.
-        found(&printed, 1, "warning", &["which AppRoles pods ask for is not known"])?;
+        found(&printed, 1, "warning", &["the AppRoles that pods request are unknown"])?;
         ensure!(printed.findings("error")?.len() == 1, "{}", printed.text);
     }
     Ok(())
@@ -148,7 +148,7 @@ async fn check_and_explain_name_an_undecodable_pod(suite: &Suite) -> Result<()> 
     let name = format!("{namespace}/garbled");
     let mut checked = Checked::new(suite, &namespace, &suite.token(ControllerPolicy::Full).await?)?;
     checked.kubeconfig = proxy.kubeconfig();
-    found(&checked.run().await?, 0, "warning", &["cannot be decoded are not served", &name, "explain pod tells why"])?;
+    found(&checked.run().await?, 0, "warning", &["cannot be decoded are not served", &name, "explain pod shows why"])?;
     let settings = Settings { kubeconfig: Some(proxy.kubeconfig()), ..Settings::default() };
     let controller = Controller::start_with(suite, &namespace, settings).await?;
     explained(&controller, &name, "unreadable", 1, &["cannot be decoded", "boolean"]).await

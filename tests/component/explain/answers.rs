@@ -83,9 +83,9 @@ async fn explain_covers_each_end_of_an_init_container(suite: &Suite) -> Result<(
     receiver.wait_for(1).await?;
     answering.exit(suite, 1, "").await?;
     let name = format!("{namespace}/answering");
-    explained(&controller, &name, "initContainerFailed", 1, &["ended with exit code 1"]).await?;
+    explained(&controller, &name, "initContainerFailed", 1, &["failed with exit code 1"]).await?;
     for (code, words) in [
-        (2, "exit code 2: its environment variables cannot be used"),
+        (2, "exit code 2: its environment variables are invalid"),
         (3, "exit code 3: it received no usable push within its TIMEOUT"),
         (4, "exit code 4: it cannot write to CREDENTIALS_PATH"),
         (6, "exit code 6: Vault refuses its VAULT_ROLE_ID"),

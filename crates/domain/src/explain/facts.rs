@@ -39,10 +39,10 @@ pub fn facts(known: &Facts<'_>, now: Timestamp) -> Vec<Fact> {
                 }
                 add("initContainer", of_container(pod, now));
             } else {
-                add("annotations", "none of kubernetes-vault".to_owned());
+                add("annotations", "none for kubernetes-vault".to_owned());
             }
         }
-        Found::Missing => add("pod", "there is no pod of this name".to_owned()),
+        Found::Missing => add("pod", "there is no pod with this name".to_owned()),
         Found::Unreadable(cause) => add("pod", format!("not readable: {cause}")),
     }
     add("namespace", if known.watched { "watched" } else { "not watched (kubernetes.watchNamespace)" }.to_owned());
@@ -101,7 +101,7 @@ fn of_pod(pod: &Pod) -> String {
     let ips: Vec<String> = pod.ips.iter().map(ToString::to_string).collect();
     text += &if ips.is_empty() { ", no address".to_owned() } else { format!(", address {}", ips.join(" and ")) };
     if pod.host_network {
-        text += " (of its node: hostNetwork)";
+        text += " (the node's address: hostNetwork)";
     }
     text
 }
@@ -110,7 +110,7 @@ fn of_container(pod: &Pod, now: Timestamp) -> String {
     let Some(status) = status(pod) else {
         return match pod.role_request.as_ref().map(|role_request| &role_request.target) {
             Some(Target::Ordinary) => "the annotation names an ordinary container".to_owned(),
-            _ => "the pod has no init container of this name".to_owned(),
+            _ => "the pod has no init container with this name".to_owned(),
         };
     };
     let mut text = match &status.state {
@@ -130,7 +130,7 @@ fn of_container(pod: &Pod, now: Timestamp) -> String {
 
 fn ended(end: &Termination, now: Timestamp) -> String {
     let when = end.at.map_or_else(String::new, |at| format!(" {} ago", ago(now, at)));
-    format!("ended with exit code {}{when}", end.exit_code)
+    format!("exited with code {}{when}", end.exit_code)
 }
 
 fn of_entry(key: &InstanceKey, entry: &Entry, now: Timestamp) -> String {
@@ -166,7 +166,7 @@ fn of_replica(replica: &Replica) -> String {
         Replica::Forming(_) => "in no cluster yet".to_owned(),
         Replica::Leaderless => "knows no leader".to_owned(),
         Replica::WithoutQuorum => "was elected, but has no quorum".to_owned(),
-        Replica::Leads => "leads".to_owned(),
+        Replica::Leads => "is the leader".to_owned(),
         Replica::Follows(leader) => format!("follows the leader, {leader}"),
     }
 }
@@ -188,7 +188,7 @@ fn of_work(work: &Work) -> String {
     for (count, what) in [
         (work.dial_failures, "connections in a row failed"),
         (work.attempt_failures, "attempts in a row failed"),
-        (work.crashes, "starts in a row ended without a delivery"),
+        (work.crashes, "starts in a row exited without a delivery"),
     ] {
         if count > 0 {
             parts.push(format!("{count} {what}"));

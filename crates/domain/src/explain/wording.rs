@@ -77,7 +77,7 @@ impl Conclusion {
                 "{name} gets no token, because kubernetes.watchNamespace does not include the namespace {}.",
                 name.namespace()
             ),
-            Self::NotAnnotated => format!("{name} gets no token, because it has no annotations of kubernetes-vault."),
+            Self::NotAnnotated => format!("{name} gets no token, because it has no kubernetes-vault annotations."),
             Self::Refused(refusal) => format!("{name} gets no token, because {refusal}."),
             Self::Deleting => format!("{name} gets no token, because it is being deleted."),
             Self::Delivered(Some(attempt)) => format!("{name} has its token, from attempt {attempt}."),
@@ -87,10 +87,10 @@ impl Conclusion {
                 TOMBSTONE_AGE.as_secs() / 60
             ),
             Self::DeliveredWithoutCalls => format!(
-                "{name} got its first token, but its sidecar keep gets no other, because the controller accepts no calls."
+                "{name} got its first token, but its keep sidecar cannot replace it: the controller accepts no calls."
             ),
             Self::KeepFails(..) => {
-                format!("{name} got its first token, but may have lost it, because its sidecar keep is not ready.")
+                format!("{name} got its first token, but may have lost it, because its keep sidecar is not ready.")
             }
             Self::CaConfigMapNotWritten(cause) => {
                 format!(
@@ -102,7 +102,7 @@ impl Conclusion {
             Self::PodFailed(_) => format!("{name} gets no token now, because its node does not report its state."),
             Self::InitWaiting => format!("{name} has no token yet, because its init container has not been started."),
             Self::InitFailed(code) => format!(
-                "{name} has no token, because its init container ended with exit code {code}{}.",
+                "{name} has no token, because its init container failed with exit code {code}{}.",
                 meaning_of(*code).map_or_else(String::new, |meaning| format!(": {meaning}"))
             ),
             Self::NotProven(cause) => {
@@ -111,9 +111,11 @@ impl Conclusion {
             Self::ControllerRejected(cause) => {
                 format!("{name} waits, because its init container does not trust the controller: {}.", cause.cause())
             }
-            Self::NoAddress => format!("{name} has no token yet, because its status shows no address."),
+            Self::NoAddress => format!("{name} has no token yet, because its status has no pod IP."),
             Self::NoContainerId => {
-                format!("{name} has no token yet, because its status shows no id of the running init container.")
+                format!(
+                    "{name} has no token yet, because its status has no containerID for the running init container."
+                )
             }
             _ => return None,
         })
@@ -126,18 +128,18 @@ impl Conclusion {
                 "{name} waits, because this replica is in no cluster yet{}.",
                 reasons.first().map_or_else(String::new, |reason| format!(": {}", without_period(reason)))
             ),
-            Self::NoLeader => format!("{name} waits, because no replica leads."),
+            Self::NoLeader => format!("{name} waits, because the cluster has no leader."),
             Self::NoQuorum => {
                 format!("{name} waits, because the leader has lost its quorum: most voters do not answer it.")
             }
             Self::RoleRefused(role, cause) => {
                 format!(
-                    "{name} waits, because Vault issues nothing for its AppRole {role}: {}.",
+                    "{name} waits, because Vault issues no secret_id for its AppRole {role}: {}.",
                     without_period(cause.cause())
                 )
             }
             Self::VaultUnavailable(cause) => {
-                format!("{name} waits, because Vault issues nothing now: {}.", without_period(cause.cause()))
+                format!("{name} waits, because Vault is unavailable: {}.", without_period(cause.cause()))
             }
             Self::LedgerFull => {
                 format!("{name} waits, because the ledger is full: {MAX_ENTRIES} deliveries are unsettled.")
@@ -149,7 +151,7 @@ impl Conclusion {
     fn delivery_sentence(&self, name: &PodName) -> String {
         match self {
             Self::DeliveredStillRuns(attempt) => {
-                format!("{name} has its secret_id, from attempt {attempt}, but its init container has not ended yet.")
+                format!("{name} has its secret_id, from attempt {attempt}, but its init container has not exited yet.")
             }
             Self::DoneEarlier => {
                 format!("{name} gets no further push, because its init container already has a secret_id.")
@@ -202,15 +204,14 @@ impl Conclusion {
                 )
             }
             Self::CrashLoop(crashes) => format!(
-                "{name} waits, because {crashes} starts of its init container in a row ended without a delivery, so \
+                "{name} waits, because {crashes} starts of its init container in a row exited without a delivery, so \
                  the controller delays the next one."
             ),
             Self::Limited(limit) => format!("{name} waits for its turn: {}.", limit.reason()),
             Self::Delivering => format!("{name} is being served now."),
-            Self::NotSeen(cause) => format!(
-                "{name} waits, because this replica, which leads, has not seen it running{}.",
-                after_colon(cause.as_deref())
-            ),
+            Self::NotSeen(cause) => {
+                format!("{name} waits, because the leader has not seen it running{}.", after_colon(cause.as_deref()))
+            }
             Self::AskTheLeader(leader, state) => format!(
                 "{name} waits for the leader, {leader}{}.",
                 state.map_or_else(String::new, |state| format!("; its last attempt {}", predicate(state)))
@@ -230,11 +231,11 @@ impl Conclusion {
                  namespaces, use \"~\" and a regular expression.",
             ]),
             Self::NotAnnotated => vec![format!(
-                "Annotate the pod (in a Deployment: its template) with {ROLE_ANNOTATION} and {CONTAINER_ANNOTATION}."
+                "Annotate the pod, or its pod template, with {ROLE_ANNOTATION} and {CONTAINER_ANNOTATION}."
             )],
             Self::DeliveredWithoutCalls => {
                 vec![
-                    "The pod loses Vault if its token reaches the maximum TTL, or is revoked.".to_owned(),
+                    "The pod loses access to Vault if its token reaches the maximum TTL, or is revoked.".to_owned(),
                     sentence(ENABLE_CALLS),
                 ]
             }
@@ -271,8 +272,8 @@ impl Conclusion {
             Self::RefusedForGood(cause) => remedy_of(cause.as_ref())
                 .into_iter()
                 .chain(say(&[
-                    "Fix what the init container's log names, and delete the pod: the controller does not push to this \
-                     start again.",
+                    "Fix the error in the init container's log, and delete the pod: the controller does not push to \
+                     this start again.",
                 ]))
                 .collect(),
             Self::RoleRefused(_, cause) | Self::VaultUnavailable(cause) => remedy_of(Some(cause))
@@ -291,8 +292,8 @@ impl Conclusion {
                  container from metadata.uid.",
             ]),
             Self::TokenUsedByAnother(_) => say(&[
-                "First check that VAULT_ADDR in the pod leads to the same Vault as the controller's vault.addr, and that no \
-                 standby of Vault lags behind.",
+                "First check that VAULT_ADDR in the pod points to the same Vault as the controller's vault.addr, and \
+                 that no standby of Vault lags behind.",
                 "Otherwise it may be an attack: look in Vault's audit log for the use of the wrapping token.",
                 "Allow only the controller to connect to port 50000 of the pods, with a NetworkPolicy.",
             ]),
@@ -307,9 +308,9 @@ impl Conclusion {
                 Some(remedy) => vec![remedy, "The controller tries again with a new secret_id.".to_owned()],
                 None => say(&["Look at the init container's log. The controller tries again with a new secret_id."]),
             },
-            Self::CrashLoop(_) => say(&["The log and the exit code of the init container say why it ends."]),
+            Self::CrashLoop(_) => say(&["The log and the exit code of the init container show why it exits."]),
             Self::Limited(_) => {
-                say(&["Raise the limit in the section limits, if Vault and the cluster can handle more."])
+                say(&["Raise the limit in the limits section, if Vault and the cluster can handle more."])
             }
             Self::NotSeen(_) => {
                 say(&["kubernetes-vault check shows whether the service account may list and watch pods."])
@@ -330,7 +331,7 @@ fn exit_code_advice(code: i32) -> &'static str {
             "The controller serves its next start. If that fails too, check whether a NetworkPolicy or a service mesh \
                  blocks the push, and whether TIMEOUT is too short. The Events of the pod name the controller's errors."
         }
-        4 => "Mount the volume at CREDENTIALS_PATH writable in the init container.",
+        4 => "Mount a writable volume at CREDENTIALS_PATH in the init container.",
         5 => "Another process listens on port 50000: another pod with hostNetwork on that node, or a sidecar.",
         6 => "Compare VAULT_ROLE_ID with the role_id of the AppRole that the annotation names.",
         7 => "Correct the volume at IDENTITY_PATH: see docs/authentication.md.",
@@ -341,7 +342,7 @@ fn exit_code_advice(code: i32) -> &'static str {
 /// The meaning of the exit codes of the kubernetes-vault init container.
 fn meaning_of(code: i32) -> Option<&'static str> {
     Some(match code {
-        2 => "its environment variables cannot be used",
+        2 => "its environment variables are invalid",
         3 => "it received no usable push within its TIMEOUT",
         4 => "it cannot write to CREDENTIALS_PATH",
         5 => "it cannot listen on port 50000",

@@ -79,7 +79,7 @@ pub(super) async fn check_verifies_a_real_token(suite: &Suite) -> Result<()> {
     let namespace = namespace(suite, "own-token").await?;
     let mut checked = checked(suite, &namespace).await?;
     // The testbed's administrator has a certificate.
-    found(&checked.run().await?, 0, "warning", &["the authentication of pods was not tried"])?;
+    found(&checked.run().await?, 0, "warning", &["pod authentication was not tested"])?;
     checked.kubeconfig = watcher_kubeconfig(suite, &namespace).await?;
     // Exit code 1: this account may not find peers.
     found(&checked.run().await?, 1, "ok", &["pods can authenticate", "the published keys verify"])?;
@@ -113,11 +113,11 @@ pub(super) async fn check_and_explain_name_keep_without_calls(suite: &Suite) -> 
     explained(&controller, &name, "delivered", 0, &["got its first token", "accepts no calls"]).await?;
     let checked = checked(suite, &namespace).await?;
     let printed = checked.run_with(&["--all-pods"]).await?;
-    found(&printed, 0, "warning", &["sidecar keep cannot replace", &name, "calls.enabled=true"])?;
+    found(&printed, 0, "warning", &["keep sidecar cannot replace", &name, "calls.enabled=true"])?;
     found(&printed, 0, "warning", &["\"deleted-role\"", &name, "does not exist"])?;
     let config = std::fs::read_to_string(&checked.config)?;
     std::fs::write(&checked.config, config + "calls: {address: ':45680'}\n")?;
     let printed = checked.run_with(&["--all-pods"]).await?;
-    ensure!(printed.code == Some(0) && !printed.text.contains("sidecar keep"), "{}", printed.text);
+    ensure!(printed.code == Some(0) && !printed.text.contains("keep sidecar"), "{}", printed.text);
     Ok(())
 }

@@ -8,7 +8,7 @@ fn a_cluster_without_a_leader_is_explained() {
     let forming = replica(Replica::Forming(vec!["peer a does not answer; waiting".to_owned(), "b".to_owned()]));
     says(&forming, &["no cluster yet", "peer a does not answer; waiting."]);
     assert_eq!(forming.advice(&name()).len(), 2, "the other reason, and a reference to the docs");
-    says(&replica(Replica::Leaderless), &["no replica leads"]);
+    says(&replica(Replica::Leaderless), &["has no leader"]);
     says(&replica(Replica::WithoutQuorum), &["lost its quorum"]);
     // Without a leader, no replica asks Vault, so a sealed Vault is not the cause.
     let both = with(|case| (case.replica, case.vault) = (Replica::Leaderless, Some("Vault is sealed".into())));
@@ -24,7 +24,7 @@ fn an_error_of_vault_is_explained() {
     ] {
         for replica in [Replica::Leads, Replica::Follows("pod kv-1".to_owned())] {
             let conclusion = with(|case| (case.vault, case.replica) = (Some(cause.into()), replica));
-            says(&conclusion, &["Vault issues nothing now", word]);
+            says(&conclusion, &["Vault is unavailable", word]);
         }
     }
     let gate = |why: Announcement| with(|case| case.work.as_mut().unwrap().gate = Some((why, Duration::from_secs(3))));
@@ -40,7 +40,7 @@ fn an_error_of_vault_is_explained() {
         ("Vault refuses the request with 400: bad", "400"),
     ] {
         let conclusion = gate(Announcement::RoleRefused(RoleName::parse("web").unwrap(), cause.into()));
-        says(&conclusion, &["Vault issues nothing for its AppRole", word]);
+        says(&conclusion, &["Vault issues no secret_id for its AppRole", word]);
         assert!(conclusion.advice(&name()).last().unwrap().contains("kubernetes-vault check"));
     }
 }

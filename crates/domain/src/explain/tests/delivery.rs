@@ -14,7 +14,7 @@ fn a_limit_is_explained() {
     for (limit, word) in [(Limit::Namespace, "limits.perNamespacePerSecond"), (Limit::InFlight, "limits.inFlight")] {
         let conclusion = with(|case| case.work.as_mut().unwrap().limit = Some(limit));
         says(&conclusion, &["waits for its turn", word]);
-        assert!(conclusion.advice(&name())[0].contains("section limits"));
+        assert!(conclusion.advice(&name())[0].contains("limits section"));
     }
 }
 
@@ -90,7 +90,7 @@ fn a_delivery_in_progress_is_explained() {
         (still.clone(), still.delivery_status()),
         (Conclusion::DeliveredStillRuns("0a".into()), DeliveryStatus::Served)
     );
-    says(&still, &["attempt 0a", "not ended yet"]);
+    says(&still, &["attempt 0a", "not exited yet"]);
     let again = with(|case| {
         case.ledger = vec![entry(ACCEPTED, true)];
         case.last_event = Some(Announcement::Reopened);

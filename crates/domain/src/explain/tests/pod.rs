@@ -34,7 +34,7 @@ fn an_unreadable_pod_is_explained() {
 
 #[test]
 fn missing_or_wrong_annotations_are_explained() {
-    says(&of(|pod| pod.role_request = None), &["has no annotations of kubernetes-vault"]);
+    says(&of(|pod| pod.role_request = None), &["has no kubernetes-vault annotations"]);
     let role_request = |change: fn(&mut RoleRequest)| of(|pod| change(pod.role_request.as_mut().unwrap()));
     says(&role_request(|role_request| role_request.container = None), &["vault-init-container is missing"]);
     says(&role_request(|role_request| role_request.role = None), &["vault-approle is missing"]);
@@ -100,7 +100,7 @@ fn a_stopped_init_container_is_explained() {
         assert!(!conclusion.advice(&name()).is_empty());
     }
     says(&state(ContainerState::Terminated(ended(99)), None), &["exit code 99"]);
-    says(&of(|pod| pod.ips.clear()), &["no address"]);
+    says(&of(|pod| pod.ips.clear()), &["no pod IP"]);
     let nameless = ContainerState::Running { id: None, since: None };
-    says(&state(nameless, None), &["no id"]);
+    says(&state(nameless, None), &["no containerID"]);
 }

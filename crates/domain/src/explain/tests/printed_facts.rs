@@ -15,7 +15,7 @@ fn facts_contain_no_accessors() {
     assert_eq!(text("annotations"), Some("AppRole \"web\", init container \"install\""));
     assert_eq!(text("initContainer"), Some("running for 9 s, containerd://a"));
     assert_eq!(text("ledger"), Some("install containerd://a: open; attempt 0a issued in term 7"));
-    assert_eq!(text("replica"), Some("leads"));
+    assert_eq!(text("replica"), Some("is the leader"));
     assert_eq!(text("work"), Some("waits for its next attempt, seen running for 9 s, its turn comes in 2 s"));
     assert_eq!((text("vault"), text("watch")), (Some("usable"), None));
     assert!(!format!("{printed:?}").contains("accessor-canary"));
