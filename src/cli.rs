@@ -43,7 +43,8 @@ Exit codes:
 ///
 /// Without a command, runs the controller.
 #[derive(Parser, Clone, PartialEq, Eq, Debug)]
-#[command(name = NAME, disable_help_subcommand = false, after_help = EXIT_CODES)]
+#[command(name = NAME, after_help = EXIT_CODES)]
+#[command(mut_subcommands = |command| command.after_help(EXIT_CODES))]
 pub struct Cli {
     /// Path of the configuration file [default: kubernetes-vault.yml; for the image's entry point
     /// /kubernetes-vault/kubernetes-vault.yml]. Without this option, the KUBERNETES_VAULT_LOCAL_CONFIG variable, if it
@@ -78,10 +79,8 @@ pub struct Cli {
 #[derive(Subcommand, Clone, PartialEq, Eq, Debug)]
 pub enum Command {
     /// Run the controller. This is the default.
-    #[command(after_help = EXIT_CODES)]
     Run,
     /// Print version, commit and build date.
-    #[command(after_help = EXIT_CODES)]
     Version {
         /// The output format.
         #[arg(short, long, value_name = "FORMAT", default_value = "text", value_parser = one_of(&Output::ALL))]
@@ -91,7 +90,6 @@ pub enum Command {
     ///
     /// Does not disturb a running controller, and creates no secret_id. In a pod it uses the pod's service account,
     /// elsewhere KUBECONFIG or ~/.kube/config. Exits with 0 if there are only warnings.
-    #[command(after_help = EXIT_CODES)]
     Check {
         #[command(flatten)]
         flags: CheckFlags,
@@ -100,7 +98,6 @@ pub enum Command {
         output: Output,
     },
     /// Show the state of this controller and its cluster.
-    #[command(after_help = EXIT_CODES)]
     Status {
         /// The output format.
         #[arg(short, long, value_name = "FORMAT", default_value = "text", value_parser = one_of(&Output::ALL))]
@@ -109,7 +106,6 @@ pub enum Command {
     /// Explain why a pod has no secret_id yet. Exits with 0 if it has one or will get one.
     ///
     /// Asks the controller in this container, which asks the leader.
-    #[command(after_help = EXIT_CODES)]
     Explain {
         #[command(flatten)]
         pod: PodArgument,
@@ -120,7 +116,6 @@ pub enum Command {
     /// Recover a cluster that has permanently lost most of its voters. Without --yes, this is a dry run.
     ///
     /// Asks each listed peer first, and refuses if a quorum may still answer. Run it on one surviving replica.
-    #[command(after_help = EXIT_CODES)]
     Recover {
         /// Recover the cluster.
         #[arg(long)]
@@ -135,12 +130,10 @@ pub enum Command {
     /// Print the ConfigMap with the controller's CA certificates. Only needed if the controller may not write it.
     ///
     /// Asks the controller in this container.
-    #[command(after_help = EXIT_CODES)]
     Ca,
     /// Print the manifests that install the controller, its monitoring, or a sample application.
     ///
     /// Needs neither a cluster nor Vault. Rejects flags that have no effect.
-    #[command(after_help = EXIT_CODES)]
     Manifests(Box<manifests::Flags>),
 }
 

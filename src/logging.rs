@@ -35,34 +35,15 @@ fn directives(level: Level) -> String {
 
 #[cfg(test)]
 mod tests {
-    use std::io;
-    use std::sync::Arc;
-
-    use parking_lot::Mutex;
-
     use super::*;
-
-    #[derive(Clone, Default)]
-    struct Written(Arc<Mutex<Vec<u8>>>);
-
-    impl io::Write for Written {
-        fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-            self.0.lock().write(bytes)
-        }
-
-        fn flush(&mut self) -> io::Result<()> {
-            Ok(())
-        }
-    }
 
     #[test]
     fn libraries_log_only_what_they_do_not_return() {
         for level in [Level::Debug, Level::Info, Level::Warn, Level::Error] {
-            let written = Written::default();
-            let writer = written.clone();
+            let written = tempfile::NamedTempFile::new().unwrap();
             let subscriber = tracing_subscriber::fmt()
                 .with_env_filter(EnvFilter::try_new(directives(level)).unwrap())
-                .with_writer(move || writer.clone())
+                .with_writer(written.reopen().unwrap())
                 .finish();
             tracing::subscriber::with_default(subscriber, || {
                 tracing::warn!(target: "openraft::core::heartbeat::worker", "a heartbeat");
@@ -77,7 +58,7 @@ mod tests {
                 tracing::error!(target: "kube_client::client::tls", "stale roots");
                 tracing::error!("own");
             });
-            let text = String::from_utf8(written.0.lock().clone()).unwrap();
+            let text = std::fs::read_to_string(written.path()).unwrap();
             assert_eq!(text.lines().count(), 3, "{text}");
             assert!(["a failure", "stale roots", "own"].iter().all(|words| text.contains(words)), "{text}");
         }

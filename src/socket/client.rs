@@ -9,7 +9,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::UnixStream;
 use tokio::time::timeout;
 
-use super::{ANSWER_LIMIT, Answer, FILE, MAX_PATH_BYTES, Request};
+use super::{ANSWER_LIMIT, Answer, PathTooLong, Request, socket_path};
 
 /// Far above the longest answer: the status of five voters has 2 KiB, an explanation with its Events 20 KiB.
 const MAX_ANSWER_BYTES: u64 = 1 << 20;
@@ -19,12 +19,8 @@ const TIMEOUT: Duration = ANSWER_LIMIT.saturating_add(Duration::from_secs(5));
 
 #[derive(Debug, thiserror::Error)]
 pub enum ClientError {
-    /// The kernel limits the length of a Unix socket's path.
-    #[error(
-        "{path} has {bytes} bytes, and the path of a Unix socket has at most {MAX_PATH_BYTES}: \
-         the controller has no control socket there; use a shorter raftDir"
-    )]
-    TooLong { path: PathBuf, bytes: usize },
+    #[error(transparent)]
+    TooLong(#[from] PathTooLong),
     #[error(
         "there is no {0}: is the controller running in this container, with the same raftDir in its configuration? \
          After a start it may still be waiting for the API server or Vault: see its log"
@@ -58,11 +54,7 @@ pub enum ClientError {
 
 /// Sends `request` to the controller whose `raftDir` is `directory`.
 pub(crate) async fn ask(directory: &Path, request: &Request) -> Result<Answer, ClientError> {
-    let path = directory.join(FILE);
-    let bytes = path.as_os_str().len();
-    if bytes > MAX_PATH_BYTES {
-        return Err(ClientError::TooLong { path, bytes });
-    }
+    let path = socket_path(directory)?;
     let exchanged = timeout(TIMEOUT, exchange(&path, request)).await;
     let line = match exchanged {
         Ok(Ok(line)) => line,

@@ -6,6 +6,7 @@
 mod client;
 mod server;
 
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -27,6 +28,15 @@ const MAX_PATH_BYTES: usize = 107;
 
 /// The time limit of an answer. `recover` asks each listed peer first, and a silent one takes long.
 const ANSWER_LIMIT: Duration = Duration::from_secs(60);
+
+#[derive(Debug, thiserror::Error)]
+#[error("{0} is longer than the {MAX_PATH_BYTES} bytes that the path of a Unix socket may have: use a shorter raftDir")]
+pub struct PathTooLong(PathBuf);
+
+fn socket_path(raft_dir: &Path) -> Result<PathBuf, PathTooLong> {
+    let path = raft_dir.join(FILE);
+    if path.as_os_str().len() > MAX_PATH_BYTES { Err(PathTooLong(path)) } else { Ok(path) }
+}
 
 /// The commands that the controller answers.
 #[async_trait]

@@ -16,7 +16,7 @@ use tokio::sync::Semaphore;
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
-use super::{ANSWER_LIMIT, Answer, Control, FILE, MAX_PATH_BYTES, Request};
+use super::{ANSWER_LIMIT, Answer, Control, PathTooLong, Request, socket_path};
 
 /// Enough for a few users and a script.
 const MAX_CONNECTIONS: usize = 8;
@@ -38,12 +38,8 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(200);
 /// Why there is no control socket. The controller works without it.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum BindError {
-    /// The kernel limits the length of a Unix socket's path.
-    #[error(
-        "{path} has {bytes} bytes, and the path of a Unix socket has at most {MAX_PATH_BYTES}; \
-         `status`, `explain` and `recover` need a shorter raftDir"
-    )]
-    TooLong { path: PathBuf, bytes: usize },
+    #[error(transparent)]
+    TooLong(#[from] PathTooLong),
     #[error("another process listens at {0}; two controllers must not share a raftDir")]
     Occupied(PathBuf),
     /// Another file has this name.
@@ -68,11 +64,7 @@ pub(crate) struct Socket {
 impl Socket {
     /// Creates the socket in `directory`, and replaces one that an earlier process has left.
     pub(crate) async fn bind(directory: &Path) -> Result<Self, BindError> {
-        let path = directory.join(FILE);
-        let bytes = path.as_os_str().len();
-        if bytes > MAX_PATH_BYTES {
-            return Err(BindError::TooLong { path, bytes });
-        }
+        let path = socket_path(directory)?;
         remove_stale(&path).await?;
         let failed = |operation| {
             let path = path.clone();

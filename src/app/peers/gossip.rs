@@ -139,15 +139,13 @@ struct PeerMeter {
 
 impl GossipMeter for PeerMeter {
     fn changed(&self, change: Change, node: &str) {
-        self.metrics.gossip_changed(
-            match change {
-                Change::Joined => "joined",
-                Change::Left => "left",
-                Change::Failed => "failed",
-                Change::Reaped => "reaped",
-            },
-            node,
-        );
+        let event = match change {
+            Change::Joined => "joined",
+            Change::Left => "left",
+            Change::Failed => "failed",
+            Change::Reaped => "reaped",
+        };
+        self.metrics.gossip_changed(event, node);
     }
 
     fn met_another_cluster(&self) {

@@ -17,7 +17,7 @@ use super::{CommandOutput, Context, kubectl_exec};
 use crate::app::{identity, options};
 use crate::cli::{CheckFlags, EXIT_FAILURE, EXIT_OK, EXIT_USAGE};
 use crate::http::metrics_tls;
-use config::{ClientCas, Config, PeerIdentity, ServingCertificate};
+use config::{ClientCas, Config, PeerIdentity, PrometheusTls, ServingCertificate};
 use domain::findings::{Finding, Group, Level, worst};
 use domain::ids::Timestamp;
 use domain::requested_roles::RequestedRoles;
@@ -25,6 +25,7 @@ use tls::{self, ClusterIdentity};
 use util::causes::with_causes;
 use util::clock::{Clock, SystemClock};
 use util::print::View;
+use vault::CertificateRole;
 
 pub(super) async fn run(context: &Context, flags: &CheckFlags, view: View) -> CommandOutput {
     let checked = check(context, flags).await;
@@ -144,22 +145,17 @@ fn address_for_pods(config: &Config) -> Option<Finding> {
     Some(finding(cause, format!("add its namespace: {host}.{home}.svc, if Vault is in {home}")))
 }
 
-fn certificates(config: &Config) -> Vec<vault::CertificateRole> {
-    let metrics = config.prometheus.tls.as_ref().and_then(|tls| match &tls.certificate {
-        ServingCertificate::VaultPki { mount, role } => Some((mount, role)),
-        ServingCertificate::Files { .. } => None,
-    });
-    let of = |section, (mount, role): (&String, &String)| vault::CertificateRole {
-        section,
-        mount: mount.clone(),
-        role: role.clone(),
-    };
-    let peers = match &config.raft.identity {
-        PeerIdentity::VaultPki(pki) => Some((&pki.mount, &pki.role)),
-        _ => None,
-    };
-    let metrics = metrics.map(|issuer| of("prometheus.tls", issuer));
-    metrics.into_iter().chain(peers.map(|issuer| of("raft.tls", issuer))).collect()
+fn certificates(config: &Config) -> Vec<CertificateRole> {
+    let mut roles = Vec::new();
+    if let Some(PrometheusTls { certificate: ServingCertificate::VaultPki { mount, role }, .. }) =
+        &config.prometheus.tls
+    {
+        roles.push(CertificateRole { section: "prometheus.tls", mount: mount.clone(), role: role.clone() });
+    }
+    if let PeerIdentity::VaultPki(pki) = &config.raft.identity {
+        roles.push(CertificateRole { section: "raft.tls", mount: pki.mount.clone(), role: pki.role.clone() });
+    }
+    roles
 }
 
 /// The PKI mounts that issue certificates or provide CAs, each once, with the key that names it.

@@ -68,24 +68,21 @@ pub(super) async fn unserved_pods(kube: &Client, config: &Config) -> Vec<Finding
     });
     // A failure to list pods is reported with the annotated pods.
     let Ok(Ok(Unserved { not_annotated, not_watched })) = found.await else { return Vec::new() };
-    let mut findings = Vec::new();
-    if !not_annotated.is_empty() {
-        let pods = named(&not_annotated);
-        findings.push(warning(
-            format!("these pods get no secret_id, because they have no kubernetes-vault annotations: {pods}"),
-            "annotate the pods (in a Deployment: the pod template), see docs/applications.md",
-        ));
-    }
-    if !not_watched.is_empty() {
-        let pods = named(&not_watched);
-        findings.push(warning(
-            format!(
-                "these pods get no secret_id, because kubernetes.watchNamespace does not match their namespaces: {pods}"
-            ),
-            "watch these namespaces, unless another controller serves them",
-        ));
-    }
-    findings
+    let finding = |pods: &[String], cause: &str, remedy: &str| {
+        (!pods.is_empty())
+            .then(|| warning(format!("these pods get no secret_id, because {cause}: {}", named(pods)), remedy))
+    };
+    let not_annotated = finding(
+        &not_annotated,
+        "they have no kubernetes-vault annotations",
+        "annotate the pods (in a Deployment: the pod template), see docs/applications.md",
+    );
+    let not_watched = finding(
+        &not_watched,
+        "kubernetes.watchNamespace does not match their namespaces",
+        "watch these namespaces, unless another controller serves them",
+    );
+    not_annotated.into_iter().chain(not_watched).collect()
 }
 
 /// The annotated pods that no binding matches, whatever their phase is. `None` if they cannot be listed.

@@ -6,7 +6,7 @@ use super::*;
 use crate::commands::explain::Explanation;
 use crate::commands::recover::{Recovery, Verdict, tests::plan};
 use crate::commands::status::{Status, tests::healthy};
-use crate::socket::{ClientError, ask};
+use crate::socket::{ClientError, FILE, ask};
 use domain::explain::DeliveryStatus;
 use domain::ids::NodeId;
 use domain::pod_name::PodName;
@@ -125,9 +125,9 @@ async fn long_paths_are_reported_by_both_sides() {
     let directory = tempfile::tempdir().unwrap();
     let long = directory.path().join("x".repeat(100));
     let error = Socket::bind(&long).await.err().unwrap();
-    assert!(matches!(error, BindError::TooLong { .. }) && error.to_string().contains("raftDir"), "{error}");
+    assert!(matches!(error, BindError::TooLong(_)) && error.to_string().contains("raftDir"), "{error}");
     let error = ask(&long, &Request::Status).await.unwrap_err();
-    assert!(matches!(error, ClientError::TooLong { .. }), "{error}");
+    assert!(matches!(error, ClientError::TooLong(_)), "{error}");
 }
 
 #[tokio::test]

@@ -59,12 +59,7 @@ impl Conclusion {
 
     /// The cause, in one sentence.
     pub fn sentence(&self, name: &PodName) -> String {
-        self.pod_sentence(name).or_else(|| self.server_sentence(name)).unwrap_or_else(|| self.delivery_sentence(name))
-    }
-
-    /// For causes in the pod.
-    fn pod_sentence(&self, name: &PodName) -> Option<String> {
-        Some(match self {
+        match self {
             Self::NotFound => format!("There is no pod {name}."),
             Self::Deleted(None) => format!("The pod {name} was deleted."),
             Self::Deleted(Some((attempt, state))) => {
@@ -95,7 +90,7 @@ impl Conclusion {
             Self::CaConfigMapNotWritten(cause) => {
                 format!(
                     "{name} cannot start while the ConfigMap of its identity volume is missing: {}.",
-                    without_period(cause.cause())
+                    cause_of(cause)
                 )
             }
             Self::PodFailed(Phase::Failed) => format!("{name} gets no token, because the pod has failed."),
@@ -103,7 +98,7 @@ impl Conclusion {
             Self::InitWaiting => format!("{name} has no token yet, because its init container has not been started."),
             Self::InitFailed(code) => format!(
                 "{name} has no token, because its init container failed with exit code {code}{}.",
-                meaning_of(*code).map_or_else(String::new, |meaning| format!(": {meaning}"))
+                after_colon(meaning_of(*code))
             ),
             Self::NotProven(cause) => {
                 format!("{name} waits, because it has not proven its identity: {}.", cause.cause())
@@ -117,39 +112,23 @@ impl Conclusion {
                     "{name} has no token yet, because its status has no containerID for the running init container."
                 )
             }
-            _ => return None,
-        })
-    }
-
-    /// For causes in the cluster of replicas and in Vault.
-    fn server_sentence(&self, name: &PodName) -> Option<String> {
-        Some(match self {
             Self::NoCluster(reasons) => format!(
                 "{name} waits, because this replica is in no cluster yet{}.",
-                reasons.first().map_or_else(String::new, |reason| format!(": {}", without_period(reason)))
+                after_colon(reasons.first().map(String::as_str))
             ),
             Self::NoLeader => format!("{name} waits, because the cluster has no leader."),
             Self::NoQuorum => {
                 format!("{name} waits, because the leader has lost its quorum: most voters do not answer it.")
             }
             Self::RoleRefused(role, cause) => {
-                format!(
-                    "{name} waits, because Vault issues no secret_id for its AppRole {role}: {}.",
-                    without_period(cause.cause())
-                )
+                format!("{name} waits, because Vault issues no secret_id for its AppRole {role}: {}.", cause_of(cause))
             }
             Self::VaultUnavailable(cause) => {
-                format!("{name} waits, because Vault is unavailable: {}.", without_period(cause.cause()))
+                format!("{name} waits, because Vault is unavailable: {}.", cause_of(cause))
             }
             Self::LedgerFull => {
                 format!("{name} waits, because the ledger is full: {MAX_ENTRIES} deliveries are unsettled.")
             }
-            _ => return None,
-        })
-    }
-
-    fn delivery_sentence(&self, name: &PodName) -> String {
-        match self {
             Self::DeliveredStillRuns(attempt) => {
                 format!("{name} has its secret_id, from attempt {attempt}, but its init container has not exited yet.")
             }
@@ -160,10 +139,7 @@ impl Conclusion {
                 format!("{name} is served again, because its init container accepted a secret_id but still runs.")
             }
             Self::RefusedForGood(Some(cause)) => {
-                format!(
-                    "{name} gets no token, because its init container refused the push: {}.",
-                    without_period(cause.cause())
-                )
+                format!("{name} gets no token, because its init container refused the push: {}.", cause_of(cause))
             }
             // This replica knows only that the ledger's entry is closed, which both causes explain.
             Self::RefusedForGood(None) => format!(
@@ -216,8 +192,7 @@ impl Conclusion {
                 "{name} waits for the leader, {leader}{}.",
                 state.map_or_else(String::new, |state| format!("; its last attempt {}", predicate(state)))
             ),
-            // `Queued`; the other functions have handled the rest.
-            _ => format!("{name} has no token yet; it is in the queue, and its turn comes soon."),
+            Self::Queued => format!("{name} has no token yet; it is in the queue, and its turn comes soon."),
         }
     }
 
@@ -369,6 +344,10 @@ fn predicate(state: AttemptState) -> &'static str {
 
 fn after_colon(cause: Option<&str>) -> String {
     cause.map_or_else(String::new, |cause| format!(": {}", without_period(cause)))
+}
+
+fn cause_of(problem: &Problem) -> &str {
+    without_period(problem.cause())
 }
 
 /// The remedy as a sentence.
