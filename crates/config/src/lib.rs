@@ -4,60 +4,39 @@
 //! Messages never contain a value of the file, because a token may be at the wrong key. Types that hold a secret have
 //! no `Debug`. Files that this version does not use are not opened.
 
-mod bindings;
-mod calls;
-mod dotted;
 mod error;
-mod expand;
-mod files;
-mod health;
-mod keys;
-mod kubernetes;
-mod limits;
-mod listen;
-mod log;
-mod login;
-mod names;
-mod namespace;
-mod peers;
-mod prometheus;
-mod raft;
 pub mod reference;
-mod rules;
-mod section;
+mod sections;
 mod source;
-mod suggest;
-mod text;
-mod timing;
-mod token_form;
-mod tree;
-mod ttl;
-mod vault;
+mod values;
+mod yaml;
 
 #[cfg(test)]
 mod tests;
 
 use std::path::PathBuf;
 
-pub use self::bindings::{BindingContents, BindingFiles, BindingsError};
 pub use self::error::{ConfigError, Diagnostic};
-pub use self::health::Health;
-pub use self::kubernetes::Kubernetes;
-pub use self::listen::ListenAddr;
-pub use self::log::{Format, Level, Log, UnknownName};
-pub use self::login::{KubernetesAuth, Login};
-pub use self::names::{LABEL_ACCEPTED, is_dns_label};
-pub use self::namespace::{NamespaceError, WatchNamespace};
-pub use self::peers::PeerAddr;
-pub use self::prometheus::{ClientCas, Prometheus, PrometheusTls, ServingCertificate};
-pub use self::raft::{PeerIdentity, PeerPki, Raft};
+pub use self::sections::bindings::{BindingContents, BindingFiles, BindingsError};
+pub use self::sections::health::Health;
+pub use self::sections::kubernetes::Kubernetes;
+pub use self::sections::log::{Format, Level, Log, UnknownName};
+pub use self::sections::login::{KubernetesAuth, Login};
+pub use self::sections::prometheus::{ClientCas, Prometheus, PrometheusTls, ServingCertificate};
+pub use self::sections::raft::{PeerIdentity, PeerPki, Raft};
+pub use self::sections::timing::Timing;
+pub use self::sections::vault::{Vault, VaultAddr, VaultTls};
 pub use self::source::{DEFAULT_PATH, IMAGE_PATH, LOCAL_CONFIG, Source};
-pub use self::timing::Timing;
-pub use self::ttl::WrappingTtl;
-pub use self::vault::{Vault, VaultAddr, VaultTls};
+pub use self::values::listen::ListenAddr;
+pub use self::values::names::{LABEL_ACCEPTED, is_dns_label};
+pub use self::values::namespace::{NamespaceError, WatchNamespace};
+pub use self::values::peers::PeerAddr;
+pub use self::values::ttl::WrappingTtl;
 
-use self::section::{Context, Section};
-use self::tree::Budget;
+use self::sections::{bindings, calls, health, kubernetes, limits, log, prometheus, raft, vault};
+use self::yaml::section::{Context, Location, Section};
+use self::yaml::tree::{self, Budget};
+use self::yaml::{dotted, keys, text};
 use domain::limits::Limits;
 
 /// A configuration with every key has about 150 nodes. A list of namespaces in `watchNamespace` can be long.
@@ -101,7 +80,7 @@ impl Config {
         dotted::nest(&mut root, "");
         let mut cx = Context::new(yaml, env);
         if more_documents {
-            cx.warn(&section::Location::absent(""), "has more than one YAML document; only the first is read");
+            cx.warn(&Location::absent(""), "has more than one YAML document; only the first is read");
         }
         keys::check(&root, &mut cx);
         let config = read(&root, &mut cx);

@@ -1,12 +1,12 @@
 //! Bindings: which pods may have which AppRoles.
-//!
-//! Pure. Owns the patterns and the order in which bindings apply. A pattern matches whole names, so that it cannot allow
-//! more than it shows.
+
+mod pattern;
 
 use std::collections::{BTreeMap, HashMap};
 use std::net::IpAddr;
 use std::sync::Arc;
 
+pub use self::pattern::{Pattern, PatternError, RolePattern};
 use super::ids::RoleName;
 use super::pod::{Decision, Pod, PodError, decide};
 use super::secret_id_limits::{RequestedLimits, SecretIdLimits};
@@ -14,10 +14,6 @@ use super::seeded::{self, Bug};
 
 /// Most bindings in force at once. A ConfigMap of 1 MiB holds about as many.
 pub const MAX_BINDINGS: usize = 4096;
-
-const NAMESPACE: &str = "{namespace}";
-const SERVICE_ACCOUNT: &str = "{serviceAccount}";
-const ANNOTATION: &str = "{annotation}";
 
 /// On a Namespace: the AppRoles that `{annotation}` stands for, separated by commas.
 pub const ROLES_ANNOTATION: &str = "namespace.boostport.com/vault-approles";
@@ -81,35 +77,6 @@ pub struct Terms {
     pub binding: Option<Arc<str>>,
     pub needs_proof: bool,
     pub limits: RequestedLimits,
-}
-
-/// A pattern for a whole name: `*` stands for any characters, including none.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Pattern(String);
-
-/// A pattern for AppRoles. The letter case does not matter, because Vault stores their names in lower case.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct RolePattern(String);
-
-/// Why a pattern for AppRoles is refused: it could give one AppRole to two namespaces, or cannot match.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum PatternError {
-    #[error("is empty")]
-    Empty,
-    #[error(
-        "has a brace that belongs to neither {{namespace}} nor {{serviceAccount}}, and {{annotation}} stands alone"
-    )]
-    Brace,
-    #[error("has a placeholder twice")]
-    Repeated,
-    #[error("must begin with {{namespace}}: otherwise two namespaces could share an AppRole")]
-    NamespaceFirst,
-    #[error("needs \".\" or \"_\" after {{namespace}}: otherwise two namespaces could share an AppRole")]
-    AfterNamespace,
-    #[error("needs \"_\" after {{serviceAccount}}: otherwise two service accounts could share an AppRole")]
-    AfterServiceAccount,
-    #[error("has a placeholder, and so may have \"*\" at its end only")]
-    Star,
 }
 
 /// What the rules say of a pod and the AppRole that it asks for.
@@ -297,7 +264,7 @@ impl Bindings {
 
 impl Binding {
     fn has_annotation(&self) -> bool {
-        self.roles.iter().any(|role| role.0 == ANNOTATION)
+        self.roles.iter().any(RolePattern::is_annotation)
     }
 
     /// The first field that does not match; none where it is the AppRole.
@@ -332,81 +299,6 @@ impl Binding {
             return Err(Some(Field::Annotation));
         }
         Ok(())
-    }
-}
-
-impl Pattern {
-    pub fn new(text: impl Into<String>) -> Self {
-        Self(text.into())
-    }
-
-    pub fn matches(&self, name: &str) -> bool {
-        matches(&self.0, name)
-    }
-}
-
-/// Whether `pattern` matches the whole of `name`.
-fn matches(pattern: &str, name: &str) -> bool {
-    let mut parts = pattern.split('*');
-    let Some(mut rest) = parts.next().and_then(|first| name.strip_prefix(first)) else { return false };
-    let Some(last) = parts.next_back() else { return rest.is_empty() };
-    for part in parts {
-        // The earliest match leaves the most for the parts that follow.
-        let Some(at) = rest.find(part) else { return false };
-        rest = &rest[at + part.len()..];
-    }
-    rest.ends_with(last)
-}
-
-impl RolePattern {
-    /// # Errors
-    /// The pattern could match more than it shows.
-    pub fn parse(text: &str) -> Result<Self, PatternError> {
-        let count = |placeholder: &str| text.matches(placeholder).count();
-        if text.is_empty() {
-            return Err(PatternError::Empty);
-        }
-        if text == ANNOTATION {
-            return Ok(Self(text.to_owned()));
-        }
-        if text.replace(NAMESPACE, "").replace(SERVICE_ACCOUNT, "").contains(['{', '}']) {
-            return Err(PatternError::Brace);
-        }
-        if count(NAMESPACE) > 1 || count(SERVICE_ACCOUNT) > 1 {
-            return Err(PatternError::Repeated);
-        }
-        if count(NAMESPACE) + count(SERVICE_ACCOUNT) == 0 {
-            return Ok(Self(text.to_ascii_lowercase()));
-        }
-        // Names of namespaces contain neither "." nor "_", and those of service accounts no "_".
-        let after = text.strip_prefix(NAMESPACE).ok_or(PatternError::NamespaceFirst)?;
-        if !(after.is_empty() || after.starts_with(['.', '_'])) {
-            return Err(PatternError::AfterNamespace);
-        }
-        if let Some((_, after)) = after.split_once(SERVICE_ACCOUNT)
-            && !(after.is_empty() || after.starts_with('_'))
-        {
-            return Err(PatternError::AfterServiceAccount);
-        }
-        if text.strip_suffix('*').unwrap_or(text).contains('*') {
-            return Err(PatternError::Star);
-        }
-        let lower = text.to_ascii_lowercase();
-        Ok(Self(lower.replace(&SERVICE_ACCOUNT.to_ascii_lowercase(), SERVICE_ACCOUNT)))
-    }
-
-    /// Whether it names one AppRole.
-    fn is_name(&self) -> bool {
-        !self.0.contains(['*', '{'])
-    }
-
-    /// `role` is in lower case.
-    fn matches(&self, role: &str, namespace: &str, service_account: &str) -> bool {
-        let Some(pattern) = self.0.strip_prefix(NAMESPACE) else { return matches(&self.0, role) };
-        let Some(rest) = role.strip_prefix(namespace) else { return false };
-        let Some((between, pattern)) = pattern.split_once(SERVICE_ACCOUNT) else { return matches(pattern, rest) };
-        let rest = rest.strip_prefix(between).and_then(|rest| rest.strip_prefix(service_account));
-        rest.is_some_and(|rest| matches(pattern, rest))
     }
 }
 

@@ -21,6 +21,8 @@ pub mod requested_roles;
 pub mod rights;
 pub mod secret_id_limits;
 pub mod seeded;
+#[cfg(test)]
+mod test_support;
 pub mod unbound_pods;
 pub mod vault_check;
 

@@ -74,31 +74,13 @@ pub fn named(pods: &[String]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::ids::{PodRef, PodUid};
-    use crate::pod::{ContainerStatus, Phase, RoleRequest, Target};
+    use crate::pod::ContainerState;
+    use crate::test_support::{init, mk_pod};
 
     fn pod(name: &str, role: Option<&str>) -> Pod {
-        Pod {
-            reference: PodRef { namespace: "team-a".into(), name: name.into(), uid: PodUid::from(name) },
-            node: "".into(),
-            service_account: "".into(),
-            host_network: false,
-            deleting: false,
-            grace_ends: None,
-            phase: Phase::Pending,
-            ips: Vec::new(),
-            role_request: Some(RoleRequest {
-                role: role.map(Into::into),
-                container: Some("install".into()),
-                misspelt: None,
-                target: Target::Init {
-                    sidecar: false,
-                    never_restarts: false,
-                    restarts: 0,
-                    status: ContainerStatus::default(),
-                },
-            }),
-        }
+        let mut pod = mk_pod("team-a", name, name, init(ContainerState::Waiting, None));
+        pod.role_request.as_mut().unwrap().role = role.map(Into::into);
+        pod
     }
 
     #[test]

@@ -78,22 +78,13 @@ impl ComparedPods {
 mod tests {
     use super::*;
     use crate::binding::{Binding, Bindings, Pattern, RolePattern};
-    use crate::ids::PodUid;
-    use crate::pod::{Phase, RoleRequest, Target};
+    use crate::pod::{Phase, Target};
+    use crate::test_support::mk_pod;
 
     fn pod(namespace: &str, name: &str, role: Option<&str>) -> Pod {
-        let role = role.map(Into::into);
-        Pod {
-            reference: PodRef { namespace: namespace.into(), name: name.into(), uid: PodUid::from(name) },
-            node: "".into(),
-            service_account: "web".into(),
-            host_network: false,
-            deleting: false,
-            grace_ends: None,
-            phase: Phase::Running,
-            ips: Vec::new(),
-            role_request: Some(RoleRequest { role, container: None, misspelt: None, target: Target::Missing }),
-        }
+        let mut pod = mk_pod(namespace, name, name, Target::Missing);
+        pod.role_request.as_mut().unwrap().role = role.map(Into::into);
+        Pod { service_account: "web".into(), phase: Phase::Running, ..pod }
     }
 
     fn rules() -> Rules {

@@ -135,7 +135,7 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
-    use crate::fake_api::{Answer, FakeApi, status};
+    use crate::test_support::fake_api::{Answer, FakeApi, status};
     use domain::rights::uses;
 
     fn review_of(allowed: bool) -> Answer {

@@ -9,8 +9,6 @@ mod annotations;
 pub mod ca;
 pub mod client;
 pub mod events;
-#[cfg(test)]
-mod fake_api;
 pub mod health;
 pub mod namespaces;
 pub mod peers;
@@ -20,6 +18,11 @@ mod slim_pod;
 pub mod standby;
 pub mod unserved;
 pub mod watch;
+
+#[cfg(test)]
+mod test_support {
+    pub(crate) mod fake_api;
+}
 
 /// Truncates `text` to at most `limit` bytes without splitting a character.
 fn truncate(text: &str, limit: usize) -> &str {

@@ -89,7 +89,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::fake_api::{Answer, FakeApi, page, pod};
+    use crate::test_support::fake_api::{Answer, FakeApi, page, pod};
 
     #[tokio::test]
     async fn unserved_init_containers_are_found() {

@@ -13,14 +13,14 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 use url::Url;
 
-use super::ca;
-use super::client::Client;
 use super::error::{FatalError, SetupError};
 use super::options::{Ca, Options};
-use super::proxies::Proxies;
-use super::request::{ApiPath, Request};
 use super::session::Session;
-use super::tls::{config_for, read_text};
+use super::transport::ca;
+use super::transport::client::Client;
+use super::transport::proxies::Proxies;
+use super::transport::request::{ApiPath, Request};
+use super::transport::tls::{config_for, read_text};
 use domain::delivery::VaultError;
 use util::files::{POLL_INTERVAL, WatchedFiles};
 

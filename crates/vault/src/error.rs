@@ -4,7 +4,7 @@ use std::error::Error;
 use std::fmt;
 use std::path::PathBuf;
 
-use super::token_checks::TokenError;
+use super::auth::token_checks::TokenError;
 use domain::delivery::VaultError;
 use domain::problem::Problem;
 

@@ -6,9 +6,9 @@ use async_trait::async_trait;
 use secrecy::SecretString;
 use tokio::sync::watch;
 
+use super::secret_id::shared::Shared;
+use super::secret_id::{revoke, wrap};
 use super::session::State;
-use super::shared::Shared;
-use super::{revoke, wrap};
 use delivery::ports::{Revocation, SecretIdRequest, SecretIssuer, VaultAddress, WrappedSecretId};
 use domain::delivery::VaultError;
 use domain::ids::RoleName;

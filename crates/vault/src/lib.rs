@@ -5,36 +5,24 @@
 //! reads responses of any size, and has no call for a token's capabilities. It also fixes the wrapping TTL at ten
 //! minutes, holds tokens in plain `String`s of types with `Debug`, and panics on a token with a newline.
 
-mod ca;
-mod capabilities;
-mod client;
+mod auth;
 mod connection;
 mod error;
-mod expiring_cache;
 mod handle;
-mod http_status;
 mod inspect;
-mod lease;
-mod login;
-mod no_response;
 mod options;
 mod pki;
-mod proxies;
-mod request;
-mod response;
-mod revoke;
+mod secret_id;
 mod service;
 mod session;
-mod shared;
-mod tls;
-mod token;
-mod token_checks;
-mod token_renewer;
-mod wrap;
+mod transport;
 
 #[cfg(test)]
-mod fake_vault;
+mod test_support {
+    pub(crate) mod fake_vault;
+}
 
+pub use auth::token_checks::TokenError;
 pub use error::{FatalError, SetupError};
 pub use handle::Handle;
 pub use inspect::{CertificateRole, inspect};
@@ -42,4 +30,3 @@ pub use options::{Ca, ClientCertificate, Login, Options, Tls};
 pub use pki::{CA_PROPAGATION_TIME, CertificateRequest, IssuedCertificate};
 pub use service::Service;
 pub use session::{Meter, State};
-pub use token_checks::TokenError;

@@ -9,17 +9,17 @@ use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 use url::Url;
 
+use super::auth::login;
+use super::auth::token_renewer::TokenRenewer;
 use super::connection::Connector;
 use super::error::{FatalError, SetupError};
-use super::expiring_cache::ExpiringCache;
 use super::handle::Handle;
-use super::login;
 use super::options::Options;
-use super::proxies::Proxies;
-use super::revoke::{CAPABILITY_AGE, LAG, MAX_AT_ONCE};
+use super::secret_id::expiring_cache::ExpiringCache;
+use super::secret_id::revoke::{CAPABILITY_AGE, LAG, MAX_AT_ONCE};
+use super::secret_id::shared::Shared;
 use super::session::{Meter, Session};
-use super::shared::Shared;
-use super::token_renewer::TokenRenewer;
+use super::transport::proxies::Proxies;
 use delivery::ports::VaultAddress;
 use domain::backoff;
 

@@ -9,11 +9,11 @@ use parking_lot::RwLock;
 use tokio::sync::{Mutex, Notify, watch};
 use tokio::time::Instant;
 
-use super::client::Client;
-use super::lease::Lease;
-use super::request::{ApiPath, Request};
-use super::response::{Data, TokenInfo};
-use super::token::Token;
+use super::auth::lease::Lease;
+use super::auth::token::Token;
+use super::transport::client::Client;
+use super::transport::request::{ApiPath, Request};
+use super::transport::response::{Data, TokenInfo};
 use delivery::ports::VaultAddress;
 use domain::delivery::VaultError;
 use domain::problem::Problem;

@@ -16,7 +16,7 @@ use parking_lot::Mutex;
 use tokio::sync::{Notify, oneshot};
 use tokio::time::{Instant, timeout};
 
-use super::state_machine::Machine;
+use super::storage::state_machine::Machine;
 use super::types::TypeConfig;
 use domain::ledger::{Command, Reply};
 

@@ -8,7 +8,7 @@ use domain::ids::ClusterId;
 use domain::seeded::{self, Bug};
 
 /// The minimum number of entries between two snapshots. An entry has about 250 bytes, so this is 2 MiB of log, replayed
-/// in milliseconds. A large ledger waits for more ([`super::state_machine`]).
+/// in milliseconds. A large ledger waits for more ([`super::storage::state_machine`]).
 const SNAPSHOT_EVERY: u64 = 8_192;
 
 /// Entries that are kept after a snapshot, for members that were away for a moment.

@@ -1,6 +1,6 @@
 //! The interface of a storage engine: ordered keys in a few families, atomic batches, and an explicit sync.
 //!
-//! A write is readable at once, but durable only after the next [`Engine::sync`]. RocksDB and [`super::mem`] implement
+//! A write is readable at once, but durable only after the next [`Engine::sync`]. RocksDB and [`super::test_support`] implement
 //! it.
 
 use std::ops::Range;

@@ -174,7 +174,7 @@ async fn save(store: &Store, mut batch: Batch, marker: Marker) -> Result<Marker,
 mod tests {
     use super::*;
     use crate::store::engine::{Engine, Record};
-    use crate::store::mem::MemEngine;
+    use crate::store::test_support::MemEngine;
 
     const CLUSTER: (ClusterId, Epoch) = (ClusterId(7), Epoch(1));
 

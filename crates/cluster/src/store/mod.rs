@@ -8,9 +8,9 @@ pub mod engine;
 mod handle;
 pub mod keys;
 pub mod marker;
-pub mod mem;
 pub mod rocks;
 pub mod rocks_error;
+pub mod test_support;
 #[cfg(test)]
 mod tests;
 mod writer;

@@ -1,22 +1,12 @@
 use proptest::prelude::*;
 
 use super::*;
-use crate::ids::{PodRef, PodUid};
-use crate::pod::Phase;
+use crate::pod::Target;
 use crate::secret_id_limits::Cidr;
+use crate::test_support::mk_pod;
 
 fn pod(namespace: &str, service_account: &str) -> Pod {
-    Pod {
-        reference: PodRef { namespace: namespace.into(), name: "web-0".into(), uid: PodUid::from("uid-1") },
-        node: "n".into(),
-        service_account: service_account.into(),
-        host_network: false,
-        deleting: false,
-        grace_ends: None,
-        phase: Phase::Pending,
-        ips: Vec::new(),
-        role_request: None,
-    }
+    Pod { service_account: service_account.into(), ..mk_pod(namespace, "web-0", "uid-1", Target::Missing) }
 }
 
 fn binding(name: &str, roles: &[&str], namespaces: &[&str], service_accounts: &[&str]) -> Binding {

@@ -2,7 +2,8 @@ use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 
 use super::*;
-use crate::pod::{ContainerState, Phase};
+use crate::pod::ContainerState;
+use crate::test_support::{init, mk_pod};
 
 const QUOTA: (u16, &str) = (403, "exceeded quota: objects");
 const POLICY: (u16, &str) = (422, "the label costcentre is missing");
@@ -23,19 +24,7 @@ struct Cluster {
 }
 
 fn pod(namespace: &str, state: ContainerState) -> Arc<Pod> {
-    let status = ContainerStatus { state, last: None };
-    let target = Target::Init { sidecar: false, never_restarts: false, restarts: 0, status };
-    Arc::new(Pod {
-        reference: PodRef { namespace: namespace.into(), name: "web".into(), uid: namespace.into() },
-        node: "n".into(),
-        service_account: "default".into(),
-        host_network: false,
-        deleting: false,
-        grace_ends: None,
-        phase: Phase::Pending,
-        ips: Vec::new(),
-        role_request: Some(RoleRequest { role: Some("r".into()), container: Some("i".into()), misspelt: None, target }),
-    })
+    Arc::new(Pod { ips: Vec::new(), ..mk_pod(namespace, "web", namespace, init(state, None)) })
 }
 
 impl Cluster {

@@ -378,8 +378,4 @@ fn clusters_of_members(round: &Round) -> BTreeSet<ClusterId> {
 }
 
 #[cfg(test)]
-mod simulation;
-#[cfg(test)]
 mod tests;
-#[cfg(test)]
-mod world;

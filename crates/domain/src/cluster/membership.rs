@@ -337,6 +337,4 @@ fn new_learner(s: &Situation<'_>) -> Option<Change> {
 }
 
 #[cfg(test)]
-mod model;
-#[cfg(test)]
 mod tests;

@@ -1,27 +1,8 @@
 use super::*;
-use crate::ids::PodUid;
+use crate::test_support::{init, mk_pod};
 
 fn pod(target: Target) -> Pod {
-    Pod {
-        reference: PodRef { namespace: "apps".into(), name: "web-0".into(), uid: PodUid::from("uid-1") },
-        node: "n".into(),
-        service_account: "default".into(),
-        host_network: false,
-        deleting: false,
-        grace_ends: None,
-        phase: Phase::Pending,
-        ips: vec!["10.0.0.1".parse().unwrap()],
-        role_request: Some(RoleRequest {
-            role: Some("web".into()),
-            container: Some("install".into()),
-            misspelt: None,
-            target,
-        }),
-    }
-}
-
-fn init(state: ContainerState, last: Option<Termination>) -> Target {
-    Target::Init { sidecar: false, never_restarts: false, restarts: 0, status: ContainerStatus { state, last } }
+    mk_pod("apps", "web-0", "uid-1", target)
 }
 
 fn running(id: &str) -> ContainerState {

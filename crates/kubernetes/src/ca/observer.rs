@@ -169,7 +169,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::fake_api::{Answer, FakeApi, RecordedRequest, StreamEnd, line, page, status};
+    use crate::test_support::fake_api::{Answer, FakeApi, RecordedRequest, StreamEnd, line, page, status};
 
     async fn observe(
         script: Vec<Answer>,

@@ -78,7 +78,7 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
-    use crate::fake_api::{Answer, FakeApi, status};
+    use crate::test_support::fake_api::{Answer, FakeApi, status};
 
     fn event(pod: &str, controller: &str, reason: &str, at: &str, series: &Value) -> Value {
         json!({

@@ -2,8 +2,8 @@
 
 use serde_json::Value;
 
-use super::super::fake_api::{Answer, FakeApi, RecordedRequest, status};
 use super::*;
+use crate::test_support::fake_api::{Answer, FakeApi, RecordedRequest, status};
 use domain::ids::{AttemptId, PodUid, Timestamp};
 
 /// Shows 2026-08-01T10:00:00Z at the given instant.

@@ -8,8 +8,8 @@ use serde_json::{Value, json};
 
 use tokio_util::sync::CancellationToken;
 
-use super::super::fake_api::{Answer, FakeApi, StreamEnd, bookmark, line, status};
 use super::*;
+use crate::test_support::fake_api::{Answer, FakeApi, StreamEnd, bookmark, line, status};
 use domain::ids::PodUid;
 use domain::peers::PodState;
 

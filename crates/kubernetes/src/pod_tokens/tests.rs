@@ -7,7 +7,7 @@ use ring::signature::{ECDSA_P384_SHA384_FIXED_SIGNING as P384, EcdsaKeyPair, Key
 use serde_json::{Value, json};
 
 use super::*;
-use crate::fake_api::{Answer, FakeApi};
+use crate::test_support::fake_api::{Answer, FakeApi};
 
 fn base64(bytes: impl AsRef<[u8]>) -> String {
     let padded = json!(k8s_openapi::ByteString(bytes.as_ref().to_vec()));

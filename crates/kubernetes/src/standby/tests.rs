@@ -3,9 +3,9 @@
 use tokio::sync::mpsc;
 use tokio::time::timeout;
 
-use super::super::fake_api;
 use super::super::slim_pod::SlimPod;
 use super::*;
+use crate::test_support::fake_api;
 use domain::pod::{ContainerState, Phase, RoleRequest, Target};
 
 /// A feed that the test controls. Each call of `events` returns the next stream.

@@ -4,8 +4,8 @@ use futures::StreamExt;
 use serde_json::json;
 use tokio::time::Instant;
 
-use super::super::fake_api::{Answer, FakeApi, StreamEnd, bookmark, line, page, pod, status, table};
 use super::*;
+use crate::test_support::fake_api::{Answer, FakeApi, StreamEnd, bookmark, line, page, pod, status, table};
 
 const A_DAY: Duration = Duration::from_secs(24 * 3600);
 

@@ -78,7 +78,7 @@ mod tests {
     use std::sync::Arc;
 
     use super::*;
-    use crate::fake_api::{Answer, FakeApi, page, pod, status};
+    use crate::test_support::fake_api::{Answer, FakeApi, page, pod, status};
     use crate::watch::NamespaceFilter;
 
     #[tokio::test]

@@ -12,8 +12,8 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 
 use super::*;
-use crate::fake_vault::{FakeVault, RecordedMetrics, Reply, mk_options};
 use crate::options::{ClientCertificate, Login, Tls};
+use crate::test_support::fake_vault::{FakeVault, RecordedMetrics, Reply, mk_options};
 use delivery::ports::VaultAddress;
 use tls::x509::Fingerprint;
 

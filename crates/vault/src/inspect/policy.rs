@@ -9,9 +9,9 @@ use serde::Deserialize;
 use serde::de::IgnoredAny;
 
 use super::{Inspector, MOST_ROLES};
-use crate::capabilities::{capabilities, role_path};
-use crate::request::{ApiPath, Request};
-use crate::response::Data;
+use crate::secret_id::capabilities::{capabilities, role_path};
+use crate::transport::request::{ApiPath, Request};
+use crate::transport::response::Data;
 use domain::findings::{Finding, Group, Level};
 use domain::ids::RoleName;
 use domain::requested_roles::named;

@@ -4,10 +4,10 @@ use http::HeaderValue;
 use serde::Serialize;
 
 use super::Inspector;
-use crate::capabilities::{Destroy, destroy_path, grants, mount_advice, role_path, secret_id_path};
-use crate::http_status::classify;
-use crate::request::Request;
-use crate::response::Response;
+use crate::secret_id::capabilities::{Destroy, destroy_path, grants, mount_advice, role_path, secret_id_path};
+use crate::transport::http_status::classify;
+use crate::transport::request::Request;
+use crate::transport::response::Response;
 use domain::delivery::VaultError;
 use domain::findings::{Finding, Group, Level};
 use domain::ids::RoleName;

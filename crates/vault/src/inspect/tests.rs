@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde_json::{Value, json};
 
 use super::*;
-use crate::fake_vault::{CANARY, FakeVault, ReceivedRequest, Reply, errors, granted, lookup, mk_options};
+use crate::test_support::fake_vault::{CANARY, FakeVault, ReceivedRequest, Reply, errors, granted, lookup, mk_options};
 use domain::findings::worst;
 
 /// The responses of a healthy Vault to a valid token whose policy grants `granted`.

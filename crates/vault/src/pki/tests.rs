@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use parking_lot::Mutex;
 
 use super::*;
-use crate::fake_vault::{ReceivedRequest, Reply, Rig, errors};
+use crate::test_support::fake_vault::{ReceivedRequest, Reply, Rig, errors};
 
 const ISSUE: &str = "/v1/pki/issue/metrics";
 const KEY: &str = "raft.tls.vaultCABackends";

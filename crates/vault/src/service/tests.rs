@@ -4,13 +4,13 @@ use std::path::PathBuf;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use super::*;
-use crate::ca;
-use crate::fake_vault::{
-    CANARY, FakeVault, ReceivedRequest, RecordedMetrics, Reply, Rig, errors, granted, lookup, mk_options,
-};
+use crate::auth::token_checks::TokenError;
 use crate::options::{Ca, Login, Tls};
 use crate::session::State;
-use crate::token_checks::TokenError;
+use crate::test_support::fake_vault::{
+    CANARY, FakeVault, ReceivedRequest, RecordedMetrics, Reply, Rig, errors, granted, lookup, mk_options,
+};
+use crate::transport::ca;
 use delivery::ports::SecretIssuer;
 use tls::x509::Fingerprint;
 
@@ -217,7 +217,7 @@ async fn missing_token_file_is_waited_for() {
     let file = path.clone();
     let rig = Rig::with(|url| Options { login: Login::File(file), ..mk_options(url) }, |_| None).await;
     rig.until(|rig| rig.metrics.states.lock().len() > 1).await;
-    let cause = rig.handle.wrap(&crate::fake_vault::mk_request("web")).await.err().unwrap().to_string();
+    let cause = rig.handle.wrap(&crate::test_support::fake_vault::mk_request("web")).await.err().unwrap().to_string();
     assert!(cause.contains("vault.tokenFile"), "{cause}");
     std::fs::write(&path, "hvs.a\nb\n").unwrap();
     rig.until(|rig| format!("{:?}", rig.metrics.states.lock().last()).contains("line break inside")).await;
@@ -250,8 +250,9 @@ async fn token_of_a_login_is_revoked_at_shutdown() {
 #[tokio::test]
 async fn refused_login_ends_the_start() {
     let jwt = mk_file("eyJ.jwt");
-    let refused =
-        |seen: &crate::fake_vault::ReceivedRequest| (seen.path == LOGIN).then(|| errors(400, "invalid role name"));
+    let refused = |seen: &crate::test_support::fake_vault::ReceivedRequest| {
+        (seen.path == LOGIN).then(|| errors(400, "invalid role name"))
+    };
     let fatal = Rig::with(mk_kubernetes(jwt.path().into()), refused).await.fatal().await;
     assert!(matches!(&fatal, FatalError::Login { cause, .. } if cause == "400: invalid role name"), "{fatal}");
     let rig = Rig::with(mk_kubernetes(jwt.path().into()), |seen| match seen.path.as_str() {

@@ -1,7 +1,7 @@
 //! Starts, stops and moves replicas, and deletes their storage.
 
 use cluster::raft::status::{MemberStatus, Role};
-use cluster::store::mem::MemEngine;
+use cluster::store::test_support::MemEngine;
 use domain::ids::PodUid;
 use domain::peers::{Listed, PodState};
 

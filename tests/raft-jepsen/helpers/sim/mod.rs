@@ -59,7 +59,7 @@ pub(crate) struct Replica {
     pub(crate) ip: std::net::IpAddr,
     pub(crate) moves: u8,
     pub(crate) storage: u64,
-    pub(crate) engine: ::cluster::store::mem::MemEngine,
+    pub(crate) engine: ::cluster::store::test_support::MemEngine,
     pub(crate) process: Option<Process>,
 }
 

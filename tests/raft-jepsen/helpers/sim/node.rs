@@ -12,7 +12,7 @@ use cluster::raft::ports::{Directory, ListError};
 use cluster::raft::service::{Handle, Options, Service};
 use cluster::store::Store;
 use cluster::store::marker::{self, Claimant};
-use cluster::store::mem::MemEngine;
+use cluster::store::test_support::MemEngine;
 use delivery::ports::Leadership;
 use domain::ids::{BootId, NodeId, PodUid, Timestamp};
 use domain::ledger::TOMBSTONE_AGE;

@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use cluster::store::engine::Change;
 use cluster::store::marker::Marker;
-use cluster::store::mem::MemEngine;
+use cluster::store::test_support::MemEngine;
 use cluster::store::{Batch, Engine, EngineError, Family, Record, codec, keys};
 use domain::ids::{ClusterId, Epoch};
 

@@ -17,7 +17,7 @@ use super::message::{Address, RaftRequest, Request, Response};
 use super::network::{Acceptor, Connection, Incoming, Network};
 use super::peer_listener::{AdmissionError, PeerListener};
 use crate::raft::peer_labels::PeerLabels;
-use crate::raft::snapshot;
+use crate::raft::storage::snapshot;
 use crate::raft::types::{SnapshotMeta, Vote};
 use domain::format::Format;
 use domain::ids::NodeId;

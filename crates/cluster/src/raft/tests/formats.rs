@@ -15,14 +15,14 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::{blank, log_id};
-use crate::raft::log_store::LogStore;
 use crate::raft::rpc::message::{Address, MemberRequest, MemberResponse, RaftRequest, RaftResponse, Request, Response};
 use crate::raft::running::{seeded, was_voter};
-use crate::raft::snapshot::{self, SnapshotStore};
-use crate::raft::state_machine::Machine;
+use crate::raft::storage::log_store::LogStore;
+use crate::raft::storage::snapshot::{self, SnapshotStore};
+use crate::raft::storage::state_machine::Machine;
 use crate::raft::types::{Entry, SnapshotMeta, StoredMembership, Vote};
 use crate::store::marker::{self, Claimant, Marker};
-use crate::store::mem::MemEngine;
+use crate::store::test_support::MemEngine;
 use crate::store::{Batch, Family, Store, keys};
 use domain::format::Format;
 use domain::ids::{

@@ -15,7 +15,7 @@ use crate::raft::rpc::frame;
 use crate::raft::rpc::message::{Address, RaftRequest, RaftResponse, Request, Response};
 use crate::raft::rpc::network::Connection;
 use crate::raft::running::Identity;
-use crate::raft::snapshot::Builder;
+use crate::raft::storage::snapshot::Builder;
 use crate::raft::types::Vote;
 use domain::ids::{ClusterId, NodeId};
 use domain::peers::{NodeState, PodState};

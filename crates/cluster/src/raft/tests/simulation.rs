@@ -1,7 +1,8 @@
 //! Simulated nodes. Each has a store that loses unsynced writes in a crash, and all share a network that can be cut.
 
+mod network;
+
 use std::collections::{BTreeMap, BTreeSet};
-use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -9,107 +10,29 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use parking_lot::Mutex;
-use tokio::io::{copy_bidirectional, duplex};
 use tokio::sync::{mpsc, watch};
-use tokio::task::{AbortHandle, JoinHandle};
+use tokio::task::JoinHandle;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
+use self::network::{NetworkState, SimNetwork};
 use crate::raft::ports::{Directory, ListError};
-use crate::raft::rpc::network::{Acceptor, Connection, Incoming, Network};
 use crate::raft::running::Running;
 use crate::raft::service::{Error, Handle, Options, Service};
 use crate::raft::settings::Timings;
 use crate::store::Store;
 use crate::store::marker::{self, Claimant};
-use crate::store::mem::MemEngine;
+use crate::store::test_support::MemEngine;
 use delivery::ports::{Leadership, LedgerPort};
 use domain::format::Format;
 use domain::ids::{BootId, NodeId, PodUid, Timestamp};
-use domain::peers::{Listed, PodState, ProbeError, uids};
+use domain::peers::{Listed, PodState, uids};
 use util::clock::RandomSource;
 
 /// Longer than any outage in these tests. The default of ten minutes takes half a minute to simulate.
 pub(super) const GRACE: Duration = Duration::from_secs(150);
 
 const PORT: u16 = 45_679;
-
-type Pipe = (IpAddr, Connection);
-
-/// The state of the simulated network.
-#[derive(Default)]
-struct NetworkState {
-    listening: BTreeMap<IpAddr, mpsc::Sender<Pipe>>,
-    cut: BTreeSet<(IpAddr, IpAddr)>,
-    /// Replicas with the new secret. They can connect only to each other.
-    new_secret: BTreeSet<IpAddr>,
-    /// Replicas that offer only format 1.
-    old_version: BTreeSet<IpAddr>,
-    links: Vec<((IpAddr, IpAddr), AbortHandle)>,
-}
-
-struct SimNetwork {
-    from: IpAddr,
-    network: Arc<Mutex<NetworkState>>,
-}
-
-struct SimAcceptor(mpsc::Receiver<Pipe>);
-
-#[async_trait]
-impl Acceptor for SimAcceptor {
-    async fn accept(&mut self) -> io::Result<Incoming> {
-        let (from, connection) = self.0.recv().await.ok_or(io::ErrorKind::BrokenPipe)?;
-        Ok(Incoming { from, handshake: Box::pin(async move { Ok(connection) }) })
-    }
-}
-
-#[async_trait]
-impl Network for SimNetwork {
-    async fn bind(&self, _address: SocketAddr) -> io::Result<Box<dyn Acceptor>> {
-        let (dialled, listening) = mpsc::channel(64);
-        self.network.lock().listening.insert(self.from, dialled);
-        Ok(Box::new(SimAcceptor(listening)))
-    }
-
-    async fn connect(&self, address: SocketAddr) -> io::Result<Connection> {
-        let (cut, other_secret, dialled) = {
-            let network = self.network.lock();
-            let other_secret = network.new_secret.contains(&self.from) != network.new_secret.contains(&address.ip());
-            (
-                network.cut.contains(&(self.from, address.ip())),
-                other_secret,
-                network.listening.get(&address.ip()).cloned(),
-            )
-        };
-        if cut {
-            return std::future::pending().await;
-        }
-        let ((client_end, mut near), (mut far, server_end)) = (duplex(1 << 16), duplex(1 << 16));
-        let refused = io::Error::from(io::ErrorKind::ConnectionRefused);
-        let Some(dialled) = dialled else { return Err(refused) };
-        if other_secret {
-            return Err(io::ErrorKind::PermissionDenied.into());
-        }
-        let is_old = !self.network.lock().old_version.is_disjoint(&[self.from, address.ip()].into());
-        let format = if is_old { Format::V1 } else { Format::NEWEST };
-        dialled.send((self.from, Connection::new(server_end, format))).await.map_err(|_| refused)?;
-        let link = tokio::spawn(async move { drop(copy_bidirectional(&mut near, &mut far).await) });
-        self.network.lock().links.push(((self.from, address.ip()), link.abort_handle()));
-        Ok(Connection::new(client_end, format))
-    }
-
-    async fn diagnose(&self, _address: SocketAddr, error: &io::Error) -> ProbeError {
-        match error.kind() {
-            io::ErrorKind::ConnectionRefused => ProbeError::Refused,
-            io::ErrorKind::PermissionDenied => ProbeError::OtherSecret,
-            _ => ProbeError::TimedOut,
-        }
-    }
-
-    fn explain(&self, error: &io::Error) -> String {
-        error.to_string()
-    }
-}
 
 struct PeerList {
     listed: Mutex<Vec<Listed>>,

@@ -8,13 +8,13 @@ use openraft::testing::log::{StoreBuilder, Suite};
 use openraft::{EntryPayload, OptionalSend, StorageError};
 
 use super::{blank, log_id};
-use crate::raft::log_store::LogStore;
 use crate::raft::running::seeded;
-use crate::raft::snapshot::Builder;
-use crate::raft::state_machine::Machine;
+use crate::raft::storage::log_store::LogStore;
+use crate::raft::storage::snapshot::Builder;
+use crate::raft::storage::state_machine::Machine;
 use crate::raft::types::{Entry, LogId, Snapshot, SnapshotMeta, StoredMembership, TypeConfig, Vote};
-use crate::store::mem::MemEngine;
 use crate::store::rocks::RocksEngine;
+use crate::store::test_support::MemEngine;
 use crate::store::{Store, codec};
 use domain::ids::NodeId;
 use domain::ledger::Ledger;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use parking_lot::{Condvar, Mutex};
 
 use crate::store::engine::{Batch, Engine, EngineError, Family, Record};
-use crate::store::mem::MemEngine;
+use crate::store::test_support::MemEngine;
 
 /// An in-memory engine whose syncs block until the gate is open.
 #[derive(Clone, Default)]

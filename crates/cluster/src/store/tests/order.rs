@@ -10,8 +10,8 @@ use tokio::sync::oneshot;
 use super::engines::Gated;
 use super::{indexes, put};
 use crate::store::engine::Family;
-use crate::store::mem::MemEngine;
 use crate::store::rocks::RocksEngine;
+use crate::store::test_support::MemEngine;
 use crate::store::{Store, StoreError, keys};
 use util::causes::with_causes;
 

@@ -4,8 +4,8 @@ use proptest::prelude::*;
 
 use crate::store::engine::{Batch, Change, Engine, Family};
 use crate::store::keys;
-use crate::store::mem::MemEngine;
 use crate::store::rocks::RocksEngine;
+use crate::store::test_support::MemEngine;
 
 /// A step that is applied to both engines.
 #[derive(Clone, Debug)]

@@ -1,4 +1,6 @@
-use super::model::{Cluster, GRACE};
+mod model;
+
+use self::model::{Cluster, GRACE};
 use super::*;
 use crate::membership::Change::{AddLearner, FinishJoint, RemoveLearner, SetVoters, UpdateMember};
 

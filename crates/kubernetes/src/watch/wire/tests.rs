@@ -1,5 +1,5 @@
-use super::super::super::fake_api::{Answer, FakeApi, StreamEnd};
 use super::*;
+use crate::test_support::fake_api::{Answer, FakeApi, StreamEnd};
 
 async fn lines(chunks: &[&str], then: StreamEnd) -> WatchStream {
     // The fake API ends each chunk with a newline.
@@ -9,7 +9,7 @@ async fn lines(chunks: &[&str], then: StreamEnd) -> WatchStream {
 
 #[tokio::test]
 async fn frames_are_split_into_lines() {
-    let mark = super::super::super::fake_api::bookmark("7", false);
+    let mark = crate::test_support::fake_api::bookmark("7", false);
     // Two lines in one frame, then one in another.
     let mut lines = lines(&[&format!("{mark}\n{mark}"), &mark], StreamEnd::Close).await;
     for _ in 0..3 {
@@ -28,7 +28,7 @@ async fn an_invalid_line_is_an_error() {
 #[tokio::test]
 async fn the_buffer_shrinks_after_a_huge_line() {
     let huge = format!(r#"{{"type":"BOOKMARK","object":{{"metadata":{{"x":"{}"}}}}}}"#, "x".repeat(1 << 20));
-    let mark = super::super::super::fake_api::bookmark("7", false);
+    let mark = crate::test_support::fake_api::bookmark("7", false);
     let mut lines = lines(&[&huge, &mark], StreamEnd::Close).await;
     lines.next().await.unwrap();
     assert!(lines.buffer.capacity() >= 1 << 20);

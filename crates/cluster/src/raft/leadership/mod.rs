@@ -1,0 +1,7 @@
+//! Heartbeats and elections, and when this node leads.
+
+pub(crate) mod early_election;
+pub(crate) mod heartbeats;
+pub(crate) mod leader;
+pub(crate) mod open_links;
+pub(crate) mod ticks;

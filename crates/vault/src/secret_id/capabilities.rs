@@ -1,0 +1,68 @@
+//! The API paths of an AppRole, and the token's capabilities on them.
+
+use serde::Serialize;
+
+use crate::auth::token::Token;
+use crate::transport::client::Client;
+use crate::transport::request::{ApiPath, Request};
+use crate::transport::response::CapabilitiesResponse;
+use domain::delivery::VaultError;
+use domain::ids::RoleName;
+use domain::vault_check::Capabilities;
+
+/// Paths in one request.
+const PATHS_AT_ONCE: usize = 60;
+
+#[derive(Serialize)]
+struct Paths<'a> {
+    paths: &'a [String],
+}
+
+/// The body for [`destroy_path`].
+#[derive(Serialize)]
+pub(crate) struct Destroy<'a> {
+    pub(crate) secret_id_accessor: &'a str,
+}
+
+/// `auth/<mount>/role/<role>`.
+pub(crate) fn role_path(mount: &str, role: &RoleName) -> ApiPath {
+    ApiPath::default().then("auth").then(mount).then("role").name(role.as_str())
+}
+
+/// `auth/<mount>/role/<role>/secret-id`.
+pub(crate) fn secret_id_path(mount: &str, role: &RoleName) -> ApiPath {
+    role_path(mount, role).then("secret-id")
+}
+
+/// `auth/<mount>/role/<role>/secret-id-accessor/destroy`.
+pub(crate) fn destroy_path(mount: &str, role: &RoleName) -> ApiPath {
+    role_path(mount, role).then("secret-id-accessor/destroy")
+}
+
+/// A remedy for a configured mount that contains a role; `None` for others.
+pub(crate) fn mount_advice(mount: &str) -> Option<String> {
+    let (alone, _) = mount.split_once("/role/")?;
+    Some(format!(
+        "vault.approleMount is {mount:?}, which looks like the path of a role: name the mount alone, {alone:?}"
+    ))
+}
+
+/// The capabilities of `token` on each path.
+pub(crate) async fn capabilities(client: &Client, token: &Token, paths: &[String]) -> Result<Capabilities, VaultError> {
+    let mut all = Capabilities::new();
+    for paths in paths.chunks(PATHS_AT_ONCE) {
+        let path = ApiPath::default().then("sys/capabilities-self");
+        let request = Request::post(path, &Paths { paths }).with_token(token);
+        let response: CapabilitiesResponse = client.send(&request).await?.read()?;
+        // For a single path, some versions of Vault return only this key.
+        if let ([only], Some(granted)) = (paths, response.data.get("capabilities")) {
+            all.insert(only.clone(), granted.clone());
+        }
+        all.extend(response.data.into_iter().filter(|(path, _)| paths.contains(path)));
+    }
+    Ok(all)
+}
+
+pub(crate) fn grants(granted: &Capabilities, path: &str, capability: &str) -> bool {
+    granted.get(path).is_some_and(|all| all.iter().any(|one| one == capability || one == "root"))
+}

@@ -1,0 +1,281 @@
+//! The HTTP client for Vault. It follows no redirect to another host and limits the size and time of responses. It
+//! repeats only requests that were answered with 412, which Vault has not executed; callers decide about all others.
+
+use std::error::Error as StdError;
+use std::time::Duration;
+
+use http::header::{CONTENT_TYPE, LOCATION, RETRY_AFTER};
+use http::{HeaderMap, HeaderName, HeaderValue, Method};
+use reqwest::redirect::Policy;
+use url::Url;
+use zeroize::Zeroizing;
+
+use super::http_status::classify;
+use super::no_response::{expects_tls, no_response};
+use super::proxies::Proxies;
+use super::request::{ApiPath, Request};
+use super::response::Response;
+use crate::error::FatalError;
+use crate::options::Tls;
+use domain::backoff::Backoff;
+use domain::delivery::VaultError;
+use util::causes::with_causes;
+
+/// Includes TLS. Vault is near, and a second try helps a waiting pod more than a long one.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// For a whole request. Vault answers in milliseconds, with slow storage in a second or two. A later wrapping token
+/// would already have lost much of its TTL.
+pub(crate) const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Responses have a few KiB; PEM bundles with many CAs may be larger.
+const MAX_BODY: usize = 1024 * 1024;
+
+/// Enough for the parallel requests of a burst.
+const MAX_IDLE_CONNECTIONS: usize = 64;
+
+/// Closes the connections of a burst soon after it. A pod that starts later costs one more handshake.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(20);
+
+/// How often a request is repeated after a 412, with which a node says that it lags behind an earlier write. As in
+/// HashiCorp's client.
+const LAG_TRIES: u32 = 2;
+
+/// Half of it to the whole before each retry: 1 to 1.5 s in HashiCorp's client.
+const LAG_WAIT: Backoff = Backoff { initial: Duration::from_millis(1500), max: Duration::from_millis(1500) };
+
+const X_VAULT_TOKEN: HeaderName = HeaderName::from_static("x-vault-token");
+const X_VAULT_REQUEST: HeaderName = HeaderName::from_static("x-vault-request");
+const X_VAULT_NAMESPACE: HeaderName = HeaderName::from_static("x-vault-namespace");
+const X_VAULT_WRAP_TTL: HeaderName = HeaderName::from_static("x-vault-wrap-ttl");
+const X_VAULT_INDEX: HeaderName = HeaderName::from_static("x-vault-index");
+/// Set by the cache of Vault Agent and Vault Proxy.
+const X_CACHE: HeaderName = HeaderName::from_static("x-cache");
+
+pub(crate) struct Client {
+    http: reqwest::Client,
+    /// `vault.addr` up to and including `/v1/`.
+    base: Url,
+    /// `vault.addr`, for messages.
+    address: String,
+    /// The expected issuer of Vault's certificate, for messages.
+    issuers: String,
+    /// `vault.namespace`.
+    namespace: Option<HeaderValue>,
+}
+
+enum ResponseOrRedirect {
+    Response(Response),
+    Redirect(u16, Url),
+}
+
+impl Client {
+    pub(crate) fn new(
+        address: &Url,
+        namespace: Option<&str>,
+        tls: Option<rustls::ClientConfig>,
+        proxies: &Proxies,
+    ) -> Result<Self, FatalError> {
+        let mut headers = HeaderMap::new();
+        // Vault Agent and Vault Proxy can be configured to reject requests without it.
+        headers.insert(X_VAULT_REQUEST, HeaderValue::from_static("true"));
+        let namespace = namespace.map(HeaderValue::from_str).transpose();
+        let namespace = namespace.map_err(|_| FatalError::Header { key: "vault.namespace" })?;
+        let mut builder = reqwest::Client::builder()
+            .default_headers(headers)
+            .redirect(Policy::none())
+            .retry(reqwest::retry::never())
+            .referer(false)
+            .connect_timeout(CONNECT_TIMEOUT)
+            .timeout(REQUEST_TIMEOUT)
+            .pool_max_idle_per_host(MAX_IDLE_CONNECTIONS)
+            .pool_idle_timeout(IDLE_TIMEOUT)
+            .tcp_nodelay(true)
+            // `proxies` decides, not reqwest.
+            .no_proxy();
+        if let Some(proxy) = proxies.for_url(address)? {
+            builder = builder.proxy(proxy);
+        }
+        // reqwest needs a TLS configuration even for plain http, and would otherwise choose its own.
+        let tls = match tls {
+            Some(tls) => tls,
+            None => super::tls::client_config(&super::tls::Trust::Public, &Tls::default())?,
+        };
+        let http = builder.tls_backend_preconfigured(tls).build();
+        let http = http.map_err(|cause| FatalError::Client(with_causes(&cause.without_url())))?;
+        let address_text = address.as_str().trim_end_matches('/').to_owned();
+        Ok(Self { http, base: base(address)?, address: address_text, issuers: "a known CA".to_owned(), namespace })
+    }
+
+    /// Adds the expected issuer of Vault's certificate to error messages.
+    pub(crate) fn verified_by(self, tls: &Tls) -> Self {
+        Self { issuers: tls.issuers(), ..self }
+    }
+
+    /// The parent namespaces, the nearest first; the last one is the root.
+    pub(crate) fn namespaces_above(&self) -> Vec<String> {
+        let mut left =
+            self.namespace.as_ref().and_then(|name| name.to_str().ok()).unwrap_or_default().trim_matches('/');
+        let mut above = Vec::new();
+        while !left.is_empty() {
+            left = left.rsplit_once('/').map_or("", |(parent, _)| parent);
+            above.push(left.to_owned());
+        }
+        above
+    }
+
+    /// Sends a request. Only a 2xx response is a success.
+    pub(crate) async fn send(&self, request: &Request) -> Result<Response, VaultError> {
+        let response = self.exchange(request).await?;
+        if response.is_success() { Ok(response) } else { Err(classify(&response)) }
+    }
+
+    /// Sends a request and returns any complete response but a redirect.
+    pub(crate) async fn exchange(&self, request: &Request) -> Result<Response, VaultError> {
+        let mut response = self.send_following_redirect(request).await?;
+        for failures in 1..=LAG_TRIES {
+            if response.status != 412 {
+                break;
+            }
+            tokio::time::sleep(LAG_WAIT.wait(failures, rand::random())).await;
+            response = self.send_following_redirect(request).await?;
+        }
+        if response.status == 400 && self.address.starts_with("http://") && wire::words::asks_for_https(&response.body)
+        {
+            return Err(VaultError::Unreachable(expects_tls(&self.address)));
+        }
+        Ok(response)
+    }
+
+    async fn send_following_redirect(&self, request: &Request) -> Result<Response, VaultError> {
+        let url = self.base.join(request.path.encoded());
+        let url = url.map_err(|_| VaultError::Unreachable("the request's path is no path".into()))?;
+        let (status, to) = match self.send_once(request, url.clone()).await? {
+            ResponseOrRedirect::Response(response) => return Ok(response),
+            ResponseOrRedirect::Redirect(status, to) => (status, to),
+        };
+        // Only 307 and 308 preserve the method POST.
+        let followable = matches!(status, 307 | 308) || request.method == Method::GET;
+        if followable && same_origin(&url, &to) {
+            return match self.send_once(request, to).await? {
+                ResponseOrRedirect::Response(response) => Ok(response),
+                ResponseOrRedirect::Redirect(_, to) => {
+                    Err(VaultError::Redirected(format!("{}, for the second time", host(&to))))
+                }
+            };
+        }
+        Err(self.redirect_error(status, &url, &to).await)
+    }
+
+    async fn send_once(&self, request: &Request, url: Url) -> Result<ResponseOrRedirect, VaultError> {
+        let mut builder = self.http.request(request.method.clone(), url.clone());
+        if let Some(token) = &request.token {
+            builder = builder.header(X_VAULT_TOKEN, token.header());
+        }
+        if let Some(ttl) = &request.wrap_ttl {
+            builder = builder.header(X_VAULT_WRAP_TTL, ttl.clone());
+        }
+        if let Some(index) = &request.index {
+            builder = builder.header(X_VAULT_INDEX, index);
+        }
+        match (&request.namespace, &self.namespace) {
+            (Some(namespace), _) if namespace.is_empty() => {}
+            (Some(namespace), _) => builder = builder.header(X_VAULT_NAMESPACE, namespace),
+            (None, Some(namespace)) => builder = builder.header(X_VAULT_NAMESPACE, namespace.clone()),
+            (None, None) => {}
+        }
+        if let Some(body) = &request.body {
+            builder = builder.header(CONTENT_TYPE, HeaderValue::from_static("application/json")).body(body.clone());
+        }
+        let response = builder.send().await.map_err(|error| self.request_error(error))?;
+        let status = response.status().as_u16();
+        if let Some(location) = response.headers().get(LOCATION).filter(|_| matches!(status, 301..=303 | 307 | 308)) {
+            let to = location.to_str().ok().and_then(|location| url.join(location).ok());
+            let to = to.ok_or_else(|| VaultError::Redirected("an unknown address".to_owned()))?;
+            return Ok(ResponseOrRedirect::Redirect(status, to));
+        }
+        let text = |name: HeaderName| response.headers().get(name)?.to_str().ok().map(str::to_owned);
+        let (index, from_cache) = (text(X_VAULT_INDEX), text(X_CACHE).is_some());
+        let retry_after = retry_after(response.headers());
+        let body = self.read(response).await?;
+        let asked_with = request.token.clone().or_else(|| request.secret.clone());
+        Ok(ResponseOrRedirect::Response(Response { status, retry_after, body, asked_with, index, from_cache }))
+    }
+
+    async fn read(&self, mut response: reqwest::Response) -> Result<Zeroizing<Vec<u8>>, VaultError> {
+        let expected = response.content_length().and_then(|length| usize::try_from(length).ok()).unwrap_or(0);
+        // Growing the buffer would leave copies that are not wiped.
+        let mut body = Zeroizing::new(Vec::with_capacity(expected.clamp(TYPICAL_BODY, MAX_BODY)));
+        while let Some(chunk) = response.chunk().await.map_err(|error| self.request_error(error))? {
+            if body.len() + chunk.len() > MAX_BODY {
+                return Err(VaultError::WrongAnswer(format!("it is longer than {MAX_BODY} bytes").into()));
+            }
+            body.extend_from_slice(&chunk);
+        }
+        Ok(body)
+    }
+
+    /// The error for a request without a complete response.
+    fn request_error(&self, error: reqwest::Error) -> VaultError {
+        let error = error.without_url();
+        if error.is_timeout() && !error.is_connect() {
+            return VaultError::TimedOut(self.address.clone());
+        }
+        let causes = match error.source() {
+            _ if error.is_timeout() => format!("no connection within {} s", CONNECT_TIMEOUT.as_secs()),
+            // The outermost error only says that a request failed.
+            Some(cause) => with_causes(cause),
+            None => error.to_string(),
+        };
+        VaultError::Unreachable(no_response(&self.address, &error, &causes, &self.issuers))
+    }
+
+    /// A standby that does not forward requests redirects them to the active node. `sys/health`, which needs no token,
+    /// identifies it.
+    async fn redirect_error(&self, status: u16, from: &Url, to: &Url) -> VaultError {
+        if status == 307 && from.path() == to.path() {
+            let health = self.base.join(ApiPath::default().then("sys/health").encoded());
+            let health = match health {
+                Ok(url) => self.send_once(&Request::get(ApiPath::default()), url).await,
+                Err(_) => return VaultError::Redirected(host(to)),
+            };
+            if let Ok(ResponseOrRedirect::Response(response)) = health
+                && (matches!(response.status, 472..=474) || response.says_standby())
+            {
+                return VaultError::Standby;
+            }
+        }
+        VaultError::Redirected(host(to))
+    }
+}
+
+/// `address` with `/v1/`. The address may have a path, e.g. behind a reverse proxy.
+fn base(address: &Url) -> Result<Url, FatalError> {
+    let mut base = address.clone();
+    base.set_query(None);
+    base.set_fragment(None);
+    base.path_segments_mut()
+        .map_err(|()| FatalError::Address("it cannot have a path".to_owned()))?
+        .pop_if_empty()
+        .extend(["v1", ""]);
+    Ok(base)
+}
+
+fn same_origin(a: &Url, b: &Url) -> bool {
+    a.scheme() == b.scheme() && a.host() == b.host() && a.port_or_known_default() == b.port_or_known_default()
+}
+
+fn host(url: &Url) -> String {
+    url.origin().ascii_serialization()
+}
+
+/// `Retry-After` in seconds. Neither Vault nor common proxies send the form with a date.
+fn retry_after(headers: &HeaderMap) -> Option<Duration> {
+    headers.get(RETRY_AFTER)?.to_str().ok()?.trim().parse().ok().map(Duration::from_secs)
+}
+
+/// More than any response with a secret needs.
+const TYPICAL_BODY: usize = 4 * 1024;
+
+#[cfg(test)]
+mod tests;

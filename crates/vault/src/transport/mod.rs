@@ -1,0 +1,10 @@
+//! HTTP and TLS: how a request reaches Vault, and what its response means.
+
+pub(crate) mod ca;
+pub(crate) mod client;
+pub(crate) mod http_status;
+pub(crate) mod no_response;
+pub(crate) mod proxies;
+pub(crate) mod request;
+pub(crate) mod response;
+pub(crate) mod tls;
