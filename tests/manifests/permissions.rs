@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use anyhow::{Result, ensure};
-use domain::rights::{ca_uses, uses};
+use domain::permissions::{ca_uses, uses};
 use futures::FutureExt as _;
 use serde_json::json;
 use testbed::Testbed;
@@ -57,9 +57,9 @@ fn wanted(own: &str, watched: Option<&str>, namespace: &str) -> BTreeSet<Right> 
     let all = uses(watched, Some((own, "kubernetes-vault")))
         .into_iter()
         .chain(ca_uses(watched, "kubernetes-vault"))
-        .map(|used| used.right);
+        .map(|used| used.permission);
     let here = all.filter(|right| right.namespace.as_deref().is_none_or(|of| of == namespace));
-    let right = |right: domain::rights::Right| {
+    let right = |right: domain::permissions::Permission| {
         let group = if right.group.is_empty() { String::new() } else { format!(".{}", right.group) };
         (format!("{}{group}", right.resource), right.name.unwrap_or_default(), right.verb.to_owned())
     };

@@ -13,12 +13,12 @@ pub mod findings;
 pub mod ids;
 pub mod ledger;
 pub mod limits;
+pub mod permissions;
 pub mod pod;
 pub mod pod_name;
 pub mod problem;
 pub mod proof;
 pub mod requested_roles;
-pub mod rights;
 pub mod secret_id_limits;
 pub mod seeded;
 #[cfg(test)]

@@ -19,8 +19,8 @@ use tokio::time::timeout;
 use super::client::ConfigSource;
 use super::pod_tokens::{VerifiedBy, is_service_account_token, try_token};
 use domain::ids::Timestamp;
+use domain::permissions::{Permission, Use};
 use domain::problem::Problem;
-use domain::rights::{Right, Use};
 use util::causes::with_causes;
 
 /// Includes connecting. An operator waits for it at a terminal.
@@ -63,20 +63,20 @@ pub async fn who_am_i(client: &kube::Client) -> Result<Option<String>, AccessErr
 /// Which of `uses` the API server permits.
 pub async fn review(client: &kube::Client, uses: Vec<Use>) -> Result<Vec<(Use, bool)>, AccessError> {
     try_join_all(uses.into_iter().map(|used| async move {
-        let granted = may(client, &used.right).await?;
+        let granted = may(client, &used.permission).await?;
         Ok((used, granted))
     }))
     .await
 }
 
-pub async fn may(client: &kube::Client, right: &Right) -> Result<bool, AccessError> {
+pub async fn may(client: &kube::Client, permission: &Permission) -> Result<bool, AccessError> {
     let reviews: Api<SelfSubjectAccessReview> = Api::all(client.clone());
     let attributes = ResourceAttributes {
-        group: Some(right.group.to_owned()),
-        resource: Some(right.resource.to_owned()),
-        verb: Some(right.verb.to_owned()),
-        namespace: right.namespace.clone(),
-        name: right.name.clone(),
+        group: Some(permission.group.to_owned()),
+        resource: Some(permission.resource.to_owned()),
+        verb: Some(permission.verb.to_owned()),
+        namespace: permission.namespace.clone(),
+        name: permission.name.clone(),
         ..ResourceAttributes::default()
     };
     let spec = SelfSubjectAccessReviewSpec { resource_attributes: Some(attributes), ..Default::default() };
@@ -136,7 +136,7 @@ mod tests {
 
     use super::*;
     use crate::test_support::fake_api::{Answer, FakeApi, status};
-    use domain::rights::uses;
+    use domain::permissions::uses;
 
     fn review_of(allowed: bool) -> Answer {
         let object = json!({
@@ -159,7 +159,7 @@ mod tests {
             json!({"group": "", "resource": "endpoints", "verb": "get", "namespace": "vault-system", "name": "kv"});
         assert!(has(&endpoints), "{asked:?}");
         let all = review(&api.client(), uses(None, None)).await.unwrap();
-        assert!(all.iter().all(|(used, _)| used.right.namespace.is_none()));
+        assert!(all.iter().all(|(used, _)| used.permission.namespace.is_none()));
         let last = api.requests().pop().unwrap();
         assert_eq!(last.path, "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews");
         assert!(last.body["spec"]["resourceAttributes"].get("namespace").is_none(), "no namespace means all");

@@ -1,6 +1,6 @@
 //! The controller's ServiceAccount, Roles and bindings.
 //!
-//! The rules are generated from [`domain::rights`], which `check` uses as well, so that the controller gets exactly the
+//! The rules are generated from [`domain::permissions`], which `check` uses as well, so that the controller gets exactly the
 //! rights that it uses.
 
 use k8s_openapi::api::core::v1::ServiceAccount;
@@ -9,7 +9,7 @@ use k8s_openapi::api::rbac::v1::{ClusterRole, ClusterRoleBinding, PolicyRule, Ro
 use super::builders::{cluster_wide, named, words};
 use super::document::Document;
 use super::settings::{NAME, Settings, Watch};
-use domain::rights::{Purpose, Use, ca_uses, uses};
+use domain::permissions::{Purpose, Use, ca_uses, uses};
 
 const FILE: &str = "rbac.yaml";
 const API_GROUP: &str = "rbac.authorization.k8s.io";
@@ -106,12 +106,12 @@ fn purposes(rights: &[Use]) -> Vec<Purpose> {
 fn rules(rights: &[Use]) -> Vec<PolicyRule> {
     let rule = |purpose: Purpose| {
         let of_it: Vec<&Use> = rights.iter().filter(|used| used.purpose == purpose).collect();
-        let first = of_it.first().map(|used| &used.right);
+        let first = of_it.first().map(|used| &used.permission);
         PolicyRule {
             api_groups: first.map(|right| vec![right.group.to_owned()]),
             resources: first.map(|right| vec![right.resource.to_owned()]),
             resource_names: first.and_then(|right| right.name.clone()).map(|name| vec![name]),
-            verbs: of_it.iter().map(|used| used.right.verb.to_owned()).collect(),
+            verbs: of_it.iter().map(|used| used.permission.verb.to_owned()).collect(),
             non_resource_urls: None,
         }
     };

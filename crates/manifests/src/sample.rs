@@ -17,7 +17,7 @@ use super::builders::{
 use super::case::{Image, Mode};
 use super::document::Document;
 use super::settings::{self, Settings};
-use domain::rights::ca_config_map;
+use domain::permissions::ca_config_map;
 
 /// The name of the application and of its AppRole.
 const NAME: &str = "sample-app";

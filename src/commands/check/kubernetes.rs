@@ -8,9 +8,9 @@ use crate::cli::CheckFlags;
 use config::Config;
 use domain::binding::Rules;
 use domain::findings::{Finding, Group, Level};
+use domain::permissions::{self, Purpose};
 use domain::pod::Pod;
 use domain::requested_roles::{RequestedRoles, gather};
-use domain::rights::{self, Purpose};
 use domain::unbound_pods::UnboundPod;
 use kubernetes::access::{self, AccessError};
 use kubernetes::client::{self, Client, ClientError, ConfigSource};
@@ -93,15 +93,15 @@ async fn permissions(kube: &Client, config: &Config, rules: &Rules, findings: &m
     let kubernetes = &config.kubernetes;
     let service = (kubernetes.service_namespace.as_str(), kubernetes.service.as_str());
     let service = config.raft.peers.is_empty().then_some(service);
-    let mut uses = rights::uses(kubernetes.watch_namespace.exact(), service);
-    uses.extend(rights::ca_uses(kubernetes.watch_namespace.exact(), &kubernetes.service));
+    let mut uses = permissions::uses(kubernetes.watch_namespace.exact(), service);
+    uses.extend(permissions::ca_uses(kubernetes.watch_namespace.exact(), &kubernetes.service));
     if rules.needs_namespaces() {
-        uses.extend(rights::namespace_uses());
+        uses.extend(permissions::namespace_uses());
     }
-    match tokio::try_join!(access::review(kube, uses), access::may(kube, &rights::TOKEN_REVIEW)) {
+    match tokio::try_join!(access::review(kube, uses), access::may(kube, &permissions::TOKEN_REVIEW)) {
         Ok((answers, may_review_tokens)) => {
-            findings.extend(rights::findings(&answers));
-            findings.push(rights::token_review(may_review_tokens));
+            findings.extend(permissions::findings(&answers));
+            findings.push(permissions::token_review(may_review_tokens));
             answers.iter().all(|(used, granted)| *granted || used.purpose != Purpose::Events)
         }
         Err(error) => {

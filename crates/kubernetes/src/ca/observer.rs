@@ -19,7 +19,7 @@ use super::CaWriter;
 use crate::access::{AccessError, answered};
 use crate::watch::NamespaceFilter;
 use domain::ca_configmap::RETRY;
-use domain::rights::ca_config_map;
+use domain::permissions::ca_config_map;
 use util::causes::with_causes;
 use util::log_limit::LogLimit;
 

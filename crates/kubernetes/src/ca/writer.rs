@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 use crate::access::{AccessError, answered};
 use domain::ca_configmap::WriteFailure;
-use domain::rights::ca_config_map;
+use domain::permissions::ca_config_map;
 
 #[derive(Clone)]
 pub struct CaWriter {

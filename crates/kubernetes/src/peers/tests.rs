@@ -359,7 +359,7 @@ fn only_a_local_address_can_be_bound() {
 }
 
 #[test]
-fn a_missing_api_is_not_reported_as_a_missing_right() {
+fn a_missing_api_is_not_reported_as_a_missing_permission() {
     let reason = |code| {
         fallback_reason(&PeersError { what: "the list".into(), remedy: "", code: Some(code), cause: "no".into() })
     };

@@ -8,7 +8,7 @@ use super::findings::{Finding, Group, Level};
 
 /// One permission, in the fields of an access review.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Right {
+pub struct Permission {
     /// Empty for the core group.
     pub group: &'static str,
     pub resource: &'static str,
@@ -19,7 +19,7 @@ pub struct Right {
     pub name: Option<String>,
 }
 
-impl fmt::Display for Right {
+impl fmt::Display for Permission {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} {}", self.verb, self.resource)?;
         if !self.group.is_empty() {
@@ -55,30 +55,30 @@ pub enum Purpose {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Use {
     pub purpose: Purpose,
-    pub right: Right,
+    pub permission: Permission,
 }
 
 /// The permissions for pods and peers. `watched`: the namespace of `kubernetes.watchNamespace`, or `None` for
 /// all. `service`: namespace and name of the controller's service, or `None` if the configuration lists the peers.
 pub fn uses(watched: Option<&str>, service: Option<(&str, &str)>) -> Vec<Use> {
-    let right = |purpose, group, resource, verb, namespace: Option<&str>| Use {
+    let needed = |purpose, group, resource, verb, namespace: Option<&str>| Use {
         purpose,
-        right: Right { group, resource, verb, namespace: namespace.map(str::to_owned), name: None },
+        permission: Permission { group, resource, verb, namespace: namespace.map(str::to_owned), name: None },
     };
     let mut all = vec![
-        right(Purpose::Pods, "", "pods", "list", watched),
-        right(Purpose::Pods, "", "pods", "watch", watched),
-        right(Purpose::Events, "events.k8s.io", "events", "create", watched),
-        right(Purpose::Events, "events.k8s.io", "events", "patch", watched),
+        needed(Purpose::Pods, "", "pods", "list", watched),
+        needed(Purpose::Pods, "", "pods", "watch", watched),
+        needed(Purpose::Events, "events.k8s.io", "events", "create", watched),
+        needed(Purpose::Events, "events.k8s.io", "events", "patch", watched),
     ];
     if let Some((namespace, name)) = service {
         let here = Some(namespace);
-        all.push(right(Purpose::Slices, "discovery.k8s.io", "endpointslices", "list", here));
-        all.push(right(Purpose::Slices, "discovery.k8s.io", "endpointslices", "watch", here));
-        let mut endpoints = right(Purpose::Endpoints, "", "endpoints", "get", here);
-        endpoints.right.name = Some(name.to_owned());
+        all.push(needed(Purpose::Slices, "discovery.k8s.io", "endpointslices", "list", here));
+        all.push(needed(Purpose::Slices, "discovery.k8s.io", "endpointslices", "watch", here));
+        let mut endpoints = needed(Purpose::Endpoints, "", "endpoints", "get", here);
+        endpoints.permission.name = Some(name.to_owned());
         all.push(endpoints);
-        all.push(right(Purpose::PeerPods, "", "pods", "list", here));
+        all.push(needed(Purpose::PeerPods, "", "pods", "list", here));
     }
     all
 }
@@ -93,7 +93,10 @@ pub fn ca_config_map(service: &str) -> String {
 pub fn ca_uses(watched: Option<&str>, service: &str) -> [Use; 4] {
     ["create", "patch", "list", "watch"].map(|verb| {
         let (namespace, name) = (watched.map(str::to_owned), Some(ca_config_map(service)));
-        Use { purpose: Purpose::Ca, right: Right { group: "", resource: "configmaps", verb, namespace, name } }
+        Use {
+            purpose: Purpose::Ca,
+            permission: Permission { group: "", resource: "configmaps", verb, namespace, name },
+        }
     })
 }
 
@@ -101,13 +104,18 @@ pub fn ca_uses(watched: Option<&str>, service: &str) -> [Use; 4] {
 pub fn namespace_uses() -> [Use; 2] {
     ["list", "watch"].map(|verb| Use {
         purpose: Purpose::Namespaces,
-        right: Right { group: "", resource: "namespaces", verb, namespace: None, name: None },
+        permission: Permission { group: "", resource: "namespaces", verb, namespace: None, name: None },
     })
 }
 
 /// For tokens of pods that the API server's published keys cannot verify.
-pub const TOKEN_REVIEW: Right =
-    Right { group: "authentication.k8s.io", resource: "tokenreviews", verb: "create", namespace: None, name: None };
+pub const TOKEN_REVIEW: Permission = Permission {
+    group: "authentication.k8s.io",
+    resource: "tokenreviews",
+    verb: "create",
+    namespace: None,
+    name: None,
+};
 
 /// Never a warning: most clusters do not need this permission, and `check` verifies a token to find out.
 pub fn token_review(granted: bool) -> Finding {
@@ -122,12 +130,13 @@ pub fn token_review(granted: bool) -> Finding {
 pub fn findings(answers: &[(Use, bool)]) -> Vec<Finding> {
     let missing = |purpose: Purpose| -> Vec<String> {
         let refused = answers.iter().filter(|(used, granted)| used.purpose == purpose && !granted);
-        refused.map(|(used, _)| used.right.to_string()).collect()
+        refused.map(|(used, _)| used.permission.to_string()).collect()
     };
     let asked = |purpose: Purpose| answers.iter().any(|(used, _)| used.purpose == purpose);
     let has_endpoints = missing(Purpose::Endpoints).is_empty();
-    let can_write_ca =
-        answers.iter().all(|(used, granted)| *granted || used.purpose != Purpose::Ca || used.right.verb == "watch");
+    let can_write_ca = answers
+        .iter()
+        .all(|(used, granted)| *granted || used.purpose != Purpose::Ca || used.permission.verb == "watch");
     let mut findings = Vec::new();
     for (purpose, granted, without) in [
         (Purpose::Pods, "pods may be listed and watched", "the controller sees no pods, so it serves none"),
@@ -187,7 +196,7 @@ pub fn findings(answers: &[(Use, bool)]) -> Vec<Finding> {
 }
 
 fn remedy(purpose: Purpose, answers: &[(Use, bool)]) -> String {
-    let cluster_wide = answers.iter().any(|(used, _)| used.purpose == purpose && used.right.namespace.is_none());
+    let cluster_wide = answers.iter().any(|(used, _)| used.purpose == purpose && used.permission.namespace.is_none());
     let kind = if cluster_wide { "ClusterRole" } else { "Role" };
     let file = match purpose {
         Purpose::Pods | Purpose::Events | Purpose::Ca if cluster_wide => "deploy/quick-start/rbac.yaml",
@@ -205,7 +214,7 @@ mod tests {
     fn findings_without(watched: Option<&str>, refused: &[&str]) -> Vec<Finding> {
         let all = uses(watched, Some(("vault-system", "kubernetes-vault")));
         let answer = |used: Use| {
-            let text = used.right.to_string();
+            let text = used.permission.to_string();
             let granted = !refused.iter().any(|refused| text.starts_with(refused));
             (used, granted)
         };
@@ -218,13 +227,13 @@ mod tests {
     }
 
     #[test]
-    fn no_warning_with_all_rights() {
+    fn no_warning_with_all_permissions() {
         let findings = findings_without(None, &[]);
         assert_eq!((findings.len(), bad(&findings)), (5, vec![]));
     }
 
     #[test]
-    fn only_rights_of_the_go_version_are_mandatory() {
+    fn only_permissions_of_the_go_version_are_mandatory() {
         let missing = findings_without(
             None,
             &[
@@ -249,7 +258,7 @@ mod tests {
     #[test]
     fn ca_without_watch_is_polled() {
         for (refused, consequence) in [("watch", "polls it instead"), ("patch", "do not start")] {
-            let answers = ca_uses(None, "kubernetes-vault").map(|used| (used.clone(), used.right.verb != refused));
+            let answers = ca_uses(None, "kubernetes-vault").map(|used| (used.clone(), used.permission.verb != refused));
             let findings = findings(&answers);
             assert!(
                 matches!(bad(&findings)[..], [(Level::Warning, cause)] if cause.contains(consequence)),
@@ -260,13 +269,13 @@ mod tests {
 
     #[test]
     fn missing_optional_permissions_are_no_errors() {
-        let answers = ca_uses(None, "kv").map(|used| (used.clone(), used.right.verb != "watch"));
+        let answers = ca_uses(None, "kv").map(|used| (used.clone(), used.permission.verb != "watch"));
         let found = [findings(&answers), vec![token_review(false)]].concat();
         assert!(matches!(bad(&found)[..], [(Level::Warning, cause)] if cause.contains("polls")), "{found:?}");
     }
 
     #[test]
-    fn no_right_to_find_peers_is_an_error() {
+    fn no_permission_to_find_peers_is_an_error() {
         let findings = findings_without(Some("team-a"), &["list endpointslices", "get endpoints"]);
         let found = bad(&findings);
         assert!(found.contains(&(
@@ -278,9 +287,13 @@ mod tests {
 
     #[test]
     fn one_namespace_with_fixed_peers_needs_only_a_role() {
-        let rights: Vec<String> = uses(Some("team-a"), None).iter().map(|used| used.right.to_string()).collect();
-        assert_eq!(rights.len(), 4);
-        assert!(rights.iter().all(|right| right.ends_with("in the namespace team-a")), "{rights:?}");
+        let permissions: Vec<String> =
+            uses(Some("team-a"), None).iter().map(|used| used.permission.to_string()).collect();
+        assert_eq!(permissions.len(), 4);
+        assert!(
+            permissions.iter().all(|permission| permission.ends_with("in the namespace team-a")),
+            "{permissions:?}"
+        );
         let findings = findings_without(Some("team-a"), &["list pods in the namespace team-a"]);
         assert!(findings[0].remedy.as_ref().is_some_and(|remedy| remedy.contains("deploy/one-namespace")));
     }
