@@ -13,8 +13,8 @@ fn main() {
              see \"Install the command\" in docs/install.md"
         ),
         // Lets the program find a shared library at run time.
-        Some(folder) if var_os("ROCKSDB_STATIC").is_none() => {
-            println!("cargo::rustc-link-arg=-Wl,-rpath,{}", folder.display());
+        Some(dir) if var_os("ROCKSDB_STATIC").is_none() => {
+            println!("cargo::rustc-link-arg=-Wl,-rpath,{}", dir.display());
         }
         _ => {}
     }

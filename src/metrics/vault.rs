@@ -122,7 +122,7 @@ impl vault::Meter for Metrics {
         self.tls_reloaded(TlsUse::Vault, failed);
     }
 
-    fn trusts(&self, ca_bundle: Option<&str>, client_cert: Option<&str>) {
+    fn tls_loaded(&self, ca_bundle: Option<&str>, client_cert: Option<&str>) {
         self.certificate_expires(TlsUse::Vault, ca_bundle.and_then(validity_in));
         self.certificate_expires(TlsUse::VaultClient, client_cert.and_then(validity_in));
     }

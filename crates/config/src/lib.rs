@@ -45,7 +45,7 @@ const LIMIT: Budget = Budget { nodes: 10_000, bytes: 128 * 1024 };
 /// The checked configuration. No `Debug`: it may hold a token.
 #[derive(Clone)]
 pub struct Config {
-    /// `raftDir`: the folder of the Raft log. Default `/var/lib/kubernetes-vault/`.
+    /// `raftDir`: the directory of the Raft log. Default `/var/lib/kubernetes-vault/`.
     pub raft_dir: PathBuf,
     /// `raft`: addresses, authentication and timing of the replicas.
     pub raft: Raft,

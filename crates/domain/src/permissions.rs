@@ -234,7 +234,7 @@ mod tests {
 
     #[test]
     fn only_permissions_of_the_go_version_are_mandatory() {
-        let missing = findings_without(
+        let findings = findings_without(
             None,
             &[
                 "create events",
@@ -244,7 +244,7 @@ mod tests {
                 "list pods in the namespace",
             ],
         );
-        let found = bad(&missing);
+        let found = bad(&findings);
         assert!(found.len() == 3 && found.iter().all(|(level, _)| *level == Level::Warning), "{found:?}");
         assert!(found.iter().any(|(_, cause)| cause.contains("every 2 to 15 s")), "{found:?}");
         let none = findings_without(None, &["list pods in all"]);

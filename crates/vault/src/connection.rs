@@ -237,7 +237,7 @@ impl Connector<'_> {
     fn adopt(&self, client: &Arc<Client>, bundle: Option<String>) {
         let chain = self.options.tls.client.as_ref();
         let chain = chain.and_then(|client| read_text("vault.tls.clientCert", &client.certificate).ok());
-        self.session.meter.trusts(bundle.as_deref(), chain.as_deref());
+        self.session.meter.tls_loaded(bundle.as_deref(), chain.as_deref());
         self.session.set_client(Arc::clone(client), bundle);
     }
 

@@ -33,7 +33,7 @@ use domain::vault_check::{self, RequiredCapability};
 const LIMIT: Duration = Duration::from_secs(30);
 
 /// The most requested roles are inspected. An installation has dozens.
-const MOST_ROLES: usize = 100;
+const MAX_ROLES: usize = 100;
 
 /// A format that Vault does not know.
 #[derive(Serialize)]
@@ -171,8 +171,8 @@ impl Inspector<'_> {
         let mut roles: Vec<(&RoleName, &Vec<String>)> = requested_roles.roles.iter().collect();
         roles.sort_by_key(|(_, pods)| std::cmp::Reverse(pods.len()));
         roles.extend(requested_roles.running.iter().filter(|(role, _)| !requested_roles.roles.contains_key(role)));
-        let left_out = roles.len().saturating_sub(MOST_ROLES);
-        roles.truncate(MOST_ROLES);
+        let left_out = roles.len().saturating_sub(MAX_ROLES);
+        roles.truncate(MAX_ROLES);
         let required_capabilities = self.required_capabilities(certificates);
         let mut paths: Vec<String> = required_capabilities.iter().map(|demand| demand.path.clone()).collect();
         paths.extend(roles.iter().flat_map(|(role, _)| self.paths_of(role)));
@@ -190,8 +190,8 @@ impl Inspector<'_> {
             }
         };
         findings.extend(required_capabilities.iter().map(|demand| vault_check::capability(demand, &granted)));
-        for issuer in certificates.iter().filter(|issuer| grants(&granted, issuer.path().plain(), "update")) {
-            findings.extend(self.check_certificate_role(issuer).await);
+        for pki_role in certificates.iter().filter(|pki_role| grants(&granted, pki_role.path().plain(), "update")) {
+            findings.extend(self.check_certificate_role(pki_role).await);
         }
         findings.extend(self.check_changes(roles.iter().map(|(role, _)| *role)).await);
         for (role, pods) in &roles {
@@ -259,21 +259,21 @@ impl Inspector<'_> {
             // Another program renews it.
             Login::File(_) => None,
         };
-        let certificates = certificates.iter().map(|issuer| RequiredCapability {
+        let certificates = certificates.iter().map(|pki_role| RequiredCapability {
             group: Group::Vault,
-            path: issuer.path().plain().to_owned(),
+            path: pki_role.path().plain().to_owned(),
             capability: "update",
             level: Level::Error,
-            granted: format!("the policy allows requests for certificates of {}", issuer.section),
-            without: format!("there is no certificate for {}", issuer.section),
+            granted: format!("the policy allows requests for certificates of {}", pki_role.section),
+            without: format!("there is no certificate for {}", pki_role.section),
         });
         renewal.into_iter().chain(certificates).collect()
     }
 
     /// Checks that the PKI role exists. Vault looks for it before it rejects the format, so nothing is issued.
-    async fn check_certificate_role(&self, issuer: &CertificateRole) -> Option<Finding> {
-        let CertificateRole { section, mount, role } = issuer;
-        let request = Request::post(issuer.path(), &NoFormat { format: "none" }).with_token(self.token);
+    async fn check_certificate_role(&self, pki_role: &CertificateRole) -> Option<Finding> {
+        let CertificateRole { section, mount, role } = pki_role;
+        let request = Request::post(pki_role.path(), &NoFormat { format: "none" }).with_token(self.token);
         match self.client.exchange(&request).await {
             Ok(response) if response.errors()?.contains("unknown role") => {
                 let cause = format!("the PKI mount {mount:?} has no role {role:?}, so {section} gets no certificate");

@@ -42,7 +42,7 @@ pub trait Meter: Send + Sync {
     /// Changed TLS settings for Vault were applied, or could not be.
     fn reloaded(&self, failed: bool);
     /// The CAs that verify Vault, and the client certificate, as PEM; `None` if there is none.
-    fn trusts(&self, cas: Option<&str>, is_current: Option<&str>);
+    fn tls_loaded(&self, ca_bundle: Option<&str>, client_cert: Option<&str>);
 }
 
 /// How long a successful lookup counts. A burst of 403 responses causes one lookup, not hundreds.

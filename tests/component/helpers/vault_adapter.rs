@@ -44,7 +44,7 @@ impl vault::Meter for Meter {
 
     fn reloaded(&self, _: bool) {}
 
-    fn trusts(&self, _: Option<&str>, _: Option<&str>) {}
+    fn tls_loaded(&self, _: Option<&str>, _: Option<&str>) {}
 }
 
 pub(crate) struct Adapter {

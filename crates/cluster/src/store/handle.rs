@@ -119,7 +119,7 @@ impl Store {
         self.0.core.failed().await
     }
 
-    /// Finishes all queued writes, ends the threads and closes the folder, for all clones. Later calls return
+    /// Finishes all queued writes, ends the threads and closes the directory, for all clones. Later calls return
     /// [`StoreError::Closed`]. Dropping the last clone does the same, and blocks.
     pub async fn close(&self) {
         match &self.0.mode {

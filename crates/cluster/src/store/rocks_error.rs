@@ -6,7 +6,7 @@ use std::fmt;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum RocksErrorKind {
-    /// Another process, or another handle in this process, has the folder open.
+    /// Another process, or another handle in this process, has the directory open.
     InUse,
     ReadOnly,
     Full,
@@ -38,7 +38,7 @@ const PATTERNS: &[(&str, RocksErrorKind)] = &[
     ("Permission denied", RocksErrorKind::ReadOnly),
     ("Operation not permitted", RocksErrorKind::ReadOnly),
     ("Corruption", RocksErrorKind::Damaged),
-    // `open` creates a missing folder, so this is one of its files.
+    // `open` creates a missing directory, so this is one of its files.
     ("No such file or directory", RocksErrorKind::Damaged),
 ];
 

@@ -48,7 +48,7 @@ pub(super) struct Job {
 
 /// The engine and its state, shared by both modes of the store.
 pub(super) struct Core {
-    /// `None` once it is closed; another process can open the folder then.
+    /// `None` once it is closed; another process can open the directory then.
     engine: RwLock<Option<Box<dyn Engine>>>,
     failure: watch::Sender<Option<Arc<EngineError>>>,
     closed: watch::Sender<bool>,

@@ -33,13 +33,13 @@ const KEYS: [&str; 7] =
 /// `bindings`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BindingFiles {
-    /// A file, or a folder with `*.yaml` files.
+    /// A file, or a directory with `*.yaml` files.
     pub path: PathBuf,
     /// Whether a pod that no binding matches is refused.
     pub enforce: bool,
 }
 
-/// The bindings cannot be used. Names each mistake with its file and line.
+/// The bindings cannot be used. Names each error with its file and line.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the bindings cannot be used: {}", .0.join("; "))]
 pub struct BindingsError(pub Vec<String>);

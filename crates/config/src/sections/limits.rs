@@ -31,8 +31,8 @@ fn in_flight(section: &Section<'_>, default: usize, cx: &mut Context<'_>) -> usi
     let whole = digits(&value).and_then(|digits| digits.parse().ok());
     let accepted = whole.filter(|count| (1..=Limits::MAX_IN_FLIGHT).contains(count));
     if accepted.is_none() {
-        let most = Limits::MAX_IN_FLIGHT;
-        cx.problem(&location, format!("must be a whole number of deliveries, from 1 to {most}"));
+        let max = Limits::MAX_IN_FLIGHT;
+        cx.problem(&location, format!("must be a whole number of deliveries, from 1 to {max}"));
     }
     accepted.unwrap_or(default)
 }

@@ -51,7 +51,7 @@ impl VaultAddr {
         let has_no_whitespace = !text.chars().any(|c| c.is_whitespace() || c.is_control());
         // The parser also accepts `http:host`, `http:///host` and `http://host\path`, which Go reads differently. An @
         // is rejected everywhere: a password that contains a slash would be parsed as a path.
-        let is_http = text.split_once("://").is_some_and(|(scheme, rest)| {
+        let has_http_scheme = text.split_once("://").is_some_and(|(scheme, rest)| {
             (scheme.eq_ignore_ascii_case("http") || scheme.eq_ignore_ascii_case("https"))
                 && !rest.starts_with('/')
                 && !rest.contains(['\\', '@'])
@@ -59,7 +59,7 @@ impl VaultAddr {
         let url = Url::parse(text).ok()?;
         let has_no_credentials = url.username().is_empty() && url.password().is_none();
         let is_base_url = url.has_host() && has_no_credentials && url.query().is_none() && url.fragment().is_none();
-        (has_no_whitespace && is_http && is_base_url).then(|| Self { text: text.to_owned(), url })
+        (has_no_whitespace && has_http_scheme && is_base_url).then(|| Self { text: text.to_owned(), url })
     }
 
     /// The address as in the file, with environment variables expanded: pods get exactly this text.

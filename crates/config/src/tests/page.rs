@@ -125,7 +125,7 @@ const VARIANTS: &[(&[&str], &[&str])] = &[
     ),
 ];
 
-const FOLDERS: [&str; 2] = ["/etc/kubernetes-vault/", "/var/run/secrets/vault/"];
+const DIRS: [&str; 2] = ["/etc/kubernetes-vault/", "/var/run/secrets/vault/"];
 
 fn page() -> String {
     let mut page = format!("{HEAD}{}{RULES}", minimal());
@@ -203,14 +203,14 @@ fn yaml(set: impl Fn(&Key) -> bool) -> String {
     text
 }
 
-/// Creates the files of all examples in `folder`, and returns `yaml` with their paths.
-fn with_files(yaml: &str, folder: &Path) -> String {
+/// Creates the files of all examples in `dir`, and returns `yaml` with their paths.
+fn with_files(yaml: &str, dir: &Path) -> String {
     for key in KEYS.iter().filter(|key| key.kind == Kind::Path) {
-        if let Some(name) = FOLDERS.iter().find_map(|folder| key.example.strip_prefix(folder)) {
-            std::fs::write(folder.join(name), "an example").unwrap();
+        if let Some(name) = DIRS.iter().find_map(|dir| key.example.strip_prefix(dir)) {
+            std::fs::write(dir.join(name), "an example").unwrap();
         }
     }
-    FOLDERS.iter().fold(yaml.to_owned(), |yaml, from| yaml.replace(from, &format!("{}/", folder.display())))
+    DIRS.iter().fold(yaml.to_owned(), |yaml, from| yaml.replace(from, &format!("{}/", dir.display())))
 }
 
 fn example_env(name: &str) -> Option<String> {
@@ -222,8 +222,8 @@ fn example_env(name: &str) -> Option<String> {
 }
 
 fn load(yaml: &str) -> Config {
-    let folder = tempfile::tempdir().unwrap();
-    match Config::parse(&with_files(yaml, folder.path()), &example_env) {
+    let dir = tempfile::tempdir().unwrap();
+    match Config::parse(&with_files(yaml, dir.path()), &example_env) {
         Ok((config, warnings)) if warnings.is_empty() => config,
         Ok((_, warnings)) => panic!("{yaml}\n{warnings:?}"),
         Err(error) => panic!("{yaml}\n{error}"),
@@ -312,8 +312,8 @@ fn defaults_match_the_page() {
             }
             None => (&base, format!("{base}{section}:\n  {last}: {value}\n")),
         };
-        let folder = tempfile::tempdir().unwrap();
-        let read = |yaml: &str| match Config::parse(&with_files(yaml, folder.path()), &example_env) {
+        let dir = tempfile::tempdir().unwrap();
+        let read = |yaml: &str| match Config::parse(&with_files(yaml, dir.path()), &example_env) {
             Ok((config, _)) => comparable(&config),
             Err(error) => panic!("{}: {error}", key.name),
         };

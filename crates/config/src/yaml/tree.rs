@@ -1,6 +1,9 @@
 //! Parses YAML into a tree of keys and texts. Scalars keep the characters of the file (`60`, `1.10`, `yes`), and merge
 //! keys are resolved.
 //!
+//! `serde_yaml::Value` is not used: it turns `1.10` into a number, and keeps no positions for the lines in messages.
+//! Derived `Deserialize` is not used: it stops at the first error, and quotes the value in its message.
+//!
 //! Errors must not contain a value. So the parser's messages about syntax are used, and its messages about values are
 //! not.
 

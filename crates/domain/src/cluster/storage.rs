@@ -1,4 +1,4 @@
-//! Finds out from `/proc/self/mountinfo` whether a folder lives as long as its container, as its pod, or longer.
+//! Finds out from `/proc/self/mountinfo` whether a directory lives as long as its container, as its pod, or longer.
 //!
 //! If this is unclear, the answer is "longer". The other way round, a voter whose pod is gone would count as dead
 //! although its storage can return.
@@ -62,14 +62,14 @@ fn kind(mount: &Mount, own: Option<&str>) -> StorageKind {
         let is_layer = own.is_some() || LAYERED.contains(&mount.file_system.as_str());
         return if is_layer { StorageKind::ContainerLayer } else { StorageKind::Outlives };
     }
-    // An emptyDir in memory. A folder of a tmpfs of the node has another root, and a tmpfs that an administrator made
+    // An emptyDir in memory. A directory of a tmpfs of the node has another root, and a tmpfs that an administrator made
     // as a volume has a name as its source.
     if mount.file_system == "tmpfs" && mount.root == "/" && mount.source == "tmpfs" {
         return StorageKind::EmptyDir;
     }
     match in_pod(&mount.root) {
         Some((uid, rest)) if rest.starts_with("volumes/kubernetes.io~empty-dir/") => match own {
-            // A hostPath to a folder of another pod.
+            // A hostPath to a directory of another pod.
             Some(own) if own != uid && is_static(own) == is_static(uid) => StorageKind::Outlives,
             _ => StorageKind::EmptyDir,
         },
@@ -88,7 +88,7 @@ fn own_uid(mounts: &[Mount]) -> Option<&str> {
         }
     }
     let certain = if own.is_empty() { all } else { own };
-    // With several UIDs, some mounts are folders of other pods.
+    // With several UIDs, some mounts are directories of other pods.
     certain.first().copied().filter(|_| certain.len() == 1)
 }
 

@@ -74,15 +74,15 @@ pub(super) fn state(pod: &Pod) -> PodState {
     }
     let all = status.container_statuses.as_deref().unwrap_or_default();
     let named: Vec<&ContainerStatus> = all.iter().filter(|status| status.name == CONTAINER).collect();
-    let controller = if named.is_empty() { all.iter().collect() } else { named };
-    if controller.iter().any(|status| status.state.as_ref().is_some_and(|state| state.running.is_some())) {
+    let statuses = if named.is_empty() { all.iter().collect() } else { named };
+    if statuses.iter().any(|status| status.state.as_ref().is_some_and(|state| state.running.is_some())) {
         return PodState::Running;
     }
     match phase {
         "Unknown" => PodState::Unknown,
         // No container was started yet.
         "Pending" => PodState::NotRunning,
-        _ if controller.is_empty() => PodState::Unknown,
+        _ if statuses.is_empty() => PodState::Unknown,
         // A status without a state means "waiting".
         _ => PodState::NotRunning,
     }

@@ -41,7 +41,7 @@ const STABLE_AFTER: Duration = Duration::from_secs(10);
 /// The maximum is short, because a try costs the API server little and pods wait.
 const RETRY: Backoff = Backoff { initial: Duration::from_millis(250), max: Duration::from_secs(5) };
 /// If each watch delivers events before it breaks.
-const RETRY_WITH_NEWS: Backoff = Backoff { initial: Duration::from_millis(250), max: Duration::from_secs(1) };
+const RETRY_AFTER_EVENTS: Backoff = Backoff { initial: Duration::from_millis(250), max: Duration::from_secs(1) };
 /// A list costs the API server more than a watch, but the first one after an outage must not wait.
 const RELIST: Backoff = Backoff { initial: Duration::from_millis(250), max: Duration::from_secs(30) };
 /// If a resumed watch is silent for this time, the server is asked for its newest version.
@@ -105,7 +105,7 @@ enum State {
         version: String,
         events: WatchStream,
         since: Instant,
-        news: bool,
+        received_events: bool,
     },
 }
 
@@ -189,18 +189,18 @@ impl Session {
             State::Disconnected { version } => {
                 let events = self.api.watch(LIVE, Some(version), WATCH_TIMEOUT).await?;
                 let version = std::mem::take(version);
-                self.state = State::Watching { version, events, since: Instant::now(), news: false };
+                self.state = State::Watching { version, events, since: Instant::now(), received_events: false };
                 self.health.connected();
             }
             State::Watching { events, version, .. } => {
                 let until_next_check =
                     self.version_checked_at.map_or(Duration::ZERO, |at| CHECK_INTERVAL.saturating_sub(at.elapsed()));
-                let patience = if self.version_doubted {
+                let idle_timeout = if self.version_doubted {
                     until_next_check.max(SILENCE_BEFORE_CHECK)
                 } else {
                     WATCH_TIMEOUT + END_GRACE
                 };
-                match timeout(patience, events.next()).await {
+                match timeout(idle_timeout, events.next()).await {
                     Ok(event) => self.handle(event?),
                     Err(_) if !std::mem::take(&mut self.version_doubted) => return Err(WatchError::Silent),
                     Err(_) if self.api.is_behind(version).await? => return Err(WatchError::ServerBehind),
@@ -270,7 +270,7 @@ impl Session {
             State::Watching { version, events, since, .. } => {
                 (self.bad_version_errors, self.version_doubted) = (0, false);
                 let version = at.unwrap_or(version);
-                self.state = State::Watching { version, events, since, news: true };
+                self.state = State::Watching { version, events, since, received_events: true };
             }
             State::Streaming { events, .. } if completes => {
                 // This watch would exclude the running pods.
@@ -315,10 +315,10 @@ impl Session {
     /// Decides where to continue after `error`. Returns how long to wait before.
     fn recover(&mut self, error: &WatchError) -> Duration {
         self.health.disconnected();
-        let (mut stable, mut has_news, mut full_length) = (false, false, false);
+        let (mut stable, mut had_events, mut full_length) = (false, false, false);
         self.state = match std::mem::replace(&mut self.state, State::Unlisted) {
-            State::Watching { version, since, news, .. } => {
-                (stable, has_news) = (since.elapsed() >= STABLE_AFTER, news);
+            State::Watching { version, since, received_events, .. } => {
+                (stable, had_events) = (since.elapsed() >= STABLE_AFTER, received_events);
                 full_length = since.elapsed() + END_GRACE >= WATCH_TIMEOUT;
                 State::Disconnected { version }
             }
@@ -353,8 +353,8 @@ impl Session {
         let wait = if self.drops_bad_version(error) {
             self.relists = self.relists.saturating_add(1);
             RELIST.wait(self.relists, random)
-        } else if has_news && matches!(self.state, State::Disconnected { .. }) {
-            RETRY_WITH_NEWS.wait(self.failures, random)
+        } else if had_events && matches!(self.state, State::Disconnected { .. }) {
+            RETRY_AFTER_EVENTS.wait(self.failures, random)
         } else {
             RETRY.wait(self.failures, random)
         };

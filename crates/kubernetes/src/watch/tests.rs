@@ -174,8 +174,8 @@ async fn watches_that_end_at_once_cause_no_busy_loop() {
 
 #[tokio::test(start_paused = true)]
 async fn broken_watches_delay_events_by_at_most_a_second() {
-    let news = Answer::Lines(vec![line("MODIFIED", &pod("team-a", "one", "8"))], StreamEnd::Break);
-    let api = FakeApi::new([synced_at("3")], news);
+    let one_event = Answer::Lines(vec![line("MODIFIED", &pod("team-a", "one", "8"))], StreamEnd::Break);
+    let api = FakeApi::new([synced_at("3")], one_event);
     let feed = feed(&api);
     let mut events = feed.events();
     let begun = Instant::now();

@@ -20,7 +20,7 @@ pub(super) const NOW: Timestamp = Timestamp(1_800_000_000_000);
 pub(super) const DNS_NAME: &str = "kubernetes-vault.kube-system.svc";
 
 pub(super) struct Pki {
-    pub(super) folder: TempDir,
+    pub(super) dir: TempDir,
     issued: Cell<u32>,
     pub(super) ca: CertifiedIssuer<'static, KeyPair>,
 }
@@ -31,13 +31,13 @@ impl Pki {
         params.distinguished_name.push(DnType::CommonName, "the company's CA");
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         let ca = CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap();
-        let folder = tempfile::tempdir().unwrap();
-        fs::write(folder.path().join("ca.pem"), ca.pem()).unwrap();
-        Self { folder, issued: Cell::new(0), ca }
+        let dir = tempfile::tempdir().unwrap();
+        fs::write(dir.path().join("ca.pem"), ca.pem()).unwrap();
+        Self { dir, issued: Cell::new(0), ca }
     }
 
     pub(super) fn path(&self, name: &str) -> PathBuf {
-        self.folder.path().join(name)
+        self.dir.path().join(name)
     }
 
     pub(super) fn write(&self, name: &str, content: &str) -> PathBuf {
@@ -182,7 +182,7 @@ fn errors_name_the_file() {
     let old = "-----BEGIN RSA PRIVATE KEY-----\nProc-Type: 4,ENCRYPTED\nDEK-Info: x\n\ncanary\n-----END RSA PRIVATE KEY-----\n";
     let (pkcs8, old) = (pki.write("pkcs8.key", pkcs8), pki.write("old.key", old));
     let another_key = pki.issue(&["another.example"], |_| {}).key;
-    let folder = pki.folder.path().to_owned();
+    let dir = pki.dir.path().to_owned();
     let large = pki.write("large.pem", &"x".repeat(1024 * 1024 + 1));
     let other_ca = pki.write("other-ca.pem", &Pki::new().ca.pem());
     let expired = |params: &mut CertificateParams| params.not_after = date_time_ymd(2020, 1, 1);
@@ -190,12 +190,12 @@ fn errors_name_the_file() {
     let one_role = |params: &mut CertificateParams| params.extended_key_usages.truncate(1);
     for (paths, key, expected) in [
         (PeerFiles { cert: pki.path("missing"), ..good() }, cert, "No such file"),
-        (PeerFiles { cert: folder.clone(), ..good() }, cert, "not a regular file"),
+        (PeerFiles { cert: dir.clone(), ..good() }, cert, "not a regular file"),
         (PeerFiles { cert: empty.clone(), ..good() }, cert, "no PEM certificate"),
         (PeerFiles { cert: broken.clone(), ..good() }, cert, "not PEM"),
         (PeerFiles { cert: good().key, ..good() }, cert, "no PEM certificate"),
         (PeerFiles { cert: large, ..good() }, cert, "larger than"),
-        (PeerFiles { key: folder.clone(), ..good() }, key, "not a regular file"),
+        (PeerFiles { key: dir.clone(), ..good() }, key, "not a regular file"),
         (PeerFiles { key: empty.clone(), ..good() }, key, "no PEM private key"),
         (PeerFiles { key: good().cert, ..good() }, key, "no PEM private key"),
         (PeerFiles { key: pkcs8, ..good() }, key, "encrypted"),
@@ -203,7 +203,7 @@ fn errors_name_the_file() {
         (PeerFiles { key: another_key, ..good() }, key, "not the key of the certificate"),
         (PeerFiles { ca: empty, ..good() }, ca, "no PEM certificate"),
         (PeerFiles { ca: broken, ..good() }, ca, "not PEM"),
-        (PeerFiles { ca: folder, ..good() }, ca, "not a regular file"),
+        (PeerFiles { ca: dir, ..good() }, ca, "not a regular file"),
         (PeerFiles { ca: other_ca, ..good() }, cert, "did not issue it"),
         (pki.issue(&[DNS_NAME], expired), cert, "expired"),
         (pki.issue(&[DNS_NAME], future), cert, "not valid yet"),

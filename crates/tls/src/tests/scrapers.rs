@@ -95,7 +95,7 @@ fn unusable_files_are_rejected_with_path_and_reason() {
     let (cert, key) = ("prometheus.tls.certFile", "prometheus.tls.certKey");
     for (paths, named_key, expected) in [
         (PeerFiles { cert: pki.path("missing"), ..good() }, cert, "cannot read"),
-        (PeerFiles { cert: pki.folder.path().to_owned(), ..good() }, cert, "cannot read"),
+        (PeerFiles { cert: pki.dir.path().to_owned(), ..good() }, cert, "cannot read"),
         (PeerFiles { cert: pki.write("half.pem", &half[..half.len() / 2]), ..good() }, cert, "not PEM"),
         (PeerFiles { cert: pki.write("empty.pem", ""), ..good() }, cert, "no PEM certificate"),
         (PeerFiles { key: pki.write("encrypted.key", encrypted), ..good() }, key, "encrypted"),

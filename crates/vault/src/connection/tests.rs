@@ -101,7 +101,7 @@ struct Rig {
     url: Url,
     session: Arc<Session>,
     metrics: Arc<RecordedMetrics>,
-    folder: TempDir,
+    dir: TempDir,
 }
 
 impl Rig {
@@ -111,12 +111,12 @@ impl Rig {
         let metrics = Arc::new(RecordedMetrics::default());
         let address = VaultAddress { address: address.to_owned(), ca_bundle: None, namespace: None, server_name: None };
         let session = Arc::new(Session::new(address, Arc::clone(&metrics) as _));
-        Self { options, url, session, metrics, folder: tempfile::tempdir().unwrap() }
+        Self { options, url, session, metrics, dir: tempfile::tempdir().unwrap() }
     }
 
     /// Adds a client certificate from `ca`.
     fn showing(mut self, ca: &Ca) -> Self {
-        let path = |name| self.folder.path().join(name);
+        let path = |name| self.dir.path().join(name);
         self.options.tls.client = Some(ClientCertificate { certificate: path("tls.crt"), key: path("tls.key") });
         self.renew(ca);
         self
@@ -125,8 +125,8 @@ impl Rig {
     fn renew(&self, ca: &Ca) {
         let key = KeyPair::generate().unwrap();
         let certificate = CertificateParams::new(Vec::new()).unwrap().signed_by(&key, ca).unwrap();
-        std::fs::write(self.folder.path().join("tls.crt"), certificate.pem()).unwrap();
-        std::fs::write(self.folder.path().join("tls.key"), key.serialize_pem()).unwrap();
+        std::fs::write(self.dir.path().join("tls.crt"), certificate.pem()).unwrap();
+        std::fs::write(self.dir.path().join("tls.key"), key.serialize_pem()).unwrap();
     }
 
     async fn connect(&self) {

@@ -216,7 +216,7 @@ impl Meter for RecordedMetrics {
         self.reloads.lock().push(failed);
     }
 
-    fn trusts(&self, _: Option<&str>, _: Option<&str>) {}
+    fn tls_loaded(&self, _: Option<&str>, _: Option<&str>) {}
 }
 
 pub(crate) const CANARY: &str = "hvs.canary-of-the-tests";
@@ -290,7 +290,7 @@ impl Rig {
     }
 
     pub(crate) async fn usable(self) -> Self {
-        tokio::time::timeout(PATIENCE, self.handle.usable()).await.unwrap();
+        tokio::time::timeout(WAIT_LIMIT, self.handle.usable()).await.unwrap();
         self
     }
 
@@ -300,16 +300,16 @@ impl Rig {
                 tokio::time::sleep(Duration::from_millis(10)).await;
             }
         };
-        tokio::time::timeout(PATIENCE, waiting).await.expect("the condition came never true");
+        tokio::time::timeout(WAIT_LIMIT, waiting).await.expect("the condition never became true");
     }
 
     pub(crate) async fn fatal(self) -> FatalError {
-        tokio::time::timeout(PATIENCE, self.run).await.unwrap().unwrap().unwrap_err()
+        tokio::time::timeout(WAIT_LIMIT, self.run).await.unwrap().unwrap().unwrap_err()
     }
 }
 
 /// Enough for a busy machine.
-const PATIENCE: Duration = Duration::from_secs(30);
+const WAIT_LIMIT: Duration = Duration::from_secs(30);
 
 pub(crate) fn mk_request(role: &str) -> SecretIdRequest {
     SecretIdRequest {

@@ -9,7 +9,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use tokio::sync::mpsc;
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
 use super::event::Event;
@@ -30,9 +30,6 @@ const HELLO_LIMIT: Duration = Duration::from_secs(2);
 
 /// An idle connection is closed after this time. A member sends a packet every few seconds.
 const IDLE_LIMIT: Duration = Duration::from_secs(120);
-
-/// The pause after `accept` failed, usually because no file descriptors are left.
-const ACCEPT_PAUSE: Duration = Duration::from_millis(200);
 
 pub(super) struct Inbound {
     peer_listener: PeerListener,
@@ -62,20 +59,12 @@ impl Inbound {
     /// Serves the connections of `acceptor` until `stop`, then releases the port.
     pub(super) async fn run(self: Arc<Self>, mut acceptor: Box<dyn Acceptor>) {
         loop {
-            let accepted = tokio::select! {
+            let (incoming, slot) = tokio::select! {
                 biased;
                 () = self.stop.cancelled() => return,
-                accepted = acceptor.accept() => accepted,
+                accepted = self.peer_listener.accept(&mut *acceptor) => accepted,
             };
-            let incoming = match accepted {
-                Ok(incoming) => incoming,
-                Err(error) => {
-                    tracing::debug!(%error, "a gossip connection could not be accepted");
-                    sleep(ACCEPT_PAUSE).await;
-                    continue;
-                }
-            };
-            let (inbound, slot) = (self.clone(), self.peer_listener.enter(incoming.from));
+            let inbound = self.clone();
             tokio::spawn(async move {
                 tokio::select! {
                     biased;

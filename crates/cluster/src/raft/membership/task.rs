@@ -104,8 +104,8 @@ impl MembershipTask {
                     // The metrics also change for other reasons. Only a new leader matters here.
                     seen = metrics.changed() => {
                         let leader = self.running.leader().map(|(node, _)| node);
-                        let news = leader.is_some() && leader != leader_seen;
-                        if news || seen.is_err() { break; }
+                        let has_new_leader = leader.is_some() && leader != leader_seen;
+                        if has_new_leader || seen.is_err() { break; }
                     }
                     Some(request) = recoveries.recv() => {
                         if let Some(end) = self.recover(request).await { return end; }

@@ -7,9 +7,9 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
-use super::network::{Connection, Incoming, Network};
+use super::network::{Acceptor, Connection, Incoming, Network};
 use util::connection_limit::{ConnectionLimit, Slot};
 use util::log_limit::LogLimit;
 
@@ -19,6 +19,9 @@ const MAX_HANDSHAKES: usize = 256;
 
 /// A handshake within one network takes milliseconds.
 const HANDSHAKE_LIMIT: Duration = Duration::from_secs(2);
+
+/// The pause after `accept` failed, usually because no file descriptors are left.
+const ACCEPT_PAUSE: Duration = Duration::from_millis(200);
 
 pub struct PeerListener {
     /// The name of the port in the log.
@@ -44,6 +47,20 @@ impl PeerListener {
     pub fn new(port: &'static str, network: Arc<dyn Network>, peers: usize) -> Self {
         let (handshakes, peers) = (ConnectionLimit::new(MAX_HANDSHAKES), ConnectionLimit::new(peers));
         Self { port, network, handshakes, peers, log_limit: LogLimit::default() }
+    }
+
+    /// The next connection of `acceptor`, with its handshake slot. Safe to cancel.
+    pub(crate) async fn accept(&self, acceptor: &mut dyn Acceptor) -> (Incoming, Slot) {
+        loop {
+            match acceptor.accept().await {
+                Ok(incoming) => {
+                    let slot = self.enter(incoming.from);
+                    return (incoming, slot);
+                }
+                Err(error) => tracing::debug!(%error, "cannot accept a connection on the {} port", self.port),
+            }
+            sleep(ACCEPT_PAUSE).await;
+        }
     }
 
     /// Reserves a handshake slot for a new connection.

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use parking_lot::Mutex;
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
 use super::client::PIECE_BYTES;
@@ -32,9 +32,6 @@ const PIECE_LIMIT: Duration = Duration::from_secs(10);
 /// An idle connection is closed after this time. Heartbeats come many times a second, but followers rarely use their
 /// links to each other.
 const IDLE_LIMIT: Duration = Duration::from_secs(120);
-
-/// The pause after `accept` failed, usually because no file descriptors are left.
-const ACCEPT_PAUSE: Duration = Duration::from_millis(200);
 
 #[async_trait]
 pub trait Handler: Send + Sync + 'static {
@@ -117,19 +114,11 @@ impl Server {
     /// Serves the connections of `acceptor` until `stop`.
     pub async fn run(self: Arc<Self>, mut acceptor: Box<dyn Acceptor>) {
         loop {
-            let accepted = tokio::select! {
+            let (incoming, slot) = tokio::select! {
                 () = self.stop.cancelled() => return,
-                accepted = acceptor.accept() => accepted,
+                accepted = self.peer_listener.accept(&mut *acceptor) => accepted,
             };
-            let incoming = match accepted {
-                Ok(incoming) => incoming,
-                Err(error) => {
-                    tracing::debug!(%error, "a peer's connection could not be accepted");
-                    sleep(ACCEPT_PAUSE).await;
-                    continue;
-                }
-            };
-            let (server, slot) = (self.clone(), self.peer_listener.enter(incoming.from));
+            let server = self.clone();
             tokio::spawn(async move {
                 tokio::select! {
                     () = server.stop.cancelled() => {}

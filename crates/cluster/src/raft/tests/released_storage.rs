@@ -1,4 +1,4 @@
-//! Opens a storage folder that the released version wrote. `tests/fixtures/released/storage.rs` says what is in it.
+//! Opens a storage directory that the released version wrote. `tests/fixtures/released/storage.rs` says what is in it.
 
 use std::path::Path;
 use std::process::Command;
@@ -18,11 +18,11 @@ const OWNER: &str = "upgrade-system/kubernetes-vault/";
 const DELIVERIES: u64 = 2_300;
 
 fn unpack() -> TempDir {
-    let folder = tempfile::tempdir().unwrap();
+    let dir = tempfile::tempdir().unwrap();
     let archive = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/fixtures/released/storage.tar.gz");
-    let unpacked = Command::new("tar").arg("-xzf").arg(archive).arg("-C").arg(folder.path()).status().unwrap();
+    let unpacked = Command::new("tar").arg("-xzf").arg(archive).arg("-C").arg(dir.path()).status().unwrap();
     assert!(unpacked.success());
-    folder
+    dir
 }
 
 /// The states of the attempts in delivery `number`.
@@ -36,8 +36,8 @@ fn states(ledger: &Ledger, number: u64) -> Option<Vec<AttemptState>> {
 
 #[tokio::test(start_paused = true)]
 async fn released_storage_opens_grows_and_upgrades() {
-    let folder = unpack();
-    let store = Store::inline(RocksEngine::open(folder.path()).unwrap());
+    let dir = unpack();
+    let store = Store::inline(RocksEngine::open(dir.path()).unwrap());
     assert!(store.last(Family::Snapshot).unwrap().is_some());
     let mut sim = Simulation::new();
     sim.lasting = true;

@@ -97,8 +97,8 @@ async fn rocksdb_store_passes_openrafts_suite() {
 /// `tests/raft-jepsen` counts the syncs of committed commands; this test those of each change to the store.
 #[tokio::test]
 async fn each_acknowledged_change_is_synced() {
-    let folder = tempfile::tempdir().unwrap();
-    let (engine, syncs) = RocksEngine::open_counted(folder.path()).unwrap();
+    let dir = tempfile::tempdir().unwrap();
+    let (engine, syncs) = RocksEngine::open_counted(dir.path()).unwrap();
     let store = Store::start(engine).unwrap();
     let (mut machine, _) = Machine::load(store.clone()).unwrap();
     let mut log = LogStore::new(store);

@@ -1,6 +1,6 @@
 //! The engine on disk: RocksDB, with one column family for each [`Family`] and one write-ahead log for all.
 //!
-//! RocksDB's lock keeps other processes out. A folder that is damaged, in use or of a newer format is not opened; the
+//! RocksDB's lock keeps other processes out. A directory that is damaged, in use or of a newer format is not opened; the
 //! error says what to do.
 
 mod compactor;
@@ -40,9 +40,9 @@ const STALL_PAUSE: Duration = Duration::from_millis(2);
 const WRITE: &str = "a write to the storage";
 
 #[derive(Debug, thiserror::Error)]
-#[error("cannot open the storage {}: {cause}", folder.display())]
+#[error("cannot open the storage {}: {cause}", dir.display())]
 pub struct OpenError {
-    pub folder: PathBuf,
+    pub dir: PathBuf,
     pub cause: RocksError,
 }
 
@@ -52,7 +52,7 @@ pub struct RocksEngine {
     db: Arc<DB>,
 }
 
-/// Counts RocksDB's syncs. It does not keep the folder open.
+/// Counts RocksDB's syncs. It does not keep the directory open.
 #[derive(Clone)]
 pub struct WalSyncs(Arc<Options>);
 
@@ -64,21 +64,21 @@ impl WalSyncs {
 }
 
 impl RocksEngine {
-    /// Opens `folder`, and creates it if it is missing. After an error nothing in it has changed.
-    pub fn open(folder: &Path) -> Result<Self, OpenError> {
-        Self::open_with(folder, false).map(|(engine, _)| engine)
+    /// Opens `dir`, and creates it if it is missing. After an error nothing in it has changed.
+    pub fn open(dir: &Path) -> Result<Self, OpenError> {
+        Self::open_with(dir, false).map(|(engine, _)| engine)
     }
 
     /// Like [`RocksEngine::open`], with a count of syncs. For tests: the statistics use 75 kB for each core.
-    pub fn open_counted(folder: &Path) -> Result<(Self, WalSyncs), OpenError> {
-        Self::open_with(folder, true)
+    pub fn open_counted(dir: &Path) -> Result<(Self, WalSyncs), OpenError> {
+        Self::open_with(dir, true)
     }
 
-    fn open_with(folder: &Path, statistics: bool) -> Result<(Self, WalSyncs), OpenError> {
-        let open_error = |cause| OpenError { folder: folder.to_owned(), cause };
+    fn open_with(dir: &Path, statistics: bool) -> Result<(Self, WalSyncs), OpenError> {
+        let open_error = |cause| OpenError { dir: dir.to_owned(), cause };
         let failed = |error: io::Error| open_error(RocksError::parse(&error.to_string(), None));
-        create_durably(folder).map_err(failed)?;
-        check_log(folder).map_err(failed)?;
+        create_durably(dir).map_err(failed)?;
+        check_log(dir).map_err(failed)?;
         // RocksDB's error says that a log is damaged. Only the warning before it names the file and the size of the
         // damage.
         let warning = Arc::new(Mutex::new(None));
@@ -92,7 +92,7 @@ impl RocksEngine {
         let cache = options::cache();
         let families =
             Family::ALL.map(|family| ColumnFamilyDescriptor::new(family.name(), options::family(family, &cache)));
-        let db = DB::open_cf_descriptors(&options, folder, families).map_err(|error| {
+        let db = DB::open_cf_descriptors(&options, dir, families).map_err(|error| {
             let context = warning.lock();
             open_error(RocksError::parse(error.as_ref(), context.as_deref()))
         })?;
@@ -147,39 +147,39 @@ impl RocksEngine {
 
 impl Drop for RocksEngine {
     fn drop(&mut self) {
-        // Stops a compaction that is running: the next process wants the folder and will repeat it.
+        // Stops a compaction that is running: the next process wants the directory and will repeat it.
         self.db.cancel_all_background_work(true);
     }
 }
 
-/// The disk usage of `folder` in allocated blocks: RocksDB allocates log files ahead of the writes.
-pub fn disk_bytes(folder: &Path) -> io::Result<u64> {
+/// The disk usage of `dir` in allocated blocks: RocksDB allocates log files ahead of the writes.
+pub fn disk_bytes(dir: &Path) -> io::Result<u64> {
     let mut sum = 0;
-    for entry in fs::read_dir(folder)? {
+    for entry in fs::read_dir(dir)? {
         // RocksDB may have removed the file meanwhile.
         sum += entry?.metadata().map_or(0, |metadata| metadata.blocks() * STAT_BLOCK_BYTES);
     }
     Ok(sum)
 }
 
-/// Creates `folder` and syncs its parent, so that it survives a power failure. RocksDB syncs only the folder's content.
-fn create_durably(folder: &Path) -> io::Result<()> {
-    if folder.as_os_str().is_empty() || folder.is_dir() {
+/// Creates `dir` and syncs its parent, so that it survives a power failure. RocksDB syncs only the directory's content.
+fn create_durably(dir: &Path) -> io::Result<()> {
+    if dir.as_os_str().is_empty() || dir.is_dir() {
         return Ok(());
     }
-    let parent = folder.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
+    let parent = dir.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
     create_durably(parent)?;
-    match fs::create_dir(folder) {
+    match fs::create_dir(dir) {
         Err(error) if error.kind() != io::ErrorKind::AlreadyExists => Err(error),
         _ => File::open(parent)?.sync_all(),
     }
 }
 
-/// Rejects a folder with tables but without a write-ahead log. RocksDB always has one, and would start without the
+/// Rejects a directory with tables but without a write-ahead log. RocksDB always has one, and would start without the
 /// acknowledged writes in it.
-fn check_log(folder: &Path) -> io::Result<()> {
+fn check_log(dir: &Path) -> io::Result<()> {
     let mut extensions = HashSet::new();
-    for file in fs::read_dir(folder)? {
+    for file in fs::read_dir(dir)? {
         extensions.extend(file?.path().extension().map(OsStr::to_owned));
     }
     if extensions.contains(OsStr::new("sst")) && !extensions.contains(OsStr::new("log")) {
@@ -241,8 +241,8 @@ mod tests {
 
     #[test]
     fn stalled_write_ends_with_an_error() {
-        let folder = tempfile::tempdir().unwrap();
-        let engine = RocksEngine::open(folder.path()).unwrap();
+        let dir = tempfile::tempdir().unwrap();
+        let engine = RocksEngine::open(dir.path()).unwrap();
         let put = |key: &str| Batch::default().put(Family::Log, key, "x").clone();
         let log = engine.family(Family::Log).unwrap();
         engine.write(put("before")).unwrap();

@@ -13,11 +13,11 @@ use crate::store::keys;
 use crate::store::rocks::{OpenError, RocksEngine};
 use crate::store::rocks_error::{RocksError, RocksErrorKind};
 
-/// Set in a child process, with its folder.
+/// Set in a child process, with its directory.
 const CHILD: &str = "STORE_TEST_CHILD_FOLDER";
 
-/// The folder, if this is a child process.
-pub(super) fn child_folder() -> Option<PathBuf> {
+/// The directory, if this is a child process.
+pub(super) fn child_dir() -> Option<PathBuf> {
     std::env::var_os(CHILD).map(PathBuf::from)
 }
 
@@ -26,10 +26,10 @@ fn only(test: &str) -> [&str; 2] {
     [test, "--nocapture"]
 }
 
-/// Starts `test` as a child process with `folder`.
-pub(super) fn child(test: &str, folder: &Path) -> Child {
+/// Starts `test` as a child process with `dir`.
+pub(super) fn child(test: &str, dir: &Path) -> Child {
     let mut command = Command::new(std::env::current_exe().unwrap());
-    command.args(only(test)).env(CHILD, folder);
+    command.args(only(test)).env(CHILD, dir);
     command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap()
 }
 
@@ -41,11 +41,11 @@ fn on_a_small_disk(test: &str, mount: &str) {
         let found = std::env::split_paths(&path).any(|directory| directory.join(program).is_file());
         assert!(found, "this test needs `{program}`: install the package {package}");
     }
-    let folder = tempfile::tempdir().unwrap();
+    let dir = tempfile::tempdir().unwrap();
     let script = format!("{mount} && exec \"$0\" \"$@\"");
     let mut command = Command::new("unshare");
     command.args(["--user", "--map-root-user", "--mount", "sh", "-c", &script]);
-    command.arg(std::env::current_exe().unwrap()).args(only(test)).env(CHILD, folder.path());
+    command.arg(std::env::current_exe().unwrap()).args(only(test)).env(CHILD, dir.path());
     let output = command.output().unwrap();
     let (out, err) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
     assert!(
@@ -57,9 +57,9 @@ fn on_a_small_disk(test: &str, mount: &str) {
     assert!(output.status.success() && out.contains(" 1 passed"), "{out}\n{err}");
 }
 
-/// The only non-empty file in `folder` with this extension.
-fn file(folder: &Path, ending: &str) -> PathBuf {
-    let files = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap());
+/// The only non-empty file in `dir` with this extension.
+fn file(dir: &Path, ending: &str) -> PathBuf {
+    let files = fs::read_dir(dir).unwrap().map(|entry| entry.unwrap());
     let mut found = files.filter(|entry| entry.path().extension().is_some_and(|is| is == ending));
     found.find(|entry| entry.metadata().unwrap().len() > 0).unwrap().path()
 }
@@ -70,12 +70,12 @@ fn flip(file: &Path, at: usize) {
     fs::write(file, bytes).unwrap();
 }
 
-/// Why `folder` cannot be opened.
-fn open_error(folder: &Path) -> (RocksErrorKind, String) {
-    let error: OpenError = RocksEngine::open(folder).err().expect("opening should fail");
+/// Why `dir` cannot be opened.
+fn open_error(dir: &Path) -> (RocksErrorKind, String) {
+    let error: OpenError = RocksEngine::open(dir).err().expect("opening should fail");
     let line = error.to_string();
     assert_eq!(line.lines().count(), 1, "{line}");
-    assert!(line.contains(&folder.display().to_string()), "{line}");
+    assert!(line.contains(&dir.display().to_string()), "{line}");
     (error.cause.kind, line)
 }
 
@@ -88,65 +88,65 @@ fn long(index: u64) -> Batch {
 
 #[test]
 fn killed_process_keeps_its_writes() {
-    if let Some(folder) = child_folder() {
-        let engine = RocksEngine::open(&folder).unwrap();
+    if let Some(dir) = child_dir() {
+        let engine = RocksEngine::open(&dir).unwrap();
         for index in 0..100 {
             engine.write(put(index)).unwrap();
         }
         std::process::abort();
     }
-    let folder = tempfile::tempdir().unwrap();
-    let mut child = child("killed_process_keeps_its_writes", folder.path());
+    let dir = tempfile::tempdir().unwrap();
+    let mut child = child("killed_process_keeps_its_writes", dir.path());
     assert!(!child.wait().unwrap().success());
-    assert_eq!(indexes(&RocksEngine::open(folder.path()).unwrap()).len(), 100);
+    assert_eq!(indexes(&RocksEngine::open(dir.path()).unwrap()).len(), 100);
 }
 
 #[test]
-fn second_process_cannot_open_the_folder() {
-    if let Some(folder) = child_folder() {
-        let _engine = RocksEngine::open(&folder).unwrap();
+fn second_process_cannot_open_the_dir() {
+    if let Some(dir) = child_dir() {
+        let _engine = RocksEngine::open(&dir).unwrap();
         println!("\nopened");
         std::io::stdin().read_to_end(&mut Vec::new()).unwrap();
         return;
     }
-    let folder = tempfile::tempdir().unwrap();
-    let mut child = child("second_process_cannot_open_the_folder", folder.path());
+    let dir = tempfile::tempdir().unwrap();
+    let mut child = child("second_process_cannot_open_the_folder", dir.path());
     // Keep the pipe open: the child's test runner prints more.
     let mut lines = BufReader::new(child.stdout.take().unwrap()).lines().map(|line| line.unwrap());
     lines.find(|line| line.ends_with("opened")).expect("the child opens the folder");
-    let (kind, line) = open_error(folder.path());
+    let (kind, line) = open_error(dir.path());
     assert_eq!(kind, RocksErrorKind::InUse);
     assert!(line.contains("another process has it open: give each replica a folder of its own (raftDir)"), "{line}");
     drop(child.stdin.take());
     assert!(child.wait().unwrap().success());
-    RocksEngine::open(folder.path()).unwrap();
+    RocksEngine::open(dir.path()).unwrap();
 }
 
 #[test]
-fn second_handle_cannot_open_the_folder() {
-    let folder = tempfile::tempdir().unwrap();
-    let first = RocksEngine::open(folder.path()).unwrap();
-    assert_eq!(open_error(folder.path()).0, RocksErrorKind::InUse);
+fn second_handle_cannot_open_the_dir() {
+    let dir = tempfile::tempdir().unwrap();
+    let first = RocksEngine::open(dir.path()).unwrap();
+    assert_eq!(open_error(dir.path()).0, RocksErrorKind::InUse);
     drop(first);
-    RocksEngine::open(folder.path()).unwrap();
+    RocksEngine::open(dir.path()).unwrap();
 }
 
 #[test]
-fn missing_folder_is_created_with_its_parents() {
-    let folder = tempfile::tempdir().unwrap();
-    let deep = folder.path().join("a/b/raft");
+fn missing_dir_is_created_with_its_parents() {
+    let dir = tempfile::tempdir().unwrap();
+    let deep = dir.path().join("a/b/raft");
     RocksEngine::open(&deep).unwrap().write(put(1)).unwrap();
     assert_eq!(indexes(&RocksEngine::open(&deep).unwrap()), [1]);
 }
 
 #[test]
-fn read_only_folder_is_rejected() {
-    let Some(folder) = child_folder() else {
+fn read_only_dir_is_rejected() {
+    let Some(dir) = child_dir() else {
         let mount = format!("mount -t tmpfs -o ro none \"${CHILD}\"");
         return on_a_small_disk("read_only_folder_is_rejected", &mount);
     };
-    for folder in [folder.clone(), folder.join("raft")] {
-        let (kind, line) = open_error(&folder);
+    for dir in [dir.clone(), dir.join("raft")] {
+        let (kind, line) = open_error(&dir);
         assert_eq!(kind, RocksErrorKind::ReadOnly, "{line}");
         assert!(line.contains("mount it read-write"), "{line}");
     }
@@ -154,13 +154,13 @@ fn read_only_folder_is_rejected() {
 
 #[test]
 fn full_disk_keeps_acknowledged_writes() {
-    let Some(folder) = child_folder() else {
+    let Some(dir) = child_dir() else {
         let mount = format!("mount -t tmpfs -o size=12m none \"${CHILD}\"");
         return on_a_small_disk("full_disk_keeps_acknowledged_writes", &mount);
     };
-    let filler = folder.join("filler");
+    let filler = dir.join("filler");
     fs::write(&filler, vec![0; 4 << 20]).unwrap();
-    let raft = folder.join("raft");
+    let raft = dir.join("raft");
     let engine = RocksEngine::open(&raft).unwrap();
     let mut acknowledged = 0;
     let error = loop {
@@ -183,33 +183,33 @@ fn full_disk_keeps_acknowledged_writes() {
 
 #[test]
 fn newer_storage_is_rejected_and_unchanged() {
-    let folder = tempfile::tempdir().unwrap();
-    RocksEngine::open(folder.path()).unwrap().write(put(1)).unwrap();
+    let dir = tempfile::tempdir().unwrap();
+    RocksEngine::open(dir.path()).unwrap().write(put(1)).unwrap();
     let names = Family::ALL.map(Family::name);
-    let mut newer = rocksdb::DB::open_cf(&rocksdb::Options::default(), folder.path(), names).unwrap();
+    let mut newer = rocksdb::DB::open_cf(&rocksdb::Options::default(), dir.path(), names).unwrap();
     newer.create_cf("bindings", &rocksdb::Options::default()).unwrap();
     drop(newer);
-    let (kind, line) = open_error(folder.path());
+    let (kind, line) = open_error(dir.path());
     assert_eq!(kind, RocksErrorKind::Newer, "{line}");
     assert!(line.contains("run that version"), "{line}");
     let names = names.into_iter().chain(["bindings"]);
-    let newer = rocksdb::DB::open_cf(&rocksdb::Options::default(), folder.path(), names).unwrap();
+    let newer = rocksdb::DB::open_cf(&rocksdb::Options::default(), dir.path(), names).unwrap();
     let log = newer.cf_handle(Family::Log.name()).unwrap();
     assert_eq!(newer.get_cf(log, keys::log(1)).unwrap(), Some(b"record 1".to_vec()));
 }
 
 #[test]
 fn torn_tail_loses_only_the_last_write() {
-    let folder = tempfile::tempdir().unwrap();
-    let engine = RocksEngine::open(folder.path()).unwrap();
+    let dir = tempfile::tempdir().unwrap();
+    let engine = RocksEngine::open(dir.path()).unwrap();
     for index in 0..10 {
         engine.write(long(index)).unwrap();
     }
     drop(engine);
-    let log = file(folder.path(), "log");
+    let log = file(dir.path(), "log");
     let length = fs::metadata(&log).unwrap().len();
     fs::OpenOptions::new().write(true).open(&log).unwrap().set_len(length - 100).unwrap();
-    assert_eq!(indexes(&RocksEngine::open(folder.path()).unwrap()), (0..9).collect::<Vec<_>>());
+    assert_eq!(indexes(&RocksEngine::open(dir.path()).unwrap()), (0..9).collect::<Vec<_>>());
 }
 
 /// A disk may write blocks in any order, so unsynced data can lose its middle. Raft's log then drops the entries after
@@ -219,33 +219,33 @@ fn unwritten_block_leaves_a_gap() {
     const BLOCK: usize = 32 << 10;
     /// RocksDB's overhead for a value: each batch fills one block of its log.
     const AROUND: usize = 33;
-    let folder = tempfile::tempdir().unwrap();
-    let engine = RocksEngine::open(folder.path()).unwrap();
+    let dir = tempfile::tempdir().unwrap();
+    let engine = RocksEngine::open(dir.path()).unwrap();
     for index in 0..10 {
         let mut batch = Batch::default();
         engine.write(batch.put(Family::Log, keys::log(index), vec![b'x'; BLOCK - AROUND]).clone()).unwrap();
     }
     drop(engine);
-    let log = file(folder.path(), "log");
+    let log = file(dir.path(), "log");
     let mut bytes = fs::read(&log).unwrap();
     assert_eq!(bytes.len(), 10 * BLOCK);
     bytes[5 * BLOCK..6 * BLOCK].fill(0);
     fs::write(&log, bytes).unwrap();
-    assert_eq!(indexes(&RocksEngine::open(folder.path()).unwrap()), [0, 1, 2, 3, 4, 6, 7, 8, 9]);
+    assert_eq!(indexes(&RocksEngine::open(dir.path()).unwrap()), [0, 1, 2, 3, 4, 6, 7, 8, 9]);
 }
 
 #[test]
 fn damaged_log_is_rejected_with_its_file() {
-    let folder = tempfile::tempdir().unwrap();
-    let engine = RocksEngine::open(folder.path()).unwrap();
+    let dir = tempfile::tempdir().unwrap();
+    let engine = RocksEngine::open(dir.path()).unwrap();
     for index in 0..10 {
         engine.write(long(index)).unwrap();
     }
     engine.sync().unwrap();
     drop(engine);
-    let log = file(folder.path(), "log");
+    let log = file(dir.path(), "log");
     flip(&log, 70 << 10);
-    let (kind, line) = open_error(folder.path());
+    let (kind, line) = open_error(dir.path());
     assert_eq!(kind, RocksErrorKind::Damaged, "{line}");
     let name = log.file_name().unwrap().to_str().unwrap();
     assert!(line.contains(name) && line.contains("dropping") && line.contains("never repair it"), "{line}");
@@ -253,17 +253,17 @@ fn damaged_log_is_rejected_with_its_file() {
 
 #[test]
 fn damaged_table_is_reported_with_its_offset() {
-    let folder = tempfile::tempdir().unwrap();
-    let engine = RocksEngine::open(folder.path()).unwrap();
+    let dir = tempfile::tempdir().unwrap();
+    let engine = RocksEngine::open(dir.path()).unwrap();
     for index in 0..10 {
         engine.write(long(index)).unwrap();
     }
     drop(engine);
     // Opening writes the content of the log to a table file.
-    drop(RocksEngine::open(folder.path()).unwrap());
-    let table = file(folder.path(), "sst");
+    drop(RocksEngine::open(dir.path()).unwrap());
+    let table = file(dir.path(), "sst");
     flip(&table, 50 << 10);
-    let engine = RocksEngine::open(folder.path()).unwrap();
+    let engine = RocksEngine::open(dir.path()).unwrap();
     let error = engine.scan(Family::Log, keys::all(), usize::MAX).unwrap_err();
     let cause = error.cause.downcast_ref::<RocksError>().unwrap();
     assert_eq!(cause.kind, RocksErrorKind::Damaged, "{cause}");
@@ -275,20 +275,20 @@ fn damaged_table_is_reported_with_its_offset() {
 }
 
 #[test]
-fn half_copied_folder_is_rejected() {
+fn half_copied_dir_is_rejected() {
     for missing in ["CURRENT", "MANIFEST", "log", "sst"] {
-        let folder = tempfile::tempdir().unwrap();
+        let dir = tempfile::tempdir().unwrap();
         for index in 0..2 {
             // Opening writes the content of the log to a table file.
-            RocksEngine::open(folder.path()).unwrap().write(put(index)).unwrap();
+            RocksEngine::open(dir.path()).unwrap().write(put(index)).unwrap();
         }
-        for file in fs::read_dir(folder.path()).unwrap().map(|file| file.unwrap().path()) {
+        for file in fs::read_dir(dir.path()).unwrap().map(|file| file.unwrap().path()) {
             let name = file.file_name().unwrap().to_str().unwrap();
             if name.starts_with(missing) || name.ends_with(missing) {
                 fs::remove_file(&file).unwrap();
             }
         }
-        let (kind, line) = open_error(folder.path());
+        let (kind, line) = open_error(dir.path());
         assert_eq!(kind, RocksErrorKind::Damaged, "without {missing}: {line}");
         assert!(line.contains("empty the folder"), "without {missing}: {line}");
     }

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use super::damage::{child, child_folder};
+use super::damage::{child, child_dir};
 use crate::store::engine::{Batch, Engine, Family};
 use crate::store::keys;
 use crate::store::rocks::{RocksEngine, disk_bytes};
@@ -22,9 +22,9 @@ const KEPT: u64 = 1_000;
 
 /// Writes `records` log records in groups of 100, purges old ones after every 5,000, and replaces a snapshot of
 /// `snapshot_bytes` every `records / snapshots`. Returns the maximum disk and memory usage.
-fn run(folder: &Path, records: u64, snapshots: u64, snapshot_bytes: usize) -> (u64, u64) {
+fn run(dir: &Path, records: u64, snapshots: u64, snapshot_bytes: usize) -> (u64, u64) {
     let before = resident();
-    let engine = RocksEngine::open(folder).unwrap();
+    let engine = RocksEngine::open(dir).unwrap();
     let (mut disk, mut memory) = (0, 0);
     let mut sequence = 0_u64;
     for first in (0..records).step_by(100) {
@@ -39,12 +39,12 @@ fn run(folder: &Path, records: u64, snapshots: u64, snapshot_bytes: usize) -> (u
             batch.delete_range(Family::Log, keys::log_through(first - KEPT));
             engine.write(batch).unwrap();
             engine.sync().unwrap();
-            disk = disk.max(disk_bytes(folder).unwrap());
+            disk = disk.max(disk_bytes(dir).unwrap());
             memory = memory.max(resident().saturating_sub(before));
         }
         if first % (records / snapshots) == 0 {
             replace_snapshot(&engine, first, snapshot_bytes, &mut sequence);
-            disk = disk.max(disk_bytes(folder).unwrap());
+            disk = disk.max(disk_bytes(dir).unwrap());
             memory = memory.max(resident().saturating_sub(before));
         }
     }
@@ -85,11 +85,11 @@ fn resident() -> u64 {
 }
 
 /// The lowest disk usage within two seconds: compaction continues after the last write.
-fn lowest_disk_usage(folder: &Path) -> u64 {
+fn lowest_disk_usage(dir: &Path) -> u64 {
     let start = Instant::now();
     let mut least = u64::MAX;
     while least > 3 << 20 && start.elapsed() < Duration::from_secs(2) {
-        least = least.min(disk_bytes(folder).unwrap());
+        least = least.min(disk_bytes(dir).unwrap());
         std::thread::yield_now();
     }
     least
@@ -98,15 +98,15 @@ fn lowest_disk_usage(folder: &Path) -> u64 {
 /// Runs in its own process, so that the memory of other tests does not count.
 #[test]
 fn disk_and_memory_usage_stay_within_limits() {
-    let Some(folder) = child_folder() else {
-        let folder = tempfile::tempdir().unwrap();
+    let Some(dir) = child_dir() else {
+        let dir = tempfile::tempdir().unwrap();
         let test = "disk_and_memory_usage_stay_within_limits";
-        let output = child(test, folder.path()).wait_with_output().unwrap();
+        let output = child(test, dir.path()).wait_with_output().unwrap();
         let printed = String::from_utf8_lossy(&output.stdout);
         assert!(output.status.success() && printed.contains(MEASURED), "{printed}");
         return;
     };
-    let (disk, memory) = run(&folder, 60_000, 4, 8 << 20);
+    let (disk, memory) = run(&dir, 60_000, 4, 8 << 20);
     println!("{MEASURED}: at most {disk} bytes on disk, {memory} in memory");
     assert!(disk < DISK_BYTES, "{disk}");
     assert!(memory < RESIDENT_BYTES, "{memory}");
@@ -114,12 +114,12 @@ fn disk_and_memory_usage_stay_within_limits() {
 
 #[test]
 fn deleted_snapshot_frees_its_disk_space() {
-    let folder = tempfile::tempdir().unwrap();
-    let engine = RocksEngine::open(folder.path()).unwrap();
+    let dir = tempfile::tempdir().unwrap();
+    let engine = RocksEngine::open(dir.path()).unwrap();
     replace_snapshot(&engine, 1, 20 << 20, &mut 0);
-    assert!(disk_bytes(folder.path()).unwrap() > 20 << 20);
+    assert!(disk_bytes(dir.path()).unwrap() > 20 << 20);
     replace_snapshot(&engine, 2, 1 << 10, &mut 0);
-    let left = lowest_disk_usage(folder.path());
+    let left = lowest_disk_usage(dir.path());
     assert!(left < 12 << 20, "{left}");
     assert_eq!(engine.scan(Family::Snapshot, keys::all(), 9).unwrap().len(), 1);
 }

@@ -164,9 +164,9 @@ async fn cancelled_commit_is_still_written() {
 }
 
 #[tokio::test]
-async fn close_finishes_queued_writes_and_frees_the_folder() {
-    let folder = tempfile::tempdir().unwrap();
-    let store = Store::start(RocksEngine::open(folder.path()).unwrap()).unwrap();
+async fn close_finishes_queued_writes_and_frees_the_dir() {
+    let dir = tempfile::tempdir().unwrap();
+    let store = Store::start(RocksEngine::open(dir.path()).unwrap()).unwrap();
     let durable = Arc::new(Mutex::new(0));
     for index in 0..50 {
         let durable = Arc::clone(&durable);
@@ -177,16 +177,16 @@ async fn close_finishes_queued_writes_and_frees_the_folder() {
     assert_eq!(*durable.lock(), 50);
     assert!(matches!(other.commit(put(50)).await, Err(StoreError::Closed)));
     assert!(matches!(other.get(Family::Log, b""), Err(StoreError::Closed)));
-    assert_eq!(indexes(&RocksEngine::open(folder.path()).unwrap()).len(), 50);
+    assert_eq!(indexes(&RocksEngine::open(dir.path()).unwrap()).len(), 50);
 }
 
 #[tokio::test]
-async fn dropping_the_last_handle_frees_the_folder() {
-    let folder = tempfile::tempdir().unwrap();
-    let store = Store::start(RocksEngine::open(folder.path()).unwrap()).unwrap();
+async fn dropping_the_last_handle_frees_the_dir() {
+    let dir = tempfile::tempdir().unwrap();
+    let store = Store::start(RocksEngine::open(dir.path()).unwrap()).unwrap();
     store.write(put(1)).await.unwrap();
     drop(store);
-    assert_eq!(indexes(&RocksEngine::open(folder.path()).unwrap()), [1]);
+    assert_eq!(indexes(&RocksEngine::open(dir.path()).unwrap()), [1]);
 }
 
 #[tokio::test]
@@ -209,8 +209,8 @@ async fn callback_may_drop_the_last_handle() {
 
 #[tokio::test]
 async fn rocksdb_syncs_once_per_commit_and_not_for_writes() {
-    let folder = tempfile::tempdir().unwrap();
-    let (engine, syncs) = RocksEngine::open_counted(folder.path()).unwrap();
+    let dir = tempfile::tempdir().unwrap();
+    let (engine, syncs) = RocksEngine::open_counted(dir.path()).unwrap();
     let store = Store::start(engine).unwrap();
     let before = syncs.count();
     for index in 0..10 {

@@ -66,8 +66,8 @@ proptest! {
 
     #[test]
     fn both_engines_return_the_same_results(steps in prop::collection::vec(step(), 1..24)) {
-        let folder = tempfile::tempdir().unwrap();
-        let mut rocks = RocksEngine::open(folder.path()).unwrap();
+        let dir = tempfile::tempdir().unwrap();
+        let mut rocks = RocksEngine::open(dir.path()).unwrap();
         let mut memory = MemEngine::new();
         for step in steps {
             match step {
@@ -82,7 +82,7 @@ proptest! {
                 Step::Reopen => {
                     memory = memory.reopen();
                     drop(rocks);
-                    rocks = RocksEngine::open(folder.path()).unwrap();
+                    rocks = RocksEngine::open(dir.path()).unwrap();
                 }
             }
             prop_assert_eq!(read_all(&memory), read_all(&rocks));

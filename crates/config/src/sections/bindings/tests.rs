@@ -6,12 +6,12 @@ use super::*;
 const GOOD: &str = "bindings:\n  - {name: teams, approles: ['{namespace}.*'], namespaces: ['team-*']}\n";
 
 fn read(files: &[(&str, &[u8])]) -> Result<Rules, String> {
-    let folder = tempfile::tempdir().unwrap();
+    let dir = tempfile::tempdir().unwrap();
     for (name, content) in files {
-        fs::write(folder.path().join(name), content).unwrap();
+        fs::write(dir.path().join(name), content).unwrap();
     }
-    let files = BindingFiles { path: folder.path().to_owned(), enforce: true };
-    files.load().map_err(|error| error.to_string().replace(&folder.path().display().to_string(), "FOLDER"))
+    let files = BindingFiles { path: dir.path().to_owned(), enforce: true };
+    files.load().map_err(|error| error.to_string().replace(&dir.path().display().to_string(), "FOLDER"))
 }
 
 /// A binding with this value of `secretID`.

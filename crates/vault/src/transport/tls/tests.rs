@@ -145,9 +145,8 @@ fn mk_pair(change: impl FnOnce(&mut CertificateParams)) -> (String, String) {
 // half-written file.
 #[test]
 fn unusable_client_certificates_are_rejected() {
-    let folder = tempfile::tempdir().unwrap();
-    let client =
-        ClientCertificate { certificate: folder.path().join("client.crt"), key: folder.path().join("client.key") };
+    let dir = tempfile::tempdir().unwrap();
+    let client = ClientCertificate { certificate: dir.path().join("client.crt"), key: dir.path().join("client.key") };
     let tls = Tls { client: Some(client), ..Tls::default() };
     let client = tls.client.as_ref().unwrap();
     let config = |(certificate, key): &(String, String)| {

@@ -1,11 +1,11 @@
 //! Up to seven pods under random schedules: lists that arrive late, differ, shrink and grow; crashes that keep or lose
 //! storage; one-way network cuts; lost answers.
 
-use super::world::{MOST_PODS, Op, Reads, World};
+use super::world::{MAX_PODS, Op, Reads, World};
 use proptest::prelude::*;
 
 fn ops() -> impl Strategy<Value = Vec<Op>> {
-    let at = 0usize..MOST_PODS;
+    let at = 0usize..MAX_PODS;
     let op = prop_oneof![
         80 => (at.clone(), 0usize..3).prop_map(|(at, back)| Op::Step(at, back)),
         8 => at.clone().prop_map(Op::Start),

@@ -82,7 +82,7 @@ pub(super) enum Op {
 }
 
 const STORAGE_LOST: NodeState = NodeState::Uninitialised;
-pub(super) const MOST_PODS: usize = 7;
+pub(super) const MAX_PODS: usize = 7;
 
 impl World {
     pub(super) fn new(pods: usize, reads: Reads) -> Self {
@@ -343,7 +343,7 @@ impl World {
                     (pod.node, pod.stored) = (node, STORAGE_LOST);
                 }
             }
-            Op::Spawn if pods < MOST_PODS => self.spawn(),
+            Op::Spawn if pods < MAX_PODS => self.spawn(),
             Op::Spawn => {}
             Op::List(at) if self.pods[at % pods].exists => self.set_listed(at % pods, true),
             Op::Unlist(at) if !self.pods[at % pods].exists => self.set_listed(at % pods, false),
