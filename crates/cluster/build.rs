@@ -9,8 +9,8 @@ fn main() {
     let is_program = var_os("CARGO_PKG_NAME").is_some_and(|name| name == "kubernetes-vault");
     match var_os("ROCKSDB_LIB_DIR") {
         None if is_program => println!(
-            "cargo::warning=RocksDB is compiled now, which takes 13 minutes on two cores. A ready-made one saves that: \
-             see \"Install the command\" in docs/install.md"
+            "cargo::warning=RocksDB is compiled now, which takes 13 minutes on two cores. A prebuilt library avoids \
+             this: see \"Install the command\" in docs/install.md"
         ),
         // Lets the program find a shared library at run time.
         Some(dir) if var_os("ROCKSDB_STATIC").is_none() => {

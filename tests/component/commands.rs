@@ -120,7 +120,7 @@ async fn check_without_findings_exits_0_and_changes_nothing(suite: &Suite) -> Re
     ensure!(warnings.len() == 3 && warnings[1].contains("kubeconfig's user"), "{warnings:?}");
     let well = printed.findings("ok")?.join("\n");
     let role = format!("AppRole \"{}\" ({namespace}/waits) exists, and the policy allows it", pod.role);
-    for words in [role.as_str(), "unsealed and active", "passes the checks", "renew itself", "pending: 1"] {
+    for words in [role.as_str(), "unsealed and active", "passes the startup checks", "renew itself", "pending: 1"] {
         ensure!(well.contains(words), "no {words:?} in {well}");
     }
     ensure!(suite.secret_ids(&pod.role).await?.is_empty(), "a secret_id was made");
@@ -178,7 +178,7 @@ async fn check_distinguishes_vault_states_and_certificates(suite: &Suite) -> Res
     proxy.inject("lookup-self", Fault::Reset, 1);
     behind.run().await?.says(1, &["Vault cannot be reached"])?;
     let elsewhere = Checked::with(suite, "default", &token, "https://127.0.0.1:1", "")?;
-    elsewhere.run().await?.says(1, &["does Vault listen at vault.addr"])?;
+    elsewhere.run().await?.says(1, &["check that Vault listens"])?;
     let address = suite.vault()?.address();
     let public = Checked::with(suite, "default", &token, address, "")?;
     public.run().await?.says(1, &["UnknownIssuer", "vault.tls.caCert"])?;

@@ -183,7 +183,7 @@ async fn passes_token_review(suite: &Suite, token: &str) -> Result<bool> {
 async fn invalid_tokens_are_rejected(suite: &Suite) -> Result<()> {
     let (namespace, _controller) = Controller::in_new_namespace(suite, "forged").await?;
     let (time, signature, unreadable) =
-        (Some("compare the clocks"), Some("not signed by"), Some("shows no service account token"));
+        (Some("compare the clocks"), Some("not signed by"), Some("not the service account token"));
     // The words of the Event, and whether TokenReview accepts the token. The controller accepts no more than that.
     let cases = [
         ("unchanged", None, true),

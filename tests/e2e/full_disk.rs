@@ -19,8 +19,11 @@ const DISK_BYTES: u64 = 32 << 20;
 /// The last block of a full disk may have room for a few deliveries, but not for this many.
 const PODS: usize = 10;
 /// The one line of a replica that stops names the place, the cause and the remedy.
-const SAYS: [&str; 3] =
-    ["/var/lib/kubernetes-vault", "no space is left on its device", "make room or enlarge it, then start again"];
+const SAYS: [&str; 3] = [
+    "/var/lib/kubernetes-vault",
+    "no space is left on its device",
+    "free up space or enlarge the volume, then restart",
+];
 /// The start that fills the disk, one that finds it full, and one that finds the remains of that one.
 const STARTS: usize = 3;
 

@@ -54,14 +54,14 @@ pub enum Change {
 
 /// In the order of docs/configuration.md.
 pub const KEYS: &[Key] = &[
-    key("raftDir", Kind::Path, Fallback::Value("/var/lib/kubernetes-vault/"), "/var/lib/kubernetes-vault/").in_go_version(
-        "where the ledger of deliveries is kept, and the socket of `status`. One folder for each replica",
-    ),
-    key("vault.addr", Kind::Text, Fallback::Required, "https://vault.example:8200").in_go_version(
-        "Vault's URL. Pods get it exactly as written, so it must be one that they can reach",
-    ),
+    key("raftDir", Kind::Path, Fallback::Value("/var/lib/kubernetes-vault/"), "/var/lib/kubernetes-vault/")
+        .in_go_version(
+            "the directory for the ledger of deliveries and the socket of `status`. Each replica needs its own",
+        ),
+    key("vault.addr", Kind::Text, Fallback::Required, "https://vault.example:8200")
+        .in_go_version("Vault's URL. Pods get it exactly as written, so they must be able to reach it"),
     key("vault.token", Kind::Text, ONE_LOGIN, "$VAULT_TOKEN").in_go_version(
-        "a renewable, periodic token from a token role. Better from the environment than in the file",
+        "a renewable, periodic token from a token role. Prefer an environment variable to a value in the file",
     ),
     key("vault.tokenFile", Kind::Path, ONE_LOGIN, "/etc/kubernetes-vault/token")
         .new_key("a file with a token that another program renews")
@@ -76,7 +76,7 @@ pub const KEYS: &[Key] = &[
         Fallback::Words("`/var/run/secrets/kubernetes.io/serviceaccount/token`"),
         "/var/run/secrets/vault/token",
     )
-    .new_key("the service account's token, better one projected for Vault; read at each login")
+    .new_key("the service account's token, read at each login. Prefer a projected token with Vault's audience")
     .reloaded(),
     key("vault.skipTokenRoleNameValidation", Kind::Flag, Fallback::Value("false"), "true")
         .in_go_version("accepts a `vault.token` that does not come from a token role"),
@@ -85,20 +85,21 @@ pub const KEYS: &[Key] = &[
     key("vault.approleMount", Kind::Text, Fallback::Value("approle"), "team/approle")
         .new_key("where AppRole is mounted, without `auth/`"),
     key("vault.wrappingTTL", Kind::Duration, Fallback::Value("60s"), "2m").in_go_version(
-        "how long an init container has to unwrap its `secret_id`. Not above `max_wrapping_ttl` in the controller's policy \
-         (5 minutes in `deploy/vault`). A plain number is seconds; Vault gets it as written",
+        "how long an init container has to unwrap its `secret_id`. Must not exceed `max_wrapping_ttl` in the \
+         controller's policy (5 minutes in `deploy/vault`). A plain number is seconds; Vault gets it as written",
     ),
     key("vault.podMetadata", Kind::Flag, Fallback::Value("false"), "true").new_key(
-        "each `secret_id`'s metadata also has the pod's name, UID, node and attempt, and not only its namespace and \
-         service account. Vault's audit log then names the pod, and Vault takes fewer logins a second",
+        "adds the pod's name, UID, node and attempt to the metadata of each `secret_id`, which always has its \
+         namespace and service account. Vault's audit log then names the pod, but Vault handles fewer logins per \
+         second",
     ),
     key("vault.tls.caCert", Kind::Path, Fallback::Words("the public roots"), "/etc/kubernetes-vault/vault-ca.pem")
         .in_go_version("absolute path of a PEM bundle that verifies Vault; pods get it as `ca.crt`")
         .reloaded(),
     key("vault.tls.vaultCABackends", Kind::Texts, Fallback::Unset, "[root-ca, intermediate-ca]")
         .in_go_version(
-            "PKI mounts whose CA certificates verify Vault, read from `<addr>/v1/<mount>/ca/pem`; not together with \
-             `vault.tls.caCert`",
+            "PKI mounts whose CA certificates verify Vault, read from `<addr>/v1/<mount>/ca/pem`; cannot be combined \
+             with `vault.tls.caCert`",
         )
         .renewed(),
     key(
@@ -108,21 +109,20 @@ pub const KEYS: &[Key] = &[
         "A1:B2:C3:D4:E5:F6:07:18:29:3A:4B:5C:6D:7E:8F:90:A1:B2:C3:D4:E5:F6:07:18:29:3A:4B:5C:6D:7E:8F:90",
     )
     .new_key(
-        "SHA-256 of the certificates that may be read from `vault.tls.vaultCABackends`. Without it, what is read first \
-         is trusted",
+        "SHA-256 fingerprints of the certificates that may be read from `vault.tls.vaultCABackends`. Without it, they \
+         are trusted on first use",
     ),
     key("vault.tls.required", Kind::Flag, Fallback::Value("false"), "true")
-        .new_key("refuses a `vault.addr` that begins with `http://`, over which secrets are sent unencrypted"),
-    key("vault.tls.serverName", Kind::Text, Fallback::Words("the host of `vault.addr`"), "vault.internal")
-        .new_key(
-            "the name that Vault's certificate must have. Init containers get it from the controller; configure it in \
+        .new_key("refuses a `vault.addr` that starts with `http://`, over which secrets are sent unencrypted"),
+    key("vault.tls.serverName", Kind::Text, Fallback::Words("the host of `vault.addr`"), "vault.internal").new_key(
+        "the name that Vault's certificate must have. Init containers get it from the controller; configure it in \
              applications that call Vault",
-        ),
+    ),
     key("vault.tls.clientCert", Kind::Path, Fallback::Unset, "/etc/kubernetes-vault/client.crt")
         .new_key("the controller's client certificate for Vault, PEM; needs `vault.tls.clientKey`")
         .reloaded(),
     key("vault.tls.clientKey", Kind::Path, Fallback::Unset, "/etc/kubernetes-vault/client.key")
-        .new_key("its key, PEM, not encrypted")
+        .new_key("its private key, PEM, unencrypted")
         .reloaded(),
     key("kubernetes.watchNamespace", Kind::Text, Fallback::Required, "\"~^team-\"").in_go_version(
         "a namespace, or `~` and a regular expression that may match anywhere in the name. Letter case does not matter",
@@ -132,12 +132,17 @@ pub const KEYS: &[Key] = &[
     key("kubernetes.service", Kind::Text, Fallback::Required, "kubernetes-vault")
         .in_go_version("the name of the controller's headless service"),
     key("kubernetes.caConfigMapLabels", Kind::Texts, Fallback::Unset, "[example.com/team=platform]").new_key(
-        "more labels, each as `key=value`, for the ConfigMap with the controller's CA that it writes into the namespaces \
-         of pods",
+        "additional labels, each as `key=value`, for the CA ConfigMap that the controller writes to the namespaces of \
+         pods",
     ),
-    key("bindings.path", Kind::Path, Fallback::Words("every pod may have every AppRole"), "/etc/kubernetes-vault/bindings")
-        .new_key("a file, or a folder with `*.yaml` files, that says which pods may have which AppRoles")
-        .reloaded(),
+    key(
+        "bindings.path",
+        Kind::Path,
+        Fallback::Words("every pod may have every AppRole"),
+        "/etc/kubernetes-vault/bindings",
+    )
+    .new_key("a file, or a directory with `*.yaml` files, that says which pods may have which AppRoles")
+    .reloaded(),
     key("bindings.enforce", Kind::Flag, Fallback::Words("`true`"), "false")
         .new_key("`false` only reports the pods that no binding matches, and serves them"),
     key("calls.address", Kind::Listen, Fallback::Words("pods cannot call"), ":45680")
@@ -148,97 +153,99 @@ pub const KEYS: &[Key] = &[
         .in_go_version("the certificate of `/metrics` and its chain, PEM; needs `prometheus.tls.certKey`")
         .reloaded(),
     key("prometheus.tls.certKey", Kind::Path, Fallback::Unset, "/etc/kubernetes-vault/metrics.key")
-        .in_go_version("its key, PEM, not encrypted")
+        .in_go_version("its private key, PEM, unencrypted")
         .reloaded(),
     key("prometheus.tls.caCert", Kind::Path, Fallback::Unset, "/etc/kubernetes-vault/scrapers.pem")
         .in_go_version(
-            "the CAs of scrapers, PEM: a scraper without a certificate from one of them is refused. Needs a \
-             certificate to serve",
+            "the CAs of scrapers, PEM: a scraper without a certificate from one of them is refused. Needs a serving \
+             certificate",
         )
         .reloaded(),
     key("prometheus.tls.vaultCertBackend", Kind::Text, Fallback::Unset, "pki")
         .in_go_version(
-            "the PKI mount that issues the certificate of `/metrics`, in place of files; needs \
-             `prometheus.tls.vaultCertRole`. Renewed at half of its life",
+            "the PKI mount that issues the certificate of `/metrics`, instead of files; needs \
+             `prometheus.tls.vaultCertRole`. Renewed at half of its lifetime",
         )
         .renewed(),
-    key("prometheus.tls.vaultCertRole", Kind::Text, Fallback::Unset, "metrics")
-        .in_go_version("the role of that mount; it must allow the name of the service, and the pod's host name and IP \
-                        address"),
+    key("prometheus.tls.vaultCertRole", Kind::Text, Fallback::Unset, "metrics").in_go_version(
+        "the role of that mount; it must allow the name of the service, and the pod's host name and IP \
+                        address",
+    ),
     key("prometheus.tls.vaultCABackends", Kind::Texts, Fallback::Unset, "[root-ca]")
-        .in_go_version("PKI mounts whose CAs sign scrapers' certificates, in place of `prometheus.tls.caCert`")
+        .in_go_version("PKI mounts whose CAs sign scrapers' certificates, instead of `prometheus.tls.caCert`")
         .renewed(),
     key("health.address", Kind::Listen, Fallback::Value(":8080"), ":8081")
-        .new_key("where `/livez`, `/readyz` and `/startupz` are served, over plain http"),
+        .new_key("where `/livez`, `/readyz` and `/startupz` are served, over plain HTTP"),
     key("log.level", Kind::Choice, Fallback::Value("debug"), "info")
         .new_key("`debug`, `info`, `warn` or `error`; the flag `--log-level` overrides it"),
     key("log.format", Kind::Choice, Fallback::Value("text"), "json")
         .new_key("`text` or `json`; the flag `--log-format` overrides it"),
     key("limits.inFlight", Kind::Number, Fallback::Value("2048"), "500").new_key(
-        "how many deliveries may be under way at once, from the claim to the init container's answer: 1 to 10000",
+        "the maximum number of concurrent deliveries, from the claim to the init container's answer: 1 to 10000",
     ),
     key("limits.vaultRequestsPerSecond", Kind::Number, Fallback::Value("1000"), "200")
-        .new_key("how many `secret_id`s Vault is asked for per second, for all pods together: 0.01 to 1000000"),
-    key("limits.perRolePerSecond", Kind::Number, Fallback::Value("500"), "50")
-        .new_key("the same for each AppRole"),
+        .new_key("the maximum `secret_id` requests to Vault per second, for all pods together: 0.01 to 1000000"),
+    key("limits.perRolePerSecond", Kind::Number, Fallback::Value("500"), "50").new_key("the same for each AppRole"),
     key("limits.perNamespacePerSecond", Kind::Number, Fallback::Value("500"), "50")
         .new_key("the same for each namespace of pods"),
     key("limits.crashLoopMax", Kind::Duration, Fallback::Value("1m"), "10s").new_key(
-        "the longest wait of a pod whose init container fails again and again: 1s to 4m. Keep it shorter than the \
+        "the maximum backoff for a pod whose init container fails repeatedly: 1s to 4m. Keep it shorter than the \
          `TIMEOUT` of init containers: otherwise they give up before their turn",
     ),
     key("raft.secrets", Kind::Texts, Fallback::Words("derived from `vault.token`"), "[$RAFT_SECRET]").new_key(
-        "the secret with which replicas authenticate each other: one secret of at least 32 random bytes (`openssl \
-         rand -hex 32`), or two while it is replaced",
+        "the secret with which replicas authenticate each other: one secret of at least 32 random bytes (`openssl rand \
+         -hex 32`), or two during a rotation",
     ),
     key("raft.clusterName", Kind::Text, Fallback::Unset, "blue")
-        .new_key("tells apart clusters that share secret, namespace and service"),
+        .new_key("distinguishes clusters that have the same secret, namespace and service"),
     key("raft.tls.certFile", Kind::Path, Fallback::Unset, "/etc/kubernetes-vault/peer.crt")
         .new_key(
-            "this replica's certificate for connections between replicas, PEM, in place of `raft.secrets`; all three \
-             files go together",
+            "this replica's certificate for connections between replicas, PEM, instead of `raft.secrets`; set all \
+             three files together",
         )
         .reloaded(),
     key("raft.tls.certKey", Kind::Path, Fallback::Unset, "/etc/kubernetes-vault/peer.key")
-        .new_key("its key, PEM, not encrypted")
+        .new_key("its private key, PEM, unencrypted")
         .reloaded(),
     key("raft.tls.caCert", Kind::Path, Fallback::Unset, "/etc/kubernetes-vault/peers-ca.pem")
-        .new_key("the CA that signs the replicas' certificates, PEM. It must give no other certificate a replica's name")
+        .new_key("the CA that signs the replicas' certificates, PEM. Only replicas may get their names from it")
         .reloaded(),
     key("raft.tls.vaultCertBackend", Kind::Text, Fallback::Unset, "pki-peers")
         .new_key(
-            "the PKI mount that issues this replica's certificate for connections between replicas, in place of \
-             files; needs `raft.tls.vaultCertRole`. Kept in `raftDir`, so that a sealed Vault does not separate \
-             replicas",
+            "the PKI mount that issues this replica's certificate for connections between replicas, instead of files; \
+             needs `raft.tls.vaultCertRole`. Kept in `raftDir`, so that a sealed Vault does not separate replicas",
         )
         .renewed(),
     key("raft.tls.vaultCertRole", Kind::Text, Fallback::Unset, "peer")
         .new_key("the role of that mount, for replicas only; it must allow their URI SAN"),
-    key("raft.tls.vaultCABackends", Kind::Texts, Fallback::Words("the mount that issues"), "[pki-peers, pki-old]")
+    key("raft.tls.vaultCABackends", Kind::Texts, Fallback::Words("the issuing mount"), "[pki-peers, pki-old]")
         .new_key("PKI mounts whose CAs sign replicas' certificates")
         .renewed(),
     key("raft.peers", Kind::Texts, Fallback::Words("read from the service"), "[kv-0, kv-1, kv-2]")
         .new_key("the addresses of all replicas, this one included, for runs without Kubernetes"),
     key("raft.heartbeat", Kind::Duration, Fallback::Value("60ms"), "100ms")
         .new_key("how often the leader sends a heartbeat. More than two heartbeats must fit into `raft.electionMin`"),
-    key("raft.electionMin", Kind::Duration, Fallback::Value("150ms"), "250ms")
-        .new_key("the shortest time without a heartbeat after which a replica starts an election; less than \
-                  `raft.electionMax`"),
+    key("raft.electionMin", Kind::Duration, Fallback::Value("150ms"), "250ms").new_key(
+        "the minimum election timeout: the time without a heartbeat after which a replica starts an election; \
+                  less than `raft.electionMax`",
+    ),
     key("raft.electionMax", Kind::Duration, Fallback::Value("300ms"), "500ms")
-        .new_key("the longest such time. A leader that a majority has not answered for that long stops delivering"),
-    key("raft.deadServerGrace", Kind::Duration, Fallback::Value("10m"), "30m")
-        .new_key("how long a replica that stopped without leaving the cluster stays a voter, unless another one takes \
-                  over its vote"),
-    key("raft.rollbackWindow", Kind::Duration, Fallback::Value("24h"), "168h")
-        .new_key("how long the cluster keeps its format once all replicas know a newer one. Until then, a rolling \
-                  update can go back to the earlier version"),
+        .new_key("the maximum election timeout. The leader stops delivering if no majority has answered for this long"),
+    key("raft.deadServerGrace", Kind::Duration, Fallback::Value("10m"), "30m").new_key(
+        "how long a replica that stopped without leaving the cluster stays a voter, unless another one takes \
+                  over its vote",
+    ),
+    key("raft.rollbackWindow", Kind::Duration, Fallback::Value("24h"), "168h").new_key(
+        "how long the cluster keeps its format once all replicas know a newer one. Until then, you can roll \
+                  back to the earlier version",
+    ),
     key("raft.leaveOnTerminate", Kind::Choice, Fallback::Value("auto"), "always").new_key(
-        "whether a replica that is stopped leaves the cluster: `auto` (if its storage goes with the pod), `always` or \
+        "whether a replica that is stopped leaves the cluster: `auto` (if its storage is ephemeral), `always` or \
          `never`",
     ),
 ];
 
-const ONE_LOGIN: Fallback = Fallback::Words("one way to log in is required");
+const ONE_LOGIN: Fallback = Fallback::Words("one login method is required");
 
 const fn key(name: &'static str, kind: Kind, default: Fallback, example: &'static str) -> Key {
     Key { name, kind, default, example, meaning: "", change: Change::Restart, in_go_version: false }

@@ -96,16 +96,16 @@ impl Announcement {
             Self::Delivered { attempt, after } => {
                 format!("The init container took its secret_id after {} ms (attempt {attempt}).", after.as_millis())
             }
-            Self::DeliveredEarlier => "The init container already has a secret_id, so the controller sends no other.".into(),
+            Self::DeliveredEarlier => "The init container already has a secret_id, so the controller does not send another one.".into(),
             Self::PodRefused(refusal) => format!("No secret_id is delivered: {refusal}."),
-            Self::RoleRefused(role, cause) => format!("Vault issues no secret_id for this pod's AppRole {role}: {} The controller asks again, less and less often.", ended(&cause.to_string())),
+            Self::RoleRefused(role, cause) => format!("Vault issues no secret_id for this pod's AppRole {role}: {} The controller retries with backoff.", ended(&cause.to_string())),
             Self::VaultUnavailable(cause) => format!("Vault cannot issue a secret_id now: {} The controller tries again.", ended(&cause.to_string())),
             Self::Unreachable(cause) => format!(
                 "The init container does not answer on port 50000: {cause}. Check that no NetworkPolicy or service mesh blocks the port, and that the annotation names the kubernetes-vault init container. The controller tries again."
             ),
             Self::NotProven(cause) => format!("The pod has not proven its identity: {} The controller sends nothing, and tries again.", sentences(cause)),
             Self::CallRefused(cause) => format!("A call for a new secret_id was refused: {}", sentences(cause)),
-            Self::Impostor => "SECURITY: the process at this pod's address shows the token of another pod. The controller sends nothing, and tries again. Its log names the other pod.".into(),
+            Self::Impostor => "SECURITY: the process at this pod's address presents the token of another pod. The controller sends nothing, and tries again. Its log names the other pod.".into(),
             Self::ControllerRejected(cause) => format!("The init container does not trust the controller: {} The controller tries again.", sentences(cause)),
             Self::PushRefused(cause) => format!("The init container refused the push: {} The controller does not push to it again.", sentences(cause)),
             Self::GivenUp => "No secret_id is delivered, because of a bug in the controller; its log has the details. Delete the pod, so that its replacement is served.".into(),
@@ -116,7 +116,7 @@ impl Announcement {
             Self::Reopened => "The init container accepted a secret_id but still runs. The controller delivers another one.".into(),
             Self::CaConfigMapNotWritten(cause) => format!("A pod that authenticates needs the controller's CA, but {} The controller tries again.", sentences(cause)),
             Self::HostNetwork => {
-                "This pod uses its node's network: any process on the node can listen on port 50000 and get its secret_id, and two such pods on one node conflict.".into()
+                "This pod uses hostNetwork: any process on the node can listen on port 50000 and get its secret_id, and two such pods on one node conflict.".into()
             }
             Self::MirrorPod => {
                 "This is the mirror pod of a static pod, without a service account. Anyone with its node's credentials can create one in any namespace, and so get a secret_id of any AppRole. Check that this one is meant to exist.".into()

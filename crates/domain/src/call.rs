@@ -39,13 +39,13 @@ pub enum CallError {
     Address(Problem),
     #[error(transparent)]
     Pod(#[from] PodError),
-    #[error("the pod has ended, or its grace period has")]
+    #[error("the pod has terminated, or its grace period is over")]
     Gone,
-    #[error("this replica does not lead")]
+    #[error("this replica is not the leader")]
     NotLeading,
     #[error(
-        "the pod gets one secret_id in {INTERVAL_SECS} s, or {MAX_FAILED_PUSHES} if their pushes fail; its AppRole needs \
-         a token_max_ttl of some minutes"
+        "the pod gets one secret_id in {INTERVAL_SECS} s, or {MAX_FAILED_PUSHES} if their pushes fail; its AppRole \
+         needs a token_max_ttl of several minutes"
     )]
     TooSoon(Duration),
     #[error("{0}")]

@@ -114,7 +114,7 @@ pub enum InvalidRoleName {
     Empty,
     #[error("it has more than {MAX_ROLE_NAME_BYTES} bytes")]
     TooLong,
-    #[error("it has to begin and to end with a letter, a digit or an underscore")]
+    #[error("it must start and end with a letter, a digit or an underscore")]
     End,
     #[error("it has the character {0:?}; letters, digits, hyphen, underscore and period are accepted")]
     Character(char),

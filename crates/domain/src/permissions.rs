@@ -121,7 +121,7 @@ pub const TOKEN_REVIEW: Permission = Permission {
 pub fn token_review(granted: bool) -> Finding {
     let text = match granted {
         true => "RBAC allows TokenReviews, for tokens that the published keys cannot verify",
-        false => "RBAC allows no TokenReviews, which are optional while the published keys verify tokens",
+        false => "RBAC does not allow TokenReviews, which are optional while the published keys verify tokens",
     };
     Finding::ok(Group::Kubernetes, text)
 }
@@ -140,7 +140,7 @@ pub fn findings(answers: &[(Use, bool)]) -> Vec<Finding> {
     let mut findings = Vec::new();
     for (purpose, granted, without) in [
         (Purpose::Pods, "pods may be listed and watched", "the controller sees no pods, so it serves none"),
-        (Purpose::Events, "RBAC allows writing Events", "pods get no Events, and all else works"),
+        (Purpose::Events, "RBAC allows writing Events", "pods get no Events, and everything else works"),
         (
             Purpose::Slices,
             "EndpointSlices of the service may be listed and watched",
@@ -188,7 +188,7 @@ pub fn findings(answers: &[(Use, bool)]) -> Vec<Finding> {
         findings.push(Finding {
             group: Group::Kubernetes,
             level: if fatal { Level::Error } else { Level::Warning },
-            cause: format!("the right to {} is missing: {without}", lacks.join(", and to ")),
+            cause: format!("the permission to {} is missing: {without}", lacks.join(", and to ")),
             remedy: Some(remedy(purpose, answers)),
         });
     }
@@ -280,8 +280,8 @@ mod tests {
         let found = bad(&findings);
         assert!(found.contains(&(
             Level::Error,
-            "the right to list endpointslices.discovery.k8s.io in the namespace vault-system is missing: replicas do not \
-            find each other, so none of them delivers"
+            "the permission to list endpointslices.discovery.k8s.io in the namespace vault-system is missing: replicas \
+            do not find each other, so none of them delivers"
         )), "{found:?}");
     }
 

@@ -151,12 +151,10 @@ pub enum PodError {
     #[error("the annotation {CONTAINER_ANNOTATION} names {0:?}, but the pod has no init container of that name")]
     NoSuchContainer(Arc<str>),
     #[error(
-        "the annotation {CONTAINER_ANNOTATION} names {0:?}, which is an ordinary container; it must be an init container"
+        "the annotation {CONTAINER_ANNOTATION} names {0:?}, which is a regular container; it must be an init container"
     )]
     OrdinaryContainer(Arc<str>),
-    #[error(
-        "the init container {0:?} ended with exit code {1}, and its restartPolicy is Never, so it does not run again"
-    )]
+    #[error("the init container {0:?} exited with code {1}, and its restartPolicy is Never, so it does not run again")]
     WillNotRestart(Arc<str>, i32),
     #[error(
         "the init container {0:?} has restartPolicy Always and was restarted; the controller serves it at its first start only"

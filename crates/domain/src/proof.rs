@@ -57,7 +57,7 @@ impl Proof {
             Self::Valid(shown) => Err(ProofError::AnotherPod(shown.pod.clone())),
             Self::None | Self::Invalid(TokenError::Unverifiable(_)) if !required => Ok(()),
             Self::None => Err(ProofError::NotProven(Problem::new(
-                "its binding requires a token, and the init container shows none",
+                "its binding requires a token, and the init container presents none",
                 "mount the volume of docs/authentication.md in the init container, and use its current image",
             ))),
             Self::Invalid(error) => Err(ProofError::NotProven(error.problem())),
@@ -102,7 +102,7 @@ impl TokenError {
                 ),
                 format!("{MOUNT}, and check that the pod's ServiceAccount was not deleted"),
             ),
-            Self::Unreadable => Problem::new("it shows no service account token of a pod", MOUNT),
+            Self::Unreadable => Problem::new("its token is not the service account token of a pod", MOUNT),
             Self::Unverifiable(why) => why.within("the controller cannot verify the token: "),
         }
     }

@@ -67,7 +67,7 @@ impl RequestedLimits {
              AppRole's secret_id_bound_cidrs and token_bound_cidrs, or replace `pod` in the binding with a block"
         } else {
             "the binding's cidrs must be within the AppRole's secret_id_bound_cidrs, and its tokenCIDRs within \
-             token_bound_cidrs: widen the AppRole's, or change the binding"
+             token_bound_cidrs: widen the AppRole's CIDRs, or change the binding"
         }
     }
 }

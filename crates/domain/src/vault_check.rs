@@ -14,7 +14,7 @@ pub fn health(status: u16) -> Finding {
     let error = |cause: &str, remedy: &str| Finding::new(Group::Vault, Level::Error, cause).remedy(remedy);
     match status {
         200 => Finding::ok(Group::Vault, "it is unsealed and active"),
-        429 | 473 => Finding::ok(Group::Vault, "it is a standby that forwards requests, if the next lines are ok"),
+        429 | 473 => Finding::ok(Group::Vault, "it is a standby; the next checks show whether it forwards requests"),
         472 => error(
             "it is a disaster recovery secondary, which serves no requests",
             "set vault.addr to the primary cluster",
@@ -31,7 +31,7 @@ pub fn health(status: u16) -> Finding {
         ),
         other => {
             Finding::new(Group::Vault, Level::Warning, format!("sys/health answers {other}, which Vault never does"))
-                .remedy("check whether vault.addr leads to another server, or to a proxy before Vault")
+                .remedy("check whether vault.addr leads to another server, or to a proxy in front of Vault")
         }
     }
 }
@@ -115,13 +115,13 @@ pub fn role(
         }
         _ if !may_ask => error(
             format!("cannot be used: the policy does not grant \"update\" on {path}"),
-            format!("add to it: {rules}"),
+            format!("add to the policy: {rules}"),
         ),
         Existence::WithoutSecretIds => {
             error("has no secret_ids".to_owned(), "set bind_secret_id=true on the AppRole".to_owned())
         }
         Existence::Exists => Finding::ok(Group::AppRoles, format!("{wanted} exists, and the policy allows it")),
-        Existence::Unknown => Finding::new(Group::AppRoles, Level::Warning, format!("{wanted} was not tried")),
+        Existence::Unknown => Finding::new(Group::AppRoles, Level::Warning, format!("{wanted} was not checked")),
         Existence::Failed(error) => {
             let problem = error.problem().within(&format!("cannot find out whether {wanted} exists: "));
             Finding::of(Group::AppRoles, Level::Warning, &problem)

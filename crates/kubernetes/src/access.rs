@@ -42,8 +42,8 @@ impl AccessError {
             Self::Unauthenticated(_) => {
                 "is the service account's token mounted and valid, or the user of the kubeconfig logged in?"
             }
-            Self::Answered { .. } => "look at its log",
-            Self::Unreachable(_) => "is its address right, and does a firewall stand in between?",
+            Self::Answered { .. } => "check its log",
+            Self::Unreachable(_) => "check its address, and that no firewall blocks the connection",
         };
         Problem::new(self.to_string(), remedy)
     }

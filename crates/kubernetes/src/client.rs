@@ -41,7 +41,7 @@ const KUBECONFIG: [&str; 2] =
     ["KUBECONFIG is set but cannot be used", "correct the file, or unset KUBECONFIG inside a cluster"];
 /// Cause and remedy.
 const NO_CONFIG: [&str; 2] = [
-    "neither inside a Kubernetes cluster nor with a kubeconfig that can be used",
+    "not inside a Kubernetes cluster, and there is no usable kubeconfig",
     "set KUBECONFIG, or run this in the controller's pod",
 ];
 

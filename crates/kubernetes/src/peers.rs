@@ -198,7 +198,7 @@ impl PeerDirectory {
         let what = || format!("the Endpoints {}/{}", self.namespace, self.service);
         let found = self.ask(what, api.get(&self.service)).await?;
         if parse::is_truncated(&found) {
-            return Err(failed(what(), "the list was cut off at 1,000 addresses"));
+            return Err(failed(what(), "the list was truncated at 1,000 addresses"));
         }
         Ok(found)
     }

@@ -128,7 +128,7 @@ impl PodTokens {
                         "bind the ClusterRole system:service-account-issuer-discovery to the controller's service account"
                     }
                     404 => "give the API server an https URL in --service-account-issuer",
-                    _ => "look at the API server's log",
+                    _ => "check the API server's log",
                 };
                 Problem::new(format!("the API server answers {status} for {path}"), remedy)
             }

@@ -60,7 +60,7 @@ impl DerivedCa {
     /// A certificate for this replica, with a new key.
     pub(super) fn issue(&self, scope: &Scope) -> Result<Leaf, Error> {
         let failed = |what| move |_| Error::Make { what };
-        let key = KeyPair::generate_for(&PKCS_ED25519).map_err(failed("drawing a key"))?;
+        let key = KeyPair::generate_for(&PKCS_ED25519).map_err(failed("generating a key"))?;
         let issuer = Issuer::new(ca_params(), Signer(&self.key));
         let params = leaf_params(scope)?;
         let made = params.signed_by(&key, &issuer).map_err(failed("signing the certificate"))?;

@@ -14,7 +14,7 @@ pub enum Error {
     Unusable { key: &'static str, path: std::path::PathBuf, why: String },
     #[error("the data from Vault's PKI cannot be used: {why}")]
     Issued { why: String },
-    #[error("cannot make this replica's peer certificate ({what})")]
+    #[error("cannot create this replica's peer certificate ({what})")]
     Make { what: &'static str },
     #[error("cannot set up TLS")]
     Setup(#[source] rustls::Error),

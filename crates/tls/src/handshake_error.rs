@@ -24,16 +24,16 @@ pub enum PeerTlsError {
     AnotherPurpose,
     #[error("the peer's certificate cannot be used: {0}")]
     BadCertificate(String),
-    #[error("the peer sent no certificate: it is no replica of kubernetes-vault")]
+    #[error("the peer sent no certificate: it is not a replica of kubernetes-vault")]
     NoCertificate,
     #[error(
         "the peer rejected this replica's certificate ({0}): the replicas differ in raft.secrets, vault.token or \
          raft.tls"
     )]
     NotAccepted(String),
-    #[error("the peer speaks another protocol: it is no replica of kubernetes-vault, or of another version")]
+    #[error("the peer speaks another protocol: it is not a replica of kubernetes-vault, or runs another version")]
     AnotherProtocol,
-    #[error("the peer does not speak TLS 1.3: it is no replica of kubernetes-vault")]
+    #[error("the peer does not speak TLS 1.3: it is not a replica of kubernetes-vault")]
     OldTls,
     #[error("the peer does not speak TLS: it may be the Go version, or another program")]
     NotTls,

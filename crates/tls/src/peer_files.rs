@@ -66,7 +66,7 @@ fn describe(cause: &CertificateError, paths: &PeerFiles, scope: &Scope) -> Strin
             format!("it or a certificate in its chain has expired: renew it ({cause})")
         }
         CertificateError::NotValidYet | CertificateError::NotValidYetContext { .. } => {
-            format!("it is not valid yet: is the clock right? ({cause})")
+            format!("it is not valid yet: check the clock ({cause})")
         }
         CertificateError::NotValidForName => {
             format!("it does not name this service: peers accept it only with {}", scope.required())

@@ -39,7 +39,7 @@ pub fn private_key(pem: &[u8]) -> Result<PrivateKeyDer<'static>, &'static str> {
     if is_encrypted(pem) {
         return Err("the key is encrypted: store it unencrypted, readable only by this user");
     }
-    PrivateKeyDer::from_pem_slice(pem).map_err(|_| "it holds no PEM private key")
+    PrivateKeyDer::from_pem_slice(pem).map_err(|_| "it contains no PEM private key")
 }
 
 /// Matches "ENCRYPTED PRIVATE KEY" and the older "Proc-Type: 4,ENCRYPTED".

@@ -14,7 +14,7 @@ use domain::ids::Timestamp;
 pub enum CertificateError {
     #[error("there is no certificate")]
     Missing,
-    #[error("it is no X.509 certificate")]
+    #[error("it is not an X.509 certificate")]
     NotX509,
     #[error("its extended key usage cannot be read")]
     InvalidUsage,
@@ -22,7 +22,7 @@ pub enum CertificateError {
     NotFor(&'static str),
     #[error("it expired {0} s ago: renew it")]
     Expired(i64),
-    #[error("it is not valid for another {0} s: is the clock right?")]
+    #[error("it is not valid for another {0} s: check the clock")]
     NotYetValid(i64),
     #[error("a certificate in it: {0}")]
     InvalidRoot(#[source] rustls::Error),

@@ -75,8 +75,8 @@ impl Connector<'_> {
         {
             tracing::warn!(
                 sha256 = ca::fingerprints(bundle),
-                "these CA certificates were fetched from Vault without verification and are trusted from now on; \
-                 pin them by vault.tls.caFingerprint"
+                "these CA certificates were fetched from Vault without verification and are trusted from now on; pin \
+                 them with vault.tls.caFingerprint"
             );
         }
         self.adopt(&client, bundle);

@@ -69,7 +69,8 @@ impl FatalError {
             Self::Address(why) => format!("vault.addr is not usable: {why}").into(),
             Self::Mount { key, mount } => format!("{key}: {mount:?} is not a mount path").into(),
             Self::Header { key } => {
-                format!("{key} has characters that an HTTP header cannot carry (a newline, a control character)").into()
+                format!("{key} has characters that are not valid in an HTTP header (a newline or a control character)")
+                    .into()
             }
             Self::File { key, path, .. } => format!("{key}: {} cannot be read", path.display()).into(),
             Self::Certificate { key, why } => format!("{key}: {why}").into(),
@@ -80,15 +81,15 @@ impl FatalError {
                     "the CA certificate of the PKI mount {mount:?} has the SHA-256 {found}, which vault.tls.caFingerprint \
                      does not allow"
                 ),
-                "if the CA was changed on purpose, change the fingerprint; otherwise another server answers in Vault's place",
+                "if the CA was changed on purpose, change the fingerprint; otherwise another server impersonates Vault",
             ),
             Self::PkiMount { key, mount, why } => Problem::new(
-                format!("{key}: Vault gives no CA certificate for the PKI mount {mount:?}: {why}"),
+                format!("{key}: Vault returns no CA certificate for the PKI mount {mount:?}: {why}"),
                 "enable it and give it a CA, or correct its name",
             ),
             Self::TokenRefused { origin, cause } => Problem::new(
                 format!("Vault refuses {origin}: {cause}"),
-                "give a token that is valid and whose policies allow auth/token/lookup-self (the default policy does)",
+                "provide a valid token whose policies allow auth/token/lookup-self (the default policy does)",
             ),
             Self::Token { origin, errors } => {
                 let before = format!("{origin} must not be used: ");
@@ -152,9 +153,9 @@ mod tests {
         let text = FatalError::Token { origin: "vault.token", errors }.to_string();
         assert_eq!(
             text,
-            "vault.token must not be used: its token role \"r\" has an explicit max TTL, after which no renewal helps; \
-             set explicit_max_ttl=0 on the role and create a new token; its token role \"r\" has no period; set \
-             period=... on the role and create a new token"
+            "vault.token must not be used: its token role \"r\" has an explicit max TTL, so the token cannot be \
+             renewed indefinitely; set explicit_max_ttl=0 on the role and create a new token; its token role \"r\" has \
+             no period; set period=... on the role and create a new token"
         );
     }
 }

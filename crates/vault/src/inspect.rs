@@ -219,7 +219,7 @@ impl Inspector<'_> {
                 true
             }
             Ok(_) => {
-                findings.push(Finding::ok(Group::Vault, format!("{origin} passes the checks of the start")));
+                findings.push(Finding::ok(Group::Vault, format!("{origin} passes the startup checks")));
                 true
             }
             Err(SetupError::Fatal(FatalError::Token { errors, .. })) => {

@@ -17,11 +17,6 @@ mod service;
 mod session;
 mod transport;
 
-#[cfg(test)]
-mod test_support {
-    pub(crate) mod fake_vault;
-}
-
 pub use auth::token_checks::TokenError;
 pub use error::{FatalError, SetupError};
 pub use handle::Handle;
@@ -30,3 +25,8 @@ pub use options::{Ca, ClientCertificate, Login, Options, Tls};
 pub use pki::{CA_PROPAGATION_TIME, CertificateRequest, IssuedCertificate};
 pub use service::Service;
 pub use session::{Meter, State};
+
+#[cfg(test)]
+mod test_support {
+    pub(crate) mod fake_vault;
+}

@@ -126,7 +126,7 @@ impl Handle {
                         pki.mount = request.mount,
                         pki.role = request.role,
                         cause,
-                        "no certificate from Vault; the one before it stays in use, if there is one"
+                        "no certificate from Vault; the previous one stays in use, if there is one"
                     );
                 }
                 let again = RETRY.wait(failures, rand::random());

@@ -56,7 +56,7 @@ async fn invalid_files_keep_the_old_bindings() {
     for (content, cause) in [
         ("bindings:\n\t- name: a\n".to_owned(), "teams.yaml:2: is indented with a tab"),
         // Two files that a Windows editor saved, joined with `cat`.
-        (format!("{GOOD}\u{feff}{second}"), "teams.yaml:3: has a character that cannot be seen (U+FEFF)"),
+        (format!("{GOOD}\u{feff}{second}"), "teams.yaml:3: has a hidden character (U+FEFF)"),
         (GOOD.replace("name: teams", "name: teams, name: more"), "teams.yaml:2: name is set twice"),
         (format!("{GOOD}{second}"), "teams.yaml:3: bindings is set twice"),
         (GOOD.replace("team-*", "~^team-"), "there are no regular expressions"),
@@ -105,7 +105,7 @@ async fn deleted_files_keep_the_old_bindings() {
         fs::remove_file(directory.join("more.yaml")).unwrap();
         fs::remove_file(directory.join("teams.yaml")).unwrap();
     });
-    assert!(empty.await.contains("no binding at all"));
+    assert!(empty.await.contains("no bindings. To let"));
     let gone = running.change(|directory| fs::remove_dir(directory).unwrap()).await;
     assert!(gone.contains("No such file") && gone.contains(&running.directory.path().display().to_string()), "{gone}");
     assert!(!running.rules.has_changed().unwrap() && running.is_failing());

@@ -88,7 +88,7 @@ async fn check_explains_each_unsuitable_token(suite: &Suite) -> Result<()> {
         (of_role(suite, capped).await?, ["has an explicit max TTL", "explicit_max_ttl=0"]),
         (of_role(suite, json!({"renewable": true})).await?, ["has no period", "set period="]),
         (created(suite, &hidden, json!({"policies": ["default"]})).await?, ["cannot be read", "allow read on"]),
-        (revoked, ["Vault refuses vault.token", "give a token that is valid"]),
+        (revoked, ["Vault refuses vault.token", "provide a valid token"]),
     ] {
         let printed = Checked::new(suite, "default", &token)?.run().await?;
         found(&printed, 1, "error", &words)?;
@@ -174,9 +174,13 @@ async fn check_explains_each_rejected_certificate(suite: &Suite) -> Result<()> {
         (expired.url(), trusts_expired, ["certificate expired", "renew Vault's certificate"]),
         (early.url(), trusts_early, ["not valid yet", "clock"]),
         (vault.to_owned(), namesake, ["invalid peer certificate", "vault.tls.caCert"]),
-        (suite.vault()?.strict_address(), right_ca.clone(), ["Vault wants a certificate", "vault.tls.clientCert"]),
+        (
+            suite.vault()?.strict_address(),
+            right_ca.clone(),
+            ["Vault requires a client certificate", "vault.tls.clientCert"],
+        ),
         // The first closes the connection on anything but HTTP; the second answers, as Vault does.
-        (clear.url().replace("http://", "https://"), right_ca.clone(), ["handshake", "is it http://"]),
+        (clear.url().replace("http://", "https://"), right_ca.clone(), ["handshake", "whether Vault uses http://"]),
         (format!("https://{}:50000", answers.ip), right_ca, ["speaks http", "write http:// in vault.addr"]),
         (vault.replace("https://", "http://"), none, ["speaks https", "write https:// in vault.addr"]),
     ] {

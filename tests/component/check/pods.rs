@@ -72,7 +72,7 @@ async fn wrong_pods(suite: &Suite, namespace: &str) -> Result<Vec<(String, &'sta
         ("long", long.as_str(), "more than 512 bytes"),
         ("foreign", "rôle", "the character 'ô'"),
         ("empty", "", "it is empty"),
-        ("dots", "..", "begin and to end with a letter"),
+        ("dots", "..", "start and end with a letter"),
     ] {
         create(suite, &FakePod::asking_for(namespace, name, role)).await?;
         wrong.push((name.to_owned(), words));
@@ -91,7 +91,7 @@ async fn wrong_pods(suite: &Suite, namespace: &str) -> Result<Vec<(String, &'sta
     let (pending, ended) = (json!({"phase": "Pending"}), ended());
     for (name, change, status, words) in [
         ("nowhere", names("nowhere"), &pending, "no init container of that name"),
-        ("ordinary", names("app"), &pending, "which is an ordinary container"),
+        ("ordinary", names("app"), &pending, "which is a regular container"),
         ("roleless", one("pod.boostport.com/vault-init-container"), &pending, "vault-approle is missing"),
         ("half", one("pod.boostport.com/vault-approle"), &pending, "vault-init-container is missing"),
         ("ended", never, &ended, "exit code 7, and its restartPolicy is Never"),
@@ -127,7 +127,7 @@ async fn check_and_explain_name_each_wrong_annotation(suite: &Suite) -> Result<(
 async fn check_explains_each_api_server_error(suite: &Suite) -> Result<()> {
     let (token, real) = (suite.token(ControllerPolicy::Full).await?, suite.bed.control_plane().url());
     for (server, words) in [
-        ("https://127.0.0.1:1", ["the API server cannot be reached", "is its address right"]),
+        ("https://127.0.0.1:1", ["the API server cannot be reached", "check its address"]),
         (real.as_str(), ["does not accept the credentials", "is the service account's token mounted"]),
     ] {
         let mut checked = Checked::new(suite, "default", &token)?;

@@ -64,7 +64,7 @@ async fn explain_covers_an_unreachable_vault(suite: &Suite) -> Result<()> {
     for (stem, vault, vault_lines, words) in [
         ("closed", "https://127.0.0.1:1".to_owned(), String::new(), ["Vault cannot be reached", "refused"]),
         ("unproven", real, String::new(), ["invalid peer certificate", "UnknownIssuer"]),
-        ("nameless", strict, trusts, ["Vault cannot be reached", "Vault wants a certificate of the controller"]),
+        ("nameless", strict, trusts, ["Vault cannot be reached", "Vault requires a client certificate"]),
     ] {
         let namespace = namespace(suite, stem).await?;
         let settings = Settings { vault: Some(vault), vault_lines, ..Settings::default() };

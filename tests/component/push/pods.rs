@@ -186,7 +186,7 @@ async fn wrong_annotations_get_an_event(suite: &Suite) -> Result<()> {
     let pending = json!({"phase": "Pending"});
     for (name, change, status, words) in [
         ("nowhere", names("nowhere"), &pending, "no init container of that name"),
-        ("ordinary", names("app"), &pending, "ordinary container"),
+        ("ordinary", names("app"), &pending, "regular container"),
         ("half", only_role, &pending, "pod needs both"),
         ("ended", never, &ended, "exit code 7"),
     ] {

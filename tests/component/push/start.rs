@@ -19,7 +19,7 @@ cases! { ALL:
 }
 
 async fn a_refused_token_ends_the_controller_with_code_1(suite: &Suite) -> Result<()> {
-    for (token, words) in [(ROOT_TOKEN, "root token"), ("hvs.never-issued", "give a token that is valid")] {
+    for (token, words) in [(ROOT_TOKEN, "root token"), ("hvs.never-issued", "provide a valid token")] {
         let settings = Settings { token: Some(token.to_owned()), ..Settings::default() };
         let mut controller = Controller::spawn(suite, "default", settings).await?;
         let code = controller.exit_code().await?;
@@ -56,7 +56,7 @@ async fn a_failing_peer_pki_mount_is_named_and_counted(suite: &Suite) -> Result<
     // The metrics page comes up a moment after the process.
     let counted = || async { Ok((controller.metric(failures).await.unwrap_or_default() > 0.0).then_some(())) };
     poll_until("failure in the metrics", LIMIT, counted).await?;
-    let named = "raft.tls.vaultCABackends: Vault gives no CA certificate for the PKI mount";
+    let named = "raft.tls.vaultCABackends: Vault returns no CA certificate for the PKI mount";
     ensure!(controller.log().contains(named), "the log does not name it");
     let (status, body) = controller.local.health("readyz").await?;
     ensure!(

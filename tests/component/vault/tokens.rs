@@ -86,7 +86,7 @@ async fn an_unreadable_token_role_is_refused(suite: &Suite) -> Result<()> {
 
 async fn an_unknown_token_is_refused(suite: &Suite) -> Result<()> {
     let unknown = "hvs.this-token-was-never-made";
-    refused(suite, unknown, &["Vault refuses vault.token", "give a token that is valid"]).await
+    refused(suite, unknown, &["Vault refuses vault.token", "provide a valid token"]).await
 }
 
 async fn a_token_with_a_short_period_is_renewed(suite: &Suite) -> Result<()> {

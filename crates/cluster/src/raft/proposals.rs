@@ -39,7 +39,7 @@ const GATHER_TIMES: u32 = 2;
 pub(super) enum ProposeError {
     #[error("Raft has stopped")]
     Stopped,
-    #[error("this replica does not lead")]
+    #[error("this replica is not the leader")]
     NotLeader,
     #[error("the leader changed, so the command may or may not be committed")]
     Discarded,

@@ -71,7 +71,7 @@ impl Queries {
         let inbox = self.inbox.lock().clone().ok_or("it is starting")?;
         let (answer, answered) = oneshot::channel();
         inbox.try_send(Query { text, answer }).map_err(|_| "it has too many queries, or is stopping")?;
-        let answer = answered.await.map_err(|_| "it does not know the query, or took too long")?;
+        let answer = answered.await.map_err(|_| "it does not know the query, or timed out")?;
         if answer.len() > MAX_ANSWER_BYTES { Err("its answer is too long") } else { Ok(answer) }
     }
 

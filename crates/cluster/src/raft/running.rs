@@ -343,7 +343,7 @@ impl Running {
     pub(super) async fn stop(&self) {
         self.proposals.close();
         if let Err(error) = self.raft.shutdown().await {
-            tracing::warn!(%error, "Raft did not stop in order");
+            tracing::warn!(%error, "Raft did not shut down cleanly");
         }
         // openraft does not wait for a snapshot that is being built.
         self.snapshots.close().await;

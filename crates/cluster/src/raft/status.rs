@@ -13,7 +13,7 @@ use domain::membership::Member;
 
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NotReady {
-    #[error("this replica is in no cluster yet: {}", .0.join("; "))]
+    #[error("this replica is not in a cluster yet: {}", .0.join("; "))]
     NoCluster(Vec<String>),
     #[error("this replica has not caught up with its cluster yet")]
     Behind,

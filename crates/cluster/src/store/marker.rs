@@ -49,7 +49,7 @@ pub struct Marker {
 pub enum MarkerError {
     #[error(
         "the storage in raftDir belongs to pod {stored} and this is pod {own}: that pod may still run with the same \
-         member id ({node}); give each replica a folder of its own, or empty this one, and it joins as a new member"
+         member id ({node}); give each replica its own directory, or empty this one, and it joins as a new member"
     )]
     OtherPod { stored: PodUid, own: PodUid, node: NodeId },
     #[error(

@@ -61,22 +61,22 @@ impl fmt::Display for RocksError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let advice = match self.kind {
             RocksErrorKind::InUse => {
-                "another process has it open: give each replica a folder of its own (raftDir), or wait until the \
-                 other process has ended"
+                "another process has it open: give each replica its own directory (raftDir), or wait until the other \
+                 process has exited"
             }
             RocksErrorKind::ReadOnly => {
                 "it cannot be written: mount it read-write, and make the user of this process its owner"
             }
             RocksErrorKind::Full => {
-                "no space is left on its device: make room or enlarge it, then start again; no \
-                 acknowledged data is lost"
+                "no space is left on its device: free up space or enlarge the volume, then restart; no acknowledged \
+                 data is lost"
             }
             RocksErrorKind::Damaged => {
-                "its data is damaged: never repair it, since a member that forgot its vote is dangerous; \
-                 if the other replicas are healthy, empty the folder, and this replica joins as a new member"
+                "its data is damaged: never repair it, since a member that forgot its vote is dangerous; if the other \
+                 replicas are healthy, empty the directory, and this replica joins as a new member"
             }
             RocksErrorKind::Newer => {
-                "a newer version wrote it, and nothing was changed: run that version, or empty the folder to join \
+                "a newer version wrote it, and nothing was changed: run that version, or empty the directory to join \
                  as a new member"
             }
             RocksErrorKind::Other => "RocksDB failed",

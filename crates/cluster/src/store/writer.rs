@@ -29,7 +29,7 @@ const SLOW_SYNC_MS: u128 = 250;
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum StoreError {
     /// This or an earlier write or sync failed. The store accepts nothing more: restart the process.
-    #[error("the storage has failed, and takes nothing more")]
+    #[error("the storage has failed, and accepts no more writes")]
     Poisoned(#[source] Arc<EngineError>),
     #[error("the storage cannot be read")]
     Read(#[source] Arc<EngineError>),

@@ -87,7 +87,7 @@ impl BindingFiles {
         let Reader { bindings, mut problems, warnings, .. } = reader;
         if bindings.is_empty() && problems.is_empty() {
             problems.push(format!(
-                "{}: no binding at all. To let every pod have every AppRole, remove bindings.path",
+                "{}: no bindings. To let every pod have every AppRole, remove bindings.path",
                 self.path.display()
             ));
         }
@@ -193,7 +193,7 @@ impl Reader {
         };
         let before = self.problems.len();
         for (key, child) in entries.iter().filter(|(key, _)| !KEYS.contains(&key.as_str())) {
-            self.problem(file, child, &format!("is an unknown key; there are {}", KEYS.join(", ")), key);
+            self.problem(file, child, &format!("is an unknown key; the valid keys are {}", KEYS.join(", ")), key);
         }
         self.duplicates(file, entries, "");
         let find = |key: &str| entries.iter().find(|(name, _)| name == key).map(|(_, child)| child);
@@ -202,7 +202,7 @@ impl Reader {
             _ => return self.problem(file, node, "needs a name: logs and `explain` show it", "a binding"),
         };
         if let Some(earlier) = self.names.insert(name.clone(), file.name.clone()) {
-            self.problem(file, node, &format!("has the name {name:?}, which {earlier} uses already"), "a binding");
+            self.problem(file, node, &format!("has the name {name:?}, which {earlier} already uses"), "a binding");
         }
         let mut list = |key: &str, is_required: bool| {
             let Some(child) = find(key) else {
@@ -277,7 +277,7 @@ impl Reader {
         let items = match &node.value {
             Value::List(items) if !items.is_empty() => items,
             _ => {
-                self.problem(file, node, &format!("must be a list that is not empty, such as {example}"), key);
+                self.problem(file, node, &format!("must be a non-empty list, such as {example}"), key);
                 return Vec::new();
             }
         };
@@ -285,7 +285,7 @@ impl Reader {
         for item in items {
             match &item.value {
                 Value::Text(text) if !text.is_empty() => texts.push((item, text.clone())),
-                _ => self.problem(file, item, "has an item that is no text, or empty", key),
+                _ => self.problem(file, item, "has an item that is empty or not a string", key),
             }
         }
         texts
@@ -294,8 +294,8 @@ impl Reader {
     fn check_characters(&mut self, file: &File<'_>, node: &Node, key: &str, text: &str, accepted: fn(char) -> bool) {
         if let Some(other) = text.chars().find(|c| !accepted(*c)) {
             let what = format!(
-                "has {text:?} with {other:?}, which no such name has. \"*\" stands for any characters; there \
-                                are no regular expressions"
+                "has {text:?} with the invalid character {other:?}. \"*\" stands for any characters; there are no \
+                                regular expressions"
             );
             self.problem(file, node, &what, key);
         }

@@ -13,7 +13,7 @@ pub(crate) fn read(section: &Section<'_>, raft: Option<&Raft>, cx: &mut Context<
         cx.problem(&location, format!("must have the port {CALL_PORT}, which pods call"));
     }
     if raft.is_some_and(|raft| matches!(raft.identity, PeerIdentity::None { .. })) {
-        cx.warn(&location, "has no effect without a certificate to show to pods: set raft.secrets or raft.tls");
+        cx.warn(&location, "has no effect without a certificate to present to pods: set raft.secrets or raft.tls");
     }
     Some(address)
 }

@@ -6,7 +6,8 @@ use crate::values::names::{LABEL_ACCEPTED, is_dns_label, is_label_key, is_label_
 use crate::values::namespace::WatchNamespace;
 use crate::yaml::section::{Context, Section};
 
-const LABEL_PART_ACCEPTED: &str = "at most 63 letters, digits, '-', '_' and '.', with a letter or digit first and last";
+const LABEL_PART_ACCEPTED: &str =
+    "at most 63 letters, digits, '-', '_' and '.', starting and ending with a letter or digit";
 
 /// The namespaces to watch, and the controller's own service.
 #[derive(Clone, Debug)]
@@ -45,7 +46,7 @@ fn labels(section: &Section<'_>, name: &str, cx: &mut Context<'_>) -> BTreeMap<S
                 format!("has an invalid label key: use an optional DNS name and '/', then {LABEL_PART_ACCEPTED}")
             }
             Some((_, value)) if !is_label_value(value) => {
-                format!("has an invalid label value: use nothing, or {LABEL_PART_ACCEPTED}")
+                format!("has an invalid label value: leave it empty, or use {LABEL_PART_ACCEPTED}")
             }
             Some((key, _)) if labels.contains_key(key) => "sets a label twice: keep one".to_owned(),
             Some((key, value)) => {

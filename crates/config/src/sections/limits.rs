@@ -7,8 +7,8 @@ use super::timing::time;
 use crate::yaml::section::{Context, Located, Section};
 use domain::limits::{Limits, Rate};
 
-const RATE_ACCEPTED: &str = "must be a number a second such as 200 or 0.5, from 0.01 to 1000000, with three decimals \
-                             at most; to switch a limit off, set a high value";
+const RATE_ACCEPTED: &str = "must be a rate per second such as 200 or 0.5, from 0.01 to 1000000, with at most three \
+                             decimals; to disable a limit, set a high value";
 
 /// The first wait is one second. With waits above four minutes, an init container reaches its default timeout of five
 /// minutes before its turn. Its next start waits again, so it would never be served.

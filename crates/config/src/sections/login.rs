@@ -63,7 +63,7 @@ fn check_exactly_one(vault: &Section<'_>, ways: [Option<Location>; 3], cx: &mut 
     match set.as_slice() {
         [] => cx.problem(
             &vault.location("token"),
-            "is required, or one of the other ways to log in: vault.tokenFile or vault.kubernetesAuth",
+            "is required, or another login method: vault.tokenFile or vault.kubernetesAuth",
         ),
         [_] => {}
         [first, others @ ..] => {
@@ -71,7 +71,7 @@ fn check_exactly_one(vault: &Section<'_>, ways: [Option<Location>; 3], cx: &mut 
             let verb = if others.len() == 1 { "both" } else { "all" };
             cx.problem(
                 first,
-                format!("and {} are {verb} set: keep exactly one way to log in to Vault", others.join(" and ")),
+                format!("and {} are {verb} set: keep exactly one Vault login method", others.join(" and ")),
             );
         }
     }

@@ -68,9 +68,9 @@ fn read_tls(section: &Section<'_>, cx: &mut Context<'_>) -> Option<PrometheusTls
         cx.problem(
             &vault.location,
             format!(
-                "and {} contradict each other: take the certificate from Vault (prometheus.tls.vaultCertBackend and \
-                 prometheus.tls.vaultCertRole) or from files (prometheus.tls.certFile and prometheus.tls.certKey), \
-                 not both",
+                "and {} are mutually exclusive: take the certificate from Vault (prometheus.tls.vaultCertBackend and \
+                 prometheus.tls.vaultCertRole) or from files (prometheus.tls.certFile and prometheus.tls.certKey), not \
+                 both",
                 file.location.key
             ),
         );
@@ -102,7 +102,7 @@ fn read_clients(section: &Section<'_>, has_certificate: bool, cx: &mut Context<'
     if let (Some(backends), Some(_)) = (&backends, &file) {
         cx.problem(
             &backends.location,
-            "and prometheus.tls.caCert contradict each other: name the CAs of scrapers by one of them",
+            "and prometheus.tls.caCert are mutually exclusive: set only one of them for the CAs of scrapers",
         );
     }
     let first = backends.as_ref().map(|setting| &setting.location).or(file.as_ref().map(|setting| &setting.location));

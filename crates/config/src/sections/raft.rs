@@ -81,8 +81,8 @@ pub(crate) fn read(section: &Section<'_>, login: Option<&Login>, cx: &mut Contex
         if let Some(setting) = &cluster_name {
             cx.warn(
                 &setting.location,
-                "does not tell peers apart: with the certificates of raft.tls, clusters differ by their CA. But it names \
-                 the storage in raftDir, which is refused under another name: keep it",
+                "does not separate clusters if raft.tls is set: their CAs do. But keep it: the storage in raftDir \
+                 records the name, and is refused if it changes",
             );
         }
     }
@@ -110,7 +110,7 @@ fn identity_from_login(login: &Login) -> PeerIdentity {
     match login {
         Login::Token(token) if is_generated_service_token(token.expose_secret()) => PeerIdentity::Token(token.clone()),
         Login::Token(_) => PeerIdentity::None {
-            why: "vault.token has none of the forms in which Vault generates service tokens (hvs.... or s....), so \
+            why: "vault.token does not have the format of a service token that Vault generated (hvs.... or s....), so \
                   it might be guessed",
         },
         Login::TokenFile(_) => {
@@ -147,8 +147,9 @@ fn read_certificates(section: &Section<'_>, cx: &mut Context<'_>) -> Option<Peer
         cx.problem(
             location,
             format!(
-                "and {} contradict each other: peers' certificates come from Vault (raft.tls.vaultCertBackend and \
-                 raft.tls.vaultCertRole) or from files (raft.tls.certFile, raft.tls.certKey and raft.tls.caCert), not both",
+                "and {} are mutually exclusive: peers' certificates come from Vault (raft.tls.vaultCertBackend and \
+                 raft.tls.vaultCertRole) or from files (raft.tls.certFile, raft.tls.certKey and raft.tls.caCert), not \
+                 both",
                 file.location.key
             ),
         );
@@ -211,7 +212,7 @@ fn read_secrets(section: &Section<'_>, cx: &mut Context<'_>) -> Option<(SecretSt
         return None;
     };
     if items.len() > 2 {
-        cx.problem(&location, "holds more than two secrets: keep the one in force, and one more while you replace it");
+        cx.problem(&location, "has more than two secrets: keep the current one, and one more during a rotation");
     }
     let secrets: Vec<Option<SecretString>> = items.into_iter().map(|item| read_secret(item, cx)).collect();
     // If one secret is invalid, use neither: the second one would take the place of the first.
@@ -219,7 +220,7 @@ fn read_secrets(section: &Section<'_>, cx: &mut Context<'_>) -> Option<(SecretSt
     let mut secrets = secrets.into_iter();
     let (first, second) = (secrets.next()?, secrets.next());
     if second.as_ref().is_some_and(|second| second.expose_secret() == first.expose_secret()) {
-        cx.problem(&location, "holds the same secret twice: the second must be another one");
+        cx.problem(&location, "has the same secret twice: the two must differ");
     }
     Some((first, second))
 }

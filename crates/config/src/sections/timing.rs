@@ -105,7 +105,7 @@ fn check(section: &Section<'_>, timing: &Timing, cx: &mut Context<'_>) {
             &configured_location(section, ["heartbeat", "electionMin"]),
             format!(
                 "makes raft.electionMin ({election_min:?}) no more than {HEARTBEATS_PER_ELECTION} times raft.heartbeat \
-                 ({heartbeat:?}): a heartbeat that comes late would end a leader's term"
+                 ({heartbeat:?}): one late heartbeat would end a leader's term"
             ),
         );
     }
@@ -114,7 +114,7 @@ fn check(section: &Section<'_>, timing: &Timing, cx: &mut Context<'_>) {
             &configured_location(section, ["electionMin", "electionMax"]),
             format!(
                 "makes raft.electionMin ({election_min:?}) not less than raft.electionMax ({election_max:?}): replicas \
-                 that wait equally long are candidates at the same time, again and again"
+                 with the same election timeout would repeatedly split the vote"
             ),
         );
     }

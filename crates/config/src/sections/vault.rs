@@ -196,8 +196,8 @@ fn read_roots(section: &Section<'_>, cx: &mut Context<'_>) -> Option<Ca> {
     if let (Some(backends), Some(_)) = (&backends, &file) {
         cx.problem(
             &backends.location,
-            "and vault.tls.caCert contradict each other: verify Vault by the CAs of its PKI mounts or by a file, not \
-             both",
+            "and vault.tls.caCert are mutually exclusive: verify Vault with the CAs of its PKI mounts or with a file, \
+             not both",
         );
     }
     if let (Some(pins), None) = (&pins, &backends) {
@@ -207,7 +207,7 @@ fn read_roots(section: &Section<'_>, cx: &mut Context<'_>) -> Option<Ca> {
     let pin = section.location("caFingerprint");
     if pins.is_none() && pin.at.is_some() {
         // An unset environment variable must not disable the pin.
-        cx.problem(&pin, "pins nothing: write the fingerprint there, or remove the key");
+        cx.problem(&pin, "pins nothing: set a fingerprint, or remove the key");
     }
     let fingerprints = pins.map(|pins| read_fingerprints(&pins.value, cx)).unwrap_or_default();
     match (backends, file) {

@@ -36,7 +36,7 @@ fn invalid_limits_are_rejected() {
         }
         let error = reject(&with_limits(&format!("{key}: 0"))).to_string();
         assert!(
-            error.contains("(line 8) must be a number a second such as 200 or 0.5, from 0.01 to 1000000"),
+            error.contains("(line 8) must be a rate per second such as 200 or 0.5, from 0.01 to 1000000"),
             "{error}"
         );
     }

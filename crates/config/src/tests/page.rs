@@ -18,36 +18,37 @@ const HEAD: &str = r#"# Configuration
 One YAML file configures the controller: `kubernetes-vault --config=<path>`, or `kubernetes-vault.yml` in the working
 directory. A file of the Go version works unchanged; † marks keys that it does not know.
 
-## The least that works
+## Minimal configuration
 
 ```yaml
 "#;
 
 const RULES: &str = r#"```
 
-One replica needs no more. Nor do three that share a `vault.token`: [they derive a key from it](certificates.md#between-replicas).
+This is enough for one replica, or for three that share a `vault.token`:
+[they derive a key from it](certificates.md#between-replicas).
 
 ## How it is read
 
-- **Environment.** In any text, `$NAME` and `${NAME}` are replaced by the environment variable, or by nothing if it is
+- **Environment.** In any string, `$NAME` and `${NAME}` are replaced by the environment variable, or by nothing if it is
   unset. So a token need not be in the file. There is no way to write a `$` before a letter; one at the end of a regular
   expression stays. A key whose value is empty then counts as not set, and there is a warning.
   For the certificate of `/metrics` this means that it is served without TLS, as the Go version did. Under `raft`, an
-  empty certificate or secret is a mistake.
+  empty certificate or secret is an error.
 - **As lenient as the Go version.** The letter case of keys does not matter. `vault.addr: ...` is the same as `addr`
-  below `vault`. A text in place of a list is split at commas. Numbers may be in quotes. Of several YAML documents, the
+  below `vault`. A string instead of a list is split at commas. Numbers may be in quotes. Of several YAML documents, the
   first is read.
-- **Mistakes.** All of them are reported at once, each with its key, its line and what is accepted; the exit code is 2.
-  No message repeats a value, except the paths of files: a token may be anywhere by mistake. An unknown key is a warning
-  that names the nearest known one. A key that is set twice is a mistake.
+- **Errors.** All of them are reported at once, each with its key, its line and what is accepted; the exit code is 2.
+  No message repeats a value, except the paths of files: a token may be at the wrong key. An unknown key is a warning
+  that names the nearest known one. A key that is set twice is an error.
 - **Limits.** The file may have 1 MiB, and 32 levels of nesting. After aliases are expanded, it may have 10,000 keys and
   values with 128 KiB together. A regular expression may have 256 character classes. At most 50 errors and 50 warnings
   are shown.
 - **Changes.** The last column says when a new value takes effect. *restart*: after a restart. *file read again*: the
   path is read at the start, and the file whenever it changes, also if a mounted Secret swaps a symlink. New content is
   checked first; if it is invalid, the old content stays in use. *renewed*: it names something in Vault that is fetched
-  again by itself.
-- `raft.*` has to be the same on all replicas, except for its files.
+  again automatically.
+- `raft.*` must be the same on all replicas, except for its files.
 "#;
 
 /// The introduction of each section. The first has all keys without a section of their own.
@@ -55,7 +56,7 @@ const SECTIONS: &[(&str, &str)] = &[
     (
         "",
         "See also [bindings](bindings.md), [calls](keep.md#calls) and [logs](operations.md#logs). `health.address` \
-         needs another port than the metrics.",
+         needs a different port than the metrics.",
     ),
     (
         "vault",
@@ -66,28 +67,27 @@ const SECTIONS: &[(&str, &str)] = &[
     ),
     (
         "prometheus",
-        "With a certificate, metrics are served over https only. The certificate comes from Vault or from files, not \
+        "With a certificate, metrics are served over HTTPS only. The certificate comes from Vault or from files, not \
          from both, and so do the CAs of scrapers.",
     ),
     (
         "limits",
         "How much the leader does at once, and per second. A cluster in which 5,000 pods start at once does not reach \
-         the defaults: limits protect a Vault that others need as well, or one team from another. A rate is a number \
-         such as `200` or `0.5`. What is allowed in ten seconds (at least one) may pass at once, so `perRolePerSecond: \
-         5` lets 50 pods of a role through after a pause. A rate counts requests for a `secret_id`; an init container \
-         that could not be reached costs none, and a new leader starts with the full allowance.\n\n\
+         the defaults: limits protect a shared Vault, or one team from another. A rate is a number such as `200` or \
+         `0.5`. The burst is ten seconds of the rate (at least one request), so `perRolePerSecond: 5` lets 50 pods of \
+         a role through after a pause. A rate counts requests for a `secret_id`; an init container that could not be \
+         reached costs none, and a new leader starts with the full allowance.\n\n\
          A pod that waits costs nothing. Pods are served in order of arrival within their namespace, and namespaces \
          take turns: ten thousand pods in one do not hold up the only one in another. Pods that wait are counted in \
-         `kubernetesvault_limited_total`, and after five seconds get an Event `SecretIdDelayed` that names the limit. \
-         A pod whose init container fails again and again, and costs a `secret_id` each time, waits as well (label \
-         `pod`): 1 s, then twice as long each time, up to `crashLoopMax`.",
+         `kubernetesvault_limited_total`, and after five seconds get a `SecretIdDelayed` Event that names the limit. A \
+         pod whose init container fails repeatedly, and costs a `secret_id` each time, waits as well (label `pod`): 1 \
+         s, then twice as long each time, up to `crashLoopMax`.",
     ),
     (
         "raft",
-        "How replicas authenticate each other, and the times that they go by. A single replica needs none of it. \
-         Durations are in whole milliseconds. The defaults suit a network within one region; more than two heartbeats \
-         must fit into `electionMin`, and three times `electionMax` into `deadServerGrace`. `raft.tls` replaces \
-         `raft.secrets`.",
+        "How replicas authenticate each other, and their timeouts. A single replica needs none of it. Durations are in \
+         whole milliseconds. The defaults suit a network within one region; more than two heartbeats must fit into \
+         `electionMin`, and three times `electionMax` into `deadServerGrace`. `raft.tls` replaces `raft.secrets`.",
     ),
 ];
 
@@ -131,7 +131,8 @@ fn page() -> String {
     let mut page = format!("{HEAD}{}{RULES}", minimal());
     for (section, about) in SECTIONS {
         let title = if section.is_empty() { "## General".to_owned() } else { format!("## `{section}`") };
-        write!(page, "\n{title}\n\n{about}\n\n| key | type | default | example | meaning | new value |\n").unwrap();
+        write!(page, "\n{title}\n\n{about}\n\n| key | type | default | example | meaning | change takes effect |\n")
+            .unwrap();
         page.push_str("|---|---|---|---|---|---|\n");
         for key in KEYS.iter().filter(|key| section_of(key) == *section) {
             page.push_str(&row(key));
@@ -147,14 +148,14 @@ fn section_of(key: &Key) -> &'static str {
 fn row(key: &Key) -> String {
     let mark = if key.in_go_version { "" } else { " †" };
     let kind = match key.kind {
-        Kind::Text => "text",
-        Kind::Texts => "texts",
+        Kind::Text => "string",
+        Kind::Texts => "list of strings",
         Kind::Path => "path",
-        Kind::Flag => "`true` or `false`",
+        Kind::Flag => "boolean",
         Kind::Number => "number",
         Kind::Duration => "duration",
         Kind::Listen => "address",
-        Kind::Choice => "word",
+        Kind::Choice => "enum",
     };
     let default = match key.default {
         Fallback::Required => "**required**".to_owned(),

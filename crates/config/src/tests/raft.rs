@@ -69,7 +69,7 @@ fn certificates_override_secrets_and_token() {
     let warning = only_warning(&yaml);
     assert!(warning.starts_with("raft.secrets (line 8) is not used") && warning.contains("raft.tls"), "{warning}");
     let warning = only_warning(&with_raft(&format!("{FILES}, clusterName: blue")));
-    assert!(warning.starts_with("raft.clusterName (line 8) does not tell peers apart"), "{warning}");
+    assert!(warning.starts_with("raft.clusterName (line 8) does not separate clusters"), "{warning}");
     assert!(warning.ends_with("keep it"), "without it the storage would be another cluster's: {warning}");
 }
 
@@ -169,9 +169,9 @@ fn incomplete_peer_certificates_are_rejected() {
         (
             "vaultCertBackend: pki, vaultCertRole: peer, caCert: /etc/hosts",
             "vaultCertBackend",
-            "raft.tls.caCert contradict",
+            "raft.tls.caCert are mutually exclusive",
         ),
-        ("certFile: /etc/hosts, vaultCABackends: pki", "vaultCABackends", "raft.tls.certFile contradict"),
+        ("certFile: /etc/hosts, vaultCABackends: pki", "vaultCABackends", "raft.tls.certFile are mutually exclusive"),
     ] {
         let yaml = with_raft(&format!("tls: {{{flow}}}, secrets: {FIRST}"));
         assert_eq!(problem_keys(&yaml), [format!("raft.tls.{key}")], "{flow}");

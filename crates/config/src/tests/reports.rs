@@ -111,8 +111,8 @@ fn pasted_character_is_named_with_its_line() {
         (with("addr: ", "addr:\u{a0}"), "the file (line 2) has a no-break space (U+00A0): type an ordinary space"),
         (with("vault:\n", "vault:\u{a0}\n"), "the file (line 1) has a no-break space (U+00A0)"),
         (with("  addr", "\u{a0}\u{a0}addr"), "the file (line 2) has a no-break space (U+00A0)"),
-        (with("addr", "addr\u{200b}"), "is an unknown key and is ignored; it has a character that cannot be seen"),
-        (format!("```yaml\n{MINIMAL}```\n"), "the file (line 1) marks a block of code (```): remove this line"),
+        (with("addr", "addr\u{200b}"), "is an unknown key and is ignored; it has a hidden character"),
+        (format!("```yaml\n{MINIMAL}```\n"), "the file (line 1) has a Markdown code fence (```): remove this line"),
         (with("default", "“default”"), "kubernetes.watchNamespace (line 5) has a curly quote (U+201C): type \""),
         (with("default", "‘~^team-’"), "kubernetes.watchNamespace (line 5) has a curly quote (U+2018): type '"),
         (format!("{MINIMAL}raftDir: “/data”\n"), "raftDir (line 8) has a curly quote"),
@@ -122,7 +122,7 @@ fn pasted_character_is_named_with_its_line() {
             "vault.tls.vaultCABackends (line 5) has a dash (U+2013): type -",
         ),
         (with("addr:", "addr\u{ff1a}"), "has a wide colon (U+FF1A): type :"),
-        (with("default", "default\u{200b}"), "has a character that cannot be seen (U+200B): delete it"),
+        (with("default", "default\u{200b}"), "has a hidden character (U+200B): delete it"),
     ] {
         let error = reject(&yaml).to_string();
         assert!(error.contains(says), "{says}: {error}");

@@ -49,11 +49,11 @@ fn contradictory() {
     let error = reject(&yaml);
     let text = error.to_string();
     for (key, other) in [
-        ("prometheus.tls.vaultCertBackend", "prometheus.tls.certFile contradict"),
+        ("prometheus.tls.vaultCertBackend", "prometheus.tls.certFile are mutually exclusive"),
         ("prometheus.tls.vaultCertBackend", "needs prometheus.tls.vaultCertRole"),
         ("prometheus.tls.certFile", "needs prometheus.tls.certKey"),
-        ("vault.tls.vaultCABackends", "vault.tls.caCert contradict"),
-        ("prometheus.tls.vaultCABackends", "prometheus.tls.caCert contradict"),
+        ("vault.tls.vaultCABackends", "vault.tls.caCert are mutually exclusive"),
+        ("prometheus.tls.vaultCABackends", "prometheus.tls.caCert are mutually exclusive"),
         ("prometheus.tls.vaultCABackends", "needs a serving certificate"),
     ] {
         let found = error.problems().iter().any(|p| p.key == key && p.to_string().contains(other));

@@ -12,7 +12,7 @@ use crate::yaml::section::{Context, Located};
 pub(crate) fn readable(setting: Located<String>, cx: &mut Context<'_>) -> Option<PathBuf> {
     let Located { value, location } = setting;
     if is_content(&value) {
-        cx.problem(&location, "must be the path of a file, not what the file holds");
+        cx.problem(&location, "must be the path of a file, not its content");
         return None;
     }
     let path = PathBuf::from(value);

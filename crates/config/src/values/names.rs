@@ -4,7 +4,8 @@
 pub(crate) const MOUNT_ACCEPTED: &str = "must be a mount path such as \"pki\" or \"team/pki\": no spaces, no empty, \".\" or \"..\" parts, none of ? # % \\";
 
 /// What [`is_dns_label`] accepts, for messages.
-pub const LABEL_ACCEPTED: &str = "a to z, 0 to 9 and '-', at most 63 characters, a letter or digit first and last";
+pub const LABEL_ACCEPTED: &str =
+    "a to z, 0 to 9 and '-', at most 63 characters, starting and ending with a letter or digit";
 
 /// The path of a Vault mount or namespace without leading and trailing slashes; `None` if it is invalid.
 pub(crate) fn mount_path(text: &str) -> Option<String> {

@@ -66,7 +66,7 @@ pub(crate) fn read(section: &Section<'_>, cx: &mut Context<'_>) -> Vec<PeerAddr>
             Some((peer, _)) => peers.push(peer),
             None => cx.problem(
                 &setting.location,
-                "must be the address of a peer: a DNS name or an IP address, IPv6 in brackets, with :PORT or without",
+                "must be the address of a peer: a DNS name or an IP address, IPv6 in brackets, with an optional :PORT",
             ),
         }
     }

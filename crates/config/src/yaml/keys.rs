@@ -58,7 +58,7 @@ fn report_misleading_characters(node: &Node, location: &Location, cx: &mut Conte
 fn report_duplicates(entries: &[(String, Node)], prefix: &str, cx: &mut Context<'_>) {
     for (key, node) in duplicates(entries, str::to_lowercase) {
         let location = Location { key: join(prefix, &printable(key)), at: Some(node.at) };
-        cx.problem(&location, "is set twice: keep one (upper and lower case are the same)");
+        cx.problem(&location, "is set twice: keep one (keys are case-insensitive)");
     }
 }
 

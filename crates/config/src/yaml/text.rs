@@ -33,9 +33,7 @@ pub(crate) fn misleading_character(text: &str) -> Option<String> {
             '\u{a0}' | '\u{2000}'..='\u{200a}' | '\u{202f}' | '\u{3000}' => {
                 ("no-break space", "type an ordinary space, or none")
             }
-            '\u{ad}' | '\u{200b}'..='\u{200f}' | '\u{2060}' | '\u{feff}' => {
-                ("character that cannot be seen", "delete it")
-            }
+            '\u{ad}' | '\u{200b}'..='\u{200f}' | '\u{2060}' | '\u{feff}' => ("hidden character", "delete it"),
             '\u{2018}'..='\u{201b}' => ("curly quote", "type '"),
             '\u{201c}'..='\u{201f}' => ("curly quote", "type \""),
             '\u{2010}'..='\u{2015}' | '\u{2212}' => ("dash", "type -"),
@@ -59,7 +57,7 @@ pub(crate) fn pasted_artifact(yaml: &str, until: usize) -> Option<(usize, String
         let what = if content.starts_with('#') {
             return None;
         } else if content.starts_with("```") {
-            "marks a block of code (```): remove this line, and the one at the end".to_owned()
+            "has a Markdown code fence (```): remove this line, and the one at the end".to_owned()
         } else if indentation.contains('\t') {
             "is indented with a tab: type spaces".to_owned()
         } else {

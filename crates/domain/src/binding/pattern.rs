@@ -17,19 +17,17 @@ pub struct RolePattern(pub(super) String);
 pub enum PatternError {
     #[error("is empty")]
     Empty,
-    #[error(
-        "has a brace that belongs to neither {{namespace}} nor {{serviceAccount}}, and {{annotation}} stands alone"
-    )]
+    #[error("has a brace outside of {{namespace}} and {{serviceAccount}}; {{annotation}} must be the whole pattern")]
     Brace,
     #[error("has a placeholder twice")]
     Repeated,
-    #[error("must begin with {{namespace}}: otherwise two namespaces could share an AppRole")]
+    #[error("must start with {{namespace}}: otherwise two namespaces could share an AppRole")]
     NamespaceFirst,
     #[error("needs \".\" or \"_\" after {{namespace}}: otherwise two namespaces could share an AppRole")]
     AfterNamespace,
     #[error("needs \"_\" after {{serviceAccount}}: otherwise two service accounts could share an AppRole")]
     AfterServiceAccount,
-    #[error("has a placeholder, and so may have \"*\" at its end only")]
+    #[error("has a placeholder, so \"*\" is allowed only at the end")]
     Star,
 }
 

@@ -137,7 +137,7 @@ pub enum ProbeError {
     Unreachable(Arc<str>),
     /// Another CA has signed its certificate.
     #[error(
-        "its certificate is from another secret: both need the same raft.secrets, vault.token or raft.tls authority"
+        "its certificate is from another secret: both replicas need the same raft.secrets, vault.token or raft.tls CA"
     )]
     OtherSecret,
     /// The peer could not renew its certificate, for example because its Vault token has expired.
@@ -145,7 +145,7 @@ pub enum ProbeError {
     CertificateExpired,
     #[error("the TLS handshake failed: {0}")]
     HandshakeFailed(Arc<str>),
-    #[error("it runs the Go version: migrate from the Go version with the strategy Recreate")]
+    #[error("it runs the Go version: migrate from the Go version with the Recreate strategy")]
     GoVersion,
     /// The address was reused, and the list lags behind.
     #[error("another pod answers at its address")]

@@ -1,4 +1,5 @@
 use super::*;
+use crate::ids::PodUid;
 use crate::test_support::{init, mk_pod};
 
 fn pod(target: Target) -> Pod {

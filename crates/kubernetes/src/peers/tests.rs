@@ -172,7 +172,7 @@ async fn a_list_is_complete_or_an_error() {
     let text = |error: PeersError| error.to_string();
     assert!(text(directory.list().await.unwrap_err()).contains("more than 50"));
     assert!(text(directory.list().await.unwrap_err()).contains("etcd is down"));
-    assert!(text(directory.list().await.unwrap_err()).contains("cut off"));
+    assert!(text(directory.list().await.unwrap_err()).contains("truncated"));
     let asked = Instant::now();
     assert!(text(directory.list().await.unwrap_err()).contains("no answer within 10 s"));
     assert_eq!(asked.elapsed(), REQUEST_LIMIT);

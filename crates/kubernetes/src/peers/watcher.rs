@@ -36,7 +36,7 @@ enum WatchError {
     Connection(Box<kube::Error>),
     #[error("{0}")]
     Refused(String),
-    #[error("the API server ended the watch at once")]
+    #[error("the API server ended the watch immediately")]
     Ended,
     #[error("the connection of the watch seems dead: the API server sent nothing")]
     Silent,

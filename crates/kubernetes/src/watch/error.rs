@@ -13,7 +13,7 @@ pub(super) enum WatchError {
     Ended,
     #[error("{0}")]
     Connection(String),
-    #[error("the API server's answer makes no sense: {0}")]
+    #[error("the API server's response is invalid: {0}")]
     Invalid(String),
     #[error("the API server's answer is too long")]
     TooLarge,

@@ -112,12 +112,13 @@ pub(crate) fn read_token_file(path: &Path) -> Result<Token, VaultError> {
     if text.trim().is_empty() {
         return Err(error("it is empty"));
     }
-    Token::parse(text.trim()).ok_or_else(|| error("it holds characters that no token has (a line break inside?)"))
+    Token::parse(text.trim())
+        .ok_or_else(|| error("it contains characters that are not valid in a token, such as a line break"))
 }
 
 fn read_text(path: &Path) -> std::io::Result<Zeroizing<String>> {
     let bytes = files::read(path)?;
-    let text = std::str::from_utf8(&bytes).map_err(|_| std::io::Error::other("it is not a text"))?;
+    let text = std::str::from_utf8(&bytes).map_err(|_| std::io::Error::other("it is not valid UTF-8"))?;
     Ok(Zeroizing::new(text.to_owned()))
 }
 
@@ -140,9 +141,9 @@ async fn log_in(client: &Client, mount: &str, role: &str, token_path: &Path) -> 
     match (Token::parse(auth.client_token.expose_secret()), auth.mfa_requirement) {
         (Some(token), _) => Ok(UnverifiedToken { token, is_own: !response.from_cache, index: response.index }),
         (None, Some(_)) => Err(FatalError::SecondFactor { mount: mount.to_owned() }.into()),
-        (None, None) => {
-            Err(SetupError::Retryable(VaultError::WrongAnswer("the login's token is empty, or no header value".into())))
-        }
+        (None, None) => Err(SetupError::Retryable(VaultError::WrongAnswer(
+            "the login's token is empty, or not a valid header value".into(),
+        ))),
     }
 }
 

@@ -53,7 +53,7 @@ impl TokenError {
                 "set renewable=true on the role and create a new token",
             ),
             Self::RoleExplicitMaxTtl(role) => Problem::new(
-                format!("its token role {role:?} has an explicit max TTL, after which no renewal helps"),
+                format!("its token role {role:?} has an explicit max TTL, so the token cannot be renewed indefinitely"),
                 "set explicit_max_ttl=0 on the role and create a new token",
             ),
             Self::RoleNotPeriodic(role) => Problem::new(

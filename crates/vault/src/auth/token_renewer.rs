@@ -267,7 +267,7 @@ impl<'a> TokenRenewer<'a> {
             Err(error) => error,
         };
         if let Some(omitted) = self.session.log_limit.admit("token file") {
-            tracing::warn!(cause = %error, omitted, "the token in vault.tokenFile cannot be used; the one before it stays in use");
+            tracing::warn!(cause = %error, omitted, "the token in vault.tokenFile cannot be used; the previous one stays in use");
         }
     }
 

@@ -75,7 +75,9 @@ async fn healthy_vault_has_no_bad_findings() {
     let fake = FakeVault::start(|seen| healthy(seen, ALL)).await;
     let found = run_inspection(&fake, &["known"]).await;
     assert_eq!(bad(&found), []);
-    for words in ["unsealed and active", "passes the checks", "renew itself", "prometheus.tls", "AppRole \"known\""] {
+    for words in
+        ["unsealed and active", "passes the startup checks", "renew itself", "prometheus.tls", "AppRole \"known\""]
+    {
         assert!(found.iter().any(|one| one.cause.contains(words)), "{words}: {found:?}");
     }
     let made = |seen: &ReceivedRequest| {
@@ -172,7 +174,7 @@ async fn printed_rules_are_those_of_the_shipped_policy() {
     for (ttl, max) in [("60", "5m"), ("5m", "5m"), ("301s", "301s"), ("1d", "1d")] {
         let options = Options { wrapping_ttl: ttl.to_owned(), ..mk_options(&fake.url) };
         let found = bad(&inspect(&options, &requested_roles(&["sample-app"]), &[], &[]).await);
-        let rules = squeezed(found[0].1.split_once("add to it: ").unwrap().1);
+        let rules = squeezed(found[0].1.split_once("add to the policy: ").unwrap().1);
         assert!(rules.contains("/destroy") && shipped.replace("5m", max).contains(&rules), "{rules}");
     }
 }
@@ -273,7 +275,10 @@ async fn all_errors_of_a_token_are_found() {
 #[tokio::test]
 async fn unreachable_address_is_found() {
     let found = inspect(&mk_options("http://127.0.0.1:1"), &requested_roles(&[]), &[], &[]).await;
-    assert!(matches!(&bad(&found)[..], [(Level::Error, text)] if text.contains("does Vault listen")), "{found:?}");
+    assert!(
+        matches!(&bad(&found)[..], [(Level::Error, text)] if text.contains("check that Vault listens")),
+        "{found:?}"
+    );
     let found = inspect(&mk_options("ftp://x"), &requested_roles(&[]), &[], &[]).await;
     assert!(matches!(&bad(&found)[..], [(Level::Error, text)] if text.contains("vault.addr")), "{found:?}");
 }

@@ -197,7 +197,7 @@ async fn missing_mount_is_reported() {
     let error = rig.handle.issue_certificate(&mk_request()).await.err().unwrap();
     assert!(error.to_string().contains("no handler for route"), "{error}");
     let cause = rig.handle.ca_certificates(KEY, &["pki".to_owned()]).await.unwrap_err().to_string();
-    let says = "raft.tls.vaultCABackends: Vault gives no CA certificate for the PKI mount \"pki\": 404: no handler";
+    let says = "raft.tls.vaultCABackends: Vault returns no CA certificate for the PKI mount \"pki\": 404: no handler";
     assert!(cause.starts_with(says), "{cause}");
 }
 

@@ -86,10 +86,10 @@ async fn forbidden(
     }
     let ttl = shared.wrapping_ttl.to_str().unwrap_or_default();
     let mut remedy =
-        format!("vault.wrappingTTL is {ttl}: it has to be within min_wrapping_ttl and max_wrapping_ttl of that path");
+        format!("vault.wrappingTTL is {ttl}: it must be within min_wrapping_ttl and max_wrapping_ttl of that path");
     if !request.terms.limits.is_empty() {
-        remedy += ", whose allowed_parameters, if there are any, have to include ttl, num_uses, cidr_list and \
-                   token_bound_cidrs: the pod's binding limits its secret_ids";
+        remedy += ", whose allowed_parameters, if set, must include ttl, num_uses, cidr_list and token_bound_cidrs: \
+                   the pod's binding limits its secret_ids";
     }
     Problem::new(format!("{}, although the policy grants \"update\" on {path}", problem.cause()), remedy)
 }
@@ -178,7 +178,7 @@ async fn read(
         }
         return Err(VaultError::WrongAnswer(Problem::new(
             "the secret_id is not wrapped",
-            "is vault.wrappingTTL 0, or does something drop X-Vault-Wrap-TTL?",
+            "check that vault.wrappingTTL is not 0, and that no proxy drops the X-Vault-Wrap-TTL header",
         )));
     };
     check_wrapping(&info, path, shared.namespace.as_deref())?;

@@ -220,7 +220,7 @@ async fn missing_token_file_is_waited_for() {
     let cause = rig.handle.wrap(&crate::test_support::fake_vault::mk_request("web")).await.err().unwrap().to_string();
     assert!(cause.contains("vault.tokenFile"), "{cause}");
     std::fs::write(&path, "hvs.a\nb\n").unwrap();
-    rig.until(|rig| format!("{:?}", rig.metrics.states.lock().last()).contains("line break inside")).await;
+    rig.until(|rig| format!("{:?}", rig.metrics.states.lock().last()).contains("such as a line break")).await;
     std::fs::write(&path, format!("{CANARY}\n")).unwrap();
     let rig = rig.usable().await;
     assert!(rig.fake.seen().iter().all(|seen| seen.token() == Some(CANARY)));

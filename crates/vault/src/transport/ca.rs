@@ -58,7 +58,7 @@ pub(crate) async fn load(
 
 #[derive(Debug, thiserror::Error)]
 #[error(
-    "it is longer than the {CA_BYTES_MAX} bytes that init containers take; leave only the CAs that Vault's certificate needs"
+    "it is longer than the {CA_BYTES_MAX} bytes that init containers accept; keep only the CAs of Vault's certificate"
 )]
 struct TooLong;
 
@@ -109,7 +109,8 @@ async fn fetch(client: &Client, key: &'static str, mount: &str, allowed: &[Finge
         true => SetupError::Fatal(refused(message(&error))),
         false => SetupError::Retryable(error),
     })?;
-    let text = std::str::from_utf8(&response.body).map_err(|_| refused("the answer is not a text".to_owned()))?;
+    let text =
+        std::str::from_utf8(&response.body).map_err(|_| refused("the response is not valid UTF-8".to_owned()))?;
     let mut pem = String::new();
     if allowed.is_empty() {
         pem.push_str(text);

@@ -149,7 +149,7 @@ impl Client {
 
     async fn send_following_redirect(&self, request: &Request) -> Result<Response, VaultError> {
         let url = self.base.join(request.path.encoded());
-        let url = url.map_err(|_| VaultError::Unreachable("the request's path is no path".into()))?;
+        let url = url.map_err(|_| VaultError::Unreachable("invalid request path".into()))?;
         let (status, to) = match self.send_once(request, url.clone()).await? {
             ResponseOrRedirect::Response(response) => return Ok(response),
             ResponseOrRedirect::Redirect(status, to) => (status, to),
@@ -255,7 +255,7 @@ fn base(address: &Url) -> Result<Url, FatalError> {
     base.set_query(None);
     base.set_fragment(None);
     base.path_segments_mut()
-        .map_err(|()| FatalError::Address("it cannot have a path".to_owned()))?
+        .map_err(|()| FatalError::Address("it is not a valid base URL".to_owned()))?
         .pop_if_empty()
         .extend(["v1", ""]);
     Ok(base)

@@ -20,13 +20,13 @@ pub(crate) fn no_response(address: &str, error: &reqwest::Error, causes: &str, i
     }
     let has_kind = |kind: ErrorKind| find(error).any(|error: &io::Error| error.kind() == kind);
     let remedy = if error.is_dns() {
-        "correct the host in vault.addr, or the name service"
+        "correct the host in vault.addr, or the DNS configuration"
     } else if has_kind(ErrorKind::ConnectionRefused) {
-        "does Vault listen at vault.addr, host and port?"
+        "check that Vault listens on the host and port in vault.addr"
     } else if error.is_connect() && has_kind(ErrorKind::UnexpectedEof) {
-        "is it http:// where vault.addr says https://, or does something in between close the connection?"
+        "check whether Vault uses http:// while vault.addr has https://, or a proxy or firewall closes the connection"
     } else {
-        "is vault.addr right, and does a firewall or a NetworkPolicy stand in between?"
+        "check vault.addr, and that no firewall or NetworkPolicy blocks the connection"
     };
     Problem::new(words::unreachable(address, causes), remedy)
 }
@@ -47,27 +47,27 @@ fn tls_problem(address: &str, error: &rustls::Error, causes: &str, issuers: &str
     let (why, remedy) = match error {
         // The server answered the handshake with text.
         InvalidMessage(_) => {
-            let remedy = "write http:// in vault.addr, or have Vault speak TLS";
+            let remedy = "write http:// in vault.addr, or enable TLS in Vault";
             return Some(Problem::new(words::speaks_http(address), remedy));
         }
         // A CA with the right name but another key shows as a bad signature.
         InvalidCertificate(Certificate::UnknownIssuer | Certificate::BadSignature) => (
-            format!("{causes}: it does not come from {issuers}"),
-            "name the CA that issued Vault's certificate: a file by vault.tls.caCert, or a PKI mount that has it by \
+            format!("{causes}: it was not issued by {issuers}"),
+            "configure the CA that issued Vault's certificate: a file in vault.tls.caCert, or a PKI mount in \
              vault.tls.vaultCABackends",
         ),
         InvalidCertificate(error) => (causes.to_owned(), certificate_remedy(error)),
         AlertReceived(Alert::CertificateRequired) => (
-            format!("{causes}: Vault wants a certificate of the controller"),
-            "name one by vault.tls.clientCert and vault.tls.clientKey",
+            format!("{causes}: Vault requires a client certificate"),
+            "set vault.tls.clientCert and vault.tls.clientKey",
         ),
         AlertReceived(Alert::UnknownCA | Alert::BadCertificate) => (
             format!("{causes}: Vault does not trust the certificate of the controller"),
             "vault.tls.clientCert must be signed by a CA in tls_client_ca_file of Vault's listener",
         ),
         AlertReceived(Alert::CertificateExpired) => (
-            format!("{causes}: Vault rejects the dates of the controller's certificate"),
-            "renew vault.tls.clientCert, or set Vault's clock",
+            format!("{causes}: Vault rejects the controller's certificate as expired or not yet valid"),
+            "renew vault.tls.clientCert, or correct Vault's clock",
         ),
         _ => return None,
     };
@@ -80,15 +80,15 @@ fn certificate_remedy(error: &Certificate) -> &'static str {
             "if it is the right certificate, set vault.tls.serverName to a name in it"
         }
         Certificate::NotValidYet | Certificate::NotValidYetContext { .. } => {
-            "set this machine's clock, or wait until the certificate is valid"
+            "correct this machine's clock, or wait until the certificate is valid"
         }
         Certificate::Expired | Certificate::ExpiredContext { .. } => {
-            "renew Vault's certificate, or set this machine's clock"
+            "renew Vault's certificate, or correct this machine's clock"
         }
         Certificate::InvalidPurpose | Certificate::InvalidPurposeContext { .. } => {
             "give Vault a certificate whose extended key usage includes serverAuth"
         }
-        _ => "look at the certificate that is served at vault.addr",
+        _ => "check the certificate that is served at vault.addr",
     }
 }
 
@@ -123,7 +123,7 @@ mod tests {
     async fn the_type_of_an_error_decides_the_remedy() {
         for (scheme, answer, remedy) in [
             ("https", b"HTTP/1.1 400 Bad Request\r\n\r\n".to_vec(), "write http://"),
-            ("https", Vec::new(), "close the connection"),
+            ("https", Vec::new(), "closes the connection"),
             ("https", alert(Alert::CertificateRequired), "vault.tls.clientKey"),
             ("https", alert(Alert::UnknownCA), "tls_client_ca_file"),
             ("https", alert(Alert::CertificateExpired), "renew vault.tls.clientCert"),
@@ -161,6 +161,6 @@ mod tests {
         ] {
             assert!(problem(error).remedy().unwrap().contains(remedy), "{remedy}");
         }
-        assert!(problem(Certificate::BadSignature).cause().ends_with("does not come from the CA \"root\""));
+        assert!(problem(Certificate::BadSignature).cause().ends_with("was not issued by the CA \"root\""));
     }
 }

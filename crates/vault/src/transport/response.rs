@@ -84,7 +84,7 @@ impl Response {
             return Err(VaultError::Unavailable { status: self.status, retry_after: None, words: None });
         }
         serde_json::from_slice(&self.body).map_err(|cause| {
-            let what = if cause.is_eof() { "ends too early" } else { "is not what Vault's API describes" };
+            let what = if cause.is_eof() { "is truncated" } else { "does not match Vault's API" };
             let text = format!("its body {what} (line {}, column {})", cause.line(), cause.column());
             VaultError::WrongAnswer(text.into())
         })

@@ -83,7 +83,7 @@ pub(crate) fn read_file(key: &'static str, path: &Path) -> Result<Zeroizing<Vec<
 
 pub(crate) fn read_text(key: &'static str, path: &Path) -> Result<String, FatalError> {
     let bytes = read_file(key, path)?;
-    let text = std::str::from_utf8(&bytes).map_err(|_| unusable(key, path, "it is not a text"))?;
+    let text = std::str::from_utf8(&bytes).map_err(|_| unusable(key, path, "it is not valid UTF-8"))?;
     Ok(text.to_owned())
 }
 
@@ -116,11 +116,9 @@ fn verifier(
     name: Option<&str>,
     provider: &Arc<CryptoProvider>,
 ) -> Result<Arc<dyn ServerCertVerifier>, FatalError> {
-    let name =
-        name.map(|name| ServerName::try_from(name.to_owned())).transpose().map_err(|_| FatalError::Certificate {
-            key: "vault.tls.serverName",
-            why: "it is neither a host name nor an address".to_owned(),
-        })?;
+    let name = name.map(|name| ServerName::try_from(name.to_owned())).transpose().map_err(|_| {
+        FatalError::Certificate { key: "vault.tls.serverName", why: "it is not a valid TLS server name".to_owned() }
+    })?;
     let provider = Arc::clone(provider);
     let verifier = match trust {
         Trust::AnyServer => return Ok(Arc::new(AnyCertificate(provider))),

@@ -36,7 +36,7 @@ pub(super) async fn check_tests_an_approle_before_a_pod_exists(suite: &Suite) ->
     write_policy("").await?;
     let errors = checked.run_with(&flags).await?.findings("error")?;
     ensure!(errors.len() == 1, "{errors:?}");
-    write_policy(errors[0].split_once("add to it: ").context("no rules")?.1).await?;
+    write_policy(errors[0].split_once("add to the policy: ").context("no rules")?.1).await?;
     let printed = checked.run_with(&flags).await?;
     found(&printed, 0, "ok", &[&role, "exists, and the policy allows it"])?;
     found(&printed, 0, "ok", &["the binding web", "allows the service account web"])?;

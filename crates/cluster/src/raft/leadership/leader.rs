@@ -26,7 +26,7 @@ pub(crate) async fn run(running: Arc<Running>, boot: BootId, leaderships: mpsc::
             (seen.running_state.is_ok() && seen.state == ServerState::Leader).then_some(Term(seen.current_term))
         };
         if let Some((term, _ends)) = current.take_if(|(term, _)| Some(*term) != leads_in) {
-            tracing::info!(term = term.0, "this replica no longer leads");
+            tracing::info!(term = term.0, "this replica is no longer the leader");
         }
         if let (Some(term), None) = (leads_in, &current)
             && running.applied_term() == Some(term)

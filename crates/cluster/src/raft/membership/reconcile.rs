@@ -199,7 +199,7 @@ async fn make(running: &Running, change: Change) -> bool {
 fn plain(error: &ClientWriteError<TypeConfig>) -> String {
     match error {
         ClientWriteError::ForwardToLeader(_) | ClientWriteError::LogEntryDiscarded(_) => {
-            "this replica no longer leads".to_owned()
+            "this replica is no longer the leader".to_owned()
         }
         ClientWriteError::ChangeMembershipError(
             ChangeMembershipError::InProgress(_) | ChangeMembershipError::UncommittedLeaderLog(_),

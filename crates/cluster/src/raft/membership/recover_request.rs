@@ -9,7 +9,7 @@ use domain::quorum::Recovery;
 
 #[derive(Debug, thiserror::Error)]
 pub enum RecoverError {
-    #[error("this node is in no cluster")]
+    #[error("this node is not in a cluster")]
     NoCluster,
     #[error("this node has no log")]
     NoLog,
@@ -19,7 +19,7 @@ pub enum RecoverError {
     #[error("{0}")]
     Storage(String),
     /// The recovery may still succeed later.
-    #[error("it took too long: see by `status` whether there is a leader before you try again")]
+    #[error("it timed out: check with `status` whether there is a leader before you try again")]
     Late,
 }
 

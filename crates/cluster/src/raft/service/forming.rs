@@ -47,7 +47,7 @@ impl Service {
                             tracing::info!(%cluster, "joining the cluster");
                             return Ok((self.start(cluster, epoch, true).await?, Some(member)));
                         };
-                        let why = format!("cluster {cluster} does not take this node up yet: {}", with_causes(&why));
+                        let why = format!("cluster {cluster} has not accepted this node yet: {}", with_causes(&why));
                         let reasons = found.ruling.reasons.iter().map(ToString::to_string);
                         rounds.log(&reasons.chain([why]).collect::<Vec<_>>());
                     }

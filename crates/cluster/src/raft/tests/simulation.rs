@@ -17,6 +17,7 @@ use tokio_util::sync::CancellationToken;
 
 use self::network::{NetworkState, SimNetwork};
 use crate::raft::ports::{Directory, ListError};
+use crate::raft::rpc::network::{Connection, Network};
 use crate::raft::running::Running;
 use crate::raft::service::{Error, Handle, Options, Service};
 use crate::raft::settings::Timings;
@@ -24,7 +25,6 @@ use crate::store::Store;
 use crate::store::marker::{self, Claimant};
 use crate::store::test_support::MemEngine;
 use delivery::ports::{Leadership, LedgerPort};
-use domain::format::Format;
 use domain::ids::{BootId, NodeId, PodUid, Timestamp};
 use domain::peers::{Listed, PodState, uids};
 use util::clock::RandomSource;

@@ -114,7 +114,7 @@ impl RocksEngine {
             }
             if began.elapsed() >= limit {
                 let cause =
-                    format!("it has stalled for {limit:?}: make room on the disk of raftDir, or use a faster one");
+                    format!("it has stalled for {limit:?}: free up space on the disk of raftDir, or use a faster one");
                 return Err(EngineError { operation: WRITE, cause: cause.into() });
             }
             std::thread::sleep(STALL_PAUSE);
@@ -139,7 +139,7 @@ impl RocksEngine {
 
     fn family(&self, family: Family) -> Result<&ColumnFamily, EngineError> {
         self.db.cf_handle(family.name()).ok_or_else(|| EngineError {
-            operation: "a look-up of a family",
+            operation: "a lookup of a column family",
             cause: Box::new(RocksError::parse("Corruption: a column family is missing", None)),
         })
     }

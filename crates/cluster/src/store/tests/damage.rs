@@ -116,7 +116,7 @@ fn second_process_cannot_open_the_dir() {
     lines.find(|line| line.ends_with("opened")).expect("the child opens the folder");
     let (kind, line) = open_error(dir.path());
     assert_eq!(kind, RocksErrorKind::InUse);
-    assert!(line.contains("another process has it open: give each replica a folder of its own (raftDir)"), "{line}");
+    assert!(line.contains("another process has it open: give each replica its own directory (raftDir)"), "{line}");
     drop(child.stdin.take());
     assert!(child.wait().unwrap().success());
     RocksEngine::open(dir.path()).unwrap();
@@ -290,6 +290,6 @@ fn half_copied_dir_is_rejected() {
         }
         let (kind, line) = open_error(dir.path());
         assert_eq!(kind, RocksErrorKind::Damaged, "without {missing}: {line}");
-        assert!(line.contains("empty the folder"), "without {missing}: {line}");
+        assert!(line.contains("empty the directory"), "without {missing}: {line}");
     }
 }

@@ -104,7 +104,7 @@ async fn failed_sync_rejects_all_later_calls() {
         let first = store.commit(put(2)).await.unwrap_err();
         assert_eq!(
             with_causes(&first),
-            "the storage has failed, and takes nothing more: a sync failed: a failure was injected"
+            "the storage has failed, and accepts no more writes: a sync failed: a failure was injected"
         );
         let writes = engine.writes();
         let (answer, result) = oneshot::channel();

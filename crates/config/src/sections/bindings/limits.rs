@@ -14,8 +14,8 @@ const KEYS: [&str; 4] = ["ttl", "numUses", "cidrs", "tokenCIDRs"];
 const MIN_TTL: Duration = Duration::from_secs(60);
 
 const TTL_ACCEPTED: &str = "must be a duration of at least 60s, such as 5m";
-const USES_ACCEPTED: &str = "must be a whole number from 1 on, because Vault takes 0 for any number of uses";
-const CIDR_ACCEPTED: &str = "has an item that is neither \"pod\" nor a block of addresses such as 10.0.0.0/8";
+const USES_ACCEPTED: &str = "must be an integer of at least 1, because 0 means unlimited uses in Vault";
+const CIDR_ACCEPTED: &str = "has an item that is neither \"pod\" nor a CIDR block such as 10.0.0.0/8";
 
 impl Reader {
     pub(super) fn limits(&mut self, file: &File<'_>, node: &Node, binding: &str) -> SecretIdLimits {
@@ -42,7 +42,12 @@ impl Reader {
                 }
                 "cidrs" => limits.cidrs = self.cidrs(file, child, &name),
                 "tokenCIDRs" => limits.token_cidrs = self.cidrs(file, child, &name),
-                _ => self.problem(file, child, &format!("is an unknown key; there are {}", KEYS.join(", ")), &name),
+                _ => self.problem(
+                    file,
+                    child,
+                    &format!("is an unknown key; the valid keys are {}", KEYS.join(", ")),
+                    &name,
+                ),
             }
         }
         if entries.is_empty() {

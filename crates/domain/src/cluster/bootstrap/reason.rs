@@ -116,7 +116,7 @@ impl fmt::Display for Reason {
                 "replica {peer} is not among the endpoints of the service and does not answer: {error}; {pod}, so it may have a cluster: correct its labels or the service's selector, or delete it"
             ),
             Self::OtherList { peer, list: Some(list), own_len } => {
-                write!(f, "peer {peer} has another list of peers ({} entries instead of {own_len})", list.len())
+                write!(f, "peer {peer} has a different list of peers ({} entries instead of {own_len})", list.len())
             }
             Self::OtherList { peer, list: None, .. } => write!(f, "peer {peer} is not in its own list of peers yet"),
             Self::Held { peer } => write!(f, "peer {peer} has made a promise to a node that is not in its list"),
@@ -127,7 +127,7 @@ impl fmt::Display for Reason {
                 "peer {peer} was a voter of cluster {cluster}, and no member of that cluster answers: if its other voters are lost, run `kubernetes-vault recover` on this peer"
             ),
             Self::PeerRemembers { peer, cluster, ever_voter: false } => {
-                write!(f, "peer {peer} remembers cluster {cluster} and has to start over first")
+                write!(f, "peer {peer} remembers cluster {cluster} and must start over first")
             }
             Self::NoIdentity { first } => write!(
                 f,

@@ -119,7 +119,7 @@ fn only_the_smallest_uid_initialises() {
 fn nodes_with_different_lists_wait() {
     let result = run(&mut node(1, NEW), round(&[1, 2], &[(2, answer(2, NEW, &[1, 2, 3]))]), &[1, 2]);
     assert_eq!(result.decision, Decision::Wait);
-    assert_eq!(lines(&result), "peer vault-2 (10.0.0.2) has another list of peers (3 entries instead of 2)\n");
+    assert_eq!(lines(&result), "peer vault-2 (10.0.0.2) has a different list of peers (3 entries instead of 2)\n");
 }
 
 #[test]
@@ -350,7 +350,7 @@ fn without_an_identity_only_the_smallest_initialises() {
 #[test]
 fn reasons_name_the_error_of_each_probe() {
     for (error, words) in [
-        (ProbeError::GoVersion, "migrate from the Go version with the strategy Recreate"),
+        (ProbeError::GoVersion, "migrate from the Go version with the Recreate strategy"),
         (ProbeError::OtherSecret, "certificate is from another secret"),
         (ProbeError::TimedOut, "no answer in time"),
         (ProbeError::HandshakeFailed("alert 40".into()), "handshake failed: alert 40"),

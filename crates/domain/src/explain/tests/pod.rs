@@ -40,7 +40,7 @@ fn missing_or_wrong_annotations_are_explained() {
     says(&role_request(|role_request| role_request.role = None), &["vault-approle is missing"]);
     says(&role_request(|role_request| role_request.role = Some("../x".into())), &["not a valid AppRole name"]);
     says(&role_request(|role_request| role_request.target = Target::Missing), &["no init container of that name"]);
-    says(&role_request(|role_request| role_request.target = Target::Ordinary), &["an ordinary container"]);
+    says(&role_request(|role_request| role_request.target = Target::Ordinary), &["a regular container"]);
     let never = role_request(|role_request| {
         let status = ContainerStatus { state: ContainerState::Terminated(ended(1)), last: None };
         role_request.target = Target::Init { sidecar: false, never_restarts: true, restarts: 0, status };

@@ -165,7 +165,7 @@ fn unusable_client_certificates_are_rejected() {
     for (pair, at_certificate, says) in [
         (with(""), true, "no PEM certificate"),
         (with(&good.0[..good.0.len() / 2]), true, "not PEM"),
-        (with(no_certificate), true, "no X.509 certificate"),
+        (with(no_certificate), true, "not an X.509 certificate"),
         (mk_pair(|params| params.not_after = date_time_ymd(2020, 1, 1)), true, "expired"),
         (mk_pair(|params| params.not_before = date_time_ymd(2999, 1, 1)), true, "not valid for another"),
         (mk_pair(|params| params.extended_key_usages = server_only), true, "not for clients"),
