@@ -2,7 +2,7 @@
 watchNamespace: ""
 
 vault:
-  # As pods reach it. If empty, the Secret's key `addr`.
+  # Vault's address, as pods reach it. If empty, the `addr` key of the Secret.
   addr: ""
   # The Secret with the keys `addr` and `token`. No value takes a token, because Helm stores values in the cluster.
   existingSecret: kubernetes-vault
@@ -26,8 +26,8 @@ caConfigMap:
 calls:
   enabled: false
 
-# Keys of docs/configuration.md below `vault`, `bindings`, `raft`, `prometheus.tls`, `log` and `limits`. They override
-# the chart's own.
+# Configuration keys (docs/configuration.md) under `vault`, `bindings`, `raft`, `prometheus.tls`, `log` and `limits`.
+# They override the chart's defaults.
 config: {}
 
 tls:
@@ -61,7 +61,7 @@ serviceAccount:
   annotations: {}
 rbac:
   create: true
-  # A ClusterRole for TokenReviews, to verify the tokens that the cluster's published keys cannot: docs/authentication.md.
+  # A ClusterRole for TokenReviews, for tokens that the cluster's published keys cannot verify: docs/authentication.md.
   tokenReview: false
 
 # Without user and group ids: OpenShift chooses them, and elsewhere the image names them.
@@ -84,21 +84,21 @@ resources:
 
 nodeSelector: {}
 tolerations: []
-# If empty, replicas prefer different nodes. In these two, "{name}" stands for fullnameOverride.
+# If empty, replicas prefer different nodes. Here and in topologySpreadConstraints, "{name}" means fullnameOverride.
 affinity: {}
 topologySpreadConstraints: []
 priorityClassName: ""
 priorityClass:
-  # Creates `priorityClassName`, or a class with the name of the other objects. It belongs to the whole cluster.
-  # A class named system-* is never created, because Kubernetes has it.
+  # Creates `priorityClassName`, or a class with the name of the other objects. It is cluster-scoped.
+  # A class named system-* is never created, because Kubernetes provides it.
   create: false
 
 extraEnv: []
 extraVolumes: []
 extraVolumeMounts: []
 
-# Keeps the record of deliveries on a volume for each replica. Kubernetes does not change this for an existing
-# StatefulSet: delete that first.
+# Keeps the ledger of deliveries on a persistent volume for each replica. Kubernetes cannot change this for an
+# existing StatefulSet: delete that first.
 persistence:
   enabled: false
   # If empty, the cluster's default.
@@ -108,12 +108,12 @@ persistence:
 # For more than one replica. Needs Kubernetes 1.21.
 podDisruptionBudget:
   enabled: true
-# Only replicas reach each other, and only this namespace reads the metrics.
+# Only replicas may connect to the ports between replicas, and only prometheusNamespace may scrape metrics.
 networkPolicy:
   enabled: false
   prometheusNamespace: monitoring
 
-# These two need the Prometheus operator.
+# serviceMonitor and prometheusRule need the Prometheus operator.
 serviceMonitor:
   enabled: false
   labels: {}

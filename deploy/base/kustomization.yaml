@@ -1,5 +1,5 @@
 # Made by `kubernetes-vault manifests`. To change it, use its flags or an overlay of your own: docs/install.md
-# What all installations except the Go version's share. It is not applied on its own.
+# The objects that all installations except `reference` share. Do not apply it on its own.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources: [rbac.yaml, service.yaml]

@@ -1,13 +1,13 @@
 # Made by `kubernetes-vault manifests`. To change it, use its flags or an overlay of your own: docs/install.md
-# What the controller may do in its own namespace. It may not read a Secret anywhere, and may not change pods.
+# The controller's permissions in its own namespace. It cannot read Secrets or change pods, in any namespace.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: kubernetes-vault
   namespace: kubernetes-vault
 ---
-# To find its peers, and to see whether one that does not answer is running at all. With `endpoints: get` alone it polls
-# Endpoints instead, and waits for peers that are down; its log says so once.
+# To find its peers, and to see whether a peer that does not answer is running. With only `endpoints: get`, the
+# controller polls Endpoints instead, waits for peers that are down, and logs that once.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -18,7 +18,7 @@ rules:
   - apiGroups: [discovery.k8s.io]
     resources: [endpointslices]
     verbs: [list, watch]
-  # Only those of its own service: for the gauge of discovered nodes, and as a fallback.
+  # Only those of its own Service: for the gauge of discovered nodes, and as a fallback.
   - apiGroups: [""]
     resources: [endpoints]
     resourceNames: [kubernetes-vault]

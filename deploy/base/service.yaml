@@ -21,7 +21,7 @@ spec:
       port: 45679
       protocol: TCP
   clusterIP: None
-  # Replicas have to find each other before any of them is ready: forming a cluster is what makes them ready.
+  # Replicas must find each other before they are ready, because they only become ready in a cluster.
   publishNotReadyAddresses: true
   selector:
     app.kubernetes.io/name: kubernetes-vault

@@ -1,6 +1,6 @@
 # Made by `kubernetes-vault manifests`. To change it, use its flags or an overlay of your own: docs/install.md
-# $NAME is replaced by the environment variable NAME. The controller gets VAULT_ADDR and VAULT_TOKEN from the Secret
-# kubernetes-vault, so nothing has to be edited here, and no token is stored here.
+# The controller replaces $NAME with the environment variable NAME. Variables that start with VAULT_ come from the
+# Secret kubernetes-vault. Never put a token here: every user who may read ConfigMaps could read it.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -9,13 +9,14 @@ metadata:
 data:
   kubernetes-vault.yml: |
     vault:
-      # Pods get this address exactly as written, so it must be one that they can reach.
+      # Pods get this address exactly as written, so they must be able to reach it.
       addr: $VAULT_ADDR
       # A renewable, periodic token from a token role; the controller renews it.
       token: $VAULT_TOKEN
-      # How long an init container has to unwrap its secret_id.
+      # How long an init container may take to unwrap its secret_id.
       wrappingTTL: 60s
-      # The only CA that is trusted to verify Vault, here and in the pods, which get it as ca.crt.
+      # The only CA that is trusted to verify Vault, here and in the pods, which get it as ca.crt. It comes from a file,
+      # so an attacker on the network cannot replace it.
       tls:
         required: true
         caCert: /tls/vault-ca.crt

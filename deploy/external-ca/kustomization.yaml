@@ -1,9 +1,9 @@
 # Made by `kubernetes-vault manifests`. To change it, use its flags or an overlay of your own: docs/install.md
 #   kubectl apply -k deploy/external-ca
 #
-# Like production, with certificates from a CA of your own: docs/certificates.md has the commands that create them.
-# Needs a Secret `kubernetes-vault` in kubernetes-vault with the keys `addr` and `token`, and a Secret
+# Like production, with certificates from your own CA: docs/certificates.md creates them. Needs a Secret
 # `kubernetes-vault-tls` with `ca.crt`, `vault-ca.crt`, `metrics.crt`, `metrics.key`, `peer.crt` and `peer.key`.
+# Needs a Secret `kubernetes-vault` in kubernetes-vault with the keys `addr` and `token`.
 #
 # It has no bindings, so every pod that is served may have every AppRole: docs/bindings.md.
 apiVersion: kustomize.config.k8s.io/v1beta1

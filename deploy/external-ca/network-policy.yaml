@@ -1,8 +1,7 @@
 # Made by `kubernetes-vault manifests`. To change it, use its flags or an overlay of your own: docs/install.md
-# Who may connect to the controller. The ports between replicas require a certificate of the cluster in any case; this
-# also blocks connection attempts. It has an effect only if the network plugin enforces policies.
-# A pod that any policy selects accepts only connections that a policy allows. Probes come from the node and are always
-# allowed.
+# Restricts connections to the controller, if the network plugin enforces policies. The ports between replicas always
+# require a certificate of the cluster; this policy also blocks connection attempts. A pod that any policy selects
+# accepts only connections that a policy allows. Probes come from the node and are always allowed.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:

@@ -1,6 +1,6 @@
 # Made by `kubernetes-vault manifests`. To change it, use its flags or an overlay of your own: docs/install.md
-# A ClusterRole, since namespaces are matched by a regular expression, and Kubernetes cannot grant rights that way. If
-# one namespace is enough, --watch-namespace with its name makes this a Role.
+# A ClusterRole, because a regular expression selects the namespaces, and Kubernetes cannot grant permissions that way.
+# If one namespace is enough, --watch-namespace with its name makes this a Role.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -10,7 +10,7 @@ rules:
   - apiGroups: [""]
     resources: [pods]
     verbs: [list, watch]
-  # To report on the pod what happened. Without this right, the controller logs that once and continues.
+  # To write Events on pods. Without this permission, the controller logs that once and continues.
   - apiGroups: [events.k8s.io]
     resources: [events]
     verbs: [create, patch]

@@ -18,9 +18,9 @@ spec:
           labels:
             severity: critical
           annotations:
+            summary: Prometheus scrapes no replica of kubernetes-vault.
             description: If no replica runs, new pods get no secret_id. If replicas run, only scraping fails.
             runbook_url: docs/runbooks.md#kubernetesvaultabsent
-            summary: Prometheus scrapes no replica of kubernetes-vault.
         - alert: KubernetesVaultNoLeader
           expr: |
             max by (namespace, job) (kubernetesvault_raft_leader_known) == 0
@@ -29,9 +29,9 @@ spec:
           labels:
             severity: critical
           annotations:
+            summary: kubernetes-vault has no leader and delivers nothing.
             description: No replica in {{ $labels.namespace }} knows a leader that has a majority. New pods wait for their secret_id.
             runbook_url: docs/runbooks.md#kubernetesvaultnoleader
-            summary: kubernetes-vault has no leader and delivers nothing.
         - alert: KubernetesVaultNothingDelivered
           expr: |
             max by (namespace, job) (kubernetesvault_waiting_pods) >= 3
@@ -41,18 +41,18 @@ spec:
           labels:
             severity: critical
           annotations:
-            description: "{{ $value }} pods wait. kubernetes-vault in {{ $labels.namespace }} has delivered nothing for five minutes."
-            runbook_url: docs/runbooks.md#kubernetesvaultnothingdelivered
             summary: Pods wait for their secret_id, but kubernetes-vault delivers none.
+            description: '{{ $value }} pods wait. kubernetes-vault in {{ $labels.namespace }} has delivered nothing for five minutes.'
+            runbook_url: docs/runbooks.md#kubernetesvaultnothingdelivered
         - alert: KubernetesVaultPodsWaiting
           expr: max by (namespace, job) (kubernetesvault_oldest_waiting_pod_seconds) > 120
           for: 1m
           labels:
             severity: warning
           annotations:
+            summary: A pod has waited for its secret_id for more than two minutes.
             description: kubernetes-vault in {{ $labels.namespace }} has not served its oldest waiting pod for {{ $value | humanizeDuration }}. The Events of that pod give the reason.
             runbook_url: docs/runbooks.md#kubernetesvaultpodswaiting
-            summary: A pod has waited for its secret_id for more than two minutes.
         - alert: KubernetesVaultPushesFail
           expr: |
             sum by (namespace, job) (increase(kubernetesvault_push_outcomes_total{outcome=~"wrong_pod|token_refused|unable|refused|unknown"}[10m]))
@@ -62,18 +62,18 @@ spec:
           labels:
             severity: warning
           annotations:
-            description: "{{ $value | humanize }} pushes from {{ $labels.namespace }} failed in the last ten minutes. Pods get their secret_id late or not at all."
-            runbook_url: docs/runbooks.md#kubernetesvaultpushesfail
             summary: More than a fifth of the pushes to init containers fail.
+            description: '{{ $value | humanize }} pushes from {{ $labels.namespace }} failed in the last ten minutes. Pods get their secret_id late or not at all.'
+            runbook_url: docs/runbooks.md#kubernetesvaultpushesfail
         - alert: KubernetesVaultPodsRefused
           expr: max by (namespace, job) (kubernetesvault_refused_pods) > 0
           for: 15m
           labels:
             severity: info
           annotations:
-            description: "{{ $value }} pending pods get no secret_id until they are corrected. The Event SecretIdNotDelivered on each pod gives the reason."
-            runbook_url: docs/runbooks.md#kubernetesvaultpodsrefused
             summary: kubernetes-vault refuses pods because of their annotations.
+            description: '{{ $value }} pending pods get no secret_id until they are corrected. The SecretIdNotDelivered Event on each pod gives the reason.'
+            runbook_url: docs/runbooks.md#kubernetesvaultpodsrefused
     - name: kubernetes-vault-vault
       rules:
         - alert: KubernetesVaultVaultUnusable
@@ -82,9 +82,9 @@ spec:
           labels:
             severity: critical
           annotations:
-            description: "{{ $labels.instance }} is not logged in to Vault, or Vault does not serve it. If this replica is the leader, nothing is delivered."
-            runbook_url: docs/runbooks.md#kubernetesvaultvaultunusable
             summary: A replica of kubernetes-vault cannot use Vault.
+            description: '{{ $labels.instance }} is not logged in to Vault, or Vault does not serve it. If this replica is the leader, nothing is delivered.'
+            runbook_url: docs/runbooks.md#kubernetesvaultvaultunusable
         - alert: KubernetesVaultVaultErrors
           expr: |
             sum by (namespace, job) (increase(kubernetesvault_vault_secret_id_failures_total{cause!~"unknown_role|forbidden|rejected|wrong_answer"}[10m]))
@@ -94,34 +94,34 @@ spec:
           labels:
             severity: warning
           annotations:
-            description: "{{ $value | humanize }} requests for a secret_id from {{ $labels.namespace }} failed in the last ten minutes because of Vault or the network. Pods wait longer."
-            runbook_url: docs/runbooks.md#kubernetesvaultvaulterrors
             summary: More than a tenth of the requests to Vault fail.
+            description: '{{ $value | humanize }} requests for a secret_id from {{ $labels.namespace }} failed in the last ten minutes because of Vault or the network. Pods wait longer.'
+            runbook_url: docs/runbooks.md#kubernetesvaultvaulterrors
         - alert: KubernetesVaultSecretIdsRefused
           expr: sum by (namespace, job, cause) (increase(kubernetesvault_vault_secret_id_failures_total{cause=~"unknown_role|forbidden|rejected|wrong_answer"}[15m])) > 3
           for: 5m
           labels:
             severity: warning
           annotations:
-            description: Vault refused {{ $value | humanize }} requests from {{ $labels.namespace }} in the last 15 minutes ({{ $labels.cause }}). Pods with this AppRole wait. The Event AppRoleRefused names the AppRole.
-            runbook_url: docs/runbooks.md#kubernetesvaultsecretidsrefused
             summary: Vault refuses to issue secret_ids for an AppRole.
+            description: Vault refused {{ $value | humanize }} requests from {{ $labels.namespace }} in the last 15 minutes ({{ $labels.cause }}). Pods with this AppRole wait. The AppRoleRefused Event names the AppRole.
+            runbook_url: docs/runbooks.md#kubernetesvaultsecretidsrefused
         - alert: KubernetesVaultTokenRenewalFailing
           expr: increase(kubernetesvault_vault_token_renewal_request_failures_total[15m]) > 0
           labels:
             severity: warning
           annotations:
-            description: "{{ $labels.instance }} tries again every minute. When the token expires, the replica can no longer use Vault. The log has the message from Vault."
-            runbook_url: docs/runbooks.md#kubernetesvaulttokenrenewalfailing
             summary: A replica of kubernetes-vault cannot renew its Vault token.
+            description: '{{ $labels.instance }} tries again every minute. When the token expires, the replica can no longer use Vault. The log has the message from Vault.'
+            runbook_url: docs/runbooks.md#kubernetesvaulttokenrenewalfailing
         - alert: KubernetesVaultTokenExpiring
           expr: kubernetesvault_vault_token_expiry_timestamp_seconds - time() < 0.25 * kubernetesvault_vault_token_ttl_seconds
           labels:
             severity: critical
           annotations:
+            summary: The Vault token of a kubernetes-vault replica is about to expire.
             description: The token of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}. It should have been renewed long before. Without a token, the replica gets nothing from Vault.
             runbook_url: docs/runbooks.md#kubernetesvaulttokenexpiring
-            summary: The Vault token of a kubernetes-vault replica is about to expire.
     - name: kubernetes-vault-certificates
       rules:
         - alert: KubernetesVaultCertificateExpiring
@@ -131,60 +131,60 @@ spec:
           labels:
             severity: warning
           annotations:
+            summary: A certificate that kubernetes-vault uses is about to expire.
             description: A certificate for {{ $labels.use }} on {{ $labels.instance }} {{ if lt $value 0.0 }}has expired{{ else }}expires in {{ $value | humanizeDuration }}{{ end }}. It was not renewed in time.
             runbook_url: docs/runbooks.md#kubernetesvaultcertificateexpiring
-            summary: A certificate that kubernetes-vault uses is about to expire.
         - alert: KubernetesVaultCertificateExpired
           expr: kubernetesvault_certificate_expiry_timestamp_seconds{use!~"vault|metrics.*"} <= time()
           labels:
             severity: critical
           annotations:
+            summary: A certificate that kubernetes-vault uses has expired.
             description: A certificate for {{ $labels.use }} on {{ $labels.instance }} has expired. Connections that need it fail.
             runbook_url: docs/runbooks.md#kubernetesvaultcertificateexpired
-            summary: A certificate that kubernetes-vault uses has expired.
         - alert: KubernetesVaultCertificateRenewalFailing
           expr: increase(kubernetesvault_vault_certificate_renewal_request_failures_total[15m]) > 0
           labels:
             severity: warning
           annotations:
-            description: "{{ $labels.instance }} asked Vault for a new certificate without success. It uses the old one until that expires."
+            summary: A replica of kubernetes-vault cannot renew its certificate from Vault.
+            description: '{{ $labels.instance }} asked Vault for a new certificate without success. It uses the old one until that expires.'
             runbook_url: docs/runbooks.md#kubernetesvaultcertificaterenewalfailing
-            summary: A replica of kubernetes-vault gets no new certificate from Vault.
         - alert: KubernetesVaultTlsReloadFailing
           expr: kubernetesvault_tls_reload_failing == 1
           for: 2m
           labels:
             severity: warning
           annotations:
-            description: "{{ $labels.instance }} cannot load the changed files for {{ $labels.use }}, and uses the old ones until they expire. After a restart, the replica does not start. The log names the file and the reason."
-            runbook_url: docs/runbooks.md#kubernetesvaulttlsreloadfailing
             summary: A replica of kubernetes-vault cannot load changed certificates, keys or CAs.
+            description: '{{ $labels.instance }} cannot load the changed files for {{ $labels.use }}, and uses the old ones until they expire. After a restart, the replica does not start. The log names the file and the reason.'
+            runbook_url: docs/runbooks.md#kubernetesvaulttlsreloadfailing
         - alert: KubernetesVaultBindingsFailing
           expr: kubernetesvault_bindings_reload_failing == 1
           for: 2m
           labels:
             severity: warning
           annotations:
-            description: The files of the bindings have an error, so {{ $labels.instance }} uses the earlier bindings. After a restart, the replica does not start. The log names the file and the line.
-            runbook_url: docs/runbooks.md#kubernetesvaultbindingsfailing
             summary: A replica of kubernetes-vault cannot load changed bindings.
+            description: A bindings file has an error, so {{ $labels.instance }} uses the earlier bindings. After a restart, the replica does not start. The log names the file and the line.
+            runbook_url: docs/runbooks.md#kubernetesvaultbindingsfailing
         - alert: KubernetesVaultBindingsNotEnforced
           expr: min by (namespace, job) (kubernetesvault_bindings_enforced) == 0
           for: 1h
           labels:
             severity: warning
           annotations:
+            summary: kubernetes-vault enforces no bindings.
             description: Every pod that kubernetes-vault in {{ $labels.namespace }} serves may have every AppRole in its Vault policy.
             runbook_url: docs/runbooks.md#kubernetesvaultbindingsnotenforced
-            summary: kubernetes-vault enforces no bindings.
         - alert: KubernetesVaultVaultCaChanged
           expr: sum by (namespace, job) (increase(kubernetesvault_vault_ca_changes_total[1h])) > 0
           labels:
             severity: critical
           annotations:
+            summary: The CA of Vault has changed and is not pinned.
             description: kubernetes-vault in {{ $labels.namespace }} trusts the new CA and passes it to pods. vault.tls.caFingerprint does not pin the CA, so this may be an attack. Find out who rotated it.
             runbook_url: docs/runbooks.md#kubernetesvaultvaultcachanged
-            summary: The CA of Vault has changed and is not pinned.
     - name: kubernetes-vault-cluster
       rules:
         - alert: KubernetesVaultQuorumAtRisk
@@ -195,53 +195,53 @@ spec:
           labels:
             severity: critical
           annotations:
+            summary: kubernetes-vault stops delivering if it loses one more voter.
             description: Only {{ $value }} voters in {{ $labels.namespace }} answer. If one more fails, there is no majority, and new pods wait.
             runbook_url: docs/runbooks.md#kubernetesvaultquorumatrisk
-            summary: kubernetes-vault stops delivering if it loses one more voter.
         - alert: KubernetesVaultReplicaMissing
           expr: max by (namespace, job) (kubernetesvault_raft_voters_reachable) < max by (namespace, job) (kubernetesvault_raft_voters)
           for: 5m
           labels:
             severity: warning
           annotations:
+            summary: A voter of kubernetes-vault does not answer the leader.
             description: Only {{ $value }} voters in {{ $labels.namespace }} answer. Until the others are back, the cluster tolerates fewer failures. `kubernetes-vault status` on the leader names them.
             runbook_url: docs/runbooks.md#kubernetesvaultreplicamissing
-            summary: A voter of kubernetes-vault does not answer the leader.
         - alert: KubernetesVaultReplicaNotScraped
           expr: count by (namespace, job) (kubernetesvault_build_info) < max by (namespace, job) (kubernetesvault_raft_nodes_total)
           for: 15m
           labels:
             severity: warning
           annotations:
+            summary: Prometheus does not scrape all replicas of kubernetes-vault.
             description: Prometheus scrapes only {{ $value }} replicas in {{ $labels.namespace }}, but the cluster has more. Alerts do not cover the missing ones.
             runbook_url: docs/runbooks.md#kubernetesvaultreplicanotscraped
-            summary: Prometheus does not scrape all replicas of kubernetes-vault.
         - alert: KubernetesVaultReplicaNotReady
           expr: kubernetesvault_ready == 0
           for: 10m
           labels:
             severity: warning
           annotations:
-            description: "{{ $labels.instance }} runs but cannot do its work. It is in no cluster, has not caught up, or its watch is not up to date. /readyz gives the reason."
-            runbook_url: docs/runbooks.md#kubernetesvaultreplicanotready
             summary: A replica of kubernetes-vault is not ready.
+            description: '{{ $labels.instance }} runs but cannot do its work. It is in no cluster, has not caught up, or its watch is not up to date. /readyz gives the reason.'
+            runbook_url: docs/runbooks.md#kubernetesvaultreplicanotready
         - alert: KubernetesVaultReplicaLagging
           expr: kubernetesvault_raft_lag_entries > 1024 or kubernetesvault_raft_most_behind_entries > 1024
           for: 5m
           labels:
             severity: warning
           annotations:
-            description: "{{ $labels.instance }} reports that it or another member lacks {{ $value }} entries of the ledger. The replica that is behind cannot take over at once."
+            summary: A replica of kubernetes-vault lags behind the leader.
+            description: '{{ $labels.instance }} reports that it or another member lacks {{ $value }} entries of the ledger. The replica that is behind cannot take over at once.'
             runbook_url: docs/runbooks.md#kubernetesvaultreplicalagging
-            summary: A replica of kubernetes-vault is behind with the ledger.
         - alert: KubernetesVaultLeaderFlapping
           expr: sum by (namespace, job) (increase(kubernetesvault_raft_leader_changes_seen_total[15m])) > 12
           labels:
             severity: warning
           annotations:
+            summary: The leader of kubernetes-vault changes too often.
             description: Replicas in {{ $labels.namespace }} gained or lost leadership {{ $value | humanize }} times in 15 minutes. Each change delays deliveries.
             runbook_url: docs/runbooks.md#kubernetesvaultleaderflapping
-            summary: The leader of kubernetes-vault changes too often.
         - alert: KubernetesVaultTwoClusters
           expr: |
             count by (namespace, job) (count by (namespace, job, cluster_id) (kubernetesvault_raft_cluster_info)) > 1
@@ -250,18 +250,18 @@ spec:
           labels:
             severity: critical
           annotations:
+            summary: Two clusters of kubernetes-vault are behind one Service.
             description: Replicas in {{ $labels.namespace }} belong to different clusters. Both clusters deliver, and neither knows what the other has delivered.
             runbook_url: docs/runbooks.md#kubernetesvaulttwoclusters
-            summary: Two clusters of kubernetes-vault are behind one Service.
         - alert: KubernetesVaultPeersRefused
           expr: sum by (namespace, job, cause) (increase(kubernetesvault_peers_refused_total{cause=~"stranger|another_secret|crowded_out|bad_frame"}[5m])) > 10
           for: 10m
           labels:
             severity: warning
           annotations:
+            summary: Replicas of kubernetes-vault refuse connections to their ports.
             description: Replicas in {{ $labels.namespace }} refused {{ $value | humanize }} handshakes or frames in the last five minutes ({{ $labels.cause }}). The log names the address and the reason.
             runbook_url: docs/runbooks.md#kubernetesvaultpeersrefused
-            summary: Replicas of kubernetes-vault refuse connections to their ports.
         - alert: KubernetesVaultLedgerNearlyFull
           expr: |
             max by (namespace, job) (kubernetesvault_ledger_entries - kubernetesvault_ledger_tombstones)
@@ -270,26 +270,26 @@ spec:
           labels:
             severity: warning
           annotations:
-            description: "{{ $value }} deliveries in {{ $labels.namespace }} are open. When the ledger is full, new pods are not served."
-            runbook_url: docs/runbooks.md#kubernetesvaultledgernearlyfull
             summary: The ledger of kubernetes-vault is nearly full.
+            description: '{{ $value }} deliveries in {{ $labels.namespace }} are open. When the ledger is full, new pods are not served.'
+            runbook_url: docs/runbooks.md#kubernetesvaultledgernearlyfull
         - alert: KubernetesVaultLedgerFull
           expr: sum by (namespace, job) (increase(kubernetesvault_incidents_total{kind=~"ledger_full|too_many_pods"}[5m])) > 0
           labels:
             severity: critical
           annotations:
+            summary: kubernetes-vault does not serve new pods.
             description: Either the ledger in {{ $labels.namespace }} is full, or more pods are starting than a replica can watch. New pods wait.
             runbook_url: docs/runbooks.md#kubernetesvaultledgerfull
-            summary: kubernetes-vault does not serve new pods.
         - alert: KubernetesVaultDiskNearlyFull
           expr: kubernetesvault_storage_free_bytes < 256 * 1024 * 1024
           for: 5m
           labels:
             severity: warning
           annotations:
-            description: "{{ $labels.instance }} has {{ $value | humanize1024 }}B left in raftDir. A replica that cannot write stops, so that it does not lose acknowledged entries."
-            runbook_url: docs/runbooks.md#kubernetesvaultdisknearlyfull
             summary: The disk of a kubernetes-vault replica is nearly full.
+            description: '{{ $labels.instance }} has {{ $value | humanize1024 }}B left in raftDir. A replica that cannot write exits, so that it does not lose acknowledged entries.'
+            runbook_url: docs/runbooks.md#kubernetesvaultdisknearlyfull
     - name: kubernetes-vault-kubernetes
       rules:
         - alert: KubernetesVaultWatchStale
@@ -298,34 +298,34 @@ spec:
           labels:
             severity: critical
           annotations:
+            summary: A replica of kubernetes-vault does not see new pods.
             description: On {{ $labels.instance }}, the watch on pods is not up to date. If this replica is the leader, new pods are not served.
             runbook_url: docs/runbooks.md#kubernetesvaultwatchstale
-            summary: A replica of kubernetes-vault does not see new pods.
         - alert: KubernetesVaultWatchRestarts
           expr: increase(kubernetesvault_watch_restarts_total[30m]) > 10
           labels:
             severity: warning
           annotations:
-            description: "{{ $labels.instance }} has listed all pending pods {{ $value | humanize }} times in 30 minutes. Each new list delays deliveries."
-            runbook_url: docs/runbooks.md#kubernetesvaultwatchrestarts
             summary: The watch on pods restarts too often.
+            description: '{{ $labels.instance }} has listed all pending pods {{ $value | humanize }} times in 30 minutes. Each new list delays deliveries.'
+            runbook_url: docs/runbooks.md#kubernetesvaultwatchrestarts
         - alert: KubernetesVaultPodsUndecodable
           expr: sum by (namespace, job) (increase(kubernetesvault_watch_undecodable_pods_total[15m])) > 0
           labels:
             severity: warning
           annotations:
+            summary: kubernetes-vault cannot read some pods.
             description: kubernetes-vault in {{ $labels.namespace }} cannot decode what the API server returns for these pods, so they are not served. The logs name them.
             runbook_url: docs/runbooks.md#kubernetesvaultpodsundecodable
-            summary: kubernetes-vault cannot read some pods.
         - alert: KubernetesVaultEventsDropped
           expr: sum by (namespace, job) (increase(kubernetesvault_events_total{result=~"dropped|failed"}[10m])) > 10
           for: 30m
           labels:
             severity: info
           annotations:
-            description: "{{ $value | humanize }} Events from {{ $labels.namespace }} were not written in the last ten minutes. Deliveries continue, but owners of pods do not see why their pods wait."
-            runbook_url: docs/runbooks.md#kubernetesvaulteventsdropped
             summary: kubernetes-vault cannot write Events on pods.
+            description: '{{ $value | humanize }} Events from {{ $labels.namespace }} were not written in the last ten minutes. Deliveries continue, but owners of pods do not see why their pods wait.'
+            runbook_url: docs/runbooks.md#kubernetesvaulteventsdropped
     - name: kubernetes-vault-security
       rules:
         - alert: KubernetesVaultWrappingTokenUsedByAnother
@@ -333,17 +333,17 @@ spec:
           labels:
             severity: critical
           annotations:
-            description: Vault did not know a wrapping token that was still valid. Another client may have a secret_id of that AppRole. First rule out that the pod's VAULT_ADDR points to another Vault, and that a standby lags. The Event WrappingTokenUsedByAnother names the pod.
-            runbook_url: docs/runbooks.md#kubernetesvaultwrappingtokenusedbyanother
             summary: Another client may have used a wrapping token.
+            description: Vault did not know a wrapping token that was still valid. Another client may have a secret_id of that AppRole. First rule out that the pod's VAULT_ADDR points to another Vault, and that a standby lags. The WrappingTokenUsedByAnother Event names the pod.
+            runbook_url: docs/runbooks.md#kubernetesvaultwrappingtokenusedbyanother
         - alert: KubernetesVaultPodImpostor
           expr: sum by (namespace, job) (increase(kubernetesvault_incidents_total{kind="pod_impostor"}[1h])) > 0
           labels:
             severity: warning
           annotations:
-            description: Another pod keeps answering at the address of a pod that waits for its secret_id. It got nothing. The Event PodImpostor names the pod that waits, and the log of the leader names the other one.
-            runbook_url: docs/runbooks.md#kubernetesvaultpodimpostor
             summary: A pod answers at the address of another pod.
+            description: Another pod keeps answering at the address of a pod that waits for its secret_id. It received nothing. The PodImpostor Event names the pod that waits, and the log of the leader names the other one.
+            runbook_url: docs/runbooks.md#kubernetesvaultpodimpostor
         - alert: KubernetesVaultSecretIdsLeftToExpire
           expr: |
             sum by (namespace, job) (increase(kubernetesvault_secret_ids_neutralised_total{how="left_to_expire"}[1h]))
@@ -351,6 +351,6 @@ spec:
           labels:
             severity: warning
           annotations:
+            summary: Unused secret_ids stay in Vault until they expire.
             description: kubernetes-vault in {{ $labels.namespace }} left {{ $value | humanize }} secret_ids in Vault in the last hour. It could not destroy or unwrap them, or does not know whether they were used.
             runbook_url: docs/runbooks.md#kubernetesvaultsecretidslefttoexpire
-            summary: Unused secret_ids stay in Vault until they expire.

@@ -258,7 +258,7 @@ tests:
               job: kubernetes-vault
             exp_annotations:
               summary: 'kubernetes-vault refuses pods because of their annotations.'
-              description: '2 pending pods get no secret_id until they are corrected. The Event SecretIdNotDelivered on each pod gives the reason.'
+              description: '2 pending pods get no secret_id until they are corrected. The SecretIdNotDelivered Event on each pod gives the reason.'
               runbook_url: 'docs/runbooks.md#kubernetesvaultpodsrefused'
   - name: 'KubernetesVaultPodsRefused does not fire: the pod was corrected'
     interval: 1m
@@ -355,9 +355,9 @@ tests:
               cause: forbidden
             exp_annotations:
               summary: 'Vault refuses to issue secret_ids for an AppRole.'
-              description: 'Vault refused 15 requests from vault in the last 15 minutes (forbidden). Pods with this AppRole wait. The Event AppRoleRefused names the AppRole.'
+              description: 'Vault refused 15 requests from vault in the last 15 minutes (forbidden). Pods with this AppRole wait. The AppRoleRefused Event names the AppRole.'
               runbook_url: 'docs/runbooks.md#kubernetesvaultsecretidsrefused'
-  - name: 'KubernetesVaultSecretIdsRefused does not fire: a mistake was corrected at once'
+  - name: 'KubernetesVaultSecretIdsRefused does not fire: an error was corrected at once'
     interval: 1m
     input_series:
       - series: 'kubernetesvault_vault_secret_id_failures_total{namespace="vault",job="kubernetes-vault",instance="a",cause="forbidden"}'
@@ -564,7 +564,7 @@ tests:
               job: kubernetes-vault
               instance: a
             exp_annotations:
-              summary: 'A replica of kubernetes-vault gets no new certificate from Vault.'
+              summary: 'A replica of kubernetes-vault cannot renew its certificate from Vault.'
               description: 'a asked Vault for a new certificate without success. It uses the old one until that expires.'
               runbook_url: 'docs/runbooks.md#kubernetesvaultcertificaterenewalfailing'
   - name: 'KubernetesVaultCertificateRenewalFailing does not fire: renewals succeed'
@@ -622,7 +622,7 @@ tests:
               instance: a
             exp_annotations:
               summary: 'A replica of kubernetes-vault cannot load changed bindings.'
-              description: 'The files of the bindings have an error, so a uses the earlier bindings. After a restart, the replica does not start. The log names the file and the line.'
+              description: 'A bindings file has an error, so a uses the earlier bindings. After a restart, the replica does not start. The log names the file and the line.'
               runbook_url: 'docs/runbooks.md#kubernetesvaultbindingsfailing'
   - name: 'KubernetesVaultBindingsFailing does not fire: the error was corrected at once'
     interval: 1m
@@ -886,7 +886,7 @@ tests:
               job: kubernetes-vault
               instance: a
             exp_annotations:
-              summary: 'A replica of kubernetes-vault is behind with the ledger.'
+              summary: 'A replica of kubernetes-vault lags behind the leader.'
               description: 'a reports that it or another member lacks 5000 entries of the ledger. The replica that is behind cannot take over at once.'
               runbook_url: 'docs/runbooks.md#kubernetesvaultreplicalagging'
   - name: 'KubernetesVaultReplicaLagging does not fire: the replica catches up'
@@ -1131,7 +1131,7 @@ tests:
               instance: a
             exp_annotations:
               summary: 'The disk of a kubernetes-vault replica is nearly full.'
-              description: 'a has 100MiB left in raftDir. A replica that cannot write stops, so that it does not lose acknowledged entries.'
+              description: 'a has 100MiB left in raftDir. A replica that cannot write exits, so that it does not lose acknowledged entries.'
               runbook_url: 'docs/runbooks.md#kubernetesvaultdisknearlyfull'
   - name: 'KubernetesVaultDiskNearlyFull does not fire: 1 GiB is left'
     interval: 1m
@@ -1222,7 +1222,7 @@ tests:
       - alertname: KubernetesVaultPodsUndecodable
         eval_time: 20m
         exp_alerts: []
-  - name: 'KubernetesVaultEventsDropped fires: the right to write Events is missing'
+  - name: 'KubernetesVaultEventsDropped fires: the permission to write Events is missing'
     interval: 1m
     input_series:
       - series: 'kubernetesvault_events_total{namespace="vault",job="kubernetes-vault",instance="a",result="dropped"}'
@@ -1265,7 +1265,7 @@ tests:
               job: kubernetes-vault
             exp_annotations:
               summary: 'Another client may have used a wrapping token.'
-              description: "Vault did not know a wrapping token that was still valid. Another client may have a secret_id of that AppRole. First rule out that the pod's VAULT_ADDR points to another Vault, and that a standby lags. The Event WrappingTokenUsedByAnother names the pod."
+              description: "Vault did not know a wrapping token that was still valid. Another client may have a secret_id of that AppRole. First rule out that the pod's VAULT_ADDR points to another Vault, and that a standby lags. The WrappingTokenUsedByAnother Event names the pod."
               runbook_url: 'docs/runbooks.md#kubernetesvaultwrappingtokenusedbyanother'
   - name: 'KubernetesVaultWrappingTokenUsedByAnother does not fire: other incidents do not count'
     interval: 1m
@@ -1293,7 +1293,7 @@ tests:
               job: kubernetes-vault
             exp_annotations:
               summary: 'A pod answers at the address of another pod.'
-              description: 'Another pod keeps answering at the address of a pod that waits for its secret_id. It got nothing. The Event PodImpostor names the pod that waits, and the log of the leader names the other one.'
+              description: 'Another pod keeps answering at the address of a pod that waits for its secret_id. It received nothing. The PodImpostor Event names the pod that waits, and the log of the leader names the other one.'
               runbook_url: 'docs/runbooks.md#kubernetesvaultpodimpostor'
   - name: 'KubernetesVaultPodImpostor does not fire: other incidents do not count'
     interval: 1m

@@ -1,6 +1,6 @@
 # Made by `kubernetes-vault manifests`. To change it, use its flags or an overlay of your own: docs/install.md
-# Each replica has a metrics page of its own, so all pods behind the headless service are scraped. If your Prometheus
-# selects monitors by a label, such as release, add it in an overlay.
+# Each replica has its own metrics endpoint, so Prometheus scrapes all pods behind the headless Service. If your
+# Prometheus selects monitors by a label, such as release, add it in an overlay.
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata:

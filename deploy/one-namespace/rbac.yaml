@@ -1,5 +1,5 @@
 # Made by `kubernetes-vault manifests`. To change it, use its flags or an overlay of your own: docs/install.md
-# A Role, since one namespace is watched: the controller has no rights outside it and its own namespace.
+# A Role, because one namespace is watched. The controller has permissions only there and in its own namespace.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -10,7 +10,7 @@ rules:
   - apiGroups: [""]
     resources: [pods]
     verbs: [list, watch]
-  # To report on the pod what happened. Without this right, the controller logs that once and continues.
+  # To write Events on pods. Without this permission, the controller logs that once and continues.
   - apiGroups: [events.k8s.io]
     resources: [events]
     verbs: [create, patch]

@@ -1,9 +1,9 @@
 # Made by `kubernetes-vault manifests`. To change it, use its flags or an overlay of your own: docs/install.md
 #   kubectl apply -k deploy/production
 #
-# Three controllers with TLS everywhere. Their certificates are issued by Vault's PKI, which deploy/vault/pki.sh sets
-# up. Needs a Secret `kubernetes-vault` in kubernetes-vault with the keys `addr` and `token`, and a Secret
-# `kubernetes-vault-tls` with `vault-ca.crt`, the CA that signed Vault's certificate.
+# Three controllers with TLS everywhere. Vault's PKI issues their certificates; deploy/vault/pki.sh sets it up.
+# Needs a Secret `kubernetes-vault-tls` with `vault-ca.crt`, the CA that signed Vault's certificate.
+# Needs a Secret `kubernetes-vault` in kubernetes-vault with the keys `addr` and `token`.
 #
 # It has no bindings, so every pod that is served may have every AppRole: docs/bindings.md.
 apiVersion: kustomize.config.k8s.io/v1beta1

@@ -23,21 +23,12 @@ spec:
       affinity:
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
-            # Never two on one node: losing a node then costs one replica, and the other two are a majority. This takes
-            # as many nodes as replicas: one without a node stays pending.
+            # Never two on one node: losing a node then costs one replica, and the other two are a majority. This needs
+            # as many nodes as replicas: a replica without a node stays pending.
             - labelSelector:
                 matchLabels:
                   app.kubernetes.io/name: kubernetes-vault
               topologyKey: kubernetes.io/hostname
-      # No pod that needs a secret starts while no controller runs, so the controller goes first.
-      priorityClassName: kubernetes-vault
-      securityContext:
-        runAsNonRoot: true
-        seccompProfile:
-          type: RuntimeDefault
-      serviceAccountName: kubernetes-vault
-      # Time to finish pushes that are under way (10 s) and to leave the cluster cleanly.
-      terminationGracePeriodSeconds: 30
       topologySpreadConstraints:
         # Spread over zones, for the same reason. With one zone, or nodes without labels, this has no effect.
         - labelSelector:
@@ -46,6 +37,15 @@ spec:
           maxSkew: 1
           topologyKey: topology.kubernetes.io/zone
           whenUnsatisfiable: ScheduleAnyway
+      # No pod that needs a secret starts while no controller runs, so the controller is scheduled first.
+      priorityClassName: kubernetes-vault
+      securityContext:
+        runAsNonRoot: true
+        seccompProfile:
+          type: RuntimeDefault
+      serviceAccountName: kubernetes-vault
+      # Time to finish pushes in progress (10 s) and to leave the cluster cleanly.
+      terminationGracePeriodSeconds: 30
       containers:
         - name: kubernetes-vault
           image: localhost/kubernetes-vault/controller:0.1.0
@@ -55,8 +55,7 @@ spec:
           # `kubectl exec POD -- kubernetes-vault status` looks for the configuration here.
           workingDir: /kubernetes-vault
           env:
-            # Both from the Secret that you create. The controller may not read Secrets: the kubelet passes these two
-            # in.
+            # From the Secret that you create. The controller cannot read Secrets: the kubelet passes the values in.
             - name: VAULT_ADDR
               valueFrom:
                 secretKeyRef:
@@ -67,7 +66,7 @@ spec:
                 secretKeyRef:
                   name: kubernetes-vault
                   key: token
-            # Tells the controller which of the service's pods it is.
+            # Tells the controller which of the Service's pods it is.
             - name: POD_NAME
               valueFrom:
                 fieldRef:
@@ -94,8 +93,7 @@ spec:
               containerPort: 45678
             - name: raft
               containerPort: 45679
-          # A replica needs about 30 MiB, plus 4 KiB for each pod that is starting: docs/benchmarks.md. No CPU limit:
-          # throttling delays heartbeats and causes elections.
+          # About 30 MiB, plus 4 KiB per starting pod: docs/benchmarks.md. No CPU limit: throttling delays heartbeats.
           resources:
             limits:
               memory: 256Mi
@@ -119,13 +117,13 @@ spec:
               drop: [ALL]
             readOnlyRootFilesystem: true
           startupProbe:
-            # A first start may have to wait for the API server, and for Vault to issue a certificate.
+            # A first start may wait for the API server, and for Vault to issue a certificate.
             failureThreshold: 300
             httpGet:
               path: /startupz
               port: 8080
             periodSeconds: 1
-          # If it ends with an error, `kubectl describe pod` shows the end of its log.
+          # If it exits with an error, `kubectl describe pod` shows the end of its log.
           terminationMessagePolicy: FallbackToLogsOnError
           volumeMounts:
             - name: config

@@ -1,6 +1,6 @@
 # Made by `kubernetes-vault manifests`. To change it, use its flags or an overlay of your own: docs/install.md
-# $NAME is replaced by the environment variable NAME. The controller gets VAULT_ADDR and VAULT_TOKEN from the Secret
-# kubernetes-vault, so nothing has to be edited here, and no token is stored here.
+# The controller replaces $NAME with the environment variable NAME. Variables that start with VAULT_ come from the
+# Secret kubernetes-vault. Never put a token here: every user who may read ConfigMaps could read it.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -9,12 +9,12 @@ metadata:
 data:
   kubernetes-vault.yml: |
     vault:
-      # Pods get this address exactly as written, so it must be one that they can reach. Over http:// tokens are sent
-      # unencrypted: for a trial only. Otherwise use production or external-ca.
+      # Pods get this address exactly as written, so they must be able to reach it.
+      # Over http://, tokens are sent unencrypted: for a trial only. Otherwise use production or external-ca.
       addr: $VAULT_ADDR
       # A renewable, periodic token from a token role; the controller renews it.
       token: $VAULT_TOKEN
-      # How long an init container has to unwrap its secret_id.
+      # How long an init container may take to unwrap its secret_id.
       wrappingTTL: 60s
     kubernetes:
       # A namespace, or ~ and a regular expression. Keep it narrow: without enforced bindings, every pod that is watched

@@ -24,7 +24,7 @@ spec:
         seccompProfile:
           type: RuntimeDefault
       serviceAccountName: kubernetes-vault
-      # Time to finish pushes that are under way (10 s) and to leave the cluster cleanly.
+      # Time to finish pushes in progress (10 s) and to leave the cluster cleanly.
       terminationGracePeriodSeconds: 30
       containers:
         - name: kubernetes-vault
@@ -35,8 +35,7 @@ spec:
           # `kubectl exec POD -- kubernetes-vault status` looks for the configuration here.
           workingDir: /kubernetes-vault
           env:
-            # Both from the Secret that you create. The controller may not read Secrets: the kubelet passes these two
-            # in.
+            # From the Secret that you create. The controller cannot read Secrets: the kubelet passes the values in.
             - name: VAULT_ADDR
               valueFrom:
                 secretKeyRef:
@@ -47,7 +46,7 @@ spec:
                 secretKeyRef:
                   name: kubernetes-vault
                   key: token
-            # Tells the controller which of the service's pods it is.
+            # Tells the controller which of the Service's pods it is.
             - name: POD_NAME
               valueFrom:
                 fieldRef:
@@ -74,7 +73,7 @@ spec:
               containerPort: 45678
             - name: raft
               containerPort: 45679
-          # A starting point, not a measurement of your cluster.
+          # About 30 MiB, plus 4 KiB per starting pod: docs/benchmarks.md. No CPU limit: throttling delays heartbeats.
           resources:
             limits:
               memory: 256Mi
@@ -98,13 +97,13 @@ spec:
               drop: [ALL]
             readOnlyRootFilesystem: true
           startupProbe:
-            # A first start may have to wait for the API server, and for Vault to issue a certificate.
+            # A first start may wait for the API server, and for Vault to issue a certificate.
             failureThreshold: 300
             httpGet:
               path: /startupz
               port: 8080
             periodSeconds: 1
-          # If it ends with an error, `kubectl describe pod` shows the end of its log.
+          # If it exits with an error, `kubectl describe pod` shows the end of its log.
           terminationMessagePolicy: FallbackToLogsOnError
           volumeMounts:
             - name: config
@@ -116,6 +115,6 @@ spec:
         - name: config
           configMap:
             name: kubernetes-vault-quick-start
-        # raftDir: the record of deliveries survives a restart of the container.
+        # raftDir: the ledger of deliveries survives a restart of the container.
         - name: raft
           emptyDir: {}

@@ -1,7 +1,13 @@
 # Made by `kubernetes-vault manifests`. To change it, use its flags or an overlay of your own: docs/install.md
 #   kubectl apply -k deploy/quick-start
 #
-# One controller, for a trial. Needs a Secret `kubernetes-vault` in kubernetes-vault with the keys `addr` and `token`.
+# One controller, for a trial.
+# Needs a Secret `kubernetes-vault` in kubernetes-vault with the keys `addr` and `token`.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
-resources: [../base, namespace.yaml, rbac.yaml, configmap.yaml, deployment.yaml]
+resources:
+  - ../base
+  - namespace.yaml
+  - rbac.yaml
+  - configmap.yaml
+  - deployment.yaml

@@ -1,6 +1,5 @@
 # Made by `kubernetes-vault manifests`. To change it, use its flags or an overlay of your own: docs/install.md
-# In the Go version this ConfigMap contains the token, so anyone who may read ConfigMaps can read it. Here it comes from
-# a Secret.
+# The token comes from a Secret. The Go version has it here, where every user who may read ConfigMaps can read it.
 apiVersion: v1
 kind: ConfigMap
 metadata:

@@ -7,8 +7,7 @@ metadata:
   name: kubernetes-vault
   namespace: default
 ---
-# The Go version's rights. Without rights to Events and EndpointSlices, the controller logs a warning and polls
-# Endpoints.
+# The Go version's permissions. Without Events and EndpointSlices, the controller logs a warning and polls Endpoints.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:

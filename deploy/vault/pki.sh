@@ -1,9 +1,9 @@
 #!/bin/sh
-# Sets up Vault's PKI for deploy/production, after setup.sh: a CA for the metrics page, for replicas and for Prometheus.
+# Sets up Vault's PKI for deploy/production, after setup.sh: a CA for the metrics endpoint, for replicas and for Prometheus.
 # Existing objects stay as they are (common.sh), so you can run it again.
 #
 # Vault's own certificate may come from this CA or from another one. If it comes from this one, let pods reach Vault by
-# name: the role for the metrics page allows any IP address.
+# name: the role for the metrics endpoint allows any IP address.
 set -eu
 
 usage() {
@@ -19,11 +19,11 @@ deploy/production. Run setup.sh first.
   PKI_MOUNT        the path of the mount; default: pki
   VAULT_ADDR       Vault's address
   VAULT_TOKEN      a token that may administer Vault
-  POD_VAULT_ADDR   the address at which pods reach Vault, if it is another one
+  POD_VAULT_ADDR   the address at which pods reach Vault, if it differs from VAULT_ADDR
   NAMESPACE        the controller's namespace in Kubernetes; default: kubernetes-vault
-  SERVICE          the name of its service, if the Helm chart's fullnameOverride changes it
+  SERVICE          the name of its Service, if the Helm chart's fullnameOverride changes it
 
-For OpenBao, set BAO_ADDR and BAO_TOKEN. The script then uses the command bao.
+For OpenBao, set BAO_ADDR and BAO_TOKEN. The script then uses the bao command.
 EOF
 }
 
@@ -52,7 +52,7 @@ esac
 [ "$mount" = pki ] || variables="${variables}PKI_MOUNT=$mount "
 
 case $addr in https://*) ;; *)
-  stop "deploy/production needs a Vault that pods reach over https://, and this is $addr. Have Vault serve TLS, or name its \
+  stop "deploy/production needs a Vault that pods reach over https://, and this is $addr. Enable TLS in Vault, or set its \
 https:// address in POD_VAULT_ADDR."
 esac
 
@@ -93,8 +93,8 @@ if ! has_ca; then
 fi
 
 # One role per purpose, so that a certificate for one purpose cannot be used for another.
-# The metrics page: the service's name and the pods' names.
-#  client_flag=false  it is for a server only, so it opens no other metrics page
+# The metrics endpoint: the Service's name and the pods' names.
+#  client_flag=false  it is for a server only, so it opens no other metrics endpoint
 #  max_ttl=24h        the controller renews it by itself, at half of its life
 write_role "$mount/roles/kubernetes-vault-metrics" \
   allow_bare_domains=true allow_glob_domains=true allow_localhost=false \
@@ -161,7 +161,7 @@ policy: docs/bindings.md."
 fi
 cat <<EOF
 
-Vault's PKI is ready. These commands install $what, also in place of the quick start.
+Vault's PKI is ready. These commands install $what, and replace the quick start.
 ${VAULT_CACERT:-vault-ca.crt} must be the CA that signed Vault's certificate.
 
   kubectl $create
@@ -173,7 +173,7 @@ ${VAULT_CACERT:-vault-ca.crt} must be the CA that signed Vault's certificate.
   kubectl -n $namespace delete --ignore-not-found deployment kubernetes-vault
   $apply
 
-It serves the namespaces that begin with team-, and default no longer. $scope
+It serves the namespaces that start with team-, and no longer serves default. $scope
 
 The PKI mount is $mount/. To name it: PKI_MOUNT=$mount for this script, --set vault.pkiMount=$mount for the Helm chart,
 --pki-mount=$mount for \`kubernetes-vault manifests\`.

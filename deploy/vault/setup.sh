@@ -7,17 +7,17 @@ usage() {
   cat <<EOF
 usage: sh $0 [--apply] [--no-sample]
 
-Sets up Vault for kubernetes-vault, and prints the commands that install the controller. What exists is not changed.
+Sets up Vault for kubernetes-vault, and prints the commands that install the controller. Existing objects are kept.
 
   --apply       also create the controller's namespace and Secret, and the sample application's Secret, with kubectl
   --no-sample   leave out the sample application: its secret, its policy and its AppRole
 
   VAULT_ADDR       Vault's address
   VAULT_TOKEN      a token that may administer Vault
-  POD_VAULT_ADDR   the address at which pods reach Vault, if it is another one
+  POD_VAULT_ADDR   the address at which pods reach Vault, if it differs from VAULT_ADDR
   NAMESPACE        the controller's namespace in Kubernetes; default: kubernetes-vault
 
-For OpenBao, set BAO_ADDR and BAO_TOKEN. The script then uses the command bao.
+For OpenBao, set BAO_ADDR and BAO_TOKEN. The script then uses the bao command.
 EOF
 }
 
@@ -40,7 +40,7 @@ here=$(dirname "$0")
 # Ask the cluster first, so that nothing is half done if kubectl does not work.
 if [ -n "$apply" ]; then
   ! is_local || stop "pods cannot reach Vault at $addr. Set POD_VAULT_ADDR to the address that they can reach."
-  command -v kubectl > /dev/null || stop "the command kubectl is missing. Install it: https://kubernetes.io/docs/tasks/tools"
+  command -v kubectl > /dev/null || stop "the kubectl command is missing. Install it: https://kubernetes.io/docs/tasks/tools"
   found_namespace=$(run kubectl get namespace "$namespace" --ignore-not-found -o name)
   secret=$(run kubectl -n "$namespace" get secret kubernetes-vault --ignore-not-found -o name)
   sample_secret=
@@ -60,7 +60,7 @@ if [ -z "$approle" ]; then
   run "$vault" auth tune "$lock" "$audit=metadata" approle/
 else
   "$vault" read sys/auth/approle/tune 2> /dev/null | grep -q '^user_lockout_disable *true' ||
-    left_alone "approle/, which locks AppRoles after failed logins, so that one wrong pod can lock out the others" \
+    left_alone "approle/, which locks AppRoles after failed logins, so that one misconfigured pod can lock out the others" \
       "$vault auth tune $lock approle/"
   keys=$(printf '%s\n' "$approle" | sed -n '/"audit_non_hmac_request_keys": \[$/,/^ *]/s/^ *"\(.*\)",\{0,1\}$/\1/p')
   if ! printf '%s\n' "$keys" | grep -qx metadata; then
@@ -92,7 +92,7 @@ write_sample() {
       sleep 1 # until the new store accepts secrets
       ;;
     *)
-      left_alone "secret/, which is not the KV store of version 2 that the sample application needs" \
+      left_alone "secret/, which is not the KV version 2 store that the sample application needs" \
         "$vault kv enable-versioning secret/"
       return
       ;;
@@ -176,7 +176,7 @@ else
   if [ -n "$own_ca" ]; then
     cat <<EOF
 
-Vault is ready. Its certificate is from a CA of your own, which the quick start does not trust. Install deploy/production,
+Vault is ready. Its certificate is from your own CA, which the quick start does not trust. Install deploy/production,
 which needs a Secret with the CA: this prepares Vault for it, and prints the commands.
 
   ${variables}sh $here/pki.sh

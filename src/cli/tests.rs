@@ -169,7 +169,7 @@ fn manifests_take_a_case_and_flags() {
     assert_eq!(read_flags(&["manifests"]), manifests::Flags::default());
     let flags =
         read_flags(&["manifests", "production", "--image", "controller=a:1", "--image=init=b:1", "--replicas=5"]);
-    assert_eq!((flags.case, flags.replicas), (Some(manifests::Case::Production), Some(5)));
+    assert_eq!((flags.profile, flags.replicas), (Some(manifests::Profile::Production), Some(5)));
     assert_eq!(flags.images, ["controller=a:1", "init=b:1"]);
     for args in [["manifests", "nope"], ["manifests", "--replicas=x"], ["manifests", "--mode=nope"]] {
         assert_eq!(read(&args).unwrap_err().exit_code(), i32::from(EXIT_USAGE), "{args:?}");

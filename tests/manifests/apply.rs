@@ -1,4 +1,4 @@
-//! A real API server accepts each object of each case: with strict validation, unchanged when applied twice, and in a
+//! A real API server accepts each object of each profile: with strict validation, unchanged when applied twice, and in a
 //! namespace that enforces `restricted`.
 
 use std::collections::BTreeMap;
@@ -15,21 +15,29 @@ use crate::helpers::clusters::{Case, Clusters, DOCUMENTED, deploy, file, printed
 /// The Prometheus operator's kinds, as far as the manifests use them.
 const KINDS: &str = include_str!("helpers/operator-kinds.yaml");
 const RESTRICTED: &str = "pod-security.kubernetes.io/enforce=restricted";
-/// Namespaces of the cases, in addition to those that their manifests create.
+/// Namespaces of the profiles, in addition to those that their manifests create.
 const NAMESPACES: [&str; 2] = ["default", "team-a"];
 
 pub(crate) const ALL: &[(&str, Case)] = &[
-    ("every_case_applies_strictly_and_unchanged_twice", |clusters| twice(clusters).boxed_local()),
+    ("every_profile_applies_strictly_and_unchanged_twice", |clusters| twice(clusters).boxed_local()),
     ("our_pods_pass_the_restricted_profile", |clusters| restricted(clusters).boxed_local()),
     ("a_field_that_does_not_exist_is_refused", |clusters| strict(clusters).boxed_local()),
 ];
 
-/// Name and manifest of each case, and of its variants with flags.
+/// Name and manifest of each profile, and of its variants with flags.
 fn manifests() -> Result<Vec<(String, String)>> {
     let digest = format!("--image=controller=registry.example/controller@sha256:{}", "0".repeat(64));
-    let more: [&[&str]; 5] = [
+    let more: [&[&str]; 6] = [
         &["production", "--bindings"],
         &["production", "--watch-namespace=team-a", &digest, "--replicas=5", "--vault-addr=https://vault.example:8200"],
+        // kubectl reads YAML 1.1: without quotes and escapes, these are booleans, numbers and line breaks.
+        &[
+            "production",
+            "--namespace=no",
+            "--secret=1e3",
+            "--tls-secret=on",
+            "--watch-namespace=~a\u{85}b\u{2028}c: 'd",
+        ],
         &["external-ca", "--namespace=team-a", "--watch-namespace=team-a"],
         &["replicated", "--namespace=vault-system", "--watch-namespace=~^team-"],
         &["sample-app", "--namespace=team-a", "--vault-addr=https://vault.example:8200"],
@@ -56,7 +64,7 @@ async fn prepared(clusters: &Clusters) -> Result<&Testbed> {
 async fn twice(clusters: &Clusters) -> Result<()> {
     let bed = prepared(clusters).await?;
     for (name, manifest) in manifests()? {
-        let path = file(bed, "case.yaml", &manifest)?;
+        let path = file(bed, "profile.yaml", &manifest)?;
         let apply = ["apply", "--server-side", "--validate=strict", "-f", &path];
         bed.kubectl(&apply).await.with_context(|| name.clone())?;
         let before = state(bed, &path).await?;
@@ -90,7 +98,7 @@ async fn state(bed: &Testbed, path: &str) -> Result<BTreeMap<String, Value>> {
     Ok(seen.collect())
 }
 
-/// Deletes a case's objects. Its namespace stays, because deleting one takes long.
+/// Deletes a profile's objects. Its namespace stays, because deleting one takes long.
 async fn clear(bed: &Testbed, path: &str, manifest: &str) -> Result<()> {
     let rest: Vec<String> = documents(manifest)?
         .into_iter()

@@ -31,16 +31,16 @@ fn contradictions() -> Result<()> {
 }
 
 fn not_ours() -> Result<()> {
-    let folder = tempfile::tempdir()?;
-    let foreign = folder.path().join("base");
+    let directory = tempfile::tempdir()?;
+    let foreign = directory.path().join("base");
     std::fs::create_dir(&foreign)?;
     std::fs::write(foreign.join("service.yaml"), "foreign")?;
-    let path = folder.path().display().to_string();
+    let path = directory.path().display().to_string();
     let output = run(&["quick-start", "--output-dir", &path])?;
     let error = String::from_utf8(output.stderr)?;
-    ensure!(output.status.code() == Some(2) && error.contains("base/service.yaml is in the way"), "{error}");
+    ensure!(output.status.code() == Some(2) && error.contains("base/service.yaml exists, and"), "{error}");
     ensure!(std::fs::read_to_string(foreign.join("service.yaml"))? == "foreign");
-    ensure!(!folder.path().join("quick-start").exists(), "something was written");
+    ensure!(!directory.path().join("quick-start").exists(), "something was written");
     std::fs::remove_file(foreign.join("service.yaml"))?;
     let text = printed(&["quick-start", "--output-dir", &path])?;
     ensure!(text.lines().all(|line| std::path::Path::new(line).is_file()), "{text}");

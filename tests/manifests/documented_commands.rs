@@ -78,7 +78,7 @@ async fn printed(clusters: &Clusters) -> Result<()> {
     let refused = http.one("sh deploy/vault/pki.sh").await.err().context("pki.sh takes a Vault over http")?;
     ensure!(format!("{refused:#}").contains("needs a Vault that pods reach over https://"), "{refused:#}");
     let output = https.one(PKI).await?;
-    let serves = "namespaces that begin with team-";
+    let serves = "namespaces that start with team-";
     ensure!(output.contains(serves) && page("deploy/production/configmap.yaml")?.contains("\"~^team-\""), "{output}");
     https.all(&printed_commands(&output)).await?;
     https.one(WAIT).await?;

@@ -1,5 +1,5 @@
-//! The manifests: `deploy/` matches the command's output, a real API server accepts it, the controller's rights are
-//! exactly those that it needs, the documented commands install and remove it, and the Helm chart does the same.
+//! The manifests: `deploy/` matches the command's output, a real API server accepts it, the controller has exactly
+//! the permissions that it needs, the documented commands install and remove it, and the Helm chart does the same.
 //!
 //! Cases that only apply objects share a control plane without nodes; installations share a cluster with nodes and a
 //! Vault.

@@ -1,4 +1,4 @@
-//! The service account's rights are exactly those that `check` asks for.
+//! The service account's permissions are exactly those that `check` asks for.
 
 use std::collections::BTreeSet;
 
@@ -11,10 +11,10 @@ use testbed::Testbed;
 use crate::helpers::clusters::{Case, Clusters, file, printed};
 
 pub(crate) const ALL: &[(&str, Case)] =
-    &[("the_account_has_exactly_the_rights_check_asks_for", |clusters| exactly(clusters).boxed_local())];
+    &[("the_account_has_the_permissions_check_asks_for", |clusters| exactly(clusters).boxed_local())];
 
-/// A right as kubectl lists it: resource, name, verb.
-type Right = (String, String, String);
+/// A permission as kubectl lists it: resource, name, verb.
+type Permission = (String, String, String);
 
 async fn exactly(clusters: &Clusters) -> Result<()> {
     let bed = clusters.start_plane().await?;
@@ -33,7 +33,7 @@ async fn exactly(clusters: &Clusters) -> Result<()> {
         for namespace in [own, "team-a", "team-b", "kube-system"] {
             let found = listed(bed, own, "kubernetes-vault", namespace).await?;
             let usual = listed(bed, own, "default", namespace).await?;
-            let found: BTreeSet<Right> = found.difference(&usual).cloned().collect();
+            let found: BTreeSet<Permission> = found.difference(&usual).cloned().collect();
             let mut wanted = wanted(own, watched, namespace);
             if arguments.contains(&"--token-review") {
                 wanted.insert(("tokenreviews.authentication.k8s.io".to_owned(), String::new(), "create".to_owned()));
@@ -52,25 +52,25 @@ async fn exactly(clusters: &Clusters) -> Result<()> {
     Ok(())
 }
 
-/// The rights that the controller uses in a namespace.
-fn wanted(own: &str, watched: Option<&str>, namespace: &str) -> BTreeSet<Right> {
+/// The permissions that the controller uses in a namespace.
+fn wanted(own: &str, watched: Option<&str>, namespace: &str) -> BTreeSet<Permission> {
     let all = uses(watched, Some((own, "kubernetes-vault")))
         .into_iter()
         .chain(ca_uses(watched, "kubernetes-vault"))
         .map(|used| used.permission);
-    let here = all.filter(|right| right.namespace.as_deref().is_none_or(|of| of == namespace));
-    let right = |right: domain::permissions::Permission| {
-        let group = if right.group.is_empty() { String::new() } else { format!(".{}", right.group) };
-        (format!("{}{group}", right.resource), right.name.unwrap_or_default(), right.verb.to_owned())
+    let here = all.filter(|permission| permission.namespace.as_deref().is_none_or(|of| of == namespace));
+    let permission = |permission: domain::permissions::Permission| {
+        let group = if permission.group.is_empty() { String::new() } else { format!(".{}", permission.group) };
+        (format!("{}{group}", permission.resource), permission.name.unwrap_or_default(), permission.verb.to_owned())
     };
-    here.map(right).collect()
+    here.map(permission).collect()
 }
 
-/// The rights of an account in a namespace.
-async fn listed(bed: &Testbed, own: &str, account: &str, namespace: &str) -> Result<BTreeSet<Right>> {
+/// The permissions of an account in a namespace.
+async fn listed(bed: &Testbed, own: &str, account: &str, namespace: &str) -> Result<BTreeSet<Permission>> {
     let account = format!("--as=system:serviceaccount:{own}:{account}");
     let table = bed.kubectl(&["auth", "can-i", "--list", "--no-headers", "-n", namespace, &account]).await?;
-    let mut rights = BTreeSet::new();
+    let mut permissions = BTreeSet::new();
     for line in table.lines() {
         // The resource, then three lists in brackets: URLs, names, verbs.
         let (resource, lists) = line.split_at(line.find('[').unwrap_or(line.len()));
@@ -79,8 +79,8 @@ async fn listed(bed: &Testbed, own: &str, account: &str, namespace: &str) -> Res
         let [_, names, verbs] = &lists[..] else { anyhow::bail!("kubectl lists {line:?}") };
         let names = if names.is_empty() { &vec![""] } else { names };
         for (name, verb) in names.iter().flat_map(|name| verbs.iter().map(move |verb| (*name, *verb))) {
-            rights.insert((resource.trim().to_owned(), name.to_owned(), verb.to_owned()));
+            permissions.insert((resource.trim().to_owned(), name.to_owned(), verb.to_owned()));
         }
     }
-    Ok(rights)
+    Ok(permissions)
 }

@@ -19,8 +19,8 @@ const FEW_COMMANDS: &str = "mkdir none only-vault
 /// What stops the script, its option, and a part of the line that it prints.
 const STOPS: [(&str, &str, &str); 9] = [
     ("-u VAULT_ADDR", "", "VAULT_ADDR is not set. Set it to"),
-    ("PATH=none", "", "the command vault is missing. Install it"),
-    ("PATH=only-vault", "--apply", "the command kubectl is missing. Install it"),
+    ("PATH=none", "", "the vault command is missing. Install it"),
+    ("PATH=only-vault", "--apply", "the kubectl command is missing. Install it"),
     ("-u VAULT_CACERT", "", "certificate signed by unknown authority). Set VAULT_CACERT to"),
     ("VAULT_TOKEN=x VAULT_NAMESPACE=team", "", "Use a VAULT_TOKEN that may administer Vault, and a VAULT_NAMESPACE"),
     ("BAO_ADDR=https://localhost", "", "BAO_ADDR and VAULT_ADDR name different servers"),

@@ -40,8 +40,8 @@ pub(crate) const ALL: &[(&str, Case)] = &[
 ];
 
 fn same_tree() -> Result<()> {
-    let folder = tempfile::tempdir()?;
-    let target = if std::env::var_os(UPDATE).is_some() { deploy() } else { folder.path().to_owned() };
+    let directory = tempfile::tempdir()?;
+    let target = if std::env::var_os(UPDATE).is_some() { deploy() } else { directory.path().to_owned() };
     printed(&["--output-dir", &target.display().to_string()])?;
     let (made, kept) = (files(&target)?, files(&deploy())?);
     let names = |files: &BTreeMap<String, String>| -> BTreeSet<String> {
@@ -79,17 +79,17 @@ fn same_copies() -> Result<()> {
     Ok(())
 }
 
-/// The files below `folder`, by relative path.
-fn files(folder: &Path) -> Result<BTreeMap<String, String>> {
+/// The files below `directory`, by relative path.
+fn files(directory: &Path) -> Result<BTreeMap<String, String>> {
     let mut found = BTreeMap::new();
-    let mut folders = vec![folder.to_owned()];
-    while let Some(next) = folders.pop() {
+    let mut directories = vec![directory.to_owned()];
+    while let Some(next) = directories.pop() {
         for entry in std::fs::read_dir(&next).with_context(|| format!("cannot read {}", next.display()))? {
             let path = entry?.path();
             if path.is_dir() {
-                folders.push(path);
+                directories.push(path);
             } else {
-                let name = path.strip_prefix(folder)?.display().to_string();
+                let name = path.strip_prefix(directory)?.display().to_string();
                 found.insert(name, std::fs::read_to_string(&path)?);
             }
         }
@@ -99,33 +99,33 @@ fn files(folder: &Path) -> Result<BTreeMap<String, String>> {
 
 async fn same_objects(clusters: &Clusters) -> Result<()> {
     let bed = clusters.start_plane().await?;
-    for (folder, arguments) in DOCUMENTED {
-        let path = deploy().join(folder).display().to_string();
+    for (directory, arguments) in DOCUMENTED {
+        let path = deploy().join(directory).display().to_string();
         let built = sorted(documents(&bed.kubectl(&["kustomize", &path]).await?)?);
         let printed = sorted(documents(&printed(arguments)?)?);
         for (from_command, from_kustomize) in printed.iter().zip(&built) {
             ensure!(
                 from_command == from_kustomize,
-                "deploy/{folder} builds {from_kustomize}\n\nwith kustomize, but the command prints {from_command}"
+                "deploy/{directory} builds {from_kustomize}\n\nwith kustomize, but the command prints {from_command}"
             );
         }
-        ensure!(printed.len() == built.len(), "deploy/{folder} makes {} printed are {}", built.len(), printed.len());
+        ensure!(printed.len() == built.len(), "deploy/{directory} makes {} printed are {}", built.len(), printed.len());
     }
-    one_case_of_its_own(clusters).await
+    with_flags(clusters).await
 }
 
-/// The same for the folder of a case with flags.
-async fn one_case_of_its_own(clusters: &Clusters) -> Result<()> {
+/// The same for the directory of a profile with flags.
+async fn with_flags(clusters: &Clusters) -> Result<()> {
     let bed = clusters.plane()?;
     let flags = ["--namespace=vault", "--watch-namespace=team-b", "--vault-addr=https://vault.example:8200"];
-    for case in ["production", "external-ca", "replicated"] {
-        let arguments = [&[case][..], &flags].concat();
-        let folder = tempfile::tempdir()?;
-        let written = run(&[&arguments[..], &["--output-dir", &folder.path().display().to_string()]].concat())?;
+    for profile in ["production", "external-ca", "replicated"] {
+        let arguments = [&[profile][..], &flags].concat();
+        let directory = tempfile::tempdir()?;
+        let written = run(&[&arguments[..], &["--output-dir", &directory.path().display().to_string()]].concat())?;
         ensure!(written.status.success(), "{}", String::from_utf8_lossy(&written.stderr));
-        let path = folder.path().join(case).display().to_string();
+        let path = directory.path().join(profile).display().to_string();
         let built = sorted(documents(&bed.kubectl(&["kustomize", &path]).await?)?);
-        ensure!(built == sorted(documents(&printed(&arguments)?)?), "{case}: {built:?}");
+        ensure!(built == sorted(documents(&printed(&arguments)?)?), "{profile}: {built:?}");
     }
     Ok(())
 }
@@ -161,7 +161,7 @@ async fn moved(clusters: &Clusters) -> Result<()> {
 
 async fn example_overlay(clusters: &Clusters) -> Result<()> {
     let bed = clusters.start_plane().await?;
-    let folder = tempfile::tempdir()?;
+    let directory = tempfile::tempdir()?;
     let overlay = deploy().join("../examples/overlay");
     let built = documents(&bed.kubectl(&["kustomize", &overlay.display().to_string()]).await?)?;
     let one = |kind: &str| built.iter().find(|object| object["kind"] == kind).with_context(|| format!("no {kind}"));
@@ -177,13 +177,13 @@ async fn example_overlay(clusters: &Clusters) -> Result<()> {
     let env = pod["containers"][0]["env"].as_array().context("no variables")?;
     let has = |name: &str| env.iter().any(|variable| variable["name"] == name);
     ensure!(has("RAFT_SECRET") && has("POD_UID") && !has("VAULT_TOKEN"), "{env:?}");
-    accepted(map["data"]["kubernetes-vault.yml"].as_str().context("no configuration")?, folder.path())
+    accepted(map["data"]["kubernetes-vault.yml"].as_str().context("no configuration")?, directory.path())
 }
 
 /// The controller accepts this configuration without a warning.
-fn accepted(configuration: &str, folder: &Path) -> Result<()> {
+fn accepted(configuration: &str, directory: &Path) -> Result<()> {
     // The default path only exists in a pod.
-    let token = folder.join("token");
+    let token = directory.join("token");
     std::fs::write(&token, "x")?;
     let role = "    role: kubernetes-vault\n";
     let configuration = configuration.replace(role, &format!("{role}    tokenPath: {}\n", token.display()));

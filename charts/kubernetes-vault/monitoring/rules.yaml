@@ -6,7 +6,7 @@
 #
 # runbook_url is a path in this repository. Prefix it with the address at which your operators read it.
 #
-# severity: critical = pods get no secret_id, or soon will not, or another client may have got one;
+# severity: critical = pods get no secret_id, or soon will not, or another client may have received one;
 # warning = look at it today; info = worth knowing.
 groups:
   - name: kubernetes-vault-delivery
@@ -86,7 +86,7 @@ groups:
           severity: info
         annotations:
           summary: kubernetes-vault refuses pods because of their annotations.
-          description: '{{ $value }} pending pods get no secret_id until they are corrected. The Event SecretIdNotDelivered on each pod gives the reason.'
+          description: '{{ $value }} pending pods get no secret_id until they are corrected. The SecretIdNotDelivered Event on each pod gives the reason.'
           runbook_url: docs/runbooks.md#kubernetesvaultpodsrefused
 
   - name: kubernetes-vault-vault
@@ -117,7 +117,7 @@ groups:
           runbook_url: docs/runbooks.md#kubernetesvaultvaulterrors
 
       - alert: KubernetesVaultSecretIdsRefused
-        # The controller asks again for a refused AppRole within a minute. So a mistake that is corrected at once causes
+        # The controller asks again for a refused AppRole within a minute. So an error that is corrected at once causes
         # no more than three refusals.
         expr: sum by (namespace, job, cause) (increase(kubernetesvault_vault_secret_id_failures_total{cause=~"unknown_role|forbidden|rejected|wrong_answer"}[15m])) > 3
         for: 5m
@@ -125,7 +125,7 @@ groups:
           severity: warning
         annotations:
           summary: Vault refuses to issue secret_ids for an AppRole.
-          description: Vault refused {{ $value | humanize }} requests from {{ $labels.namespace }} in the last 15 minutes ({{ $labels.cause }}). Pods with this AppRole wait. The Event AppRoleRefused names the AppRole.
+          description: Vault refused {{ $value | humanize }} requests from {{ $labels.namespace }} in the last 15 minutes ({{ $labels.cause }}). Pods with this AppRole wait. The AppRoleRefused Event names the AppRole.
           runbook_url: docs/runbooks.md#kubernetesvaultsecretidsrefused
 
       - alert: KubernetesVaultTokenRenewalFailing
@@ -182,7 +182,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: A replica of kubernetes-vault gets no new certificate from Vault.
+          summary: A replica of kubernetes-vault cannot renew its certificate from Vault.
           description: '{{ $labels.instance }} asked Vault for a new certificate without success. It uses the old one until that expires.'
           runbook_url: docs/runbooks.md#kubernetesvaultcertificaterenewalfailing
 
@@ -204,7 +204,7 @@ groups:
           severity: warning
         annotations:
           summary: A replica of kubernetes-vault cannot load changed bindings.
-          description: The files of the bindings have an error, so {{ $labels.instance }} uses the earlier bindings. After a restart, the replica does not start. The log names the file and the line.
+          description: A bindings file has an error, so {{ $labels.instance }} uses the earlier bindings. After a restart, the replica does not start. The log names the file and the line.
           runbook_url: docs/runbooks.md#kubernetesvaultbindingsfailing
 
       - alert: KubernetesVaultBindingsNotEnforced
@@ -257,7 +257,7 @@ groups:
           runbook_url: docs/runbooks.md#kubernetesvaultreplicamissing
 
       - alert: KubernetesVaultReplicaNotScraped
-        # After raft.deadServerGrace, ten minutes by default, a replica that is lost for good is no longer a member.
+        # After raft.deadServerGrace, ten minutes by default, a replica that is lost permanently is no longer a member.
         expr: count by (namespace, job) (kubernetesvault_build_info) < max by (namespace, job) (kubernetesvault_raft_nodes_total)
         for: 15m
         labels:
@@ -285,7 +285,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: A replica of kubernetes-vault is behind with the ledger.
+          summary: A replica of kubernetes-vault lags behind the leader.
           description: '{{ $labels.instance }} reports that it or another member lacks {{ $value }} entries of the ledger. The replica that is behind cannot take over at once.'
           runbook_url: docs/runbooks.md#kubernetesvaultreplicalagging
 
@@ -355,7 +355,7 @@ groups:
           severity: warning
         annotations:
           summary: The disk of a kubernetes-vault replica is nearly full.
-          description: '{{ $labels.instance }} has {{ $value | humanize1024 }}B left in raftDir. A replica that cannot write stops, so that it does not lose acknowledged entries.'
+          description: '{{ $labels.instance }} has {{ $value | humanize1024 }}B left in raftDir. A replica that cannot write exits, so that it does not lose acknowledged entries.'
           runbook_url: docs/runbooks.md#kubernetesvaultdisknearlyfull
 
   - name: kubernetes-vault-kubernetes
@@ -393,7 +393,7 @@ groups:
 
       - alert: KubernetesVaultEventsDropped
         # When thousands of pods start at once, the controller drops Events about successful deliveries on purpose. If
-        # it drops Events for half an hour, a right is missing, or the API server has a problem.
+        # it drops Events for half an hour, a permission is missing, or the API server has a problem.
         expr: sum by (namespace, job) (increase(kubernetesvault_events_total{result=~"dropped|failed"}[10m])) > 10
         for: 30m
         labels:
@@ -412,7 +412,7 @@ groups:
           severity: critical
         annotations:
           summary: Another client may have used a wrapping token.
-          description: Vault did not know a wrapping token that was still valid. Another client may have a secret_id of that AppRole. First rule out that the pod's VAULT_ADDR points to another Vault, and that a standby lags. The Event WrappingTokenUsedByAnother names the pod.
+          description: Vault did not know a wrapping token that was still valid. Another client may have a secret_id of that AppRole. First rule out that the pod's VAULT_ADDR points to another Vault, and that a standby lags. The WrappingTokenUsedByAnother Event names the pod.
           runbook_url: docs/runbooks.md#kubernetesvaultwrappingtokenusedbyanother
 
       - alert: KubernetesVaultPodImpostor
@@ -422,7 +422,7 @@ groups:
           severity: warning
         annotations:
           summary: A pod answers at the address of another pod.
-          description: Another pod keeps answering at the address of a pod that waits for its secret_id. It got nothing. The Event PodImpostor names the pod that waits, and the log of the leader names the other one.
+          description: Another pod keeps answering at the address of a pod that waits for its secret_id. It received nothing. The PodImpostor Event names the pod that waits, and the log of the leader names the other one.
           runbook_url: docs/runbooks.md#kubernetesvaultpodimpostor
 
       - alert: KubernetesVaultSecretIdsLeftToExpire

@@ -17,17 +17,17 @@
 {{- if and .Values.vault.caCert (or (contains "PRIVATE KEY" .Values.vault.caCert) (not (contains "BEGIN CERTIFICATE" .Values.vault.caCert))) -}}
 {{- fail "vault.caCert must be a certificate in PEM format, without a key: --set-file vault.caCert=ca.crt" -}}
 {{- end -}}
-{{- /* The controller ignores the letter case of keys, and splits a text at commas. */ -}}
+{{- /* The controller ignores the letter case of keys, and splits a string at commas. */ -}}
 {{- range $key, $value := .Values.config.vault -}}
 {{- if and (eq (lower $key) "token") (not (regexMatch $variable (toString $value))) -}}
-{{- fail (printf "config.vault.token must name a variable, such as $VAULT_TOKEN: everyone who may read ConfigMaps could read a token; put it into the Secret %s" $secret) -}}
+{{- fail (printf "config.vault.token must name a variable, such as $VAULT_TOKEN: every user who may read ConfigMaps could read a token; put it into the Secret %s" $secret) -}}
 {{- end -}}
 {{- end -}}
 {{- range $key, $value := .Values.config.raft -}}
 {{- if eq (lower $key) "secrets" -}}
 {{- range (kindIs "slice" $value | ternary $value (splitList "," (toString $value))) -}}
 {{- if not (regexMatch $variable (trim (toString .))) -}}
-{{- fail "config.raft.secrets must name variables, such as $RAFT_SECRET: everyone who may read ConfigMaps could read a secret; set the variable with extraEnv, from a Secret" -}}
+{{- fail "config.raft.secrets must name variables, such as $RAFT_SECRET: every user who may read ConfigMaps could read a secret; set the variable with extraEnv, from a Secret" -}}
 {{- end -}}
 {{- end -}}
 {{- end -}}
@@ -57,7 +57,7 @@
 {{- end -}}
 {{- end -}}
 {{- if and .Values.image.digest .Values.image.tag (ne .Values.image.tag .Chart.AppVersion) -}}
-{{- fail "image.tag has no effect beside image.digest, which a packed chart sets: add --set image.digest= to use the tag, or remove the tag" -}}
+{{- fail "image.tag has no effect together with image.digest, which a packaged chart sets: add --set image.digest= to use the tag, or remove the tag" -}}
 {{- end -}}
 {{- $name := .Values.fullnameOverride -}}
 {{- include "kubernetes-vault.owner" (list . "v1" "Service" .Release.Namespace $name "set fullnameOverride to another name") -}}

@@ -12,7 +12,7 @@ metadata:
 {{- if .Values.rbac.create }}
 {{- $name := .Values.fullnameOverride }}
 {{- $isPattern := hasPrefix "~" .Values.watchNamespace }}
-{{- /* Kubernetes cannot grant rights for a regular expression, so that needs a ClusterRole. Each installation has its own. */}}
+{{- /* Kubernetes cannot grant permissions for a regular expression, so that needs a ClusterRole. Each installation has its own. */}}
 {{- $pods := dict
   "kind" (ternary "ClusterRole" "Role" $isPattern)
   "name" (ternary (printf "%s-%s" $name .Release.Namespace) $name $isPattern)

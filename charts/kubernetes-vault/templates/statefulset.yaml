@@ -18,7 +18,7 @@ spec:
         {{- $checksum := dict "checksum/config" (print (include "kubernetes-vault.config" .) .Values.vault.caCert | sha256sum) }}
         {{- merge $checksum .Values.podAnnotations | toYaml | nindent 8 }}
     spec:
-      # Time to finish pushes that are under way (10 s) and to leave the cluster cleanly.
+      # Time to finish pushes in progress (10 s) and to leave the cluster cleanly.
       terminationGracePeriodSeconds: 30
       {{- with include "kubernetes-vault.priorityClass" . }}
       priorityClassName: {{ . }}
@@ -64,7 +64,7 @@ spec:
               path: /startupz
               port: 8080
             periodSeconds: 1
-            # A first start may have to wait for the API server, and for Vault to issue a certificate.
+            # A first start may wait for the API server, and for Vault to issue a certificate.
             failureThreshold: 300
           livenessProbe:
             httpGet:

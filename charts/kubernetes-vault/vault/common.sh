@@ -3,7 +3,7 @@
 #
 # Both scripts only add to Vault. Existing objects may belong to another application, so they are not changed.
 
-# stop TEXT: ends the script with one line.
+# stop TEXT: prints one line and exits with 1.
 stop() {
   echo "$(basename "$0"): $1" >&2
   exit 1
@@ -14,9 +14,9 @@ left_alone() {
   echo "Not changed: $1. To change that: $2" >&2
 }
 
-# run COMMAND...: runs vault or kubectl, and ends the script with the cause and a remedy if it fails. It prints nothing
-# if Vault has nothing at a path, or if a secret exists that -cas=0 must not overwrite. In $(...) it only ends the
-# subshell, so assign the output: then `set -e` ends the script.
+# run COMMAND...: runs vault or kubectl, and exits with the cause and a remedy if it fails. It prints nothing
+# if Vault has nothing at a path, or if a secret exists that -cas=0 must not overwrite. In $(...) it only exits the
+# subshell, so assign the output: then `set -e` exits the script.
 run() {
   { error=$("$@" 2>&1 >&3) && status=0 || status=$?; } 3>&1
   if [ "$status" = 0 ]; then
@@ -37,7 +37,7 @@ run() {
       stop "Vault refuses \`$*\`: $cause. Use a ${prefix}_TOKEN that may administer Vault${VAULT_NAMESPACE:+, \
 and a ${prefix}_NAMESPACE that exists ($VAULT_NAMESPACE)}." ;;
     *"Code: "*) stop "Vault refuses \`$*\`: $cause" ;;
-    *) stop "\`$*\` failed: $cause. Check that ${prefix}_ADDR=$VAULT_ADDR is right and that Vault runs." ;;
+    *) stop "\`$*\` failed: $cause. Check that ${prefix}_ADDR=$VAULT_ADDR is correct and that Vault is running." ;;
   esac
 }
 
@@ -96,7 +96,7 @@ is_local() {
   esac
 }
 
-# Ends the script, with the next step, if pods cannot reach Vault.
+# Prints the next step and exits if pods cannot reach Vault.
 stop_if_local() {
   is_local || return 0
   cat <<EOF
@@ -114,7 +114,7 @@ needs_namespace() {
   [ -n "${VAULT_NAMESPACE:-}" ] || return 1
   cat <<EOF
 
-Vault's namespace $VAULT_NAMESPACE is ready. The directories in deploy/ do not name it. Add this to the controller's
+The Vault namespace $VAULT_NAMESPACE is ready. The directories in deploy/ do not name it. Add this to the controller's
 configuration, as in docs/install.md, "Your own configuration":
 
   vault: {namespace: $VAULT_NAMESPACE}
@@ -134,7 +134,7 @@ if [ -n "${BAO_ADDR:-}" ] || ! command -v vault > /dev/null; then
   done
 fi
 command -v "$vault" > /dev/null ||
-  stop "the command vault is missing. Install it: https://developer.hashicorp.com/vault/install (for OpenBao: bao)"
+  stop "the vault command is missing. Install it: https://developer.hashicorp.com/vault/install (for OpenBao: bao)"
 [ -n "${VAULT_ADDR:-}${POD_VAULT_ADDR:-}" ] ||
   stop "${prefix}_ADDR is not set. Set it to Vault's address, for example https://vault.example:8200"
 export VAULT_ADDR="${VAULT_ADDR:-https://127.0.0.1:8200}" # the default of the command vault

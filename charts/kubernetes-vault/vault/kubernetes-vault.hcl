@@ -8,13 +8,13 @@ path "auth/approle/role/sample-app/secret-id" {
   capabilities = ["update"]
 
   # Wrapped only: Vault refuses to send a bare secret_id over the network, whatever goes wrong on our side.
-  # The longest TTL must not be below vault.wrappingTTL.
+  # The maximum TTL must not be below vault.wrappingTTL.
   min_wrapping_ttl = "1s"
   max_wrapping_ttl = "5m"
 }
 
-# Destroy a secret_id that was refused or never sent. Without this right the controller unwraps it and drops it, if it
-# still can, or leaves it to its wrapping TTL.
+# Destroy a secret_id that was refused or never sent. Without this permission the controller unwraps it and drops it, if
+# it still can, or leaves it to its wrapping TTL.
 path "auth/approle/role/sample-app/secret-id-accessor/destroy" {
   capabilities = ["update"]
 }

@@ -2,8 +2,8 @@
 # certificates (deploy/production). It is separate, so that changes to the AppRoles in the other policy never remove
 # these permissions. pki.sh replaces the mount `pki` with PKI_MOUNT.
 
-# A certificate for the metrics page. The role only issues server certificates, for the names of the service and the
-# pods.
+# A certificate for the metrics endpoint. The role only issues server certificates, for the names of the Service and
+# the pods.
 path "pki/issue/kubernetes-vault-metrics" {
   capabilities = ["update"]
 }

@@ -1,4 +1,4 @@
-# The sample application's rights: read one secret in the KV store (version 2) at secret/.
+# The sample application's permissions: read one secret in the KV store (version 2) at secret/.
 path "secret/data/sample" {
   capabilities = ["read"]
 }

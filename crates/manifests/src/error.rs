@@ -10,7 +10,7 @@ pub enum Error {
     Usage(String),
     /// An existing file that this command did not write.
     #[error(
-        "{} is in the way: it was not made by this command. Nothing was written; give another --output-dir, or move it",
+        "{} exists, and this command did not generate it. Nothing was written; use another --output-dir, or move it",
         .0.display()
     )]
     NotGenerated(PathBuf),
@@ -20,11 +20,17 @@ pub enum Error {
         #[source]
         cause: io::Error,
     },
+    #[error("a built-in template has an error; report this as a bug")]
+    Template(#[from] minijinja::Error),
 }
 
 impl Error {
-    /// Whether the command line has to change (exit code 2).
+    /// Whether the command line must change (exit code 2).
     pub fn is_usage(&self) -> bool {
-        !matches!(self, Self::Write { .. })
+        matches!(self, Self::Usage(_) | Self::NotGenerated(_))
     }
+}
+
+pub(super) fn usage<T>(why: impl Into<String>) -> Result<T, Error> {
+    Err(Error::Usage(why.into()))
 }

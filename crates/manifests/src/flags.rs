@@ -2,26 +2,26 @@
 
 use std::path::PathBuf;
 
-use super::case::{Case, Mode};
 use super::one_of::one_of;
+use super::profile::{Mode, Profile};
 
 /// The flags of `kubernetes-vault manifests`.
 #[derive(clap::Args, Clone, PartialEq, Eq, Debug, Default)]
 pub struct Flags {
-    /// What to print. Without it, --output-dir writes all cases.
-    #[arg(value_name = "CASE", value_parser = one_of(&Case::ALL))]
-    pub case: Option<Case>,
+    /// The profile to print. Without it, --output-dir writes all profiles.
+    #[arg(value_name = "PROFILE", value_parser = one_of(&Profile::ALL))]
+    pub profile: Option<Profile>,
 
-    /// Write a Kustomize base and overlay into this folder instead of printing.
+    /// Write a Kustomize base and overlay into this directory instead of printing.
     #[arg(long, value_name = "DIR")]
     pub output_dir: Option<PathBuf>,
 
-    /// The namespace to install into [default: depends on CASE, usually kubernetes-vault].
+    /// The namespace to install into [default: depends on PROFILE, usually kubernetes-vault].
     #[arg(long, short = 'n', value_name = "NAME")]
     pub namespace: Option<String>,
 
     /// The namespaces whose pods are served: one name, for which a Role is sufficient, or "~" and a regular expression
-    /// [default: depends on CASE].
+    /// [default: depends on PROFILE].
     #[arg(long, value_name = "NAME|~REGEX")]
     pub watch_namespace: Option<String>,
 
@@ -29,7 +29,7 @@ pub struct Flags {
     #[arg(long, value_name = "URL")]
     pub vault_addr: Option<String>,
 
-    /// Another image for controller, init or sample-app, with a tag or digest. Can be repeated.
+    /// Override the image of controller, init or sample-app. Needs a tag or digest. Can be repeated.
     #[arg(long = "image", value_name = "NAME=IMAGE")]
     pub images: Vec<String>,
 
@@ -46,7 +46,7 @@ pub struct Flags {
     #[arg(long, value_name = "NAME")]
     pub tls_secret: Option<String>,
 
-    /// The namespace of Prometheus, the only one that may connect to the metrics page [default: monitoring].
+    /// The namespace of Prometheus, the only one that may connect to the metrics endpoint [default: monitoring].
     #[arg(long, value_name = "NAME")]
     pub prometheus_namespace: Option<String>,
 
@@ -58,7 +58,7 @@ pub struct Flags {
     #[arg(long)]
     pub calls: bool,
 
-    /// Add a ClusterRole for TokenReviews, to verify the tokens of pods that the cluster's published keys cannot.
+    /// Add a ClusterRole for TokenReviews, for pod tokens that the cluster's published keys cannot verify.
     #[arg(long)]
     pub token_review: bool,
 

@@ -1,41 +1,31 @@
 //! Generates the manifests that install the controller: `kubernetes-vault manifests`, and most of `deploy/`.
 //!
-//! The output depends only on the flags. It never contains a secret, and grants only rights that the controller uses.
+//! The objects are in `templates/`. The output depends only on the flags. It never contains a secret, and grants only
+//! permissions that the controller uses.
 
-mod access;
-mod availability;
-mod bindings;
-mod builders;
-mod case;
-mod configuration;
-mod controller;
-mod document;
 mod error;
 mod files;
 mod flags;
-mod go_version;
-mod kustomize;
-mod monitoring;
-mod network;
-mod objects;
+mod image;
 mod one_of;
-mod sample;
+mod output;
+mod profile;
+mod quote;
 mod settings;
-mod yaml;
+mod templates;
 
 #[cfg(test)]
 mod tests;
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
-pub use self::case::{Case, Mode};
 pub use self::error::Error;
 pub use self::flags::Flags;
 pub use self::one_of::one_of;
+pub use self::profile::{Mode, Profile};
 
-use self::kustomize::File;
-use self::objects::all;
-use self::settings::{NAME, Settings};
+use self::error::usage;
+use self::settings::Settings;
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Output {
@@ -48,47 +38,25 @@ pub enum Output {
 /// # Errors
 /// Nothing was written, unless the error is [`Error::Write`].
 pub fn generate(flags: &Flags) -> Result<Output, Error> {
-    match (flags.case, &flags.output_dir) {
-        (Some(case), None) => {
-            let settings = Settings::read(case, flags)?;
-            Ok(Output::Text(document::join(&all(&settings))))
+    match (flags.profile, &flags.output_dir) {
+        (Some(profile), None) => output::printed(&Settings::read(profile, flags)?).map(Output::Text),
+        (Some(profile), Some(directory)) => {
+            let files = output::one_profile(&Settings::read(profile, flags)?)?;
+            files::write_all(directory, &files).map(Output::Files)
         }
-        (Some(case), Some(folder)) => {
-            let settings = Settings::read(case, flags)?;
-            let mut files = kustomize::folder(&settings, &settings.namespace);
-            if case.has_base() {
-                files.extend(kustomize::base_folder(&settings.namespace));
+        (None, Some(directory)) => {
+            // No other flag applies to all profiles.
+            let allowed =
+                Flags { output_dir: Some(directory.clone()), images: flags.images.clone(), ..Flags::default() };
+            if *flags != allowed {
+                return usage("without a PROFILE, only --output-dir and --image can be used: name a PROFILE");
             }
-            files::write_all(folder, &files).map(Output::Files)
+            let files = output::all_profiles(&image::parse_flags(&flags.images)?)?;
+            files::write_all(directory, &files).map(Output::Files)
         }
-        (None, Some(folder)) => files::write_all(folder, &documented(flags, folder)?).map(Output::Files),
         (None, None) => {
-            let names: Vec<&str> = Case::ALL.iter().map(|(name, _)| *name).collect();
-            Err(Error::Usage(format!(
-                "name what to print: {}; or use --output-dir to write all of them",
-                names.join(", ")
-            )))
+            let names = Profile::ALL.map(|(name, _)| name).join(", ");
+            usage(format!("name the profile to print: {names}; or use --output-dir to write all of them"))
         }
     }
-}
-
-/// All cases with their default settings. Other flags would not fit all of them, so they are rejected.
-fn documented(flags: &Flags, folder: &Path) -> Result<Vec<File>, Error> {
-    let plain = Flags { output_dir: Some(folder.to_owned()), images: flags.images.clone(), ..Flags::default() };
-    if *flags != plain {
-        return Err(Error::Usage("without a CASE, only --output-dir and --image can be used: name a CASE".to_owned()));
-    }
-    let images = settings::images(&flags.images)?;
-    let settings = |case, mode| Settings::documented(case, mode, images.clone());
-    let mut files = kustomize::base_folder(NAME);
-    for (_, case) in Case::ALL {
-        let modes: &[_] = if case == Case::SampleApp { &Mode::ALL } else { &Mode::ALL[..1] };
-        for &(_, mode) in modes {
-            files.extend(kustomize::folder(&settings(case, mode), NAME));
-        }
-    }
-    let mut secured = settings(Case::Monitoring, Mode::default());
-    secured.tls_secret = Some(monitoring::SCRAPER_SECRET.to_owned());
-    files.extend(kustomize::secured_monitoring_folder(&secured));
-    Ok(files)
 }

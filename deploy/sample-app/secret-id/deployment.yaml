@@ -104,7 +104,7 @@ spec:
             medium: Memory
             sizeLimit: 2Mi
         # With this, the pod and the controller authenticate each other. The audience names the controller's namespace
-        # and service. The controller writes the ConfigMap.
+        # and Service. The controller writes the ConfigMap.
         - name: identity
           projected:
             sources:

@@ -19,7 +19,7 @@ pub(crate) type Case = for<'a> fn(&'a Clusters) -> LocalBoxFuture<'a, Result<()>
 /// Each replica of `production` needs its own node, and the quick start may be installed as well.
 const NODES: u8 = 4;
 
-/// The documented cases and their folders.
+/// The directories of `deploy/`, and the arguments that print the same objects.
 pub(crate) const DOCUMENTED: [(&str, &[&str]); 11] = [
     ("quick-start", &["quick-start"]),
     ("replicated", &["replicated"]),

@@ -1,7 +1,7 @@
-//! The cases of `kubernetes-vault manifests`: installations, monitoring and a sample application.
+//! The profiles of `kubernetes-vault manifests`: installations, monitoring and a sample application.
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub enum Case {
+pub enum Profile {
     /// One replica, for a trial.
     QuickStart,
     /// Three replicas, which authenticate each other with a key derived from their shared token.
@@ -10,7 +10,7 @@ pub enum Case {
     Production,
     /// Like production, with certificates from another CA, as files.
     ExternalCa,
-    /// One replica that serves its own namespace and has no rights elsewhere.
+    /// One replica that serves its own namespace and has no permissions elsewhere.
     OneNamespace,
     /// The quick start of the Go version, with today's API versions.
     GoVersion,
@@ -18,7 +18,7 @@ pub enum Case {
     SampleApp,
 }
 
-impl Case {
+impl Profile {
     pub const ALL: [(&str, Self); 8] = [
         ("quick-start", Self::QuickStart),
         ("replicated", Self::Replicated),
@@ -38,7 +38,7 @@ impl Case {
         matches!(self, Self::QuickStart | Self::OneNamespace)
     }
 
-    pub(super) fn is_secured(self) -> bool {
+    pub(super) fn has_tls(self) -> bool {
         matches!(self, Self::Production | Self::ExternalCa)
     }
 
@@ -72,32 +72,6 @@ impl Mode {
     }
 }
 
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub(super) enum Image {
-    Controller,
-    Init,
-    SampleApp,
-}
-
-impl Image {
-    pub(super) const ALL: [(&str, Self); 3] =
-        [("controller", Self::Controller), ("init", Self::Init), ("sample-app", Self::SampleApp)];
-
-    pub(super) fn name(self) -> &'static str {
-        name_of(self, &Self::ALL)
-    }
-
-    /// The name of an image that was built locally. A node that lacks it asks no registry, because `localhost` is the
-    /// node itself.
-    pub(super) fn default_reference(self) -> String {
-        format!("localhost/kubernetes-vault/{}:{}", self.name(), env!("CARGO_PKG_VERSION"))
-    }
-
-    pub(super) fn is_of(self, case: Case) -> bool {
-        if self == Self::Controller { case.has_controller() } else { case == Case::SampleApp }
-    }
-}
-
-fn name_of<T: Copy + PartialEq>(value: T, all: &[(&'static str, T)]) -> &'static str {
+pub(super) fn name_of<T: Copy + PartialEq>(value: T, all: &[(&'static str, T)]) -> &'static str {
     all.iter().find(|(_, known)| *known == value).map_or("", |(name, _)| *name)
 }
