@@ -136,6 +136,7 @@ fn bad_values() -> Result<()> {
         (format!("fullnameOverride={long}"), "at '/fullnameOverride'"),
         ("watchNamespace=".to_owned(), "such as --set watchNamespace=default"),
         ("watchNamespace=~^$HOME".to_owned(), "use \"$\" at the end only"),
+        ("watchNamespace=~^team$?".to_owned(), "use \"$\" at the end only"),
         ("vault.addr=vault:8200".to_owned(), "such as https://vault.example:8200"),
         (format!("vault.addr=https://me:{SECRET}@vault"), "such as https://vault.example:8200"),
         (format!("vault.caCert={SECRET}"), "--set-file vault.caCert=ca.crt"),

@@ -5,8 +5,8 @@
 {{- if not .Values.watchNamespace -}}
 {{- fail "watchNamespace is missing: name the namespace whose pods are served, such as --set watchNamespace=default" -}}
 {{- end -}}
-{{- if regexMatch "\\$[A-Za-z0-9_{]" .Values.watchNamespace -}}
-{{- fail "watchNamespace: \"$\" before a letter names a variable of the controller's environment; use \"$\" at the end only" -}}
+{{- if regexMatch "\\$[A-Za-z0-9_{*#$@!?-]" .Values.watchNamespace -}}
+{{- fail "watchNamespace: \"$\" with the next character names a variable of the controller's environment; use \"$\" at the end only" -}}
 {{- end -}}
 {{- if hasKey .Values.vault "token" -}}
 {{- fail (printf "vault.token: Helm would store the token in the cluster; put it into the Secret %s, under the key token" $secret) -}}

@@ -32,6 +32,7 @@ pub use self::values::names::{LABEL_ACCEPTED, is_dns_label};
 pub use self::values::namespace::{NamespaceError, WatchNamespace};
 pub use self::values::peers::PeerAddr;
 pub use self::values::ttl::WrappingTtl;
+pub use self::yaml::expand::has_variable;
 
 use self::sections::{bindings, calls, health, kubernetes, limits, log, prometheus, raft, vault};
 use self::yaml::section::{Context, Location, Section};

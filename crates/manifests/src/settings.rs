@@ -1,7 +1,7 @@
 //! Turns the flags into the settings of a profile: applies defaults, and rejects flags that contradict each other or
 //! have no effect.
 
-use config::{LABEL_ACCEPTED, VaultAddr, WatchNamespace, is_dns_label};
+use config::{LABEL_ACCEPTED, VaultAddr, WatchNamespace, has_variable, is_dns_label};
 
 use super::error::{Error, usage};
 use super::flags::Flags;
@@ -198,10 +198,9 @@ fn watch_namespace(profile: Profile, namespace: &str, text: &str) -> Result<Stri
                  replicated, production or external-ca",
             );
         }
-        let starts_a_name = |c: char| c.is_ascii_alphanumeric() || matches!(c, '_' | '{');
-        if text.split('$').skip(1).any(|rest| rest.starts_with(starts_a_name)) {
+        if has_variable(text) {
             return usage(
-                "--watch-namespace: \"$\" before a letter names a variable of the controller's environment; use \"$\" at the end only",
+                "--watch-namespace: \"$\" with the next character names a variable of the controller's environment; use \"$\" at the end only",
             );
         }
         return Ok(text.to_owned());

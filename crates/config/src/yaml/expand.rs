@@ -29,6 +29,11 @@ pub(crate) fn expand(text: &str, lookup: &dyn Fn(&str) -> Option<String>) -> Str
     out
 }
 
+/// Whether the controller would replace a part of `text` with an environment variable.
+pub fn has_variable(text: &str) -> bool {
+    expand(text, &|_| None) != text
+}
+
 /// The name at the start of `text`, and the length of the whole expression in bytes. `text` is not empty.
 fn shell_name(text: &str) -> (&str, usize) {
     let bytes = text.as_bytes();

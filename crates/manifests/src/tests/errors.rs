@@ -20,6 +20,7 @@ fn invalid_flags_are_rejected_with_a_remedy() {
         (watch(QuickStart, "~("), "--watch-namespace", "RE2"),
         (watch(QuickStart, "a b"), "--watch-namespace", "must be the name of a namespace"),
         (watch(QuickStart, "~^$HOME"), "names a variable", "at the end only"),
+        (watch(QuickStart, "~^team$?"), "names a variable", "at the end only"),
         (watch(GoVersion, "a"), "has no effect for reference", "leave it out"),
         (addr(Production, "http://vault:8200"), "verifies Vault by its CA", "https://"),
         (addr(ExternalCa, "http://vault:8200"), "verifies Vault by its CA", "choose replicated"),
