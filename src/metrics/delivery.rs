@@ -8,7 +8,7 @@ use super::Metrics;
 use super::catalogue::{Label, OptionalGauge, Registrar, Section, Values, go_metric, metric, whole};
 use super::roles::Roles;
 use delivery::ports::{self, Incident, Revocation};
-use domain::delivery::{Answer, Meaning, VaultError};
+use domain::delivery::{Answer, VaultError};
 use domain::ids::RoleName;
 use domain::limits::Limit;
 
@@ -211,7 +211,7 @@ impl ports::DeliveryMetrics for Metrics {
         let label = self.delivery.roles.label(role, false);
         self.delivery.pushes.with_label_values(&[label]).inc();
         self.delivery.outcomes.with_label_values(&[answer.label()]).inc();
-        if answer.meaning() != Meaning::Accepted {
+        if !matches!(answer, Answer::Accepted { .. }) {
             self.delivery.push_failures.with_label_values(&[label]).inc();
         }
     }

@@ -50,7 +50,7 @@ fn role(name: &str) -> RoleName {
 }
 
 fn answer(status: u16) -> Answer {
-    Answer::Complete { status, text: "".into(), named: None, retry_after: None, token_used: false }
+    Answer::complete(status, &"".into(), None, false, None)
 }
 
 #[test]
@@ -225,7 +225,7 @@ fn all_counted_label_values_start_at_zero() {
     for status in [200, 409, 410, 421, 422, 503, 404] {
         metrics.pushed(&made_up, &answer(status));
     }
-    metrics.pushed(&made_up, &Answer::Incomplete("reset".into()));
+    metrics.pushed(&made_up, &Answer::incomplete("reset"));
     for error in errors() {
         metrics.secret_id_requested(&made_up, Some(&error));
     }

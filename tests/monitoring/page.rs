@@ -23,7 +23,7 @@ fn full_page(metrics: &Metrics) -> String {
     let role = RoleName::parse("web").unwrap();
     metrics.secret_id_requested(&role, None);
     metrics.secret_id_requested(&role, Some(&VaultError::Sealed));
-    metrics.pushed(&role, &Answer::Incomplete("reset".into()));
+    metrics.pushed(&role, &Answer::incomplete("reset"));
     metrics.delivered(Duration::from_millis(20));
     for event in ["joined", "left", "failed", "reaped"] {
         metrics.gossip_changed(event, "10.0.0.7");

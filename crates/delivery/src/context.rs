@@ -12,7 +12,12 @@ use super::circuit_breaker::CircuitBreakers;
 use super::ports::{
     DeliveryMetrics, EventRecorder, Leadership, LedgerPort, PodClient, PodFeed, RulesReceiver, SecretIssuer,
 };
+use domain::announcement::Announcement;
+use domain::backoff::{Backoff, CRASH_LOOP};
+use domain::ids::PodRef;
+use domain::limits::Limits;
 use util::clock::{Clock, RandomSource};
+use util::log_limit::LogLimit;
 
 /// The interfaces to Kubernetes, Vault and the ledger.
 #[derive(Clone)]
@@ -43,18 +48,14 @@ const MAX_BEFORE_PUSH: usize = 512;
 /// Reads of the pods that call. Each is a connection to the API server, and takes milliseconds.
 const MAX_CALLER_READS: usize = 64;
 
-/// These reads settle what an earlier leader left open. They are not urgent.
-pub(super) const MAX_READS: usize = 4;
-
-/// 50 reads a second. After a crash in a burst, a new leader has thousands to make while the API server is busy.
-pub(super) const READ_PAUSE: Duration = Duration::from_millis(20);
-
 /// An older claim is confirmed before use: it may have been committed after the lease ran out.
 pub(super) const CLAIM_MAX_AGE: Duration = Duration::from_secs(5);
 
 pub(super) struct Context {
     pub(super) ports: Ports,
     pub(super) leadership: Leadership,
+    pub(super) crash_loop: Backoff,
+    pub(super) log_limit: LogLimit,
     pub(super) dials: Semaphore,
     pub(super) vault_requests: Semaphore,
     pub(super) caller_reads: Semaphore,
@@ -69,20 +70,26 @@ pub(super) struct Context {
 }
 
 impl Context {
-    pub(super) fn new(ports: Ports, leadership: Leadership, in_flight: usize) -> Self {
+    pub(super) fn new(ports: Ports, leadership: Leadership, limits: &Limits) -> Self {
         let slot_freed = Arc::new(Notify::new());
         Self {
             ports,
             leadership,
+            crash_loop: Backoff { max: limits.crash_loop, ..CRASH_LOOP },
+            log_limit: LogLimit::default(),
             dials: Semaphore::new(MAX_DIALS),
             vault_requests: Semaphore::new(MAX_VAULT_REQUESTS),
             caller_reads: Semaphore::new(MAX_CALLER_READS),
             breakers: Mutex::new(CircuitBreakers::new(Instant::now())),
             breaker_closed: Notify::new(),
             before_push: WorkerSlots::new(MAX_BEFORE_PUSH, &slot_freed),
-            in_flight: WorkerSlots::new(in_flight, &slot_freed),
+            in_flight: WorkerSlots::new(limits.in_flight, &slot_freed),
             slot_freed,
         }
+    }
+
+    pub(super) fn announce(&self, pod: &PodRef, what: Announcement) {
+        self.ports.recorder.announce(pod, what);
     }
 
     /// Do not hold the lock across an await.

@@ -58,6 +58,3 @@ pub(super) async fn next(queries: &mut Option<QueryReceiver>) -> Option<Query> {
         None => pending().await,
     }
 }
-
-#[cfg(test)]
-mod tests;

@@ -5,7 +5,6 @@
 //! `secret_id`.
 
 use std::fmt;
-use std::sync::Arc;
 use std::time::Duration;
 
 use crate::seeded::{self, Bug};
@@ -15,88 +14,103 @@ use super::ledger::{Attempt, AttemptState, Entry, Verdict};
 use super::pod::StartOutcome;
 use super::problem::Problem;
 
-/// The init container's answer to a push.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Answer {
-    Complete {
-        status: u16,
-        /// `Retry-After`.
-        retry_after: Option<Duration>,
-        /// The attempt that the body names as `attempt=<id>`. The Go version's init container does not name it.
-        named: Option<AttemptId>,
-        /// With status 422: the wrapping token was used before.
-        token_used: bool,
-        /// The body, shortened: a line with the cause, and one with the remedy.
-        text: Problem,
-    },
-    /// Cut off, too late, too long, or not HTTP.
-    Incomplete(Arc<str>),
+/// The status codes of `wire::answer`. That crate does I/O, so they are repeated here.
+mod status {
+    pub(super) const DONE: u16 = 200;
+    pub(super) const TOO_SLOW: u16 = 408;
+    pub(super) const BUSY: u16 = 409;
+    pub(super) const DONE_EARLIER: u16 = 410;
+    pub(super) const NOT_THIS_POD: u16 = 421;
+    pub(super) const TOKEN_REFUSED: u16 = 422;
+    pub(super) const SERVER_ERRORS: std::ops::Range<u16> = 500..600;
+
+    // Of Vault.
+    pub(super) const BAD_REQUEST: u16 = 400;
+    pub(super) const INTERNAL_ERROR: u16 = 500;
 }
 
+/// The init container's answer to a push. A cause contains nothing of the push itself.
+///
+/// `named` is the attempt that the body names as `attempt=<id>`. The Go version's init container names none.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Meaning {
-    /// 200.
-    Accepted,
-    /// 409: the init container handles another push. The controller repeats the same attempt soon.
-    Busy,
-    /// 410: the init container already has a `secret_id`.
-    DoneEarlier,
-    /// 421: the push was meant for another pod. The controller reads the pod's status again.
-    WrongPod,
-    /// 422: Vault refused the wrapping token. A new attempt follows.
-    TokenRefused {
-        /// Another client has used the token.
-        used: bool,
+pub enum Answer {
+    Accepted {
+        named: Option<AttemptId>,
     },
-    /// 5xx, or 408 for an incomplete push. A new attempt follows, not before `retry_after`.
-    Unable { retry_after: Option<Duration> },
-    /// Any other status. The instance gets no further attempt.
-    Final,
+    /// The init container handles another push. The controller repeats the same attempt soon.
+    Busy(Problem),
+    /// The init container already has a `secret_id`.
+    DoneEarlier {
+        named: Option<AttemptId>,
+        cause: Problem,
+    },
+    /// The push was meant for another pod. The controller reads the pod's status again.
+    WrongPod(Problem),
+    /// Vault refused the wrapping token; `used` if another client has used it. A new attempt follows.
+    TokenRefused {
+        used: bool,
+        cause: Problem,
+    },
+    /// A new attempt follows, not before `retry_after`.
+    Unable {
+        retry_after: Option<Duration>,
+        cause: Problem,
+    },
+    /// The instance gets no further attempt.
+    Final(Problem),
     /// No complete answer: only the end of the instance can settle the attempt.
-    Unknown,
+    Unknown(Problem),
 }
 
 /// A longer `Retry-After` is cut to this: by default, an init container gives up after 5 minutes.
 pub const MAX_RETRY_AFTER: Duration = Duration::from_secs(60);
 
 impl Answer {
-    pub fn meaning(&self) -> Meaning {
-        let Self::Complete { status, retry_after, token_used, .. } = self else { return Meaning::Unknown };
+    /// `text`: the body, shortened. `token_used`: the body says that the wrapping token was used before.
+    pub fn complete(
+        status: u16,
+        text: &Problem,
+        named: Option<AttemptId>,
+        token_used: bool,
+        retry_after: Option<Duration>,
+    ) -> Self {
+        let cause = || match text.cause() {
+            "" => format!("it answered {status}").into(),
+            _ => text.within(&format!("it answered {status}: ")),
+        };
         match status {
-            200 => Meaning::Accepted,
+            status::DONE => Self::Accepted { named },
             // The push did not arrive completely. The init container has used nothing of it and still waits.
-            408 => Meaning::Unable { retry_after: None },
+            status::TOO_SLOW => Self::Unable { retry_after: None, cause: cause() },
             // SEEDED BUG
-            409 if seeded::on(Bug::BusyIsDelivered) => Meaning::Accepted,
-            409 => Meaning::Busy,
-            410 => Meaning::DoneEarlier,
-            421 => Meaning::WrongPod,
-            422 => Meaning::TokenRefused { used: *token_used },
-            500..=599 => Meaning::Unable { retry_after: retry_after.map(|after| after.min(MAX_RETRY_AFTER)) },
-            _ => Meaning::Final,
+            status::BUSY if seeded::on(Bug::BusyIsDelivered) => Self::Accepted { named },
+            status::BUSY => Self::Busy(cause()),
+            status::DONE_EARLIER => Self::DoneEarlier { named, cause: cause() },
+            status::NOT_THIS_POD => Self::WrongPod(cause()),
+            status::TOKEN_REFUSED => Self::TokenRefused { used: token_used, cause: cause() },
+            _ if status::SERVER_ERRORS.contains(&status) => {
+                Self::Unable { retry_after: retry_after.map(|after| after.min(MAX_RETRY_AFTER)), cause: cause() }
+            }
+            _ => Self::Final(cause()),
         }
     }
 
-    /// Contains nothing of the push itself.
-    pub fn describe(&self) -> Problem {
-        match self {
-            Self::Complete { status, text, .. } if text.cause().is_empty() => format!("it answered {status}").into(),
-            Self::Complete { status, text, .. } => text.within(&format!("it answered {status}: ")),
-            Self::Incomplete(cause) => format!("no complete answer: {cause}").into(),
-        }
+    /// The answer was cut off, too late, too long, or not HTTP.
+    pub fn incomplete(cause: &str) -> Self {
+        Self::Unknown(format!("no complete answer: {cause}").into())
     }
 
     /// A label for metrics.
     pub fn label(&self) -> &'static str {
-        match self.meaning() {
-            Meaning::Accepted => "accepted",
-            Meaning::Busy => "busy",
-            Meaning::DoneEarlier => "done_earlier",
-            Meaning::WrongPod => "wrong_pod",
-            Meaning::TokenRefused { .. } => "token_refused",
-            Meaning::Unable { .. } => "unable",
-            Meaning::Final => "refused",
-            Meaning::Unknown => "unknown",
+        match self {
+            Self::Accepted { .. } => "accepted",
+            Self::Busy(_) => "busy",
+            Self::DoneEarlier { .. } => "done_earlier",
+            Self::WrongPod(_) => "wrong_pod",
+            Self::TokenRefused { .. } => "token_refused",
+            Self::Unable { .. } => "unable",
+            Self::Final(_) => "refused",
+            Self::Unknown(_) => "unknown",
         }
     }
 }
@@ -212,7 +226,7 @@ impl VaultError {
     /// Whether only this pod's request was wrong: Vault answers such a request with 400, and with 500 if its CIDRs are
     /// outside of the AppRole's.
     pub fn concerns_request_alone(&self) -> bool {
-        matches!(self, Self::Rejected { status: 400 | 500, .. })
+        matches!(self, Self::Rejected { status: status::BAD_REQUEST | status::INTERNAL_ERROR, .. })
     }
 
     /// Whether Vault may serve no other pod either.
@@ -286,33 +300,29 @@ impl Settlement {
 
 /// What the answer to the push of `current` settles. `entry` includes `current`.
 pub fn settle_by_answer(entry: &Entry, current: &AttemptId, answer: &Answer) -> Settlement {
-    let named = match answer {
-        Answer::Complete { named, .. } => named.as_ref(),
-        Answer::Incomplete(_) => None,
-    };
     let earlier = entry.unsettled().filter(|a| a.id != *current);
     let one = |verdict, close| Settlement { verdicts: vec![(current.clone(), verdict)], close };
-    match answer.meaning() {
-        Meaning::Accepted => {
+    match answer {
+        Answer::Accepted { named } => {
             let mut settlement = one(Verdict::Accepted, true);
             // An init container that names this attempt has used no other.
-            if named == Some(current) {
+            if named.as_ref() == Some(current) {
                 settlement.verdicts.extend(earlier.map(|a| (a.id.clone(), Verdict::Refused)));
             }
             settlement
         }
-        Meaning::DoneEarlier => {
+        Answer::DoneEarlier { named, .. } => {
             let mut settlement = one(Verdict::Refused, true);
             let earlier: Vec<&Attempt> = earlier.collect();
-            settlement.verdicts.extend(verdicts_after_success(&earlier, named, entry.accepted().is_some()));
+            settlement.verdicts.extend(verdicts_after_success(&earlier, named.as_ref(), entry.accepted().is_some()));
             settlement
         }
-        Meaning::Busy => Settlement::default(),
-        Meaning::WrongPod | Meaning::TokenRefused { .. } | Meaning::Unable { .. } => one(Verdict::Refused, false),
-        Meaning::Final => one(Verdict::RefusedForGood, true),
+        Answer::Busy(_) => Settlement::default(),
+        Answer::WrongPod(_) | Answer::TokenRefused { .. } | Answer::Unable { .. } => one(Verdict::Refused, false),
+        Answer::Final(_) => one(Verdict::RefusedForGood, true),
         // SEEDED BUG
-        Meaning::Unknown if seeded::on(Bug::UnknownIsRefused) => one(Verdict::Refused, false),
-        Meaning::Unknown => one(Verdict::Unknown, false),
+        Answer::Unknown(_) if seeded::on(Bug::UnknownIsRefused) => one(Verdict::Refused, false),
+        Answer::Unknown(_) => one(Verdict::Unknown, false),
     }
 }
 

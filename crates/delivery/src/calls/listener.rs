@@ -162,8 +162,8 @@ mod tests {
     use tls::Scope;
 
     use super::*;
-    use crate::fixtures::{pod, token_of};
     use crate::tests::env::TestEnv;
+    use crate::tests::fixtures::{pod, token_of};
     use domain::proof::TokenError;
 
     struct Tokens;

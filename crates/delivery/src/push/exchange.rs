@@ -16,7 +16,7 @@ use hyper::rt::{Read, Write};
 use parking_lot::Mutex;
 use secrecy::ExposeSecret;
 use tokio::time::timeout;
-use wire::answer::{TOKEN_REFUSED, TokenFault, parse_remedy};
+use wire::answer::{TokenFault, parse_remedy};
 use wire::limits;
 use wire::proof::{PROOF_PATH, TOKEN_BYTES_MAX};
 use zeroize::Zeroizing;
@@ -87,13 +87,13 @@ impl TlsPodConnection {
         &mut self,
         request: request::Builder,
         body: Body,
-        most: usize,
+        max_bytes: usize,
     ) -> Result<(Parts, Bytes), ExchangeError> {
         let request = request.header(header::HOST, self.peer.to_string()).body(body)?;
         let answer = async {
             self.sender.ready().await?;
             let (head, body) = self.sender.send_request(request).await?.into_parts();
-            Ok((head, Limited::new(body, most).collect().await.map_err(ExchangeError::Body)?.to_bytes()))
+            Ok((head, Limited::new(body, max_bytes).collect().await.map_err(ExchangeError::Body)?.to_bytes()))
         };
         tokio::pin!(answer);
         tokio::select! {
@@ -126,8 +126,8 @@ impl PodConnection for TlsPodConnection {
             Ok(Ok((head, body))) => {
                 answer(head.status.as_u16(), &head.headers, &body, request.secret.token.expose_secret())
             }
-            Ok(Err(error)) => Answer::Incomplete(with_causes(&error).into()),
-            Err(_) => Answer::Incomplete(format!("none within {limit:?}").into()),
+            Ok(Err(error)) => Answer::incomplete(&with_causes(&error)),
+            Err(_) => Answer::incomplete(&format!("none within {limit:?}")),
         }
     }
 }
@@ -165,16 +165,13 @@ fn answer(status: u16, headers: &HeaderMap, body: &[u8], token: &str) -> Answer 
         line.chars().take(TEXT_CHARS).collect::<String>()
     };
     let cause = shown(body.lines().next().unwrap_or_default());
-    Answer::Complete {
-        status,
-        retry_after: retry_after.map(Duration::from_secs),
-        named: wire::parse_attempt(&body).map(AttemptId::from),
-        token_used: status == TOKEN_REFUSED && TokenFault::parse(&body) == Some(TokenFault::Used),
-        text: match parse_remedy(&body) {
-            Some(remedy) => Problem::new(cause, shown(remedy)),
-            None => cause.into(),
-        },
-    }
+    let text = match parse_remedy(&body) {
+        Some(remedy) => Problem::new(cause, shown(remedy)),
+        None => cause.into(),
+    };
+    let named = wire::parse_attempt(&body).map(AttemptId::from);
+    let token_used = TokenFault::parse(&body) == Some(TokenFault::Used);
+    Answer::complete(status, &text, named, token_used, retry_after.map(Duration::from_secs))
 }
 
 /// Why there is no complete answer. No cause contains a byte of the push.

@@ -14,7 +14,7 @@ use tokio_rustls::server::TlsStream;
 
 use super::*;
 use crate::ports::{PushRequest, VaultAddress, WrappedSecretId};
-use domain::delivery::{Answer, Meaning};
+use domain::delivery::Answer;
 use domain::ids::{AttemptId, PodRef, PodUid};
 
 const LOCAL: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
@@ -109,8 +109,8 @@ async fn the_token_is_removed_from_answers() {
     for echo in ["bad token hvs.EXAMPLE", "bad token hvs.\u{1}EXA\u{2}MPLE", &format!("{:190}hvs.EXAMPLE", "x")] {
         let said = format!("HTTP/1.1 400 -\r\nContent-Length: {}\r\n\r\n{echo}", echo.len());
         let (answer, _) = exchange(said, false).await;
-        let text = answer.describe();
-        let text = text.to_string();
+        let Answer::Final(cause) = answer else { panic!("{answer:?}") };
+        let text = cause.to_string();
         assert!(text.contains("[token]") && !text.contains("hvs."), "{text}");
     }
 }
@@ -126,9 +126,7 @@ async fn the_push_extends_the_go_versions_push() {
     let go_fields = r#"{"token":"hvs.EXAMPLE","creationTime":"2026-11-23T13:57:34.233297Z","ttl":60,"vaultAddr":"http://vault:8200","vaultCAs":null"#;
     let added_fields = r#","attempt":"a1","podName":"web-0","podNamespace":"apps","podUID":"uid-1"}"#;
     assert_eq!(body, format!("{go_fields}{added_fields}"));
-    let Answer::Complete { named, .. } = &answer else { panic!("{answer:?}") };
-    assert_eq!(named.as_ref(), Some(&AttemptId::from("a1")));
-    assert_eq!(answer.meaning(), Meaning::Accepted);
+    assert_eq!(answer, Answer::Accepted { named: Some(AttemptId::from("a1")) });
 }
 
 // Vault's address may have a host that its certificate lacks.
@@ -156,34 +154,51 @@ async fn all_pushes_have_vaults_cas_and_share_their_bytes() {
 async fn every_answer_has_its_meaning() {
     let of = |text: &str| text.as_bytes().to_vec();
     let empty = |status: &str| format!("HTTP/1.1 {status}\r\nContent-Length: 0\r\n\r\n").into_bytes();
-    let used = of("HTTP/1.1 422 X\r\nContent-Length: 13\r\n\r\nused: already");
-    let cases: Vec<(Vec<u8>, bool, Meaning)> = vec![
-        (empty("200 OK"), false, Meaning::Accepted),
-        (empty("409 Conflict"), true, Meaning::Busy),
-        (of("HTTP/1.1 410 Gone\r\nContent-Length: 9\r\n\r\nattempt=x"), false, Meaning::DoneEarlier),
-        (used, false, Meaning::TokenRefused { used: true }),
-        (empty("307 Temporary Redirect\r\nLocation: https://elsewhere/"), false, Meaning::Final),
+    let cause = |text: &str| Problem::from(format!("it answered {text}"));
+    let complete = [
+        (empty("200 OK"), false, Answer::Accepted { named: None }),
+        (empty("409 Conflict"), true, Answer::Busy(cause("409"))),
         (
-            of("HTTP/1.1 503 X\r\nRetry-After: 7\r\nContent-Length: 0\r\n\r\n"),
+            of("HTTP/1.1 410 Gone\r\nContent-Length: 9\r\n\r\nattempt=x"),
             false,
-            Meaning::Unable { retry_after: Some(Duration::from_secs(7)) },
+            Answer::DoneEarlier { named: Some("x".into()), cause: cause("410: attempt=x") },
         ),
-        (of(""), false, Meaning::Unknown),
-        (of(""), true, Meaning::Unknown),
-        (of("HTTP/1.1 200 OK\r\nContent-Le"), false, Meaning::Unknown),
-        (of("HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nab"), false, Meaning::Unknown),
-        (of("SSH-2.0-OpenSSH_9.2\r\n"), true, Meaning::Unknown),
         (
-            [of("HTTP/1.1 200 OK\r\nContent-Length: 1073741824\r\n\r\n"), vec![b'x'; 1 << 20]].concat(),
-            true,
-            Meaning::Unknown,
+            of("HTTP/1.1 422 X\r\nContent-Length: 13\r\n\r\nused: already"),
+            false,
+            Answer::TokenRefused { used: true, cause: cause("422: used: already") },
         ),
-        ([of("HTTP/1.1 200 OK\r\nX: "), vec![b'x'; 1 << 20]].concat(), true, Meaning::Unknown),
+        (empty("307 Temporary Redirect\r\nLocation: https://elsewhere/"), false, Answer::Final(cause("307"))),
+        (
+            empty("503 X\r\nRetry-After: 7"),
+            false,
+            Answer::Unable { retry_after: Some(Duration::from_secs(7)), cause: cause("503") },
+        ),
     ];
-    for (answer, hang, meaning) in cases {
-        let shown = String::from_utf8_lossy(&answer[..answer.len().min(60)]).into_owned();
-        assert_eq!(exchange(answer, hang).await.0.meaning(), meaning, "{shown:?}");
+    for (sent, hang, expected) in complete {
+        assert_eq!(exchange(sent, hang).await.0, expected);
     }
+    let incomplete = [
+        (of(""), false),
+        (of(""), true),
+        (of("HTTP/1.1 200 OK\r\nContent-Le"), false),
+        (of("HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nab"), false),
+        (of("SSH-2.0-OpenSSH_9.2\r\n"), true),
+        ([of("HTTP/1.1 200 OK\r\nContent-Length: 1073741824\r\n\r\n"), vec![b'x'; 1 << 20]].concat(), true),
+        ([of("HTTP/1.1 200 OK\r\nX: "), vec![b'x'; 1 << 20]].concat(), true),
+    ];
+    for (sent, hang) in incomplete {
+        let shown = String::from_utf8_lossy(&sent[..sent.len().min(60)]).into_owned();
+        assert!(matches!(exchange(sent, hang).await.0, Answer::Unknown(_)), "{shown:?}");
+    }
+}
+
+#[test]
+fn domain_knows_the_status_codes_of_wire() {
+    use wire::answer::*;
+    let statuses = [DONE, TOO_SLOW, BUSY, DONE_EARLIER, NOT_THIS_POD, TOKEN_REFUSED, CANNOT_NOW];
+    let labels = statuses.map(|status| Answer::complete(status, &"".into(), None, false, None).label());
+    assert_eq!(labels, ["accepted", "unable", "busy", "done_earlier", "wrong_pod", "token_refused", "unable"]);
 }
 
 #[tokio::test]

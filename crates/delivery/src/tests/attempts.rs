@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::env::{Call, Receiver, TestEnv, bare_200, broken, status};
-use crate::fixtures::{pod, running, with_status};
+use super::fixtures::{pod, running, with_status};
 use crate::ports::PodEvent;
 use domain::announcement::Announcement;
 use domain::delivery::Answer;
@@ -155,7 +155,7 @@ async fn a_delayed_push_is_followed_by_another() {
 
 #[tokio::test(start_paused = true)]
 async fn a_used_token_is_a_security_event() {
-    let used = Answer::Complete { status: 422, retry_after: None, named: None, token_used: true, text: "used".into() };
+    let used = Answer::complete(422, &"used".into(), None, true, None);
     let env = TestEnv::with_pod([used, status(200)]).await;
     env.until("delivered", |w| w.announced("SecretIdDelivered") == 1).await;
     assert_eq!(env.announced("WrappingTokenUsedByAnother"), 1);
@@ -163,13 +163,7 @@ async fn a_used_token_is_a_security_event() {
 
 #[tokio::test(start_paused = true)]
 async fn retry_after_is_honoured() {
-    let later = Answer::Complete {
-        status: 503,
-        retry_after: Some(Duration::from_secs(40)),
-        named: None,
-        token_used: false,
-        text: "".into(),
-    };
+    let later = Answer::complete(503, &"".into(), None, false, Some(Duration::from_secs(40)));
     let env = TestEnv::with_pod([later, status(200)]).await;
     env.until("refused", |w| w.pushes() == 1).await;
     env.advance(39).await;

@@ -5,7 +5,7 @@ use futures::future::join_all;
 use tokio::time::{Instant, timeout};
 
 use super::env::{Call, Receiver, TestEnv, broken, status};
-use crate::fixtures::{pod, token_of};
+use super::fixtures::{pod, token_of};
 use crate::ports::{LedgerPort, PodClient};
 use domain::announcement::Announcement;
 use domain::binding::{Bindings, Rules};

@@ -88,7 +88,7 @@ pub(crate) struct TestEnv {
     started: Instant,
     pub(crate) ended: CancellationToken,
     pub(crate) term: Term,
-    pub(super) limits: Limits,
+    pub(crate) limits: Limits,
     pub(crate) calls: Calls,
     pub(crate) rules: watch::Sender<Arc<Rules>>,
 }
@@ -115,7 +115,7 @@ impl TestEnv {
         let env = Self::new();
         env.answers("10.0.0.1", answers);
         env.start();
-        env.apply(&crate::fixtures::pod("web-0", "10.0.0.1")).await;
+        env.apply(&crate::tests::fixtures::pod("web-0", "10.0.0.1")).await;
         env
     }
 
@@ -144,8 +144,16 @@ impl TestEnv {
     }
 
     fn service(&self) -> Service {
+        Service::new(self.ports(), self.leadership(), self.limits).with_calls(self.calls.clone())
+    }
+
+    pub(crate) fn leadership(&self) -> Leadership {
+        Leadership { author: Proposer { term: self.term, boot: BootId(self.term.0) }, ended: self.ended.clone() }
+    }
+
+    pub(crate) fn ports(&self) -> Ports {
         let env = Arc::new(self.clone());
-        let ports = Ports {
+        Ports {
             rules: self.rules.subscribe(),
             feed: env.clone(),
             issuer: env.clone(),
@@ -158,10 +166,7 @@ impl TestEnv {
                 let rolls = std::sync::atomic::AtomicU64::new(1);
                 move || rolls.fetch_add(1, std::sync::atomic::Ordering::Relaxed)
             }),
-        };
-        let author = Proposer { term: self.term, boot: BootId(self.term.0) };
-        Service::new(ports, Leadership { author, ended: self.ended.clone() }, self.limits)
-            .with_calls(self.calls.clone())
+        }
     }
 
     pub(crate) fn with<R>(&self, f: impl FnOnce(&mut State) -> R) -> R {
@@ -185,7 +190,7 @@ impl TestEnv {
     /// Applies a pod whose init container accepts its push.
     pub(crate) async fn apply_accepting(&self, name: &str, ip: &str) {
         self.answers(ip, [status(200)]);
-        self.apply(&crate::fixtures::pod(name, ip)).await;
+        self.apply(&crate::tests::fixtures::pod(name, ip)).await;
     }
 
     pub(crate) async fn apply(&self, pod: &Pod) {

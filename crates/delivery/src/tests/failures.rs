@@ -5,9 +5,9 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::env::{Call, Receiver, TestEnv, status};
-use crate::fixtures::{pod, with_status};
+use super::fixtures::{pod, with_status};
+use crate::leader::pods::{MAX_TRACKED_PODS, RESYNC_BELOW};
 use crate::ports::Incident;
-use crate::tracked_pods::{MAX_TRACKED_PODS, RESYNC_BELOW};
 use domain::backoff::VAULT;
 use domain::delivery::VaultError;
 use domain::pod::{ContainerState, Pod};

@@ -4,7 +4,7 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use super::env::{Call, Receiver, TestEnv, status};
-use crate::fixtures::{pod, running, with_status};
+use super::fixtures::{pod, running, with_status};
 use domain::delivery::VaultError;
 use domain::limits::{Limit, Limits, Rate};
 use domain::pod::{ContainerState, Phase, Pod, RoleRequest, Target, Termination};

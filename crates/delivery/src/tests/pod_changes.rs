@@ -5,7 +5,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::env::{Call, TestEnv, broken, status};
-use crate::fixtures::pod;
+use super::fixtures::pod;
 use domain::delivery::VaultError;
 use domain::pod::Pod;
 

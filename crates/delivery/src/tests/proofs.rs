@@ -1,7 +1,7 @@
 use std::sync::Arc;
 
 use super::env::{TestEnv, broken, status};
-use crate::fixtures::{pod, token_of};
+use super::fixtures::{pod, token_of};
 use domain::binding::{Binding, Bindings, Pattern, RolePattern, Rules};
 use domain::proof::{Proof, TokenError};
 

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::env::{Call, Receiver, TestEnv, broken, status};
-use crate::fixtures::{pod, running, with_status};
+use super::fixtures::{pod, running, with_status};
 use crate::ports::{Incident, PodEvent};
 use domain::ids::Timestamp;
 use domain::pod::{ContainerState, Phase, Pod, RoleRequest, Target, Termination};

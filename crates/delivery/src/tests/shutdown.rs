@@ -5,7 +5,7 @@ use std::time::Duration;
 use tokio::time::{Instant, timeout};
 
 use super::env::{Call, Receiver, TestEnv, status};
-use crate::fixtures::pod;
+use super::fixtures::pod;
 use domain::limits::{Limits, Rate};
 
 const IP: &str = "10.0.0.1";

@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 
+use super::job::Job;
 use crate::context::{Context, permit};
-use crate::job::Job;
 use crate::ports::{DialError, PodConnection, PushRequest};
 use domain::call::is_call;
-use domain::delivery::{Answer, Meaning, may_still_be_sent};
+use domain::delivery::{Answer, may_still_be_sent};
 
 /// Before the next push to a busy init container. It finishes or gives up the other push within 20 s.
 const BUSY_PAUSE: Duration = Duration::from_millis(500);
@@ -17,19 +17,14 @@ const BUSY_PAUSE: Duration = Duration::from_millis(500);
 /// of the deliveries in flight.
 const SEND_WITHIN: Duration = Duration::from_secs(60);
 
-pub(super) enum SendResult {
-    NotSent(PushRequest),
-    Answered(PushRequest, Answer),
-}
-
-/// Pushes until the init container is no longer busy.
+/// Pushes until the init container is no longer busy. `None` if nothing was sent.
 pub(super) async fn send(
     ctx: &Context,
     job: &Job,
-    request: PushRequest,
+    request: &PushRequest,
     issued_at: Instant,
     mut connection: Box<dyn PodConnection>,
-) -> SendResult {
+) -> Option<Answer> {
     let ttl = Duration::from_secs(request.secret.ttl_seconds.into());
     let blocked_by = || {
         // FENCING: without a valid lease no push may start.
@@ -39,32 +34,32 @@ pub(super) async fn send(
         (!may_still_be_sent(ttl.min(SEND_WITHIN), issued_at.elapsed())).then_some("the wrapping token was too old")
     };
     if blocked_by().is_some() {
-        return SendResult::NotSent(request);
+        return None;
     }
     // Once a body was sent, no other address of the pod is tried.
     let peer = [connection.peer()];
     let proof = connection.proof().clone();
     loop {
-        let answer = connection.push(&request).await;
+        let answer = connection.push(request).await;
         ctx.ports.metrics.pushed(&job.role, &answer);
-        if answer.meaning() != Meaning::Busy {
-            return SendResult::Answered(request, answer);
+        if !matches!(answer, Answer::Busy(_)) {
+            return Some(answer);
         }
-        let unknown = |cause: &str| Answer::Incomplete(format!("it was busy with another push, then {cause}").into());
+        let unknown = |cause: &str| Answer::incomplete(&format!("it was busy with another push, then {cause}"));
         if is_call(&job.key) {
-            return SendResult::Answered(request, unknown("its call ended"));
+            return Some(unknown("its call ended"));
         }
         sleep(BUSY_PAUSE).await;
         let dialling = permit(&ctx.dials).await;
         connection = match ctx.ports.pod_client.dial(&peer).await {
             Ok(connection) if *connection.proof() == proof => connection,
-            Ok(_) => return SendResult::Answered(request, unknown("another process answered")),
-            Err(DialError::Unreachable(cause)) => return SendResult::Answered(request, unknown(&cause)),
-            Err(DialError::Rejected(why)) => return SendResult::Answered(request, unknown(why.cause())),
+            Ok(_) => return Some(unknown("another process answered")),
+            Err(DialError::Unreachable(cause)) => return Some(unknown(&cause)),
+            Err(DialError::Rejected(why)) => return Some(unknown(why.cause())),
         };
         drop(dialling);
         if let Some(cause) = blocked_by() {
-            return SendResult::Answered(request, unknown(cause));
+            return Some(unknown(cause));
         }
     }
 }

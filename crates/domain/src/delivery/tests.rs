@@ -21,7 +21,7 @@ fn entry(attempts: &[(&str, AttemptState)]) -> Entry {
 }
 
 fn answered(status: u16, named: Option<&str>) -> Answer {
-    Answer::Complete { status, retry_after: None, named: named.map(id), token_used: false, text: "".into() }
+    Answer::complete(status, &"".into(), named.map(id), false, None)
 }
 
 fn exited(code: i32) -> StartOutcome {
@@ -41,24 +41,19 @@ fn former_leader_leaves_later_claims_alone() {
 
 #[test]
 fn each_status_has_its_meaning() {
-    let rows = [
-        (200, Meaning::Accepted),
-        (408, Meaning::Unable { retry_after: None }),
-        (409, Meaning::Busy),
-        (410, Meaning::DoneEarlier),
-        (421, Meaning::WrongPod),
-        (422, Meaning::TokenRefused { used: false }),
-        (503, Meaning::Unable { retry_after: None }),
-        (500, Meaning::Unable { retry_after: None }),
-        (599, Meaning::Unable { retry_after: None }),
-    ];
-    for (status, meaning) in rows {
-        assert_eq!(answered(status, None).meaning(), meaning, "{status}");
+    let cause = |status: u16| Problem::from(format!("it answered {status}"));
+    assert_eq!(answered(200, None), Answer::Accepted { named: None });
+    assert_eq!(answered(409, None), Answer::Busy(cause(409)));
+    assert_eq!(answered(410, None), Answer::DoneEarlier { named: None, cause: cause(410) });
+    assert_eq!(answered(421, None), Answer::WrongPod(cause(421)));
+    assert_eq!(answered(422, None), Answer::TokenRefused { used: false, cause: cause(422) });
+    for status in [408, 500, 503, 599] {
+        assert_eq!(answered(status, None), Answer::Unable { retry_after: None, cause: cause(status) });
     }
     for status in [201, 204, 301, 302, 400, 401, 403, 404, 405, 412, 413, 418, 431, 600, 999] {
-        assert_eq!(answered(status, None).meaning(), Meaning::Final, "{status}");
+        assert_eq!(answered(status, None), Answer::Final(cause(status)));
     }
-    assert_eq!(Answer::Incomplete("".into()).meaning(), Meaning::Unknown);
+    assert!(matches!(Answer::incomplete(""), Answer::Unknown(_)));
 }
 
 #[test]

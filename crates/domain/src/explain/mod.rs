@@ -71,7 +71,7 @@ pub enum Replica {
 }
 
 /// The state of a pod in the leader's queue.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Work {
     /// `None`: the pod cannot be served now.
     pub stage: Option<Stage>,

@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
 
-use domain::delivery::Answer as PushAnswer;
 use domain::ids::{AttemptId, ContainerId, PodRef, PodUid, Timestamp};
 use domain::pod::{ContainerState, ContainerStatus, Phase, Pod, RoleRequest, Target, Termination};
 use domain::proof::ProvenPod;
@@ -249,7 +248,7 @@ impl Environment {
         attempt: AttemptId,
         meant_for: PodUid,
         secret: usize,
-        answer: Answer<PushAnswer>,
+        answer: Answer<Reply>,
     ) {
         let Some(instance) = self.pods.instances.get_mut(&id).filter(|instance| instance.ended.is_none()) else {
             return;
@@ -274,7 +273,7 @@ impl Environment {
                     421 => "answer 421",
                     _ => "answer 200",
                 });
-                answer.send(self, 1, complete(&reply));
+                answer.send(self, 1, reply);
             }
             Taken::Work => {
                 let breaks = self.rng.chance(self.pods.loses_answers);
@@ -289,7 +288,7 @@ impl Environment {
                     drop(answer);
                     self.cover("Go: exit before the answer");
                 } else {
-                    answer.send(self, 1, complete(&reply));
+                    answer.send(self, 1, reply);
                 }
                 self.work(id, attempt, secret, None);
             }
@@ -297,7 +296,7 @@ impl Environment {
     }
 
     /// Looks up the token, unwraps it and logs in.
-    fn work(&mut self, id: u64, attempt: AttemptId, secret: usize, answer: Option<Answer<PushAnswer>>) {
+    fn work(&mut self, id: u64, attempt: AttemptId, secret: usize, answer: Option<Answer<Reply>>) {
         let until = self.now + WORK;
         let takes = self.vault.takes();
         self.after(takes, move |env| {
@@ -314,14 +313,7 @@ impl Environment {
         });
     }
 
-    fn log_in(
-        &mut self,
-        id: u64,
-        attempt: AttemptId,
-        secret: usize,
-        until: Millis,
-        answer: Option<Answer<PushAnswer>>,
-    ) {
+    fn log_in(&mut self, id: u64, attempt: AttemptId, secret: usize, until: Millis, answer: Option<Answer<Reply>>) {
         let takes = self.vault.takes();
         self.after(takes, move |env| {
             if !env.vault.logs_in(secret) {
@@ -340,7 +332,7 @@ impl Environment {
         });
     }
 
-    fn worked(&mut self, id: u64, attempt: &AttemptId, worked: Worked, answer: Option<Answer<PushAnswer>>) {
+    fn worked(&mut self, id: u64, attempt: &AttemptId, worked: Worked, answer: Option<Answer<Reply>>) {
         // The init container was killed meanwhile, so its connection breaks.
         let Some(instance) = self.pods.instances.get_mut(&id).filter(|instance| instance.ended.is_none()) else {
             return;
@@ -355,7 +347,7 @@ impl Environment {
                 503 => "answer 503",
                 _ => "answer 200",
             });
-            answer.send(self, 1, complete(&reply));
+            answer.send(self, 1, reply);
         }
         if let Some(code) = exit {
             // It keeps running for a while so that the answer can be read.
@@ -373,15 +365,4 @@ fn termination(container: &str, exit_code: i32, message: Option<&str>, now: Mill
 
 fn told_by_kubelet(at: Millis) -> Timestamp {
     Timestamp((super::EPOCH + at) / 1_000 * 1_000)
-}
-
-/// The answer as the push client reads it.
-fn complete(reply: &Reply) -> PushAnswer {
-    PushAnswer::Complete {
-        status: reply.status,
-        retry_after: None,
-        named: reply.named.clone(),
-        token_used: reply.token_used,
-        text: "".into(),
-    }
 }

@@ -405,14 +405,12 @@ impl PodConnection for SimConnection {
             })
         };
         controller.point(Point::Send, false).await;
-        let answer = match timeout(PUSH, sent).await {
-            Ok(Ok(answer)) => answer,
-            Ok(Err(_)) => Answer::Incomplete("the connection broke".into()),
-            Err(_) => Answer::Incomplete("none in time".into()),
-        };
-        let status = match &answer {
-            Answer::Complete { status, .. } => Some(*status),
-            Answer::Incomplete(_) => None,
+        let (status, answer) = match timeout(PUSH, sent).await {
+            Ok(Ok(crate::receivers::Reply { status, named, token_used })) => {
+                (Some(status), Answer::complete(status, &"".into(), named, token_used, None))
+            }
+            Ok(Err(_)) => (None, Answer::incomplete("the connection broke")),
+            Err(_) => (None, Answer::incomplete("none in time")),
         };
         controller.env.lock().record(EventKind::PushEnded { n: controller.n, attempt, status });
         controller.point(Point::Answer, false).await;

@@ -97,13 +97,11 @@ impl PodConnection for FakeConnection {
             _ => None,
         });
         match receiver {
-            Some(Answer::Complete { status, retry_after, named: Some(_), token_used, text }) if status == 200 => {
-                Answer::Complete { status, retry_after, named: Some(request.attempt.clone()), token_used, text }
-            }
+            Some(Answer::Accepted { named: Some(_) }) => Answer::Accepted { named: Some(request.attempt.clone()) },
             Some(answer) => answer,
             None => {
                 tokio::time::sleep(Duration::from_secs(30)).await;
-                Answer::Incomplete("none within 30 s".into())
+                Answer::incomplete("none within 30 s")
             }
         }
     }
@@ -111,15 +109,15 @@ impl PodConnection for FakeConnection {
 
 /// A complete answer. A 200 names the attempt, as the init container does.
 pub(crate) fn status(status: u16) -> Answer {
-    let named = (status == 200).then(|| domain::ids::AttemptId::from("filled in by the line"));
-    Answer::Complete { status, retry_after: None, named, token_used: false, text: "".into() }
+    let named = (status == 200).then(|| domain::ids::AttemptId::from("replaced by the connection"));
+    Answer::complete(status, &"".into(), named, false, None)
 }
 
 /// The Go init container answers 200 before it does its work, and without a body.
 pub(crate) fn bare_200() -> Answer {
-    Answer::Complete { status: 200, retry_after: None, named: None, token_used: false, text: "".into() }
+    Answer::Accepted { named: None }
 }
 
 pub(crate) fn broken() -> Answer {
-    Answer::Incomplete("the connection broke".into())
+    Answer::incomplete("the connection broke")
 }

@@ -9,7 +9,7 @@ use tokio::time::Instant;
 
 /// Keys by due time. Equal times keep the order of insertion.
 #[derive(Debug)]
-pub(super) struct Queue<K> {
+pub(crate) struct Queue<K> {
     due: BTreeMap<(Instant, u64), K>,
     place: HashMap<K, (Instant, u64)>,
     arrivals: u64,
@@ -23,7 +23,7 @@ impl<K> Default for Queue<K> {
 
 impl<K: Clone + Eq + Hash> Queue<K> {
     /// Adds `key`, or moves it to `at`.
-    pub(super) fn put(&mut self, key: K, at: Instant) {
+    pub(crate) fn put(&mut self, key: K, at: Instant) {
         self.remove(&key);
         self.arrivals += 1;
         let place = (at, self.arrivals);
@@ -31,14 +31,14 @@ impl<K: Clone + Eq + Hash> Queue<K> {
         self.place.insert(key, place);
     }
 
-    pub(super) fn remove(&mut self, key: &K) {
+    pub(crate) fn remove(&mut self, key: &K) {
         if let Some(place) = self.place.remove(key) {
             self.due.remove(&place);
         }
     }
 
     /// Removes the first key that is due at `now`.
-    pub(super) fn pop(&mut self, now: Instant) -> Option<K> {
+    pub(crate) fn pop(&mut self, now: Instant) -> Option<K> {
         let (place, _) = self.due.first_key_value()?;
         if place.0 > now {
             return None;
@@ -48,20 +48,20 @@ impl<K: Clone + Eq + Hash> Queue<K> {
         Some(key)
     }
 
-    pub(super) fn due(&self, key: &K) -> Option<Instant> {
+    pub(crate) fn due(&self, key: &K) -> Option<Instant> {
         self.place.get(key).map(|(at, _)| *at)
     }
 
-    pub(super) fn next_due(&self) -> Option<Instant> {
+    pub(crate) fn next_due(&self) -> Option<Instant> {
         self.due.first_key_value().map(|((at, _), _)| *at)
     }
 
-    pub(super) fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.due.len()
     }
 
     /// The number of keys that are due at `now`.
-    pub(super) fn backlog(&self, now: Instant) -> usize {
+    pub(crate) fn backlog(&self, now: Instant) -> usize {
         self.due.range(..=(now, u64::MAX)).count()
     }
 }

@@ -7,9 +7,11 @@
 //! A pod takes the tokens of its namespace and role first, and Vault's when its turn comes. If the attempt sends no
 //! request to Vault, [`Scheduler::refund`] returns all of them.
 
+pub(crate) mod queue;
 mod rate_limiter;
 #[cfg(test)]
 mod tests;
+pub(crate) mod waiting_calls;
 
 use std::collections::{HashMap, VecDeque};
 use std::hash::Hash;
@@ -18,31 +20,31 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use self::queue::Queue;
 use self::rate_limiter::RateLimiters;
-use super::queue::Queue;
 use domain::fair_queue::{EntryId, FairQueue};
 use domain::ids::{PodUid, RoleName};
 use domain::limits::{Bucket, Limit, Limits};
 
 /// A pod can wait for a push and for its own call at the same time.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(super) enum Waiter {
+pub(crate) enum Waiter {
     Push(PodUid),
     Call(PodUid),
 }
 
 /// What a pod is scheduled for, and whose tokens that takes.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Task {
-    pub(super) namespace: Arc<str>,
+pub(crate) struct Task {
+    pub(crate) namespace: Arc<str>,
     /// The role to request from Vault. `None`: only check whether the init container still runs, which takes no
     /// token.
-    pub(super) role: Option<RoleName>,
+    pub(crate) role: Option<RoleName>,
 }
 
 /// Which work can start now.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Capacity {
+pub(crate) enum Capacity {
     Free,
     /// `limits.inFlight` deliveries are under way. Checks can still start.
     InFlight,
@@ -66,7 +68,7 @@ struct Entry {
 }
 
 /// `K` identifies what waits.
-pub(super) struct Scheduler<K> {
+pub(crate) struct Scheduler<K> {
     epoch: Instant,
     entries: HashMap<K, Entry>,
     timers: Queue<K>,
@@ -84,7 +86,7 @@ pub(super) struct Scheduler<K> {
 }
 
 impl<K: Clone + Eq + Hash> Scheduler<K> {
-    pub(super) fn new(limits: &Limits, now: Instant) -> Self {
+    pub(crate) fn new(limits: &Limits, now: Instant) -> Self {
         Self {
             epoch: now,
             entries: HashMap::new(),
@@ -100,14 +102,14 @@ impl<K: Clone + Eq + Hash> Scheduler<K> {
     }
 
     /// Schedules the pod for `task` at `at`, and replaces any earlier schedule.
-    pub(super) fn put(&mut self, key: K, task: Task, at: Instant) {
+    pub(crate) fn put(&mut self, key: K, task: Task, at: Instant) {
         self.remove(&key);
         self.timers.put(key.clone(), at);
         self.entries.insert(key, Entry { task, position: Position::Timer });
     }
 
     /// Removes the pod and refunds its tokens.
-    pub(super) fn remove(&mut self, key: &K) {
+    pub(crate) fn remove(&mut self, key: &K) {
         let Some(Entry { task: Task { namespace, role }, position }) = self.entries.remove(key) else { return };
         match position {
             Position::Timer => self.timers.remove(key),
@@ -127,7 +129,7 @@ impl<K: Clone + Eq + Hash> Scheduler<K> {
     }
 
     /// Removes and returns the next pod, if there is capacity for it.
-    pub(super) fn next(&mut self, now: Instant, capacity: Capacity) -> Option<(K, Task)> {
+    pub(crate) fn next(&mut self, now: Instant, capacity: Capacity) -> Option<(K, Task)> {
         self.admit(now);
         while self.newly_ready.front().is_some_and(|(key, place)| !self.is_ready(key, *place)) {
             self.newly_ready.pop_front();
@@ -154,7 +156,7 @@ impl<K: Clone + Eq + Hash> Scheduler<K> {
     }
 
     /// Returns the tokens of a delivery that sent no request to Vault.
-    pub(super) fn refund(&mut self, task: &Task) {
+    pub(crate) fn refund(&mut self, task: &Task) {
         if task.role.is_some() {
             self.vault.refund();
             self.refund_namespace_and_role(&task.namespace, task.role.as_ref());
@@ -162,7 +164,7 @@ impl<K: Clone + Eq + Hash> Scheduler<K> {
     }
 
     /// When to call [`Scheduler::next`] again. May be in the past.
-    pub(super) fn next_due(&mut self, now: Instant, capacity: Capacity) -> Option<Instant> {
+    pub(crate) fn next_due(&mut self, now: Instant, capacity: Capacity) -> Option<Instant> {
         let millis = self.millis(now);
         let vault = (capacity == Capacity::Free && !self.ready.is_empty())
             .then(|| millis + self.vault.wait(millis).unwrap_or(0));
@@ -172,7 +174,7 @@ impl<K: Clone + Eq + Hash> Scheduler<K> {
     }
 
     /// In the past if the pod waits only for its turn.
-    pub(super) fn due(&self, key: &K) -> Option<Instant> {
+    pub(crate) fn due(&self, key: &K) -> Option<Instant> {
         match self.entries.get(key)?.position {
             Position::Timer => self.timers.due(key),
             _ => Some(self.epoch),
@@ -180,12 +182,12 @@ impl<K: Clone + Eq + Hash> Scheduler<K> {
     }
 
     /// The pods that a limit delayed since the last call, once for each time they were scheduled.
-    pub(super) fn take_limited(&mut self) -> Vec<(K, Limit)> {
+    pub(crate) fn take_limited(&mut self) -> Vec<(K, Limit)> {
         std::mem::take(&mut self.limited)
     }
 
     /// The number of pods that are due at `now` and wait for their turn.
-    pub(super) fn backlog(&self, now: Instant) -> usize {
+    pub(crate) fn backlog(&self, now: Instant) -> usize {
         self.entries.len() - self.timers.len() + self.timers.backlog(now)
     }
 

@@ -9,9 +9,9 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
-use super::context::{Context, WorkerSlot};
 use super::queue::Queue;
-use super::scheduler::{Scheduler, Task, Waiter};
+use super::{Scheduler, Task, Waiter};
+use crate::context::{Context, WorkerSlot};
 use domain::call::CallError;
 use domain::ids::PodUid;
 use domain::limits::Limit;
@@ -25,24 +25,24 @@ const KEEP_PLACE: Duration = Duration::from_secs(90);
 /// Each is a pod with a valid token and a binding, and costs a few hundred bytes.
 const MAX_PLACES: usize = 20_000;
 
-type Caller = oneshot::Sender<Result<Turn, CallError>>;
+pub(crate) type Caller = oneshot::Sender<Result<Turn, CallError>>;
 
-pub(super) struct TurnRequest {
-    pub(super) pod: PodUid,
-    pub(super) task: Task,
-    pub(super) reply: Caller,
+pub(crate) struct TurnRequest {
+    pub(crate) pod: PodUid,
+    pub(crate) task: Task,
+    pub(crate) reply: Caller,
 }
 
 /// Allows one attempt. If it is dropped, the scheduler gets its tokens back.
-pub(super) struct Turn {
-    pub(super) before_push: WorkerSlot,
-    pub(super) in_flight: WorkerSlot,
+pub(crate) struct Turn {
+    pub(crate) before_push: WorkerSlot,
+    pub(crate) in_flight: WorkerSlot,
     /// Ends the call, and says whether it sent a request to Vault.
-    pub(super) asked: oneshot::Sender<bool>,
+    pub(crate) asked: oneshot::Sender<bool>,
 }
 
 impl Turn {
-    pub(super) fn new(ctx: &Context) -> (Self, oneshot::Receiver<bool>) {
+    pub(crate) fn new(ctx: &Context) -> (Self, oneshot::Receiver<bool>) {
         let (asked, ended) = oneshot::channel();
         (Self { before_push: ctx.before_push.acquire(), in_flight: ctx.in_flight.acquire(), asked }, ended)
     }
@@ -58,7 +58,7 @@ struct Place {
 }
 
 #[derive(Default)]
-pub(super) struct WaitingCalls {
+pub(crate) struct WaitingCalls {
     places: HashMap<PodUid, Place>,
     /// When to refuse the caller, or to give up a place without one.
     deadlines: Queue<PodUid>,
@@ -67,7 +67,7 @@ pub(super) struct WaitingCalls {
 }
 
 impl WaitingCalls {
-    pub(super) fn enter(&mut self, TurnRequest { pod, task, reply }: TurnRequest, scheduler: &mut Scheduler<Waiter>) {
+    pub(crate) fn enter(&mut self, TurnRequest { pod, task, reply }: TurnRequest, scheduler: &mut Scheduler<Waiter>) {
         let now = Instant::now();
         // The pod's annotation names another AppRole now.
         if self.places.get(&pod).is_some_and(|place| place.task != task) {
@@ -88,14 +88,14 @@ impl WaitingCalls {
         self.deadlines.put(pod, now + WAIT_LIMIT);
     }
 
-    pub(super) fn delayed(&mut self, pod: &PodUid, limit: Limit) {
+    pub(crate) fn delayed(&mut self, pod: &PodUid, limit: Limit) {
         if let Some(place) = self.places.get_mut(pod) {
             place.limit = Some(limit);
         }
     }
 
     /// The scheduler has chosen this pod. Without a caller, the turn is kept for its next call.
-    pub(super) fn give_turn(&mut self, pod: &PodUid) {
+    pub(crate) fn give_turn(&mut self, pod: &PodUid) {
         let Some(place) = self.places.get_mut(pod) else { return };
         (place.has_turn, place.limit) = (true, None);
         if place.caller.as_ref().is_some_and(|caller| !caller.is_closed()) {
@@ -104,7 +104,7 @@ impl WaitingCalls {
     }
 
     /// Removes the next caller that has its turn.
-    pub(super) fn pop_ready(&mut self) -> Option<(Task, Caller)> {
+    pub(crate) fn pop_ready(&mut self) -> Option<(Task, Caller)> {
         let pod = self.ready.pop(Instant::now())?;
         self.deadlines.remove(&pod);
         let Place { task, caller, .. } = self.places.remove(&pod)?;
@@ -112,7 +112,7 @@ impl WaitingCalls {
     }
 
     /// Refuses the callers that have waited long enough, and gives up the places of those that did not come back.
-    pub(super) fn expire(&mut self, scheduler: &mut Scheduler<Waiter>) {
+    pub(crate) fn expire(&mut self, scheduler: &mut Scheduler<Waiter>) {
         let now = Instant::now();
         while let Some(pod) = self.deadlines.pop(now) {
             let Some(place) = self.places.get_mut(&pod) else { continue };
@@ -128,7 +128,7 @@ impl WaitingCalls {
         }
     }
 
-    pub(super) fn next_due(&self) -> Option<Instant> {
+    pub(crate) fn next_due(&self) -> Option<Instant> {
         self.deadlines.next_due()
     }
 

@@ -14,14 +14,13 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, sleep_until};
 
 pub use self::listener::CallListener;
-use super::context::{Context, permit};
-use super::job::{AttemptEnd, Job, Progress};
-use super::ports::PodConnection;
-use super::queue::Queue;
-use super::scheduler::Task;
-use super::settle;
-use super::waiting_calls::{Turn, TurnRequest};
-use super::worker;
+use crate::context::{Context, permit};
+use crate::ports::PodConnection;
+use crate::scheduler::Task;
+use crate::scheduler::queue::Queue;
+use crate::scheduler::waiting_calls::{Turn, TurnRequest};
+use crate::worker::job::{AttemptEnd, Job, Progress};
+use crate::worker::{self, settle};
 use domain::announcement::Announcement;
 use domain::call::{self, CallError};
 use domain::ids::{PodUid, RoleName};
@@ -99,7 +98,7 @@ impl Calls {
         };
         admitted.await.inspect_err(|error: &CallError| {
             if let Some(what) = error.announcement() {
-                ctx.ports.recorder.announce(&caller.pod, what);
+                ctx.announce(&caller.pod, what);
             }
         })
     }
@@ -161,8 +160,8 @@ impl AdmittedCall {
         let attempted = worker::attempt(ctx, job, &mut progress, before_push, Some(connection)).await;
         drop(in_flight);
         // No status of the pod will tell more about this push. Without an answer, its secret_id is kept.
-        settle::by_fate(ctx, &job.key, &StartOutcome::Lost, &mut progress.tokens).await;
-        let announce = |what| ctx.ports.recorder.announce(&job.pod, what);
+        settle::by_start_outcome(ctx, &job.key, &StartOutcome::Lost, &mut progress.tokens).await;
+        let announce = |what| ctx.announce(&job.pod, what);
         match &attempted.end {
             AttemptEnd::Vault(error) => announce(Announcement::of_vault_error(&job.role, error)),
             AttemptEnd::LedgerFull => announce(Announcement::LedgerFull),

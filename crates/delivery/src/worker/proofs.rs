@@ -1,8 +1,8 @@
 //! Checks what a pod has shown on its connection, and reports the result.
 
-use super::context::Context;
 use super::job::{Job, Progress};
-use super::ports::Incident;
+use crate::context::Context;
+use crate::ports::Incident;
 use domain::announcement::Announcement;
 use domain::proof::{Proof, ProofError};
 
@@ -14,7 +14,7 @@ pub(super) fn check(
     required: bool,
 ) -> Result<(), ProofError> {
     let (pod, uid) = (&job.pod, &job.pod.uid);
-    let announce = |what| ctx.ports.recorder.announce(pod, what);
+    let announce = |what| ctx.announce(pod, what);
     ctx.ports.metrics.proof_checked(proof.label(pod));
     let Err(error) = proof.check(pod, &job.service_account, required) else {
         if let Proof::Invalid(error) = proof {

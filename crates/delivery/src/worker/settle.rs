@@ -4,19 +4,19 @@
 //! the refusal: otherwise a new leader would not find it after a crash.
 
 use std::fmt;
-use std::time::Duration;
 
 use tokio::time::sleep;
 
-use super::context::Context;
 use super::job::{AttemptEnd, Job, Progress, UnsettledToken};
-use super::ports::{Incident, PushRequest};
+use crate::context::Context;
+use crate::ports::{Incident, PushRequest};
 use domain::announcement::Announcement;
 use domain::backoff::RECORD;
-use domain::delivery::{Answer, Meaning, Settlement, settle_by_answer, settle_by_start_outcome};
+use domain::delivery::{Answer, Settlement, settle_by_answer, settle_by_start_outcome};
 use domain::ids::{AttemptId, InstanceKey, PodRef};
 use domain::ledger::{Command, Entry, Outcome, Verdict};
 use domain::pod::StartOutcome;
+use domain::problem::Problem;
 
 /// Fits into the time that a drain may take.
 const TRIES_AFTER_LEADERSHIP: u32 = 4;
@@ -37,59 +37,53 @@ pub(super) async fn by_answer(
         let settlement = settle_by_answer(&entry, &attempt, answer);
         apply(ctx, &job.key, &entry, settlement, &mut progress.tokens).await;
     }
-    let metrics = &ctx.ports.metrics;
-    match answer.meaning() {
-        Meaning::Accepted => metrics.delivered(waited),
-        Meaning::TokenRefused { used: true } => metrics.record_incident(Incident::TokenUsedByAnother, 1),
-        _ => {}
-    }
-    log(job, progress.binding.as_deref(), &attempt, &accessor, answer, waited);
-    if let Some(announcement) = announcement(&attempt, answer, waited, progress.wrong_pod) {
-        ctx.ports.recorder.announce(&job.pod, announcement);
-    }
-    match answer.meaning() {
-        Meaning::Accepted | Meaning::DoneEarlier => AttemptEnd::Settled,
-        Meaning::Final => AttemptEnd::Closed,
-        Meaning::WrongPod => AttemptEnd::WrongPod,
-        Meaning::Unable { retry_after } => AttemptEnd::Retry(retry_after),
-        Meaning::Busy | Meaning::TokenRefused { .. } | Meaning::Unknown => AttemptEnd::Retry(None),
-    }
-}
-
-fn log(job: &Job, binding: Option<&str>, attempt: &AttemptId, accessor: &str, answer: &Answer, waited: Duration) {
     let (pod, uid, role) = (&job.pod, &job.pod.uid, &job.role);
     let duration_ms = u64::try_from(waited.as_millis()).unwrap_or(u64::MAX);
-    match answer.meaning() {
-        Meaning::Accepted => {
+    let not_delivered = |cause: &Problem| {
+        tracing::warn!(%pod, pod.uid = %uid, %role, %attempt, duration_ms, "not delivered: {cause}");
+    };
+    let retry = |cause: &Problem, end| {
+        not_delivered(cause);
+        (Announcement::Retrying(cause.clone()), end)
+    };
+    let (announcement, end) = match answer {
+        Answer::Accepted { .. } => {
+            ctx.ports.metrics.delivered(waited);
+            let binding = progress.binding.as_deref();
             tracing::info!(%pod, pod.uid = %uid, %role, %attempt, duration_ms, binding, "delivered");
+            (Announcement::Delivered { attempt, after: waited }, AttemptEnd::Settled)
         }
-        Meaning::TokenRefused { used: true } => {
-            let cause = answer.describe();
-            tracing::error!(%pod, pod.uid = %uid, %role, %attempt, accessor, duration_ms, %cause,
+        Answer::DoneEarlier { cause, .. } => {
+            not_delivered(cause);
+            (Announcement::DeliveredEarlier, AttemptEnd::Settled)
+        }
+        Answer::Final(cause) => {
+            not_delivered(cause);
+            (Announcement::PushRefused(cause.clone()), AttemptEnd::Closed)
+        }
+        Answer::TokenRefused { used: true, cause } => {
+            ctx.ports.metrics.record_incident(Incident::TokenUsedByAnother, 1);
+            tracing::error!(%pod, pod.uid = %uid, %role, %attempt, accessor = &*accessor, duration_ms, %cause,
                 "SECURITY: Vault does not know the wrapping token: another client may have used it, and have its secret_id");
+            (Announcement::TokenUsedByAnother(attempt), AttemptEnd::Retry(None))
         }
-        _ => {
-            let cause = answer.describe();
-            tracing::warn!(%pod, pod.uid = %uid, %role, %attempt, duration_ms, "not delivered: {cause}");
+        // No Event the first time: usually the pod is gone and its status is behind.
+        Answer::WrongPod(cause) if !progress.wrong_pod => {
+            not_delivered(cause);
+            return AttemptEnd::WrongPod;
         }
-    }
-}
-
-/// `wrong_pod`: the previous answer was [`Meaning::WrongPod`] too.
-fn announcement(attempt: &AttemptId, answer: &Answer, waited: Duration, wrong_pod: bool) -> Option<Announcement> {
-    Some(match answer.meaning() {
-        Meaning::Accepted => Announcement::Delivered { attempt: attempt.clone(), after: waited },
-        Meaning::DoneEarlier => Announcement::DeliveredEarlier,
-        Meaning::TokenRefused { used: true } => Announcement::TokenUsedByAnother(attempt.clone()),
-        Meaning::Final => Announcement::PushRefused(answer.describe()),
-        // Usually the pod is gone and its status is behind.
-        Meaning::WrongPod if !wrong_pod => return None,
-        _ => Announcement::Retrying(answer.describe()),
-    })
+        Answer::WrongPod(cause) => retry(cause, AttemptEnd::WrongPod),
+        Answer::Unable { retry_after, cause } => retry(cause, AttemptEnd::Retry(*retry_after)),
+        Answer::Busy(cause) | Answer::TokenRefused { cause, .. } | Answer::Unknown(cause) => {
+            retry(cause, AttemptEnd::Retry(None))
+        }
+    };
+    ctx.announce(pod, announcement);
+    end
 }
 
 /// Records what the end of an instance settles. Does nothing while it may still run.
-pub(super) async fn by_fate(
+pub(crate) async fn by_start_outcome(
     ctx: &Context,
     key: &InstanceKey,
     start_outcome: &StartOutcome,

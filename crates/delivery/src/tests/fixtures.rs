@@ -1,3 +1,5 @@
+//! Pods for tests.
+
 use domain::ids::{ContainerId, PodRef, PodUid};
 use domain::pod::{ContainerState, ContainerStatus, Phase, Pod, RoleRequest, Target};
 use domain::proof::ProvenPod;

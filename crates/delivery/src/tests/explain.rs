@@ -1,12 +1,15 @@
 //! The leader's view of a pod during its delivery.
 
-use super::*;
-use crate::fixtures::{pod, running, with_status};
+use std::time::Duration;
+
+use super::env::{Receiver, TestEnv, status};
+use super::fixtures::{pod, running, with_status};
+use crate::explain::Queries;
 use crate::ports::PodEvent;
-use crate::tests::env::{Receiver, TestEnv, status};
 use domain::announcement::Announcement;
 use domain::delivery::VaultError;
 use domain::explain::{AddressTaken, Stage as Seen};
+use domain::ids::PodUid;
 
 fn leader(env: &TestEnv) -> Queries {
     let queries = Queries::default();

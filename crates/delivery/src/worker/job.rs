@@ -13,21 +13,21 @@ use domain::pod::Pod;
 use domain::problem::Problem;
 use domain::proof::ProofError;
 
-pub(super) struct Job {
-    pub(super) key: InstanceKey,
-    pub(super) pod: PodRef,
-    pub(super) role: RoleName,
-    pub(super) node: Arc<str>,
-    pub(super) service_account: Arc<str>,
-    pub(super) addresses: Vec<IpAddr>,
-    pub(super) host_network: bool,
+pub(crate) struct Job {
+    pub(crate) key: InstanceKey,
+    pub(crate) pod: PodRef,
+    pub(crate) role: RoleName,
+    pub(crate) node: Arc<str>,
+    pub(crate) service_account: Arc<str>,
+    pub(crate) addresses: Vec<IpAddr>,
+    pub(crate) host_network: bool,
     /// How long the instance had been running at `made_at`.
-    pub(super) waited: Duration,
-    pub(super) made_at: Instant,
+    pub(crate) waited: Duration,
+    pub(crate) made_at: Instant,
 }
 
 impl Job {
-    pub(super) fn new(key: InstanceKey, pod: &Pod, role: RoleName, waited: Duration) -> Self {
+    pub(crate) fn new(key: InstanceKey, pod: &Pod, role: RoleName, waited: Duration) -> Self {
         Self {
             key,
             pod: pod.reference.clone(),
@@ -44,37 +44,37 @@ impl Job {
 
 /// The state of an instance between its attempts.
 #[derive(Default)]
-pub(super) struct Progress {
+pub(crate) struct Progress {
     /// A claim without a request to Vault yet, and when it was last confirmed.
-    pub(super) claim: Option<(AttemptId, Instant)>,
-    pub(super) dial_failures: u32,
+    pub(crate) claim: Option<(AttemptId, Instant)>,
+    pub(crate) dial_failures: u32,
     /// Consecutive attempts that failed after Vault issued a `secret_id`, because of the request itself, or in
     /// authentication.
-    pub(super) attempt_failures: u32,
+    pub(crate) attempt_failures: u32,
     /// Another pod answered in the last attempt.
-    pub(super) wrong_pod: bool,
+    pub(crate) wrong_pod: bool,
     /// Wrapping tokens of unsettled attempts, needed to revoke their `secret_id`s if they were refused.
-    pub(super) tokens: Vec<UnsettledToken>,
+    pub(crate) tokens: Vec<UnsettledToken>,
     /// The binding that allowed the last `secret_id`, for the log.
-    pub(super) binding: Option<Arc<str>>,
+    pub(crate) binding: Option<Arc<str>>,
 }
 
 impl Progress {
     /// The attempt with a claim and without a `secret_id`.
-    pub(super) fn claimed(&self) -> Option<&AttemptId> {
+    pub(crate) fn claimed(&self) -> Option<&AttemptId> {
         self.claim.as_ref().map(|(attempt, _)| attempt)
     }
 }
 
 /// A wrapping token that was sent without a complete answer. If the attempt turns out to be refused and Vault's
 /// policy does not allow to destroy by accessor, this token is the only way to revoke the `secret_id`.
-pub(super) struct UnsettledToken {
-    pub(super) attempt: AttemptId,
-    pub(super) token: SecretString,
+pub(crate) struct UnsettledToken {
+    pub(crate) attempt: AttemptId,
+    pub(crate) token: SecretString,
 }
 
 #[derive(Debug)]
-pub(super) enum AttemptEnd {
+pub(crate) enum AttemptEnd {
     /// The push was accepted. The container may still be reported running.
     Settled,
     /// No further attempt for this instance.

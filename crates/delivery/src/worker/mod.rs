@@ -4,18 +4,19 @@
 //! Vault is asked only after a TLS handshake with the init container, and after its proof. A push is sent only after
 //! `Issued` is committed and while the lease is valid.
 
+pub(crate) mod job;
+mod proofs;
 mod send;
+pub(crate) mod settle;
 
 use std::time::Duration;
 
 use tokio::time::Instant;
 
-use self::send::{SendResult, send};
-use super::context::{CLAIM_MAX_AGE, Context, WorkerSlot, permit};
-use super::job::{AttemptEnd, Job, Progress};
-use super::ports::{DialError, Incident, PodConnection, PushRequest, SecretIdRequest, WrappedSecretId};
-use super::proofs;
-use super::settle;
+use self::job::{AttemptEnd, Job, Progress};
+use self::send::send;
+use crate::context::{CLAIM_MAX_AGE, Context, WorkerSlot, permit};
+use crate::ports::{DialError, Incident, PodConnection, PushRequest, SecretIdRequest, WrappedSecretId};
 use domain::announcement::Announcement;
 use domain::binding::Terms;
 use domain::call::is_call;
@@ -28,12 +29,12 @@ use domain::seeded::{self, Bug};
 /// and the ledger needs time too, so an older connection is replaced.
 const CONNECTION_MAX_AGE: Duration = Duration::from_secs(15);
 
-pub(super) struct AttemptReport {
-    pub(super) end: AttemptEnd,
-    pub(super) asked: bool,
-    pub(super) issued: bool,
+pub(crate) struct AttemptReport {
+    pub(crate) end: AttemptEnd,
+    pub(crate) asked: bool,
+    pub(crate) issued: bool,
     /// Of [`AttemptEnd::Unreachable`].
-    pub(super) cause: Option<String>,
+    pub(crate) cause: Option<String>,
 }
 
 impl From<AttemptEnd> for AttemptReport {
@@ -45,7 +46,7 @@ impl From<AttemptEnd> for AttemptReport {
 /// Runs one attempt. Drops `before_push` once Vault has answered, so that the next worker can start.
 ///
 /// `call`: the connection, if the pod has opened it.
-pub(super) async fn attempt(
+pub(crate) async fn attempt(
     ctx: &Context,
     job: &Job,
     progress: &mut Progress,
@@ -171,9 +172,9 @@ async fn deliver(
         revoke_unsent(ctx, job, request).await;
         return end;
     }
-    match send(ctx, job, request, issued_at, connection).await {
-        SendResult::Answered(request, answer) => settle::by_answer(ctx, job, progress, request, &answer).await,
-        SendResult::NotSent(request) => {
+    match send(ctx, job, &request, issued_at, connection).await {
+        Some(answer) => settle::by_answer(ctx, job, progress, request, &answer).await,
+        None => {
             revoke_unsent(ctx, job, request).await;
             AttemptEnd::Retry(None)
         }
@@ -210,7 +211,7 @@ async fn claim(ctx: &Context, job: &Job, progress: &mut Progress) -> Result<Atte
         }
         Ok(Reply::Refused(Refused::Closed)) => Err(already_closed(ctx, job)),
         Ok(Reply::Refused(refused @ Refused::TooManyAttempts)) => {
-            ctx.ports.recorder.announce(&job.pod, Announcement::PushRefused(refused.to_string().into()));
+            ctx.announce(&job.pod, Announcement::PushRefused(refused.to_string().into()));
             Err(AttemptEnd::Closed)
         }
         Ok(Reply::Refused(Refused::Full)) => Err(AttemptEnd::LedgerFull),
@@ -227,7 +228,7 @@ fn already_closed(ctx: &Context, job: &Job) -> AttemptEnd {
     }
     // The earlier leader may have ended before it could announce this.
     let cause = "it refused an earlier leader's push".into();
-    ctx.ports.recorder.announce(&job.pod, Announcement::PushRefused(cause));
+    ctx.announce(&job.pod, Announcement::PushRefused(cause));
     AttemptEnd::Closed
 }
 
