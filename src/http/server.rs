@@ -19,6 +19,7 @@ use tokio::time::{sleep, timeout};
 use tokio_rustls::TlsAcceptor;
 use tokio_util::sync::CancellationToken;
 
+use util::accept;
 use util::connection_limit::ConnectionLimit;
 use util::log_limit::LogLimit;
 
@@ -41,9 +42,6 @@ const LAST_ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 
 const HEAD_BYTES_MAX: usize = 16 << 10;
 
-/// Before the next `accept` after an error, which is usually a lack of file descriptors.
-const ACCEPT_PAUSE: Duration = Duration::from_millis(200);
-
 /// Gets rejected connections, to count them.
 pub(super) trait RejectionObserver: Send + Sync + 'static {
     /// The metric's label for a failed handshake.
@@ -65,24 +63,17 @@ pub(super) async fn serve(listener: TcpListener, routes: Router, options: Option
     loop {
         let accepted = tokio::select! {
             () = stop.cancelled() => return,
-            accepted = listener.accept() => accepted,
+            accepted = accept::or_pause("http", listener.accept()) => accepted,
         };
-        match accepted {
-            Ok((stream, from)) => {
-                let (serving, from) = (Arc::clone(&serving), from.ip().to_canonical());
-                let slot = limit.enter(from);
-                tokio::spawn(async move {
-                    tokio::select! {
-                        () = serving.admit(stream, from) => {}
-                        () = slot.evicted() => serving.refuse(from, "too_many", "too many connections"),
-                    }
-                });
+        let Some((stream, from)) = accepted else { continue };
+        let (serving, from) = (Arc::clone(&serving), from.ip().to_canonical());
+        let slot = limit.enter(from);
+        tokio::spawn(async move {
+            tokio::select! {
+                () = serving.admit(stream, from) => {}
+                () = slot.evicted() => serving.refuse(from, "too_many", "too many connections"),
             }
-            Err(error) => {
-                tracing::debug!(%error, "a connection could not be accepted");
-                sleep(ACCEPT_PAUSE).await;
-            }
-        }
+        });
     }
 }
 

@@ -13,7 +13,7 @@ use std::time::Duration;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{UnixListener, UnixSocket, UnixStream};
 use tokio::sync::Semaphore;
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
 use super::{ANSWER_LIMIT, Answer, Control, PathTooLong, Request, socket_path};
@@ -31,9 +31,6 @@ const TRANSFER_LIMIT: Duration = Duration::from_secs(5);
 
 /// For checking whether a process still listens on an old socket.
 const PROBE_LIMIT: Duration = Duration::from_secs(1);
-
-/// Before the next `accept` after an error, which is usually a lack of file descriptors.
-const ACCEPT_PAUSE: Duration = Duration::from_millis(200);
 
 /// Why there is no control socket. The controller works without it.
 #[derive(Debug, thiserror::Error)]
@@ -85,16 +82,9 @@ impl Socket {
         loop {
             let accepted = tokio::select! {
                 () = stop.cancelled() => return,
-                accepted = self.listener.accept() => accepted,
+                accepted = util::accept::or_pause("control socket", self.listener.accept()) => accepted,
             };
-            let stream = match accepted {
-                Ok((stream, _)) => stream,
-                Err(error) => {
-                    tracing::debug!(%error, "a connection to the control socket could not be accepted");
-                    sleep(ACCEPT_PAUSE).await;
-                    continue;
-                }
-            };
+            let Some((stream, _)) = accepted else { continue };
             // At the limit, close new connections: the existing ones have a time limit.
             let Ok(place) = connections.clone().try_acquire_owned() else { continue };
             let (control, stop) = (control.clone(), stop.clone());

@@ -134,6 +134,7 @@ impl Default for Limits {
 #[derive(Clone, Debug)]
 pub struct Bucket {
     rate: Rate,
+    full: u64,
     level: u64,
     /// The millisecond up to which `level` includes the tokens.
     filled: u64,
@@ -142,7 +143,12 @@ pub struct Bucket {
 impl Bucket {
     /// A full bucket, at the millisecond `now`.
     pub fn new(rate: Rate, now: u64) -> Self {
-        Self { rate, level: rate.full(), filled: now }
+        Self { rate, full: rate.full(), level: rate.full(), filled: now }
+    }
+
+    /// Holds `burst` tokens instead of those of ten seconds.
+    pub fn with_burst(rate: Rate, burst: u64, now: u64) -> Self {
+        Self { rate, full: burst * TOKEN, level: burst * TOKEN, filled: now }
     }
 
     /// Takes one token at the millisecond `now`.
@@ -163,17 +169,17 @@ impl Bucket {
 
     /// Returns a token that was not used.
     pub fn refund(&mut self) {
-        self.level = (self.level + TOKEN).min(self.rate.full());
+        self.level = (self.level + TOKEN).min(self.full);
     }
 
     pub fn is_full(&mut self, now: u64) -> bool {
         self.fill(now);
-        self.level == self.rate.full()
+        self.level == self.full
     }
 
     fn fill(&mut self, now: u64) {
         let gained = now.saturating_sub(self.filled).saturating_mul(self.rate.0);
-        self.level = self.level.saturating_add(gained).min(self.rate.full());
+        self.level = self.level.saturating_add(gained).min(self.full);
         self.filled = self.filled.max(now);
     }
 }
@@ -189,6 +195,12 @@ mod tests {
             taken += 1;
         }
         taken
+    }
+
+    #[test]
+    fn a_burst_can_be_set() {
+        let mut bucket = Bucket::with_burst(Rate::per_second(50), 100, 0);
+        assert_eq!([0, 1_000, 60_000].map(|at| taken(&mut bucket, at)), [100, 50, 100]);
     }
 
     #[test]

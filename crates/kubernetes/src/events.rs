@@ -6,7 +6,6 @@
 //! `kube::runtime::events::Recorder` is not used: it keeps about 2 kB for each announced pod for six minutes, without
 //! a limit, and writes each repetition at once.
 
-mod bucket;
 mod past;
 mod series;
 
@@ -27,13 +26,13 @@ use tokio_util::sync::CancellationToken;
 
 pub use self::past::{PastEvent, PastEventsError, past_events};
 
-use self::bucket::Bucket;
 use self::series::{EventWrite, SeriesTable};
 use super::truncate;
 use delivery::ports::EventRecorder;
 use domain::announcement::Announcement;
 use domain::backoff::Backoff;
 use domain::ids::PodRef;
+use domain::limits::{Bucket, Rate};
 use util::causes::with_causes;
 use util::clock::Clock;
 use util::log_limit::LogLimit;
@@ -42,10 +41,10 @@ use util::log_limit::LogLimit;
 const QUEUE: usize = 4_096;
 /// Other announcements must not crowd out warnings.
 const RESERVED_FOR_WARNINGS: usize = QUEUE / 4;
-const BURST: u32 = 50;
+const BURST: u64 = 50;
 /// After the burst. Each Event is a write to etcd, which is busy while so many pods start. The Events of 2,000 pods
 /// take a minute and a half.
-const PER_SECOND: u32 = 20;
+const RATE: Rate = Rate::per_second(20);
 /// How often delayed repetitions are checked.
 const SWEEP_INTERVAL: Duration = Duration::from_secs(30);
 const WRITE_LIMIT: Duration = Duration::from_secs(10);
@@ -116,7 +115,8 @@ impl KubeEventRecorder {
             queue: receiver,
             counters: Arc::clone(&counters),
             series: SeriesTable::default(),
-            bucket: Bucket::new(BURST, PER_SECOND),
+            bucket: Bucket::with_burst(RATE, BURST, 0),
+            epoch: Instant::now(),
             forbidden: HashMap::new(),
             warned: false,
             log: LogLimit::default(),
@@ -147,6 +147,8 @@ pub struct EventWriter {
     counters: Arc<EventCounters>,
     series: SeriesTable,
     bucket: Bucket,
+    /// The bucket counts milliseconds from here.
+    epoch: Instant,
     /// By namespace: the refusals in a row, and when to try again.
     forbidden: HashMap<Arc<str>, (u32, Instant)>,
     warned: bool,
@@ -288,9 +290,10 @@ impl EventWriter {
     }
 
     async fn wait_for_rate_limit(&mut self) {
-        if !self.stop.is_cancelled() {
-            let wait = self.bucket.take();
-            let _cut_short = self.stop.run_until_cancelled(sleep(wait)).await;
+        while !self.stop.is_cancelled()
+            && let Err(millis) = self.bucket.take(self.epoch.elapsed().as_millis().try_into().unwrap_or(u64::MAX))
+        {
+            let _cut_short = self.stop.run_until_cancelled(sleep(Duration::from_millis(millis))).await;
         }
     }
 

@@ -12,7 +12,7 @@ use tokio_util::sync::CancellationToken;
 /// At the limit, the address with the most connections loses its oldest one. A client that opens thousands evicts only
 /// itself; a client that needs one or two keeps them.
 pub struct ConnectionLimit {
-    most: usize,
+    max: usize,
     all: Mutex<Vec<Entry>>,
 }
 
@@ -28,8 +28,8 @@ pub struct Slot {
 }
 
 impl ConnectionLimit {
-    pub fn new(most: usize) -> Arc<Self> {
-        Arc::new(Self { most, all: Mutex::default() })
+    pub fn new(max: usize) -> Arc<Self> {
+        Arc::new(Self { max, all: Mutex::default() })
     }
 
     /// Adds a connection from `from`. At the limit this evicts one connection, which may be the new one.
@@ -37,7 +37,7 @@ impl ConnectionLimit {
         let evict = Arc::<CancellationToken>::default();
         let mut all = self.all.lock();
         all.push(Entry { from, evict: evict.clone() });
-        if all.len() > self.most {
+        if all.len() > self.max {
             let mut held: HashMap<IpAddr, usize> = HashMap::new();
             all.iter().for_each(|entry| *held.entry(entry.from).or_default() += 1);
             let most = held.values().copied().max().unwrap_or_default();

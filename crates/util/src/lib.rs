@@ -2,6 +2,7 @@
 
 #![forbid(unsafe_code)]
 
+pub mod accept;
 pub mod causes;
 pub mod clock;
 pub mod connection_limit;

@@ -15,7 +15,7 @@ use hyper::service::service_fn;
 use hyper::upgrade::OnUpgrade;
 use hyper_util::rt::TokioIo;
 use tokio::net::{TcpListener, TcpStream};
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 use tokio_rustls::TlsAcceptor;
 use wire::limits::HEAD_BYTES_MAX;
 use wire::proof::{CALL_PATH, PROTOCOL};
@@ -26,6 +26,7 @@ use crate::push::TlsPodClient;
 use domain::call::CallError;
 use domain::proof::ProvenPod;
 use tls::ClusterIdentity;
+use util::accept;
 use util::connection_limit::ConnectionLimit;
 use util::log_limit::LogLimit;
 
@@ -37,9 +38,6 @@ const ADMIT_LIMIT: Duration = Duration::from_secs(10);
 
 /// From the connection to the answer: 2 s more for the handshake and the request.
 const ANSWER_LIMIT: Duration = Duration::from_secs(12);
-
-/// Before the next `accept` after an error, which is usually a lack of file descriptors.
-const ACCEPT_PAUSE: Duration = Duration::from_millis(200);
 
 pub struct CallListener {
     pub calls: Calls,
@@ -61,10 +59,7 @@ impl CallListener {
     pub async fn run(self, listener: TcpListener) {
         let (this, limit) = (Arc::new(self), ConnectionLimit::new(MAX_CONNECTIONS));
         loop {
-            let Ok((stream, from)) = listener.accept().await else {
-                sleep(ACCEPT_PAUSE).await;
-                continue;
-            };
+            let Some((stream, from)) = accept::or_pause("calls", listener.accept()).await else { continue };
             let from = SocketAddr::new(from.ip().to_canonical(), from.port());
             let (this, slot) = (Arc::clone(&this), limit.enter(from.ip()));
             tokio::spawn(async move {

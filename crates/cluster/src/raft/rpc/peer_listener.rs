@@ -7,9 +7,10 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 
 use super::network::{Acceptor, Connection, Incoming, Network};
+use util::accept;
 use util::connection_limit::{ConnectionLimit, Slot};
 use util::log_limit::LogLimit;
 
@@ -19,9 +20,6 @@ const MAX_HANDSHAKES: usize = 256;
 
 /// A handshake within one network takes milliseconds.
 const HANDSHAKE_LIMIT: Duration = Duration::from_secs(2);
-
-/// The pause after `accept` failed, usually because no file descriptors are left.
-const ACCEPT_PAUSE: Duration = Duration::from_millis(200);
 
 pub struct PeerListener {
     /// The name of the port in the log.
@@ -52,14 +50,10 @@ impl PeerListener {
     /// The next connection of `acceptor`, with its handshake slot. Safe to cancel.
     pub(crate) async fn accept(&self, acceptor: &mut dyn Acceptor) -> (Incoming, Slot) {
         loop {
-            match acceptor.accept().await {
-                Ok(incoming) => {
-                    let slot = self.enter(incoming.from);
-                    return (incoming, slot);
-                }
-                Err(error) => tracing::debug!(%error, "cannot accept a connection on the {} port", self.port),
+            if let Some(incoming) = accept::or_pause(self.port, acceptor.accept()).await {
+                let slot = self.enter(incoming.from);
+                return (incoming, slot);
             }
-            sleep(ACCEPT_PAUSE).await;
         }
     }
 
