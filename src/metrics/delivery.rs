@@ -30,7 +30,7 @@ const OUTCOMES: &[Label] = &[Label {
         ("wrong_pod", "another pod answers at this address"),
         ("token_refused", "it could not use the wrapping token: expired, used, or with another creation path"),
         ("unable", "Vault did not answer it, or its disk is full; another attempt follows"),
-        ("refused", "it refuses for good; the Event `PushRefused` says why"),
+        ("refused", "it refuses permanently; a `PushRefused` Event says why"),
         ("unknown", "no complete answer came; the init container's exit code settles it"),
     ]),
 }];
@@ -38,14 +38,14 @@ const OUTCOMES: &[Label] = &[Label {
 const INCIDENTS: &[Label] = &[Label {
     name: "kind",
     values: Values::Known(&[
-        ("unreached", "an init container did not answer a dial; a few are usual while it starts to listen"),
+        ("unreached", "an init container did not accept a connection; a few are normal while it starts to listen"),
         ("never_sent", "a `secret_id` was issued, and then not sent"),
         ("answer_lost", "Vault may have issued a `secret_id` whose answer was lost; its wrapping token expires"),
         ("fate_unknown", "a `secret_id` was not revoked, because it may be in use"),
         ("token_used_by_another", "**security**: a wrapping token was used before its init container unwrapped it"),
         ("reopened", "an init container still ran after it had accepted, and was served again"),
-        ("ledger_full", "a claim was not taken because the ledger is full"),
-        ("too_many_pods", "a pod was left out because too many are starting"),
+        ("ledger_full", "a claim was refused because the ledger is full"),
+        ("too_many_pods", "a pod was skipped because too many are starting"),
         ("not_bound", "no binding allows a pod to have its AppRole; it is refused if bindings are enforced"),
         ("pod_impostor", "**security**: another pod keeps answering at a pod's address; it gets nothing"),
     ]),
@@ -61,7 +61,7 @@ const PROOFS: &[Label] = &[Label {
         ("signature", "this cluster's API server did not sign the token, or a TokenReview has rejected it"),
         ("unreadable", "the answer is not the token of a pod"),
         ("no_keys", "the API server's published keys cannot decide, and there is no TokenReview"),
-        ("another_pod", "the token is of another pod"),
+        ("another_pod", "the token belongs to another pod"),
     ]),
 }];
 
@@ -73,7 +73,7 @@ const CALLS: &[Label] = &[Label {
         ("not_proven", "the token is not valid"),
         ("forbidden", "no binding matches, the namespace is not watched, or the address is not the pod's"),
         ("gone", "the pod or its grace period has ended"),
-        ("not_leading", "the pod tries the next replica; this is usual"),
+        ("not_leading", "the pod tries the next replica; this is normal"),
         ("too_soon", "within the last minute, the pod accepted the push of a call, or three failed"),
         ("unavailable", "Vault or the API server cannot be used, or a limit delays the call"),
     ]),
@@ -82,7 +82,7 @@ const CALLS: &[Label] = &[Label {
 const REVOCATIONS: &[Label] = &[Label {
     name: "how",
     values: Values::Known(&[
-        ("destroyed", "by its accessor; the policy has to allow that"),
+        ("destroyed", "by its accessor; the policy must allow that"),
         ("unwrapped", "its wrapping token was used up, and the result dropped"),
         ("left_to_expire", "neither was possible; the wrapping token expires"),
     ]),
@@ -91,11 +91,11 @@ const REVOCATIONS: &[Label] = &[Label {
 const LIMITS: &[Label] = &[Label {
     name: "limit",
     values: Values::Known(&[
-        ("in_flight", "pushes at once"),
-        ("vault", "requests to Vault a second"),
-        ("role", "deliveries a second for one AppRole"),
-        ("namespace", "deliveries a second for one namespace"),
-        ("pod", "a pod whose init container fails again and again"),
+        ("in_flight", "concurrent pushes"),
+        ("vault", "requests to Vault per second"),
+        ("role", "deliveries per second for one AppRole"),
+        ("namespace", "deliveries per second for one namespace"),
+        ("pod", "a pod whose init container fails repeatedly"),
     ]),
 }];
 
@@ -143,7 +143,7 @@ impl DeliveryMetrics {
             ))?,
             refused_pods: metrics.gauge(metric(
                 "refused_pods",
-                "Pending pods that are not served until they are changed. The Event SecretIdNotDelivered on each says \
+                "Pending pods that are not served until they are changed. A SecretIdNotDelivered Event on each says \
                  why.",
             ))?,
             delivery: metrics.histogram(
@@ -165,20 +165,23 @@ impl DeliveryMetrics {
                 go_metric("server_secret_push_failures_total", "The total number of secret pushes that failed.")
                     .by(APPROLE),
             )?,
-            outcomes: metrics.counters(metric("push_outcomes_total", "Pushes by how they ended.").by(OUTCOMES))?,
-            queued: metrics.gauge(metric("queue_pods", "Pods that wait for a free worker; only the leader has it."))?,
+            outcomes: metrics.counters(metric("push_outcomes_total", "Pushes by result.").by(OUTCOMES))?,
+            queued: metrics
+                .gauge(metric("queue_pods", "Pods that wait for a free worker. Only the leader reports it."))?,
             in_flight: metrics
-                .gauge(metric("in_flight_pods", "Pods that a worker is serving; only the leader has it."))?,
+                .gauge(metric("in_flight_pods", "Pods that a worker is serving. Only the leader reports it."))?,
             limited: metrics
                 .counters(metric("limited_total", "Deliveries that had to wait for a limit, by limit.").by(LIMITS))?,
             incidents: metrics
                 .counters(metric("incidents_total", "Unusual events during deliveries, by kind.").by(INCIDENTS))?,
-            proofs: metrics.counters(metric("proofs_total", "What pods have shown before a push.").by(PROOFS))?,
+            proofs: metrics.counters(
+                metric("proofs_total", "Checks of the identity of pods before a push, by result.").by(PROOFS),
+            )?,
             calls: metrics.counters(metric("calls_total", "Calls from pods for another secret_id.").by(CALLS))?,
             revoked: metrics.counters(
                 metric(
                     "secret_ids_neutralised_total",
-                    "secret_ids that were refused or never sent, by how they were disposed of.",
+                    "secret_ids that were refused or never sent, by how they were revoked.",
                 )
                 .by(REVOCATIONS),
             )?,

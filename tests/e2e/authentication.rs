@@ -89,7 +89,7 @@ async fn narrow_rights(cluster: Arc<Cluster>) -> Result<()> {
     (map["metadata"]["namespace"], map["data"]["ca.crt"]) = (json!(setup.name), json!(declared));
     cluster.apply(&map).await?;
     let pod = setup.pod("third").authenticating().create().await?;
-    pod.event_saying("InitContainerUnreachable", "its ca.crt is of another CA").await?;
+    pod.event_saying("InitContainerUnreachable", "its ca.crt is from another CA").await?;
     let refused =
         || async { Ok(setup.controller.logs(&cluster).await?.contains("if another owner declares").then_some(())) };
     setup.with_logs(eventually("warning about the ConfigMap", LIMIT, refused).await).await?;

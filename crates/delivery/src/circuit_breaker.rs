@@ -43,7 +43,7 @@ impl CircuitBreaker {
 
     fn fail(&mut self, role: &RoleName, error: &VaultError, now: Instant, random: f64) {
         self.cause = Some(Announcement::of_vault_error(role, error));
-        // Requests that were under way at the first failure say nothing new: count one failure a step.
+        // Requests that were in flight at the first failure say nothing new: count one failure a step.
         if self.failures == 0 || self.probing || now >= self.open_until {
             self.failures += 1;
             self.probing = false;

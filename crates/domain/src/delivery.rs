@@ -134,14 +134,14 @@ pub enum VaultError {
     Standby,
     RateLimited {
         retry_after: Option<Duration>,
-        /// Vault's message; `None` if a proxy before Vault has answered.
+        /// Vault's message; `None` if a proxy in front of Vault has answered.
         words: Option<String>,
     },
     /// 5xx, or an answer that does not come from Vault.
     Unavailable {
         status: u16,
         retry_after: Option<Duration>,
-        /// Vault's message; `None` if a proxy before Vault has answered.
+        /// Vault's message; `None` if a proxy in front of Vault has answered.
         words: Option<String>,
     },
     /// A redirect to another host. The controller does not send its token there.
@@ -198,7 +198,9 @@ impl VaultError {
                 Problem::new(with_words(&format!("Vault answers {status}"), words), "look at Vault's log")
             }
             Self::Unavailable { status, words: None, .. } => Problem::new(
-                format!("the answer {status} does not come from Vault, but from a proxy or load balancer before it"),
+                format!(
+                    "the answer {status} does not come from Vault, but from a proxy or load balancer in front of it"
+                ),
                 "check the proxy or load balancer at vault.addr, and whether Vault runs behind it",
             ),
             Self::Redirected(host) => Problem::new(

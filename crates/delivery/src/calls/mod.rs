@@ -130,7 +130,7 @@ impl Drop for CallSlot {
 }
 
 fn another_call() -> CallError {
-    CallError::Unavailable("another call of this pod is under way".into())
+    CallError::Unavailable("another call of this pod is in progress".into())
 }
 
 /// The caller's pod and its AppRole, if it may have a `secret_id` and Vault can issue one.

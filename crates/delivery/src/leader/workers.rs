@@ -150,7 +150,7 @@ impl Workers {
     pub(super) async fn drain(mut self) {
         let all = async { while self.tasks.join_next().await.is_some() {} };
         if timeout(DRAIN_LIMIT, all).await.is_err() {
-            tracing::warn!("stopped with pushes under way; the next leader settles them");
+            tracing::warn!("stopped with pushes in flight; the next leader settles them");
         }
         self.ctx.ports.metrics.load(0, 0);
     }

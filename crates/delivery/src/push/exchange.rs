@@ -177,10 +177,10 @@ fn answer(status: u16, headers: &HeaderMap, body: &[u8], token: &str) -> Answer 
 /// Why there is no complete answer. No cause contains a byte of the push.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum ExchangeError {
-    #[error("the request could not be made")]
+    #[error("invalid request")]
     Request(#[from] http::Error),
     #[error("the connection broke")]
     Connection(#[from] hyper::Error),
-    #[error("the answer's body was not read")]
+    #[error("the response body could not be read")]
     Body(#[source] Box<dyn std::error::Error + Send + Sync>),
 }

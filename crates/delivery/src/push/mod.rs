@@ -39,9 +39,9 @@ const LIMITS: Limits = Limits { dial: Duration::from_secs(1), answer: wire::limi
 const PROOF_LIMIT: Duration = Duration::from_secs(2);
 
 /// An init container asks for a certificate only together with its own protocol.
-const MESH_HINT: &str = "a client certificate is demanded there, so the proxy of a service mesh answers in place of the init \
-                    container. Exclude port 50000 from the mesh: in Istio, with the pod's annotation \
-                    traffic.sidecar.istio.io/excludeInboundPorts: \"50000\"";
+const MESH_HINT: &str = "the server requires a client certificate, so it is the proxy of a service mesh, not the init \
+                         container. Exclude port 50000 from the mesh: in Istio, with the pod's annotation \
+                         traffic.sidecar.istio.io/excludeInboundPorts: \"50000\"";
 
 pub struct TlsPodClient {
     tls: ClientConfig,
@@ -88,7 +88,7 @@ impl TlsPodClient {
         tls.client_auth_cert_resolver = certificate.clone();
         let connected =
             TlsConnector::from(Arc::new(tls)).connect(ServerName::IpAddress(peer.ip().into()), stream).await;
-        if certificate.was_demanded() && !connected.as_ref().is_ok_and(authenticates) {
+        if certificate.was_requested() && !connected.as_ref().is_ok_and(authenticates) {
             return Err(std::io::Error::other(MESH_HINT));
         }
         connected
@@ -117,9 +117,9 @@ impl TlsPodClient {
             Ok(Ok(None)) => Ok(Proof::Invalid(TokenError::Unreadable)),
             // With TLS 1.3, a rejected certificate shows only now.
             Ok(Err(error)) => Err(DialError::Rejected(Problem::new(
-                format!("it ended the connection after the handshake ({})", with_causes(&error)),
-                "its log says why: its ca.crt is of another CA, its token's audience names another controller, or the \
-                 controller's certificate lacks its URI (docs/authentication.md)",
+                format!("it closed the connection after the handshake ({})", with_causes(&error)),
+                "its log says why: its ca.crt is from another CA, its token's audience names another controller, or the \
+                 controller's certificate does not have the expected URI (docs/authentication.md)",
             ))),
             Err(_) => Err(DialError::Unreachable(format!("{}: no proof within {PROOF_LIMIT:?}", connection.peer()))),
         }

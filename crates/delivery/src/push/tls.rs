@@ -27,27 +27,27 @@ pub(super) fn client_config() -> Result<ClientConfig, Error> {
     Ok(config)
 }
 
-/// Shows the replica's certificate, and records whether the server demands one. With TLS 1.3 the client's handshake
+/// Shows the replica's certificate, and records whether the server requests one. With TLS 1.3 the client's handshake
 /// completes before the server rejects it, so there is no earlier sign.
 #[derive(Debug)]
 pub(super) struct ClientCertificate {
     certificate: Option<Arc<CertifiedKey>>,
-    demanded: AtomicBool,
+    requested: AtomicBool,
 }
 
 impl ClientCertificate {
     pub(super) fn new(certificate: Option<Arc<CertifiedKey>>) -> Arc<Self> {
-        Arc::new(Self { certificate, demanded: AtomicBool::new(false) })
+        Arc::new(Self { certificate, requested: AtomicBool::new(false) })
     }
 
-    pub(super) fn was_demanded(&self) -> bool {
-        self.demanded.load(Ordering::Relaxed)
+    pub(super) fn was_requested(&self) -> bool {
+        self.requested.load(Ordering::Relaxed)
     }
 }
 
 impl ResolvesClientCert for ClientCertificate {
     fn resolve(&self, _: &[&[u8]], _: &[SignatureScheme]) -> Option<Arc<CertifiedKey>> {
-        self.demanded.store(true, Ordering::Relaxed);
+        self.requested.store(true, Ordering::Relaxed);
         self.certificate.clone()
     }
 

@@ -69,7 +69,7 @@ async fn a_busy_receiver_gets_the_same_attempt_again() {
 
 #[tokio::test(start_paused = true)]
 async fn an_abandoned_push_is_explained_and_not_counted() {
-    for (lease_lost, why) in [(true, "no longer led"), (false, "the wrapping token was too old")] {
+    for (lease_lost, why) in [(true, "lost its lease"), (false, "the wrapping token was too old")] {
         let env = TestEnv::with_pod([status(409)]).await;
         env.until("busy", |w| w.pushes() == 1).await;
         env.with(|state| state.lease_lost = lease_lost);

@@ -29,7 +29,7 @@ pub(super) async fn send(
     let blocked_by = || {
         // FENCING: without a valid lease no push may start.
         if !ctx.ports.ledger.holds_lease(ctx.leadership.author.term) {
-            return Some("this controller no longer led");
+            return Some("this replica lost its lease");
         }
         (!may_still_be_sent(ttl.min(SEND_WITHIN), issued_at.elapsed())).then_some("the wrapping token was too old")
     };
@@ -47,7 +47,7 @@ pub(super) async fn send(
         }
         let unknown = |cause: &str| Answer::incomplete(&format!("it was busy with another push, then {cause}"));
         if is_call(&job.key) {
-            return Some(unknown("its call ended"));
+            return Some(unknown("its call was closed"));
         }
         sleep(BUSY_PAUSE).await;
         let dialling = permit(&ctx.dials).await;

@@ -64,7 +64,7 @@ pub(super) async fn by_answer(
         Answer::TokenRefused { used: true, cause } => {
             ctx.ports.metrics.record_incident(Incident::TokenUsedByAnother, 1);
             tracing::error!(%pod, pod.uid = %uid, %role, %attempt, accessor = &*accessor, duration_ms, %cause,
-                "SECURITY: Vault does not know the wrapping token: another client may have used it, and have its secret_id");
+                "SECURITY: Vault does not know the wrapping token: another client may have unwrapped it and got its secret_id");
             (Announcement::TokenUsedByAnother(attempt), AttemptEnd::Retry(None))
         }
         // No Event the first time: usually the pod is gone and its status is behind.
@@ -104,7 +104,7 @@ pub(crate) async fn by_start_outcome(
     // Only the label: a termination message may contain anything.
     let (pod, uid, attempt, start_outcome) =
         (&entry.pod, &entry.pod.uid, Attempts(&settlement.verdicts), start_outcome.label());
-    tracing::debug!(%pod, pod.uid = %uid, %attempt, start_outcome, "the init container's end settles its attempts");
+    tracing::debug!(%pod, pod.uid = %uid, %attempt, start_outcome, "the init container has exited or is gone; settling its attempts");
     apply(ctx, key, &entry, settlement, tokens).await;
 }
 
@@ -136,7 +136,7 @@ pub(super) async fn record(ctx: &Context, pod: &PodRef, outcome: Outcome) {
             return;
         }
         failures += 1;
-        tracing::debug!(%pod, pod.uid = %uid, %attempt, %error, failures, "the ledger did not take an outcome yet");
+        tracing::debug!(%pod, pod.uid = %uid, %attempt, %error, failures, "the ledger has not committed an outcome yet");
         sleep(RECORD.wait(failures, ctx.jitter())).await;
     }
 }

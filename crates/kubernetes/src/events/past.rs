@@ -32,7 +32,7 @@ pub struct PastEvent {
 pub enum PastEventsError {
     #[error("the API server did not answer within {} s", READ_LIMIT.as_secs())]
     Timeout,
-    #[error("the service account may not list events.events.k8s.io, which it needs for this alone")]
+    #[error("the service account may not list events.events.k8s.io, a permission that only explain needs")]
     Forbidden,
     #[error("{0}")]
     Refused(String),
