@@ -154,7 +154,9 @@ pub enum PodError {
         "the annotation {CONTAINER_ANNOTATION} names {0:?}, which is a regular container; it must be an init container"
     )]
     OrdinaryContainer(Arc<str>),
-    #[error("the init container {0:?} exited with code {1}, and its restartPolicy is Never, so it does not run again")]
+    #[error(
+        "the init container {0:?} failed with exit code {1}, and its restartPolicy is Never, so it does not run again"
+    )]
     WillNotRestart(Arc<str>, i32),
     #[error(
         "the init container {0:?} has restartPolicy Always and was restarted; the controller serves it at its first start only"

@@ -100,7 +100,7 @@ fn invalid_files_are_parsed_only_after_a_change() {
 async fn deleted_files_keep_the_old_bindings() {
     let running = Running::start();
     let twice = running.change(|directory| fs::write(directory.join("more.yaml"), GOOD).unwrap()).await;
-    assert!(twice.contains("teams.yaml:2: a binding has the name \"teams\", which more.yaml uses already"), "{twice}");
+    assert!(twice.contains("teams.yaml:2: a binding has the name \"teams\", which more.yaml already uses"), "{twice}");
     let empty = running.change(|directory| {
         fs::remove_file(directory.join("more.yaml")).unwrap();
         fs::remove_file(directory.join("teams.yaml")).unwrap();

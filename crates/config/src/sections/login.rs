@@ -5,8 +5,7 @@ use std::path::PathBuf;
 use secrecy::SecretString;
 
 use crate::values::files::readable;
-use crate::values::names::is_segment;
-use crate::values::rules::mount;
+use crate::values::rules::{mount, role_name};
 use crate::yaml::section::{Context, Located, Location, Section};
 
 const SERVICE_ACCOUNT_TOKEN: &str = "/var/run/secrets/kubernetes.io/serviceaccount/token";
@@ -99,11 +98,7 @@ fn read_kubernetes(
         None => Some("kubernetes".to_owned()),
     };
     let role = match role {
-        Some(role) if is_segment(&role.value) => Some(role.value),
-        Some(role) => {
-            cx.problem(&role.location, "must be the name of a role: no slashes, no spaces, none of ? # % \\");
-            None
-        }
+        Some(role) => role_name(role, cx),
         None => {
             cx.problem(&section.location("role"), "is required with vault.kubernetesAuth: the role to log in as");
             None

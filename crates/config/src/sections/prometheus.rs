@@ -3,8 +3,7 @@
 use std::path::PathBuf;
 
 use crate::values::listen::{self, ListenAddr};
-use crate::values::names::is_segment;
-use crate::values::rules::{check_pair, mount, mounts};
+use crate::values::rules::{check_pair, mount, mounts, role_name};
 use crate::yaml::section::{Context, Located, Section};
 
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -126,9 +125,6 @@ fn vault_certificate(
     cx: &mut Context<'_>,
 ) -> Option<ServingCertificate> {
     let mount = mount(backend, cx);
-    if !is_segment(&role.value) {
-        cx.problem(&role.location, "must be the name of a role of that mount: no slashes, no spaces, none of ? # % \\");
-        return None;
-    }
-    Some(ServingCertificate::VaultPki { mount: mount?, role: role.value })
+    let role = role_name(role, cx)?;
+    Some(ServingCertificate::VaultPki { mount: mount?, role })
 }

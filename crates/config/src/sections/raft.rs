@@ -9,9 +9,9 @@ use zeroize::Zeroizing;
 use super::login::Login;
 use super::timing::{self, Timing};
 use crate::values::files::readable;
-use crate::values::names::{LABEL_ACCEPTED, is_dns_label, is_segment};
+use crate::values::names::{LABEL_ACCEPTED, is_dns_label};
 use crate::values::peers::{self, PeerAddr};
-use crate::values::rules::{check_pair, mount, mounts};
+use crate::values::rules::{check_pair, mount, mounts, role_name};
 use crate::values::token_form::is_generated_service_token;
 use crate::yaml::section::{Context, Located, Section};
 use domain::handover::LeaveOnTerminate;
@@ -192,13 +192,10 @@ fn read_pki(
         return None;
     };
     let own = mount(&backend, cx);
-    if !is_segment(&role.value) {
-        cx.problem(&role.location, "must be the name of a role of that mount: no slashes, no spaces, none of ? # % \\");
-        return None;
-    }
+    let role = role_name(role, cx)?;
     let own = own?;
     let cas = cas.map_or_else(|| vec![own.clone()], |cas| mounts(&cas.value, cx));
-    Some(PeerIdentity::VaultPki(PeerPki { mount: own, role: role.value, cas }))
+    Some(PeerIdentity::VaultPki(PeerPki { mount: own, role, cas }))
 }
 
 fn read_secrets(section: &Section<'_>, cx: &mut Context<'_>) -> Option<(SecretString, Option<SecretString>)> {

@@ -1,6 +1,6 @@
 //! Checks that several sections use.
 
-use super::names::{MOUNT_ACCEPTED, mount_path};
+use super::names::{MOUNT_ACCEPTED, is_segment, mount_path};
 use crate::yaml::section::{Context, Located, Section};
 
 pub(crate) fn mount(setting: &Located<String>, cx: &mut Context<'_>) -> Option<String> {
@@ -13,6 +13,14 @@ pub(crate) fn mount(setting: &Located<String>, cx: &mut Context<'_>) -> Option<S
 
 pub(crate) fn mounts(settings: &[Located<String>], cx: &mut Context<'_>) -> Vec<String> {
     settings.iter().filter_map(|setting| mount(setting, cx)).collect()
+}
+
+pub(crate) fn role_name(setting: Located<String>, cx: &mut Context<'_>) -> Option<String> {
+    if !is_segment(&setting.value) {
+        cx.problem(&setting.location, "must be the name of a role: no slashes, no spaces, none of ? # % \\");
+        return None;
+    }
+    Some(setting.value)
 }
 
 /// Reports a problem if only one of two keys is set.

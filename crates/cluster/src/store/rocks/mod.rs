@@ -249,7 +249,7 @@ mod tests {
         engine.db.flush_cf(log).unwrap();
         engine.db.set_options_cf(log, &[("level0_stop_writes_trigger", "1")]).unwrap();
         let error = engine.write_within(&put("stalled"), STALL_PAUSE).unwrap_err();
-        assert!(error.cause.to_string().starts_with("it has stalled for 2ms: make room"), "{error:?}");
+        assert!(error.cause.to_string().starts_with("it has stalled for 2ms: free up space"), "{error:?}");
         assert_eq!(engine.get(Family::Log, b"stalled").unwrap(), None);
         engine.db.set_options_cf(log, &[("level0_stop_writes_trigger", "36")]).unwrap();
         engine.write(put("after")).unwrap();

@@ -14,7 +14,7 @@ use crate::store::rocks::{OpenError, RocksEngine};
 use crate::store::rocks_error::{RocksError, RocksErrorKind};
 
 /// Set in a child process, with its directory.
-const CHILD: &str = "STORE_TEST_CHILD_FOLDER";
+const CHILD: &str = "STORE_TEST_CHILD_DIR";
 
 /// The directory, if this is a child process.
 pub(super) fn child_dir() -> Option<PathBuf> {
@@ -110,10 +110,10 @@ fn second_process_cannot_open_the_dir() {
         return;
     }
     let dir = tempfile::tempdir().unwrap();
-    let mut child = child("second_process_cannot_open_the_folder", dir.path());
+    let mut child = child("second_process_cannot_open_the_dir", dir.path());
     // Keep the pipe open: the child's test runner prints more.
     let mut lines = BufReader::new(child.stdout.take().unwrap()).lines().map(|line| line.unwrap());
-    lines.find(|line| line.ends_with("opened")).expect("the child opens the folder");
+    lines.find(|line| line.ends_with("opened")).expect("the child opens the directory");
     let (kind, line) = open_error(dir.path());
     assert_eq!(kind, RocksErrorKind::InUse);
     assert!(line.contains("another process has it open: give each replica its own directory (raftDir)"), "{line}");
@@ -143,7 +143,7 @@ fn missing_dir_is_created_with_its_parents() {
 fn read_only_dir_is_rejected() {
     let Some(dir) = child_dir() else {
         let mount = format!("mount -t tmpfs -o ro none \"${CHILD}\"");
-        return on_a_small_disk("read_only_folder_is_rejected", &mount);
+        return on_a_small_disk("read_only_dir_is_rejected", &mount);
     };
     for dir in [dir.clone(), dir.join("raft")] {
         let (kind, line) = open_error(&dir);

@@ -11,7 +11,7 @@ fn read(files: &[(&str, &[u8])]) -> Result<Rules, String> {
         fs::write(dir.path().join(name), content).unwrap();
     }
     let files = BindingFiles { path: dir.path().to_owned(), enforce: true };
-    files.load().map_err(|error| error.to_string().replace(&dir.path().display().to_string(), "FOLDER"))
+    files.load().map_err(|error| error.to_string().replace(&dir.path().display().to_string(), "DIR"))
 }
 
 /// A binding with this value of `secretID`.
@@ -54,16 +54,16 @@ fn files_apply_in_the_order_of_their_names() {
 }
 
 #[test]
-fn each_mistake_is_an_error_with_its_line() {
+fn each_error_names_its_line() {
     for (yaml, expected) in [
         ("", "a.yaml: has no key \"bindings\""),
         ("bindings:\n", "a.yaml:1: bindings must be a list"),
-        ("bindings: []\n", "FOLDER: no bindings. To let"),
+        ("bindings: []\n", "DIR: no bindings. To let"),
         ("binding: []\n", "a.yaml:1: binding is an unknown key"),
         ("bindings:\n\t- name: a\n", "a.yaml:2: is indented with a tab"),
         (&GOOD.replace("namespaces", "namespace"), "a.yaml:2: namespace is an unknown key"),
-        (&GOOD.replace("['team-*']", "team-*"), "a.yaml:2: namespaces must be a list"),
-        (&GOOD.replace("['team-*']", "[]"), "a.yaml:2: namespaces must be a list"),
+        (&GOOD.replace("['team-*']", "team-*"), "a.yaml:2: namespaces must be a non-empty list"),
+        (&GOOD.replace("['team-*']", "[]"), "a.yaml:2: namespaces must be a non-empty list"),
         (&GOOD.replace("team-*", "~^team-"), "there are no regular expressions"),
         (&GOOD.replace("{namespace}.*", "{namespace}-*"), "a.yaml:2: {namespace}-* needs"),
         (&GOOD.replace("name: teams, ", ""), "a.yaml:2: a binding needs a name"),

@@ -1,4 +1,4 @@
-//! A node that has told a peer its list does not start a cluster behind that peer.
+//! An answer to a probe promises a list of peers. These tests show when a promise holds, and when it ends.
 
 use super::*;
 
