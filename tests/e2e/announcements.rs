@@ -3,22 +3,21 @@
 use std::sync::Arc;
 
 use anyhow::{Result, ensure};
-use futures::FutureExt as _;
 use serde_json::json;
 use support::installation::cluster::Cluster;
 use support::installation::controller::sample;
 use support::installation::setup::{Plan, Setup};
 use support::installation::workload::INIT;
 
-use crate::helpers::clusters::{Case, On};
+use crate::helpers::clusters::cases;
 
-pub(crate) const ALL: [(&str, On, Case); 3] = [
-    ("an_unknown_role_gets_an_event_and_few_retries", On::Any, |cluster| role(cluster).boxed_local()),
-    ("a_role_that_is_created_later_is_served", On::Any, |cluster| later(cluster).boxed_local()),
-    ("a_wrong_annotation_gets_an_event_and_no_push", On::Any, |cluster| annotations(cluster).boxed_local()),
-];
+cases! {
+    Any: an_unknown_role_gets_an_event_and_few_retries,
+    Any: a_role_that_is_created_later_is_served,
+    Any: a_wrong_annotation_gets_an_event_and_no_push,
+}
 
-async fn role(cluster: Arc<Cluster>) -> Result<()> {
+async fn an_unknown_role_gets_an_event_and_few_retries(cluster: Arc<Cluster>) -> Result<()> {
     let setup = Setup::up(&cluster, Plan::new("role")).await?;
     let unknown = setup.pod("unknown").role("no-such-role").create().await?;
     let long = "r".repeat(10_000);
@@ -53,7 +52,7 @@ async fn role(cluster: Arc<Cluster>) -> Result<()> {
 }
 
 /// Creating the role is enough, also after a restart of the init container.
-async fn later(cluster: Arc<Cluster>) -> Result<()> {
+async fn a_role_that_is_created_later_is_served(cluster: Arc<Cluster>) -> Result<()> {
     let setup = Setup::up(&cluster, Plan::new("later")).await?;
     let role = "auth/approle/role/later";
     let definition = cluster.vault.read(role).await?["data"].clone();
@@ -69,7 +68,7 @@ async fn later(cluster: Arc<Cluster>) -> Result<()> {
     Ok(())
 }
 
-async fn annotations(cluster: Arc<Cluster>) -> Result<()> {
+async fn a_wrong_annotation_gets_an_event_and_no_push(cluster: Arc<Cluster>) -> Result<()> {
     let setup = Setup::up(&cluster, Plan::new("notes")).await?;
     let missing = setup.pod("missing").container("no-such-container").create().await?;
     let ordinary = setup.pod("ordinary").container("sample-app").create().await?;

@@ -4,7 +4,6 @@ use std::net::Ipv4Addr;
 use std::sync::Arc;
 
 use anyhow::{Context as _, Result, ensure};
-use futures::FutureExt as _;
 use k8s_openapi::api::core::v1::ConfigMap;
 use kube::api::{Api, DeleteParams};
 use serde_json::{Value, json};
@@ -17,16 +16,16 @@ use tls::Channel;
 use tokio::net::TcpStream;
 use wire::limits::PORT;
 
-use crate::helpers::clusters::{Case, On};
+use crate::helpers::clusters::cases;
 use crate::helpers::unauthorized_peers::UnauthorizedPeers;
 
 const MAP: &str = "kubernetes-vault-ca";
 
-pub(crate) const ALL: [(&str, On, Case); 3] = [
-    ("false_controllers_and_relays_get_nothing", On::Testbed, |cluster| false_controllers(cluster).boxed_local()),
-    ("both_cas_are_trusted_during_rotation", On::Testbed, |cluster| rotation(cluster).boxed_local()),
-    ("ca_is_published_with_narrow_rights", On::Testbed, |cluster| narrow_rights(cluster).boxed_local()),
-];
+cases! {
+    Testbed: false_controllers_and_relays_get_nothing,
+    Testbed: both_cas_are_trusted_during_rotation,
+    Testbed: ca_is_published_with_narrow_rights,
+}
 
 async fn published(cluster: &Cluster, namespace: &str) -> Result<String> {
     let map = Api::<ConfigMap>::namespaced(cluster.client.clone(), namespace).get(MAP).await?;
@@ -43,7 +42,7 @@ async fn create_trusting(setup: &Setup, pod: &Workload<'_>, cas: &str) -> Result
     setup.cluster.apply(&object).await.map(drop)
 }
 
-async fn false_controllers(cluster: Arc<Cluster>) -> Result<()> {
+async fn false_controllers_and_relays_get_nothing(cluster: Arc<Cluster>) -> Result<()> {
     let setup = Setup::up(&cluster, Plan::new("false")).await?;
     // The CAs are published for the first pod that can be served.
     setup.pod("first").authenticating().create().await?.served().await?;
@@ -67,7 +66,7 @@ async fn false_controllers(cluster: Arc<Cluster>) -> Result<()> {
     pod.served().await.map(drop)
 }
 
-async fn narrow_rights(cluster: Arc<Cluster>) -> Result<()> {
+async fn ca_is_published_with_narrow_rights(cluster: Arc<Cluster>) -> Result<()> {
     let setup = Setup::up(&cluster, Plan::new("narrow")).await?;
     let system = &setup.controller.namespace;
     let account = format!("--as=system:serviceaccount:{system}:{NAME}");
@@ -97,7 +96,7 @@ async fn narrow_rights(cluster: Arc<Cluster>) -> Result<()> {
     Ok(())
 }
 
-async fn rotation(cluster: Arc<Cluster>) -> Result<()> {
+async fn both_cas_are_trusted_during_rotation(cluster: Arc<Cluster>) -> Result<()> {
     let [old, new, next] = [(); 3].map(|()| format!("{:032x}{:032x}", rand::random::<u128>(), rand::random::<u128>()));
     let with = |first: &str, second: &str| -> Result<Value> {
         let mut set = stateful_set()?;

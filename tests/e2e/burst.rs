@@ -5,13 +5,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use futures::{FutureExt as _, StreamExt as _, TryStreamExt as _, stream};
+use futures::{StreamExt as _, TryStreamExt as _, stream};
 use kube::api::ListParams;
 use support::installation::cluster::{Cluster, eventually};
 use support::installation::setup::{Plan, Policy, Setup};
 use support::installation::workload::field;
 
-use crate::helpers::clusters::{Case, On};
+use crate::helpers::clusters::cases;
 
 const PODS: usize = 200;
 /// Parallel requests to the API server while pods are created and watched.
@@ -19,10 +19,11 @@ const PARALLEL: usize = 25;
 /// Until all of them run.
 const STARTED: Duration = Duration::from_secs(420);
 
-pub(crate) const ALL: [(&str, On, Case); 1] =
-    [("two_hundred_pods_at_once_get_one_token_each", On::Any, |cluster| burst(cluster).boxed_local())];
+cases! {
+    Any: two_hundred_pods_at_once_get_one_token_each,
+}
 
-async fn burst(cluster: Arc<Cluster>) -> Result<()> {
+async fn two_hundred_pods_at_once_get_one_token_each(cluster: Arc<Cluster>) -> Result<()> {
     // Used secret_ids stay in Vault's list, so that each surplus one shows.
     let plan = Plan { policy: Policy::Reference, secret_id_uses: 0, ..Plan::new("burst") };
     let setup = Setup::up(&cluster, plan).await?;
@@ -37,11 +38,7 @@ async fn burst(cluster: Arc<Cluster>) -> Result<()> {
     });
     setup.with_logs(run.await).await?;
     let accessors: Vec<String> = stream::iter(&pods)
-        .map(|pod| async {
-            let log = pod.served().await?;
-            pod.took_one_push().await?;
-            field(&log, "accessor").map(str::to_owned)
-        })
+        .map(|pod| async { field(&pod.served_once().await?, "accessor").map(str::to_owned) })
         .buffer_unordered(PARALLEL)
         .try_collect()
         .await?;

@@ -5,7 +5,6 @@
 use std::sync::Arc;
 
 use anyhow::{Context as _, Result, ensure};
-use futures::FutureExt as _;
 use k8s_openapi::api::core::v1::Pod;
 use k8s_openapi::api::events::v1::Event;
 use kube::Api;
@@ -15,7 +14,7 @@ use support::installation::cluster::Cluster;
 use support::installation::setup::{Plan, Setup};
 use testbed::KnownSecrets;
 
-use crate::helpers::clusters::{Case, On};
+use crate::helpers::clusters::cases;
 
 /// A secret in the KV store that must not be in any log.
 const KV_CANARY: &str = "canary-7f3a9c51d0e84b62";
@@ -30,10 +29,11 @@ const SECRETS: [&str; 7] = [
     "/response/data/secret_id",
 ];
 
-pub(crate) const ALL: [(&str, On, Case); 1] =
-    [("no_secret_is_in_any_log_event_metric_or_status", On::Testbed, |cluster| canary(cluster).boxed_local())];
+cases! {
+    Testbed: no_secret_is_in_any_log_event_metric_or_status,
+}
 
-async fn canary(cluster: Arc<Cluster>) -> Result<()> {
+async fn no_secret_is_in_any_log_event_metric_or_status(cluster: Arc<Cluster>) -> Result<()> {
     let bed = cluster.bed()?;
     let audit = bed.directory().join("vault-audit.log");
     let device = json!({"type": "file", "options": {"file_path": audit, "log_raw": "true"}});

@@ -20,22 +20,21 @@ use support::installation::controller::{NAME, sample};
 use support::installation::setup::{Plan, Setup};
 use tokio::time::{Instant, sleep};
 
-use crate::helpers::clusters::{Case, On};
-use crate::helpers::scraper::{FileCa, Folder, LIFE, PORT, Pair, VaultPki, scrape};
+use crate::helpers::clusters::cases;
+use crate::helpers::scraper::{FileCa, LIFE, PORT, Pair, SecretVolume, VaultPki, scrape};
 
 const ROTATIONS: usize = 2;
 /// Files are replaced this often, long before the old certificate expires.
 const FILES_EVERY: Duration = Duration::from_secs(20);
 /// The controller renews Vault's certificates after half of their lifetime. Allow twice that time.
-const PATIENCE: Duration = LIFE.saturating_mul(4);
+const ROTATIONS_LIMIT: Duration = LIFE.saturating_mul(4);
 /// Between two pods that have to be served during the rotations.
 const PODS_EVERY: Duration = Duration::from_secs(5);
 const SCRAPE_EVERY: Duration = Duration::from_millis(250);
 
-pub(crate) const ALL: [(&str, On, Case); 1] =
-    [("metrics_certificates_rotate_without_scrape_errors", On::Testbed, |cluster| {
-        every_combination(cluster).boxed_local()
-    })];
+cases! {
+    Testbed: metrics_certificates_rotate_without_scrape_errors,
+}
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Source {
@@ -51,7 +50,7 @@ struct Issuers {
     scraper_files: FileCa,
 }
 
-async fn every_combination(cluster: Arc<Cluster>) -> Result<()> {
+async fn metrics_certificates_rotate_without_scrape_errors(cluster: Arc<Cluster>) -> Result<()> {
     let vault = &cluster.vault;
     let issuers = Issuers {
         pki: VaultPki::mount(vault, "tls-pki".to_owned()).await?,
@@ -83,9 +82,8 @@ async fn combination(
     page: Source,
     scrapers: Source,
 ) -> Result<()> {
-    let path = format!("/var/lib/{name}");
-    let folder = Folder::new(cluster, &path)?;
-    renew(&folder, issuers)?;
+    let volume = SecretVolume::new(cluster, name)?;
+    renew(&volume, issuers)?;
     let mut plan = Plan::new(name);
     let tls = &mut plan.prometheus;
     *tls = json!({"address": format!(":{PORT}"), "tls": {}});
@@ -106,22 +104,27 @@ async fn combination(
         Source::Files => set("caCert", json!("/tls/ca.crt")),
     }
     plan.rules = issuers.pki.rule("metrics");
-    plan.volumes = vec![json!({"name": "tls", "hostPath": {"path": path, "type": "DirectoryOrCreate"}})];
-    plan.mounts = vec![json!({"name": "tls", "mountPath": "/tls", "readOnly": true})];
+    volume.mount(&mut plan, "/tls");
     let setup = Setup::up(cluster, plan).await?;
-    let rotated = rotates(&setup, issuers, &folder, page, scrapers).await;
+    let rotated = rotates(&setup, issuers, &volume, page, scrapers).await;
     setup.with_logs(rotated).await
 }
 
 /// Writes new files for the page and for scrapers. Returns the page's certificate.
-fn renew(folder: &Folder, issuers: &Issuers) -> Result<CertificateDer<'static>> {
+fn renew(volume: &SecretVolume, issuers: &Issuers) -> Result<CertificateDer<'static>> {
     let pair = issuers.files.issue(&[NAME])?;
     let files = [("tls.crt", &*pair.certificate), ("tls.key", &pair.key), ("ca.crt", &issuers.scraper_files.pem())];
-    folder.swap(&files)?;
+    volume.swap(&files)?;
     Ok(CertificateDer::from_pem_slice(pair.certificate.as_bytes())?)
 }
 
-async fn rotates(setup: &Setup, issuers: &Issuers, folder: &Folder, page: Source, scrapers: Source) -> Result<()> {
+async fn rotates(
+    setup: &Setup,
+    issuers: &Issuers,
+    volume: &SecretVolume,
+    page: Source,
+    scrapers: Source,
+) -> Result<()> {
     let cluster = &setup.cluster;
     let (pod, ip) = address(setup).await?;
     let ca = match page {
@@ -130,10 +133,10 @@ async fn rotates(setup: &Setup, issuers: &Issuers, folder: &Folder, page: Source
     };
     let own = RefCell::new(scraper(cluster, issuers, scrapers).await?);
     // On a busy machine the start may take as long as a certificate lives, so the first one may expire soon.
-    let (written, renewed) = (RefCell::new(renew(folder, issuers)?), Cell::new(Instant::now()));
+    let (written, renewed) = (RefCell::new(renew(volume, issuers)?), Cell::new(Instant::now()));
     let keep_fresh = || async {
         if renewed.get().elapsed() >= FILES_EVERY {
-            *written.borrow_mut() = renew(folder, issuers)?;
+            *written.borrow_mut() = renew(volume, issuers)?;
             *own.borrow_mut() = scraper(cluster, issuers, scrapers).await?;
             renewed.set(Instant::now());
         }
@@ -155,7 +158,11 @@ async fn rotates(setup: &Setup, issuers: &Issuers, folder: &Folder, page: Source
     let begun = Instant::now();
     let mut next_pod = begun;
     while shown.len() <= ROTATIONS {
-        ensure!(begun.elapsed() < PATIENCE, "only {} certificates were shown in {PATIENCE:?}", shown.len());
+        ensure!(
+            begun.elapsed() < ROTATIONS_LIMIT,
+            "only {} certificates were shown in {ROTATIONS_LIMIT:?}",
+            shown.len()
+        );
         keep_fresh().await?;
         if Instant::now() >= next_pod {
             pods.push(setup.pod(&format!("r-{}", pods.len())).create().await?);
@@ -173,7 +180,7 @@ async fn rotates(setup: &Setup, issuers: &Issuers, folder: &Folder, page: Source
     }
     other_clients(ip, &ca, scrapers).await?;
     if (page, scrapers) == (Source::Files, Source::Files) {
-        replaced(issuers, folder, ip, &ca).await?;
+        replaced(issuers, volume, ip, &ca).await?;
     }
     for pod in &pods {
         pod.served().await?;
@@ -205,9 +212,9 @@ fn is_for(certificate: Vec<u8>, names: &[&str]) -> Result<()> {
 
 /// A new client CA is trusted once its file is there, and the old one no longer. A certificate without its key is
 /// ignored.
-async fn replaced(issuers: &Issuers, folder: &Folder, ip: IpAddr, ca: &str) -> Result<()> {
+async fn replaced(issuers: &Issuers, volume: &SecretVolume, ip: IpAddr, ca: &str) -> Result<()> {
     let (next, pair) = (FileCa::new("the next CA of scrapers")?, issuers.files.issue(&[NAME])?);
-    let swap = |key: &str| folder.swap(&[("tls.crt", &pair.certificate), ("tls.key", key), ("ca.crt", &next.pem())]);
+    let swap = |key: &str| volume.swap(&[("tls.crt", &pair.certificate), ("tls.key", key), ("ca.crt", &next.pem())]);
     let new = CertificateDer::from_pem_slice(pair.certificate.as_bytes())?;
     let own = next.issue(&["prometheus"])?;
     swap(&pair.key)?;

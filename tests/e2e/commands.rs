@@ -3,21 +3,20 @@
 use std::sync::Arc;
 
 use anyhow::{Context as _, Result, ensure};
-use futures::FutureExt as _;
 use serde_json::Value;
 use support::installation::cluster::{Cluster, LIMIT, eventually};
 use support::installation::controller::NAME;
 use support::installation::replicas::Replicas;
 use support::installation::setup::{Plan, Setup};
 
-use crate::helpers::clusters::{Case, On};
+use crate::helpers::clusters::cases;
 
-pub(crate) const ALL: [(&str, On, Case); 2] = [
-    ("check_and_explain_work_in_the_controllers_pod", On::Node, |cluster| commands(cluster).boxed_local()),
-    ("every_replica_gives_the_leaders_answer", On::Node, |cluster| any_replica(cluster).boxed_local()),
-];
+cases! {
+    Node: check_and_explain_work_in_the_controllers_pod,
+    Node: every_replica_gives_the_leaders_answer,
+}
 
-async fn any_replica(cluster: Arc<Cluster>) -> Result<()> {
+async fn every_replica_gives_the_leaders_answer(cluster: Arc<Cluster>) -> Result<()> {
     let replicas = Replicas::up(&cluster, Plan::new("relayed")).await?;
     replicas.settled(3).await?;
     replicas.setup.pod("unknown").role("no-such-role").create().await?.event("AppRoleRefused").await?;
@@ -37,7 +36,7 @@ async fn any_replica(cluster: Arc<Cluster>) -> Result<()> {
     replicas.with_logs(eventually("the leader's answer on each replica", LIMIT, agree).await).await
 }
 
-async fn commands(cluster: Arc<Cluster>) -> Result<()> {
+async fn check_and_explain_work_in_the_controllers_pod(cluster: Arc<Cluster>) -> Result<()> {
     let setup = Setup::up(&cluster, Plan::new("commands")).await?;
     let served = setup.pod("served").create().await?;
     served.served().await?;

@@ -3,39 +3,36 @@
 use std::sync::Arc;
 
 use anyhow::{Result, ensure};
-use futures::FutureExt as _;
 use futures::future::try_join_all;
 use support::installation::cluster::{Cluster, LIMIT, eventually};
 use support::installation::controller::sample;
 use support::installation::setup::{Plan, Policy, Setup};
 use support::installation::workload::INIT;
 
-use crate::helpers::clusters::{Case, On};
-use crate::rollout::ensured;
+use crate::helpers::clusters::cases;
+use crate::helpers::ensured;
 
 /// Pods that are being served when the controller dies.
 const PODS: usize = 10;
 
-pub(crate) const ALL: [(&str, On, Case); 4] = [
-    ("a_killed_controller_serves_all_pods_after_restart", On::Any, |cluster| killed(cluster).boxed_local()),
-    ("a_replaced_controller_misses_no_pod", On::Any, |cluster| replaced(cluster).boxed_local()),
-    ("a_crash_looping_init_container_leaves_no_secret_id", On::Testbed, |cluster| loops(cluster).boxed_local()),
-    ("a_crash_loop_with_the_go_versions_policy_is_slow", On::Testbed, |cluster| loops_reference(cluster).boxed_local()),
-];
+cases! {
+    Any: a_killed_controller_serves_all_pods_after_restart,
+    Any: a_replaced_controller_misses_no_pod,
+    Testbed: a_crash_looping_init_container_leaves_no_secret_id,
+    Testbed: a_crash_loop_with_the_go_versions_policy_is_slow,
+}
 
-async fn killed(cluster: Arc<Cluster>) -> Result<()> {
+async fn a_killed_controller_serves_all_pods_after_restart(cluster: Arc<Cluster>) -> Result<()> {
     let setup = Setup::up(&cluster, Plan { secret_id_uses: 0, ..Plan::new("killed") }).await?;
     setup.controller.ready(&cluster).await?;
-    let names: Vec<String> = (0..PODS).map(|index| format!("web-{index}")).collect();
-    let pods = try_join_all(names.iter().map(|name| setup.pod(name).create())).await?;
+    let pods = setup.create_pods("web", PODS).await?;
     // Some pods are served and others are not: the middle of a delivery.
     eventually("first delivery", LIMIT, || async { Ok((!setup.logins().await?.is_empty()).then_some(())) }).await?;
     setup.controller.kill(&cluster).await?;
     // All of them may be served by now. The restarted controller has to serve this one.
     let after = setup.pod("after").create().await?;
     for pod in pods.iter().chain([&after]) {
-        pod.served().await?;
-        pod.took_one_push().await?;
+        pod.served_once().await?;
     }
     let logins = setup.logins().await?.len();
     ensure!(logins == PODS + 1, "{logins} logins for {} pods", PODS + 1);
@@ -43,7 +40,7 @@ async fn killed(cluster: Arc<Cluster>) -> Result<()> {
 }
 
 /// A role_id of another role: each refused secret_id is revoked by its accessor.
-async fn loops(cluster: Arc<Cluster>) -> Result<()> {
+async fn a_crash_looping_init_container_leaves_no_secret_id(cluster: Arc<Cluster>) -> Result<()> {
     let left = refused(&cluster, Plan::new("loops")).await?;
     // The pod may be deleted during a push. That secret_id is kept and counted.
     ensure!(left <= 1, "{left} secret_ids are left under our policy");
@@ -51,7 +48,7 @@ async fn loops(cluster: Arc<Cluster>) -> Result<()> {
 }
 
 /// The controller may not revoke here: refused secret_ids stay in the list, but no client has them.
-async fn loops_reference(cluster: Arc<Cluster>) -> Result<()> {
+async fn a_crash_loop_with_the_go_versions_policy_is_slow(cluster: Arc<Cluster>) -> Result<()> {
     refused(&cluster, Plan { policy: Policy::Reference, ..Plan::new("loops-reference") }).await.map(drop)
 }
 
@@ -78,17 +75,16 @@ async fn refused(cluster: &Arc<Cluster>, plan: Plan) -> Result<usize> {
 }
 
 /// As in an update: the old pod terminates and a new one takes over.
-async fn replaced(cluster: Arc<Cluster>) -> Result<()> {
+async fn a_replaced_controller_misses_no_pod(cluster: Arc<Cluster>) -> Result<()> {
     let setup = Setup::up(&cluster, Plan { secret_id_uses: 0, ..Plan::new("replaced") }).await?;
     setup.pod("before").create().await?.served().await?;
     let old = setup.controller.pod(&cluster).await?;
     let (pods, ()) = tokio::try_join!(
         try_join_all(["one", "two", "three", "four"].map(|name| setup.pod(name).create())),
-        cluster.delete_pod_in_order(&setup.controller.namespace, &old),
+        cluster.delete_pod_gracefully(&setup.controller.namespace, &old),
     )?;
     for pod in &pods {
-        pod.served().await?;
-        pod.took_one_push().await?;
+        pod.served_once().await?;
     }
     ensure!(setup.controller.pod(&cluster).await? != old, "the controller was not replaced");
     ensure!(setup.logins().await?.len() == 5, "one login for each pod");

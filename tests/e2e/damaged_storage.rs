@@ -7,29 +7,27 @@ use std::path::Path;
 use std::sync::Arc;
 
 use anyhow::{Context as _, Result, ensure};
-use futures::FutureExt as _;
 use serde_json::json;
 use support::installation::cluster::Cluster;
-use support::installation::controller::lasting_set;
+use support::installation::controller::persistent_set;
 use support::installation::replicas::Replicas;
 use support::installation::setup::Plan;
 use testbed::Signal;
 
-use crate::failover::{create, served};
-use crate::full_disk::wait_for_lost_member;
-use crate::helpers::clusters::{Case, On};
+use crate::helpers::clusters::cases;
 
 const FOLDER: &str = "/var/lib/damaged-storage";
 /// In the first record of RocksDB's log. More records follow it, so a crash cannot explain the damage.
 const PLACE: u64 = 20;
 
-pub(crate) const ALL: [(&str, On, Case); 1] =
-    [("a_replica_with_damaged_storage_does_not_start", On::Testbed, |cluster| joins_again(cluster).boxed_local())];
+cases! {
+    Testbed: a_replica_with_damaged_storage_does_not_start,
+}
 
-async fn joins_again(cluster: Arc<Cluster>) -> Result<()> {
+async fn a_replica_with_damaged_storage_does_not_start(cluster: Arc<Cluster>) -> Result<()> {
     // On persistent storage, an old node ID is only given up after this time.
     let raft = json!({"deadServerGrace": "10s"});
-    let plan = Plan { replicas: Some(vec![lasting_set(FOLDER)?]), raft, ..Plan::new("damaged-storage") };
+    let plan = Plan { replicas: Some(vec![persistent_set(FOLDER)?]), raft, ..Plan::new("damaged-storage") };
     let replicas = Replicas::up(&cluster, plan).await?;
     let victim = replicas.settled(3).await?;
     let nodes = replicas.nodes().await?;
@@ -37,9 +35,8 @@ async fn joins_again(cluster: Arc<Cluster>) -> Result<()> {
     damage(&storage)?;
     replicas.signal(&victim, Signal::KILL)?;
     replicas.wait_for_line("its data is damaged: never repair it").await?;
-    replicas.with_logs(wait_for_lost_member(&replicas, &victim, &nodes[&victim]).await).await?;
-    let pods = create(&replicas.setup, "web", 1).await?;
-    served(&replicas, &pods).await?;
+    replicas.wait_for_lost_member(&victim, &nodes[&victim]).await?;
+    replicas.serve_new_pods("web", 1).await?;
 
     // A rename is atomic: a start never finds half of the storage. The next start creates a new folder.
     fs::rename(&storage, storage.with_extension("damaged"))?;

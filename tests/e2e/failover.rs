@@ -5,22 +5,18 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
-use futures::FutureExt as _;
-use futures::future::try_join_all;
 use k8s_openapi::jiff::Timestamp;
 use support::installation::cluster::{Cluster, LIMIT, eventually};
 use support::installation::controller::documents;
 use support::installation::replicas::{Replicas, check_duration};
-use support::installation::setup::{Plan, Policy, Setup};
-use support::installation::workload::Workload;
+use support::installation::setup::{Plan, Policy};
 use testbed::Signal;
 use testbed::network::BRIDGE_IP;
 use tokio::io::copy_bidirectional;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::timeout;
 
-use crate::helpers::clusters::{Case, On};
-use crate::rollout::roll;
+use crate::helpers::clusters::cases;
 
 const GO_VERSION: &str = include_str!("../fixtures/reference/kubernetes-vault.yaml");
 /// Pods that are being served when the leader fails.
@@ -34,12 +30,12 @@ const PARTED: Duration = Duration::from_millis(10_000);
 /// A push that starts within the lease may be answered this much later.
 const LAST_ANSWER: Duration = Duration::from_secs(2);
 
-pub(crate) const ALL: [(&str, On, Case); 2] = [
-    ("main_job_with_a_lost_leader", On::Testbed, |cluster| lost_leader(cluster).boxed_local()),
-    ("the_go_versions_manifests_survive_a_lost_leader", On::Testbed, |cluster| go_version(cluster).boxed_local()),
-];
+cases! {
+    Testbed: main_job_with_a_lost_leader,
+    Testbed: the_go_versions_manifests_survive_a_lost_leader,
+}
 
-async fn lost_leader(cluster: Arc<Cluster>) -> Result<()> {
+async fn main_job_with_a_lost_leader(cluster: Arc<Cluster>) -> Result<()> {
     let replicas = Replicas::up(&cluster, Plan::new("failover")).await?;
     Box::pin(killed(&replicas)).await?;
     Box::pin(isolated(&replicas)).await?;
@@ -51,13 +47,13 @@ async fn lost_leader(cluster: Arc<Cluster>) -> Result<()> {
 async fn killed(replicas: &Replicas) -> Result<()> {
     let leader = replicas.settled(3).await?;
     let log = replicas.log_file(&leader)?;
-    let mut pods = create(&replicas.setup, "killed", PODS).await?;
+    let mut pods = replicas.setup.create_pods("killed", PODS).await?;
     eventually("first delivery", LIMIT, || async { Ok((!replicas.deliveries()?.is_empty()).then_some(())) }).await?;
     let at = Timestamp::now();
     replicas.signal(&leader, Signal::KILL)?;
-    pods.extend(create(&replicas.setup, "killed-after", AFTERWARDS).await?);
+    pods.extend(replicas.setup.create_pods("killed-after", AFTERWARDS).await?);
     check_duration("SIGKILL to the next leader", replicas.taken_over(at, &log).await?, KILLED)?;
-    served(replicas, &pods).await?;
+    replicas.served(&pods).await?;
     replicas.served_once(PODS + AFTERWARDS).await?;
     check_duration("SIGKILL to the next delivery", replicas.gap(at, &log).await?, KILLED)
 }
@@ -66,13 +62,13 @@ async fn killed(replicas: &Replicas) -> Result<()> {
 async fn isolated(replicas: &Replicas) -> Result<()> {
     let leader = replicas.settled(3).await?;
     let log = replicas.log_file(&leader)?;
-    let pods = create(&replicas.setup, "parted", PODS).await?;
+    let pods = replicas.setup.create_pods("parted", PODS).await?;
     pods[0].served().await?;
     replicas.isolate(&leader).await?;
     let at = Timestamp::now();
     let went_on = async {
         check_duration("cut to the next leader", replicas.taken_over(at, &log).await?, PARTED)?;
-        served(replicas, &pods).await
+        replicas.served(&pods).await
     };
     let went_on = went_on.await;
     let own: Vec<Timestamp> =
@@ -110,9 +106,9 @@ async fn stopped(replicas: &Replicas) -> Result<()> {
         Ok(all.iter().any(|one| one.file == log && Some(&one.uid) == uid.as_ref()).then_some(()))
     });
     replicas.with_logs(ended_well.await).await?;
-    let mut pods = create(&replicas.setup, "stopped", 2).await?;
+    let mut pods = replicas.setup.create_pods("stopped", 2).await?;
     pods.push(slow);
-    served(replicas, &pods).await?;
+    replicas.served(&pods).await?;
     replicas.settled(3).await.map(drop)
 }
 
@@ -130,7 +126,7 @@ async fn let_through(listener: TcpListener, first: TcpStream, vault: SocketAddr)
 
 /// An unchanged installation of the Go version: `endpoints: get`, Raft state in the container's layer, no POD_*
 /// variables.
-async fn go_version(cluster: Arc<Cluster>) -> Result<()> {
+async fn the_go_versions_manifests_survive_a_lost_leader(cluster: Arc<Cluster>) -> Result<()> {
     let mut objects = documents(GO_VERSION)?;
     // The case brings its own ConfigMap of that name.
     objects.retain(|object| object["kind"] != "ConfigMap");
@@ -138,33 +134,18 @@ async fn go_version(cluster: Arc<Cluster>) -> Result<()> {
     let replicas = Replicas::up(&cluster, plan).await?;
     let leader = replicas.settled(3).await?;
     replicas.storage_is_bound(true).await?;
-    let mut pods = create(&replicas.setup, "web", PODS).await?;
+    let mut pods = replicas.setup.create_pods("web", PODS).await?;
     eventually("first delivery", LIMIT, || async { Ok((!replicas.deliveries()?.is_empty()).then_some(())) }).await?;
     let (at, log) = (Timestamp::now(), replicas.log_file(&leader)?);
     replicas.signal(&leader, Signal::KILL)?;
-    pods.extend(create(&replicas.setup, "web-after", AFTERWARDS).await?);
-    served(&replicas, &pods).await?;
+    pods.extend(replicas.setup.create_pods("web-after", AFTERWARDS).await?);
+    replicas.served(&pods).await?;
     replicas.served_once(PODS + AFTERWARDS).await?;
     check_duration("SIGKILL to the next delivery, Go version's manifests", replicas.gap(at, &log).await?, KILLED)?;
     // Its storage went with its container: it joins as a new node and replaces the old one.
     replicas.settled(3).await?;
-    let rolled = roll(&replicas, "Deployment").await;
-    replicas.with_logs(rolled).await?;
-    let after = create(&replicas.setup, "after", 1).await?;
-    served(&replicas, &after).await?;
+    replicas.roll("Deployment").await?;
+    replicas.settled(3).await?;
+    replicas.serve_new_pods("after", 1).await?;
     replicas.served_once(PODS + AFTERWARDS + 1).await
-}
-
-pub(crate) async fn create<'a>(setup: &'a Setup, name: &str, count: usize) -> Result<Vec<Workload<'a>>> {
-    let names: Vec<String> = (0..count).map(|index| format!("{name}-{index}")).collect();
-    try_join_all(names.iter().map(|name| setup.pod(name).create())).await
-}
-
-pub(crate) async fn served(replicas: &Replicas, pods: &[Workload<'_>]) -> Result<()> {
-    for pod in pods {
-        let served = pod.served().await;
-        replicas.with_logs(served).await?;
-        pod.took_one_push().await?;
-    }
-    Ok(())
 }

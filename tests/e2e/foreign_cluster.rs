@@ -1,23 +1,25 @@
 //! With a kubeconfig of a cluster that `kind/up` did not make, the suite touches nothing.
 
 use std::process::Stdio;
+use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
-use futures::FutureExt as _;
+use support::installation::cluster::Cluster;
 use tokio::process::Command;
 use tokio::time::timeout;
 
-use crate::helpers::clusters::{Case, On};
+use crate::helpers::clusters::cases;
 
 /// It refuses before it connects.
 const RUN_LIMIT: Duration = Duration::from_secs(60);
 
-pub(crate) const ALL: [(&str, On, Case); 1] =
-    [("a_cluster_that_kind_up_did_not_make_is_refused", On::Testbed, |_| foreign().boxed_local())];
+cases! {
+    Testbed: a_cluster_that_kind_up_did_not_make_is_refused,
+}
 
 /// Runs this program again with such a kubeconfig.
-async fn foreign() -> Result<()> {
+async fn a_cluster_that_kind_up_did_not_make_is_refused(_: Arc<Cluster>) -> Result<()> {
     let file = tempfile::NamedTempFile::new()?;
     std::fs::write(&file, "current-context: production\n")?;
     let mut run = Command::new(std::env::current_exe()?);

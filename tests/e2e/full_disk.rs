@@ -4,14 +4,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use anyhow::{Context as _, Result, ensure};
-use futures::FutureExt as _;
 use support::installation::cluster::{Cluster, LIMIT, eventually};
-use support::installation::controller::{NAME, lasting_set};
+use support::installation::controller::{NAME, persistent_set};
 use support::installation::replicas::{Replicas, read};
 use support::installation::setup::Plan;
 
-use crate::failover::{create, served};
-use crate::helpers::clusters::{Case, On};
+use crate::helpers::clusters::cases;
 
 const FOLDER: &str = "/var/lib/full-disk";
 /// A replica takes 8 MiB, most of it reserved for its log. With less, the disk would be full too early.
@@ -27,26 +25,26 @@ const SAYS: [&str; 3] = [
 /// The start that fills the disk, one that finds it full, and one that finds the remains of that one.
 const STARTS: usize = 3;
 
-pub(crate) const ALL: [(&str, On, Case); 1] =
-    [("a_replica_with_a_full_disk_stops_and_recovers", On::Testbed, |cluster| fills_up(cluster).boxed_local())];
+cases! {
+    Testbed: a_replica_with_a_full_disk_stops_and_recovers,
+}
 
-async fn fills_up(cluster: Arc<Cluster>) -> Result<()> {
+async fn a_replica_with_a_full_disk_stops_and_recovers(cluster: Arc<Cluster>) -> Result<()> {
     let node = cluster.bed()?.nodes().first().context("no node")?;
     let mount = |pod: &str| Ok((pod.to_owned(), node.mount_disk(&format!("{FOLDER}/{pod}"), DISK_BYTES)?));
     let disks = [0, 1, 2].map(|index| mount(&format!("{NAME}-{index}")));
     let disks = disks.into_iter().collect::<Result<BTreeMap<_, _>>>()?;
-    let plan = Plan { replicas: Some(vec![lasting_set(FOLDER)?]), ..Plan::new("full-disk") };
+    let plan = Plan { replicas: Some(vec![persistent_set(FOLDER)?]), ..Plan::new("full-disk") };
     let replicas = Replicas::up(&cluster, plan).await?;
     let victim = replicas.settled(3).await?;
     let nodes = replicas.nodes().await?;
-    let before = create(&replicas.setup, "before", 1).await?;
-    served(&replicas, &before).await?;
+    replicas.serve_new_pods("before", 1).await?;
 
     disks[&victim].fill()?;
     // The leader with the full disk cannot record its claim of the first pod.
-    let meanwhile = create(&replicas.setup, "meanwhile", PODS).await?;
-    let leader = replicas.with_logs(wait_for_lost_member(&replicas, &victim, &nodes[&victim]).await).await?;
-    served(&replicas, &meanwhile).await?;
+    let meanwhile = replicas.setup.create_pods("meanwhile", PODS).await?;
+    let leader = replicas.wait_for_lost_member(&victim, &nodes[&victim]).await?;
+    replicas.served(&meanwhile).await?;
     replicas.with_logs(reports_full_disk(&replicas, &victim).await).await?;
 
     disks[&victim].clear()?;
@@ -55,28 +53,12 @@ async fn fills_up(cluster: Arc<Cluster>) -> Result<()> {
     ensure!(now == nodes, "storage was lost: {nodes:?} became {now:?}");
     // With the leader partitioned, a majority needs the disk that was full.
     replicas.isolate(&leader).await?;
-    let after = create(&replicas.setup, "after", 1).await?;
-    let served_after = served(&replicas, &after).await;
+    let after = replicas.setup.create_pods("after", 1).await?;
+    let served_after = replicas.served(&after).await;
     replicas.heal(&leader).await?;
     served_after?;
     replicas.settled(3).await?;
-    replicas.served_once(before.len() + meanwhile.len() + after.len()).await
-}
-
-/// Waits for another leader whose status reports `node` as lost. Returns its pod.
-pub(crate) async fn wait_for_lost_member(replicas: &Replicas, victim: &str, node: &str) -> Result<String> {
-    eventually("leader that shows a member as lost", LIMIT, || async {
-        for pod in replicas.pods().await?.into_iter().filter(|pod| pod != victim) {
-            let status = replicas.status(&pod).await?;
-            let mut members = status["members"].as_array().into_iter().flatten();
-            let lost = members.any(|member| member["node"] == node && member["reachable"] == false);
-            if status["role"] == "leader" && lost {
-                return Ok(Some(pod));
-            }
-        }
-        Ok(None)
-    })
-    .await
+    replicas.served_once(1 + meanwhile.len() + after.len()).await
 }
 
 /// Waits until starts of `victim` have ended, each with one line and an exit code that causes a restart.

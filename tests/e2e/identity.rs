@@ -3,39 +3,34 @@
 use std::sync::Arc;
 
 use anyhow::{Result, ensure};
-use futures::FutureExt as _;
 use support::installation::cluster::{Cluster, LIMIT, eventually};
 use support::installation::setup::{Plan, Setup};
 use support::installation::workload::field;
 
-use crate::helpers::clusters::{Case, On};
+use crate::helpers::clusters::cases;
 
-pub(crate) const ALL: [(&str, On, Case); 3] = [
-    ("same_named_pods_get_one_token_each", On::Any, |cluster| same_names(cluster).boxed_local()),
-    ("a_recreated_pod_is_served_again", On::Any, |cluster| again(cluster).boxed_local()),
-    ("a_pod_with_a_new_sandbox_is_served_again", On::Node, |cluster| sandbox(cluster).boxed_local()),
-];
+cases! {
+    Any: same_named_pods_get_one_token_each,
+    Any: a_recreated_pod_is_served_again,
+    Node: a_pod_with_a_new_sandbox_is_served_again,
+}
 
-async fn same_names(cluster: Arc<Cluster>) -> Result<()> {
+async fn same_named_pods_get_one_token_each(cluster: Arc<Cluster>) -> Result<()> {
     let setup = Setup::up(&cluster, Plan { watch: Some("~^twins(-too)?$".into()), ..Plan::new("twins") }).await?;
     cluster.namespace("twins-too").await?;
     let (one, two) = tokio::try_join!(setup.pod("web").create(), setup.pod("web").namespace("twins-too").create())?;
-    let (one_log, two_log) = tokio::try_join!(one.served(), two.served())?;
+    let (one_log, two_log) = tokio::try_join!(one.served_once(), two.served_once())?;
     ensure!(field(&one_log, "accessor")? != field(&two_log, "accessor")?, "one token for two pods");
-    one.took_one_push().await?;
-    two.took_one_push().await?;
     ensure!(setup.logins().await?.len() == 2, "one login for each pod");
     ensure!(setup.secret_ids().await?.is_empty(), "secret_ids are left");
     Ok(())
 }
 
-async fn again(cluster: Arc<Cluster>) -> Result<()> {
+async fn a_recreated_pod_is_served_again(cluster: Arc<Cluster>) -> Result<()> {
     let setup = Setup::up(&cluster, Plan::new("again")).await?;
     let mut accessors = Vec::new();
     for _ in 0..3 {
-        let pod = setup.pod("web").create().await?;
-        let log = pod.served().await?;
-        pod.took_one_push().await?;
+        let log = setup.pod("web").create().await?.served_once().await?;
         accessors.push(field(&log, "accessor")?.to_owned());
         cluster.delete_pod(setup.name, "web").await?;
     }
@@ -48,7 +43,7 @@ async fn again(cluster: Arc<Cluster>) -> Result<()> {
 }
 
 /// As after a node restart: the same pod with new containers and a new address.
-async fn sandbox(cluster: Arc<Cluster>) -> Result<()> {
+async fn a_pod_with_a_new_sandbox_is_served_again(cluster: Arc<Cluster>) -> Result<()> {
     let setup = Setup::up(&cluster, Plan::new("sandbox")).await?;
     let pod = setup.pod("web").create().await?;
     let first = pod.served().await?;

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use anyhow::{Context as _, Result, ensure};
-use futures::FutureExt as _;
 use k8s_openapi::api::core::v1::Pod;
 use kube::api::{Api, ApiResource, DynamicObject};
 use serde_json::{Value, json};
@@ -12,16 +11,16 @@ use support::installation::replicas::Replicas;
 use support::installation::setup::{Plan, Setup};
 use support::installation::workload::{APP, field};
 
-use crate::helpers::clusters::{Case, On};
+use crate::helpers::clusters::cases;
 
-pub(crate) const ALL: [(&str, On, Case); 4] = [
-    ("keep_replaces_token_before_max_ttl", On::Node, |cluster| replaces(cluster).boxed_local()),
-    ("keep_revokes_token_at_the_end", On::Any, |cluster| revokes(cluster).boxed_local()),
-    ("a_pod_that_no_push_reaches_calls", On::Any, |cluster| call_after(cluster).boxed_local()),
-    ("restart_all_containers_brings_a_new_token", On::Kind, |cluster| restart_all(cluster).boxed_local()),
-];
+cases! {
+    Node: keep_replaces_token_before_max_ttl,
+    Any: keep_revokes_token_at_the_end,
+    Any: a_pod_that_no_push_reaches_calls,
+    Kind: restart_all_containers_brings_a_new_token,
+}
 
-async fn replaces(cluster: Arc<Cluster>) -> Result<()> {
+async fn keep_replaces_token_before_max_ttl(cluster: Arc<Cluster>) -> Result<()> {
     let replicas = Replicas::up(&cluster, Plan { calls: true, ..Plan::new("keep") }).await?;
     replicas.settled(3).await?;
     let setup = &replicas.setup;
@@ -48,7 +47,7 @@ async fn replaces(cluster: Arc<Cluster>) -> Result<()> {
 }
 
 /// Like the pod of a Job.
-async fn revokes(cluster: Arc<Cluster>) -> Result<()> {
+async fn keep_revokes_token_at_the_end(cluster: Arc<Cluster>) -> Result<()> {
     let setup = Setup::up(&cluster, Plan::new("revoke")).await?;
     let pod = setup.pod("job");
     let mut object = pod.with_keep()?;
@@ -61,7 +60,7 @@ async fn revokes(cluster: Arc<Cluster>) -> Result<()> {
     eventually("revocation", LIMIT, || async { Ok(setup.logins().await?.is_empty().then_some(())) }).await
 }
 
-async fn call_after(cluster: Arc<Cluster>) -> Result<()> {
+async fn a_pod_that_no_push_reaches_calls(cluster: Arc<Cluster>) -> Result<()> {
     let setup = Setup::up(&cluster, Plan { calls: true, ..Plan::new("call-after") }).await?;
     let pod = setup.pod("web").authenticating().init_env("CALL_AFTER", "10ms").container("later");
     // The annotation names an init container that never runs, so the controller does not dial.
@@ -79,7 +78,7 @@ async fn call_after(cluster: Arc<Cluster>) -> Result<()> {
     cluster.delete_pod(setup.name, "web").await
 }
 
-async fn restart_all(cluster: Arc<Cluster>) -> Result<()> {
+async fn restart_all_containers_brings_a_new_token(cluster: Arc<Cluster>) -> Result<()> {
     let setup = Setup::up(&cluster, Plan::new("restart-all")).await?;
     let pod = setup.pod("web").authenticating();
     let mut object = pod.object()?;

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
-use futures::FutureExt as _;
 use k8s_openapi::api::authentication::v1::TokenRequest;
 use k8s_openapi::api::core::v1::{ConfigMap, ServiceAccount};
 use kube::Api;
@@ -15,8 +14,9 @@ use support::installation::cluster::{Cluster, LIMIT, eventually};
 use support::installation::controller::sample;
 use support::installation::setup::{Plan, Setup, controller_policy, controller_token};
 
-use crate::helpers::clusters::{Case, On};
-use crate::rollout::ensured;
+use crate::helpers::clusters::cases;
+use crate::helpers::ensured;
+use crate::helpers::plans::with_token_file;
 
 /// The period of the controller's token in the first case.
 const PERIOD: &str = "20s";
@@ -27,13 +27,13 @@ const RENEW_EVERY: Duration = Duration::from_secs(5);
 const MAX_TTL: &str = "20s";
 const NAME: &str = "kubernetes-vault";
 
-pub(crate) const ALL: [(&str, On, Case); 3] = [
-    ("a_token_with_a_short_period_is_renewed", On::Any, |cluster| renewal(cluster).boxed_local()),
-    ("a_changed_token_file_is_read_again", On::Testbed, |cluster| token_file(cluster).boxed_local()),
-    ("a_service_account_logs_in_and_again", On::Testbed, |cluster| kubernetes(cluster).boxed_local()),
-];
+cases! {
+    Any: a_token_with_a_short_period_is_renewed,
+    Testbed: a_changed_token_file_is_read_again,
+    Testbed: a_service_account_logs_in_and_again,
+}
 
-async fn renewal(cluster: Arc<Cluster>) -> Result<()> {
+async fn a_token_with_a_short_period_is_renewed(cluster: Arc<Cluster>) -> Result<()> {
     let setup = Setup::up(&cluster, Plan { period: PERIOD, ..Plan::new("renewal") }).await?;
     // All cases start together, so this controller may start after its token would have expired.
     tokio::select! {
@@ -63,20 +63,8 @@ async fn keep_alive(cluster: &Cluster, token: &str) -> Result<Infallible> {
     }
 }
 
-/// A sidecar such as Vault Agent writes the token to a shared volume.
-async fn token_file(cluster: Arc<Cluster>) -> Result<()> {
-    let mut plan = Plan::new("file");
-    let variable = json!({"name": "VAULT_TOKEN", "valueFrom": {"secretKeyRef": {"name": NAME, "key": "token"}}});
-    let mount = json!({"name": "token", "mountPath": "/token"});
-    plan.vault = json!({"tokenFile": "/token/vault-token"});
-    plan.volumes = vec![json!({"name": "token", "emptyDir": {"medium": "Memory"}})];
-    plan.mounts = vec![mount.clone()];
-    plan.init_containers = vec![json!({
-        "name": "agent", "image": "shell:1", "env": [variable], "volumeMounts": [mount],
-        "command": ["/bin/sh", "-c", "printf '%s\\n' \"$VAULT_TOKEN\" > /token/vault-token"],
-        "securityContext": {"allowPrivilegeEscalation": false, "capabilities": {"drop": ["ALL"]}},
-    })];
-    let setup = Setup::up(&cluster, plan).await?;
+async fn a_changed_token_file_is_read_again(cluster: Arc<Cluster>) -> Result<()> {
+    let setup = Setup::up(&cluster, with_token_file("file")).await?;
     setup.pod("before").create().await?.served().await?;
     let next = controller_token(&cluster, setup.name).await?;
     let pod = setup.controller.pod(&cluster).await?;
@@ -87,7 +75,7 @@ async fn token_file(cluster: Arc<Cluster>) -> Result<()> {
     Ok(())
 }
 
-async fn kubernetes(cluster: Arc<Cluster>) -> Result<()> {
+async fn a_service_account_logs_in_and_again(cluster: Arc<Cluster>) -> Result<()> {
     let (name, mount) = ("account", "clusters/e2e");
     set_up_login(&cluster, name, mount).await?;
     let mut plan = Plan::new(name);

@@ -37,7 +37,7 @@ use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Instant;
 
-use helpers::clusters::{Case, Clusters, On};
+use helpers::clusters::{Clusters, Named};
 use libtest_mimic::{Arguments, Conclusion, Failed, Trial};
 use support::installation::cluster::Place;
 
@@ -64,8 +64,7 @@ fn main() -> ExitCode {
     let (mut beside, mut alone_cases) = (beside_each_other(), one_by_one());
     if place != Place::Testbed {
         // Hundreds of real containers would starve the cases beside them.
-        let bursts = burst::ALL.map(|(name, ..)| name);
-        beside.retain(|(name, ..)| !bursts.contains(name));
+        beside.retain(|(name, ..)| burst::ALL.iter().all(|(burst, ..)| burst != name));
         alone_cases.extend(burst::ALL);
     }
     let known = |name: &&str| beside.iter().chain(&alone_cases).any(|(case, ..)| case == name);
@@ -100,23 +99,21 @@ fn trials(clusters: &Arc<Clusters>, cases: Vec<Named>, place: Place) -> Vec<Tria
     trials.collect()
 }
 
-type Named = (&'static str, On, Case);
-
 /// Cases that lose a replica measure times, so they run alone.
 fn one_by_one() -> Vec<Named> {
-    let parts: [&[Named]; _] = [
-        &kind::figures::ALL,
-        &kind::dual_stack::ALL,
-        &kind::lost_nodes::ALL,
-        &kind::upgrade::ALL,
-        &failover::ALL,
-        &rollout::ALL,
-        &membership::ALL,
-        &other_clients::ALL,
-        &full_disk::ALL,
-        &damaged_storage::ALL,
-        &two_clusters::ALL,
-        &peer_certificates::ALL,
+    let parts = [
+        kind::figures::ALL,
+        kind::dual_stack::ALL,
+        kind::lost_nodes::ALL,
+        kind::upgrade::ALL,
+        failover::ALL,
+        rollout::ALL,
+        membership::ALL,
+        other_clients::ALL,
+        full_disk::ALL,
+        damaged_storage::ALL,
+        two_clusters::ALL,
+        peer_certificates::ALL,
     ];
     parts.concat()
 }
@@ -124,27 +121,27 @@ fn one_by_one() -> Vec<Named> {
 /// The longest first, in parallel with the short ones. Cases that need a cluster for themselves are spread out:
 /// together they would block all threads while they wait for each other.
 fn beside_each_other() -> Vec<Named> {
-    let parts: [&[Named]; _] = [
-        &certificates::ALL,
-        &burst::ALL,
-        &login::ALL,
-        &keep::ALL,
-        &authentication::ALL,
-        &crashes::ALL,
-        &announcements::ALL,
-        &canary::ALL,
-        &identity::ALL,
-        &commands::ALL,
-        &scope::ALL,
-        &modes::ALL,
-        &foreign_cluster::ALL,
-        &kind::go_version::ALL,
-        &kind::external_ca::ALL,
-        &kind::shapes::ALL,
+    let parts = [
+        certificates::ALL,
+        burst::ALL,
+        login::ALL,
+        keep::ALL,
+        authentication::ALL,
+        crashes::ALL,
+        announcements::ALL,
+        canary::ALL,
+        identity::ALL,
+        commands::ALL,
+        scope::ALL,
+        modes::ALL,
+        foreign_cluster::ALL,
+        kind::go_version::ALL,
+        kind::external_ca::ALL,
+        kind::shapes::ALL,
     ];
     let mut all = parts.concat();
-    for (index, case) in outages::ALL.into_iter().chain(secured::ALL).enumerate() {
-        all.insert((index * APART).min(all.len()), case);
+    for (index, case) in outages::ALL.iter().chain(secured::ALL).enumerate() {
+        all.insert((index * APART).min(all.len()), *case);
     }
     all
 }

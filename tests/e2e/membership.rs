@@ -7,33 +7,31 @@ use futures::FutureExt as _;
 use futures::future::try_join_all;
 use serde_json::json;
 use support::installation::cluster::{Cluster, LIMIT, eventually};
-use support::installation::controller::{NAME, lasting_set, sample, stateful_set};
+use support::installation::controller::{NAME, persistent_set, sample, stateful_set};
 use support::installation::replicas::{Replicas, read};
 use support::installation::setup::Plan;
 use testbed::Signal;
 
-use crate::failover::{create, served};
-use crate::helpers::clusters::{Case, On};
+use crate::helpers::clusters::cases;
+use crate::helpers::plans::with_token_file;
 
-pub(crate) const ALL: [(&str, On, Case); 5] = [
-    ("one_replica_grows_to_three_and_shrinks_to_one", On::Node, |cluster| emptied(cluster).boxed_local()),
-    ("replicas_with_volumes_can_leave_when_scaled_down", On::Testbed, |cluster| lasting(cluster).boxed_local()),
-    ("lost_storage_is_replaced_from_other_replicas", On::Testbed, |cluster| lost(cluster).boxed_local()),
-    ("recover_restores_a_cluster_that_lost_two_volumes", On::Testbed, |cluster| recovered(cluster).boxed_local()),
-    ("replicas_without_a_shared_secret_name_the_remedy", On::Testbed, |cluster| {
-        without_shared_secret(cluster).boxed_local()
-    }),
-];
+cases! {
+    Node: one_replica_grows_to_three_and_shrinks_to_one,
+    Testbed: replicas_with_volumes_can_leave_when_scaled_down,
+    Testbed: lost_storage_is_replaced_from_other_replicas,
+    Testbed: recover_restores_a_cluster_that_lost_two_volumes,
+    Testbed: replicas_without_a_shared_secret_name_the_remedy,
+}
 
-async fn emptied(cluster: Arc<Cluster>) -> Result<()> {
+async fn one_replica_grows_to_three_and_shrinks_to_one(cluster: Arc<Cluster>) -> Result<()> {
     let mut set = stateful_set()?;
     set["spec"]["replicas"] = json!(1);
     let replicas = Replicas::up(&cluster, Plan { replicas: Some(vec![set]), ..Plan::new("scale") }).await?;
     up_and_down(&replicas).await
 }
 
-async fn lasting(cluster: Arc<Cluster>) -> Result<()> {
-    let mut set = lasting_set("/var/lib/scale-lasting")?;
+async fn replicas_with_volumes_can_leave_when_scaled_down(cluster: Arc<Cluster>) -> Result<()> {
+    let mut set = persistent_set("/var/lib/scale-lasting")?;
     set["spec"]["replicas"] = json!(1);
     let raft = json!({"leaveOnTerminate": "always"});
     let replicas =
@@ -42,28 +40,24 @@ async fn lasting(cluster: Arc<Cluster>) -> Result<()> {
     // The replicas that left return with their old storage.
     replicas.scale(3).await?;
     replicas.settled(3).await?;
-    let pods = create(&replicas.setup, "again", 1).await?;
-    served(&replicas, &pods).await?;
+    replicas.serve_new_pods("again", 1).await?;
     replicas.served_once(4).await
 }
 
 async fn up_and_down(replicas: &Replicas) -> Result<()> {
     replicas.settled(1).await?;
-    let one = create(&replicas.setup, "one", 1).await?;
-    served(replicas, &one).await?;
+    replicas.serve_new_pods("one", 1).await?;
     replicas.scale(3).await?;
     replicas.settled(3).await?;
-    let three = create(&replicas.setup, "three", 1).await?;
-    served(replicas, &three).await?;
+    replicas.serve_new_pods("three", 1).await?;
     replicas.scale(1).await?;
     replicas.settled(1).await?;
-    let last = create(&replicas.setup, "last", 1).await?;
-    served(replicas, &last).await?;
+    replicas.serve_new_pods("last", 1).await?;
     replicas.served_once(3).await
 }
 
 /// The storage is in the container, as in an installation of the Go version: a restart loses it.
-async fn lost(cluster: Arc<Cluster>) -> Result<()> {
+async fn lost_storage_is_replaced_from_other_replicas(cluster: Arc<Cluster>) -> Result<()> {
     let mut set = stateful_set()?;
     let spec = &mut set["spec"]["template"]["spec"];
     let container = &mut spec["containers"][0];
@@ -72,8 +66,7 @@ async fn lost(cluster: Arc<Cluster>) -> Result<()> {
     spec["volumes"].as_array_mut().context("no volumes")?.retain(|volume| volume["name"] != "raft");
     let replicas = Replicas::up(&cluster, Plan { replicas: Some(vec![set]), ..Plan::new("lost") }).await?;
     let mut leader = replicas.settled(3).await?;
-    let before = create(&replicas.setup, "before", 1).await?;
-    served(&replicas, &before).await?;
+    replicas.serve_new_pods("before", 1).await?;
     for (count, what) in [(1, "one"), (2, "two"), (3, "three")] {
         let was = replicas.nodes().await?;
         let pods = replicas.pods().await?;
@@ -89,19 +82,17 @@ async fn lost(cluster: Arc<Cluster>) -> Result<()> {
         let now = replicas.nodes().await?;
         let new = now.values().filter(|node| !was.values().any(|old| old == *node)).count();
         ensure!(new == count, "{what}: {new} new nodes: {was:?} became {now:?}");
-        let pods = create(&replicas.setup, what, 1).await?;
-        served(&replicas, &pods).await?;
+        replicas.serve_new_pods(what, 1).await?;
     }
     replicas.served_once(4).await
 }
 
 /// Two of three volumes come back empty. Their data may still exist elsewhere, so the cluster waits for an operator.
-async fn recovered(cluster: Arc<Cluster>) -> Result<()> {
-    let set = lasting_set("/var/lib/recovered")?;
+async fn recover_restores_a_cluster_that_lost_two_volumes(cluster: Arc<Cluster>) -> Result<()> {
+    let set = persistent_set("/var/lib/recovered")?;
     let replicas = Replicas::up(&cluster, Plan { replicas: Some(vec![set]), ..Plan::new("recovered") }).await?;
     let leader = replicas.settled(3).await?;
-    let before = create(&replicas.setup, "before", 1).await?;
-    served(&replicas, &before).await?;
+    replicas.serve_new_pods("before", 1).await?;
     let (was, pods) = (replicas.nodes().await?, replicas.pods().await?);
     let survivor = pods.iter().find(|pod| **pod != leader).context("no follower")?;
     let lost: Vec<&String> = pods.iter().filter(|pod| *pod != survivor).collect();
@@ -124,8 +115,7 @@ async fn recovered(cluster: Arc<Cluster>) -> Result<()> {
     let done = [format!("Node {node} has formed the cluster again, with epoch 1.")];
     recover(&replicas, survivor, &["recover", "--yes"], &done).await?;
     replicas.settled(3).await?;
-    let after = create(&replicas.setup, "after", 1).await?;
-    served(&replicas, &after).await?;
+    replicas.serve_new_pods("after", 1).await?;
     replicas.served_once(2).await
 }
 
@@ -144,28 +134,9 @@ async fn recover(replicas: &Replicas, pod: &str, command: &[&str], says: &[Strin
 }
 
 /// With a token file, the replicas share no secret.
-async fn without_shared_secret(cluster: Arc<Cluster>) -> Result<()> {
-    let variable =
-        json!({"name": "VAULT_TOKEN", "valueFrom": {"secretKeyRef": {"name": "kubernetes-vault", "key": "token"}}});
-    let mount = json!({"name": "token", "mountPath": "/token"});
-    let plan = |name: &'static str, raft| -> Result<Plan> {
-        let mut set = stateful_set()?;
-        let spec = &mut set["spec"]["template"]["spec"];
-        spec["volumes"]
-            .as_array_mut()
-            .context("no volumes")?
-            .push(json!({"name": "token", "emptyDir": {"medium": "Memory"}}));
-        spec["containers"][0]["volumeMounts"].as_array_mut().context("no mounts")?.push(mount.clone());
-        spec["initContainers"] = json!([{
-            "name": "agent", "image": "shell:1", "env": [variable], "volumeMounts": [mount],
-            "command": ["/bin/sh", "-c", "printf '%s\\n' \"$VAULT_TOKEN\" > /token/vault-token"],
-            "securityContext": {"allowPrivilegeEscalation": false, "capabilities": {"drop": ["ALL"]}},
-        }]);
-        let vault = json!({"tokenFile": "/token/vault-token"});
-        Ok(Plan { replicas: Some(vec![set]), vault, raft, ..Plan::new(name) })
-    };
+async fn replicas_without_a_shared_secret_name_the_remedy(cluster: Arc<Cluster>) -> Result<()> {
     let without = async {
-        let replicas = Replicas::up(&cluster, plan("nameless", json!({}))?).await?;
+        let replicas = Replicas::up(&cluster, with_token_file("nameless")).await?;
         replicas.wait_for_line("raft.secrets").await?;
         let exited = |pod: &serde_json::Value| {
             ["state", "lastState"]
@@ -180,15 +151,15 @@ async fn without_shared_secret(cluster: Arc<Cluster>) -> Result<()> {
     };
     let with = async {
         let secret = "9f2d6c1b8a7e4053d1c2b3a4958677e0f1e2d3c4b5a69788796a5b4c3d2e1f00";
-        let replicas = Replicas::up(&cluster, plan("named", json!({"secrets": [secret]}))?).await?;
+        let plan = Plan { raft: json!({"secrets": [secret]}), ..with_token_file("named") };
+        let replicas = Replicas::up(&cluster, plan).await?;
         replicas.settled(3).await?;
-        let pods = create(&replicas.setup, "web", 1).await?;
-        served(&replicas, &pods).await
+        replicas.serve_new_pods("web", 1).await
     };
     let grown = async {
-        let mut plan = plan("alone", json!({}))?;
-        plan.replicas.iter_mut().flatten().for_each(|set| set["spec"]["replicas"] = json!(1));
-        let replicas = Replicas::up(&cluster, plan).await?;
+        let mut set = stateful_set()?;
+        set["spec"]["replicas"] = json!(1);
+        let replicas = Replicas::up(&cluster, Plan { replicas: Some(vec![set]), ..with_token_file("alone") }).await?;
         let first = replicas.settled(1).await?;
         replicas.scale(2).await?;
         let event = cluster.event(replicas.namespace(), &first, "NoPeerIdentity", "raft.secrets").await;
@@ -198,8 +169,7 @@ async fn without_shared_secret(cluster: Arc<Cluster>) -> Result<()> {
         let metrics = replicas.setup.controller.metrics_of(&cluster, &first).await?;
         let counted = sample::<f64>(&metrics, "kubernetesvault_peers_refused_total{cause=\"no_identity\"}");
         ensure!(counted.is_some_and(|count| count >= 1.0), "{counted:?} of them were counted");
-        let pods = create(&replicas.setup, "web", 1).await?;
-        served(&replicas, &pods).await
+        replicas.serve_new_pods("web", 1).await
     };
     try_join_all([without.boxed_local(), with.boxed_local(), grown.boxed_local()]).await.map(drop)
 }

@@ -3,26 +3,24 @@
 use std::sync::Arc;
 
 use anyhow::{Result, ensure};
-use futures::FutureExt as _;
 use support::installation::cluster::Cluster;
 use support::installation::setup::{Plan, Policy, Setup};
 use support::installation::workload::field;
 
-use crate::helpers::clusters::{Case, On};
+use crate::helpers::clusters::cases;
 
-pub(crate) const ALL: [(&str, On, Case); 3] = [
-    ("a_pod_holds_a_token_that_reads_a_secret", On::Any, |cluster| token(cluster).boxed_local()),
-    ("main_job_in_three_modes", On::Any, |cluster| modes(cluster).boxed_local()),
-    ("another_mount_of_approle_is_served", On::Any, |cluster| mount(cluster).boxed_local()),
-];
+cases! {
+    Any: a_pod_holds_a_token_that_reads_a_secret,
+    Any: main_job_in_three_modes,
+    Any: another_mount_of_approle_is_served,
+}
 
-async fn token(cluster: Arc<Cluster>) -> Result<()> {
+async fn a_pod_holds_a_token_that_reads_a_secret(cluster: Arc<Cluster>) -> Result<()> {
     let setup = Setup::up(&cluster, Plan::new("token")).await?;
     let pod = setup.pod("web").create().await?;
-    let log = pod.served().await?;
+    let log = pod.served_once().await?;
     ensure!(field(&log, "lease duration")? == "21600 s", "{log}");
     ensure!(setup.logins().await? == [field(&log, "accessor")?], "{log}");
-    pod.took_one_push().await?;
     let note = pod.event("SecretIdDelivered").await?;
     ensure!(note.contains("took its secret_id"), "{note}");
     // Each secret_id allows one login, and no other was issued.
@@ -37,25 +35,22 @@ async fn token(cluster: Arc<Cluster>) -> Result<()> {
     Ok(())
 }
 
-async fn modes(cluster: Arc<Cluster>) -> Result<()> {
+async fn main_job_in_three_modes(cluster: Arc<Cluster>) -> Result<()> {
     let setup = Setup::up(&cluster, Plan { policy: Policy::Reference, ..Plan::new("modes") }).await?;
     let token = setup.pod("token").authenticating().create().await?;
     let secret_id = setup.pod("secret-id").init_env("RETRIEVE_TOKEN", "false").create().await?;
     let wrapped = setup.pod("wrapped").init_env("RETRIEVE_TOKEN", "FALSE").init_env("UNWRAP_SECRET", "false");
     let wrapped = wrapped.create().await?;
-    let logs = [token.served().await?, secret_id.served().await?, wrapped.served().await?];
+    let logs = [token.served_once().await?, secret_id.served_once().await?, wrapped.served_once().await?];
     for (log, file) in logs.iter().zip(["vault-token", "vault-secret-id", "vault-wrapped-secret-id"]) {
         ensure!(log.lines().next().is_some_and(|line| line.ends_with(&format!(": {file}"))), "{log}");
-    }
-    for pod in [&token, &secret_id, &wrapped] {
-        pod.took_one_push().await?;
     }
     ensure!(setup.logins().await?.len() == 3, "each application logs in once");
     ensure!(setup.secret_ids().await?.is_empty(), "secret_ids are left");
     Ok(())
 }
 
-async fn mount(cluster: Arc<Cluster>) -> Result<()> {
+async fn another_mount_of_approle_is_served(cluster: Arc<Cluster>) -> Result<()> {
     let mut plan = Plan { mount: "teams/approle", ..Plan::new("mount") };
     plan.vault["approleMount"] = "teams/approle".into();
     let setup = Setup::up(&cluster, plan).await?;

@@ -1,10 +1,8 @@
 //! Clients that are not peers learn nothing from the peers' ports, and cannot stop the service.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
-use futures::FutureExt as _;
 use serde_json::json;
 use support::installation::cluster::{Cluster, LIMIT, eventually};
 use support::installation::controller::{lone_pod, sample};
@@ -15,25 +13,22 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
-use crate::failover::{create, served};
-use crate::helpers::clusters::{Case, On};
-use crate::helpers::unauthorized_peers::UnauthorizedPeers;
+use crate::helpers::clusters::cases;
+use crate::helpers::unauthorized_peers::{CLOSE_LIMIT, UnauthorizedPeers};
 
 const PORTS: [(u16, Channel); 2] = [(45_678, Channel::Gossip), (45_679, Channel::Raft)];
-/// The controller allows 2 s for a handshake.
-pub(crate) const CLOSE_LIMIT: Duration = Duration::from_secs(15);
 /// The client may receive a TLS alert of at most this size.
 const ALERT: usize = 64;
 
-pub(crate) const ALL: [(&str, On, Case); 2] = [
-    ("the_peers_ports_reject_other_clients", On::Testbed, |cluster| ports(cluster).boxed_local()),
-    ("a_replica_with_another_token_does_not_join", On::Testbed, |cluster| another_token(cluster).boxed_local()),
-];
+cases! {
+    Testbed: the_peers_ports_reject_other_clients,
+    Testbed: a_replica_with_another_token_does_not_join,
+}
 
-async fn ports(cluster: Arc<Cluster>) -> Result<()> {
+async fn the_peers_ports_reject_other_clients(cluster: Arc<Cluster>) -> Result<()> {
     let replicas = Replicas::up(&cluster, Plan::new("strangers")).await?;
     let leader = replicas.settled(3).await?;
-    let address = cluster.bed()?.node_of(replicas.namespace(), &leader)?.network(replicas.namespace(), &leader)?.ip;
+    let address = replicas.network(&leader)?.ip;
     for (port, channel) in PORTS {
         // The gossip port opens once the replica knows its node ID.
         let opens = || async { Ok(TcpStream::connect((address, port)).await.ok().map(drop)) };
@@ -55,14 +50,13 @@ async fn ports(cluster: Arc<Cluster>) -> Result<()> {
         unauthorized_peers.are_refused(address, port).await?;
         unauthorized_peers.cannot_replay(address, port).await?;
     }
-    let pods = create(&replicas.setup, "web", 2).await?;
-    served(&replicas, &pods).await?;
+    replicas.serve_new_pods("web", 2).await?;
     ensure!(replicas.settled(3).await? == leader, "other clients caused a change of leader");
     replicas.served_once(2).await
 }
 
 /// A fourth replica behind the same service, with another Vault token.
-async fn another_token(cluster: Arc<Cluster>) -> Result<()> {
+async fn a_replica_with_another_token_does_not_join(cluster: Arc<Cluster>) -> Result<()> {
     let replicas = Replicas::up(&cluster, Plan::new("odd")).await?;
     let member = replicas.settled(3).await?;
     let token = controller_token(&cluster, "odd").await?;
@@ -83,7 +77,7 @@ async fn another_token(cluster: Arc<Cluster>) -> Result<()> {
     let reason = replicas.with_logs(reason.await).await?;
     eprintln!("the new replica's reason: {reason}");
     ensure!(replicas.status("odd").await?["cluster"].is_null(), "it has joined a cluster");
-    let odd = cluster.bed()?.node_of(replicas.namespace(), "odd")?.network(replicas.namespace(), "odd")?.ip;
+    let odd = replicas.network("odd")?.ip;
     let series = format!("kubernetesvault_peers_with_another_secret_total{{node=\"{odd}\"}}");
     let named = eventually("its name in the metrics and the log of a member", LIMIT, || async {
         let metrics = replicas.setup.controller.metrics_of(&cluster, &member).await?;
@@ -92,7 +86,6 @@ async fn another_token(cluster: Arc<Cluster>) -> Result<()> {
         Ok((reason && sample::<f64>(&metrics, &series) > Some(0.0)).then_some(()))
     });
     replicas.with_logs(named.await).await?;
-    let pods = create(&replicas.setup, "web", 2).await?;
-    served(&replicas, &pods).await?;
+    replicas.serve_new_pods("web", 2).await?;
     replicas.served_once(2).await
 }

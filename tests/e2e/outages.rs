@@ -5,31 +5,31 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 use delivery::ports::{PodEvent, PodFeed as _};
+use futures::StreamExt as _;
 use futures::future::try_join_all;
-use futures::{FutureExt as _, StreamExt as _};
 use kubernetes::watch::{Feed, NamespaceFilter};
 use support::installation::cluster::{Cluster, LIMIT};
 use support::installation::setup::{Plan, Setup};
 use support::installation::workload::field;
 
-use crate::helpers::clusters::{Case, On};
+use crate::helpers::clusters::cases;
 
 /// The length of the outage under test, not a timeout.
 const SEALED: Duration = Duration::from_secs(20);
 /// The most log lines about an API server that was away for a few seconds.
 const LOG_LINES: usize = 100;
 
-pub(crate) const ALL: [(&str, On, Case); 5] = [
-    ("main_job_begins_in_a_quiet_cluster", On::Breakable, |cluster| quiet(cluster).boxed_local()),
-    ("pods_wait_while_vault_is_sealed", On::Breakable, |cluster| sealed(cluster).boxed_local()),
-    ("pods_wait_while_vault_does_not_answer", On::Breakable, |cluster| paused(cluster).boxed_local()),
-    ("service_continues_after_an_api_server_restart", On::Breakable, |cluster| api_server(cluster).boxed_local()),
-    ("a_ca_bundle_reaches_the_pod_and_verifies_vault", On::Breakable, |cluster| ca_bundle(cluster).boxed_local()),
-];
+cases! {
+    Breakable: main_job_begins_in_a_quiet_cluster,
+    Breakable: pods_wait_while_vault_is_sealed,
+    Breakable: pods_wait_while_vault_does_not_answer,
+    Breakable: service_continues_after_an_api_server_restart,
+    Breakable: a_ca_bundle_reaches_the_pod_and_verifies_vault,
+}
 
 /// Before Kubernetes 1.31, the API server's cache of pods stays behind etcd while no pod changes. The watch runs outside
 /// of the cluster here, because the start of a controller's pod is such a change.
-async fn quiet(cluster: Arc<Cluster>) -> Result<()> {
+async fn main_job_begins_in_a_quiet_cluster(cluster: Arc<Cluster>) -> Result<()> {
     testbed::fake_pods::create_namespace(&cluster.client, "quiet").await?;
     let feed = Feed::new(cluster.client.clone(), NamespaceFilter::One("quiet".into()));
     let listed = feed.events().any(async |event| matches!(event, PodEvent::Synced));
@@ -39,7 +39,7 @@ async fn quiet(cluster: Arc<Cluster>) -> Result<()> {
     Ok(())
 }
 
-async fn sealed(cluster: Arc<Cluster>) -> Result<()> {
+async fn pods_wait_while_vault_is_sealed(cluster: Arc<Cluster>) -> Result<()> {
     let setup = Setup::up(&cluster, Plan { secret_id_uses: 0, ..Plan::new("sealed") }).await?;
     setup.pod("before").create().await?.served().await?;
     let vault = cluster.bed()?.vault()?;
@@ -58,15 +58,14 @@ async fn sealed(cluster: Arc<Cluster>) -> Result<()> {
     let pods = waiting.await;
     vault.unseal().await?;
     for pod in &pods? {
-        pod.served().await?;
-        pod.took_one_push().await?;
+        pod.served_once().await?;
     }
     ensure!(setup.logins().await?.len() == 4, "one login for each pod");
     ensure!(setup.secret_ids().await?.len() == 4, "one secret_id for each pod");
     Ok(())
 }
 
-async fn paused(cluster: Arc<Cluster>) -> Result<()> {
+async fn pods_wait_while_vault_does_not_answer(cluster: Arc<Cluster>) -> Result<()> {
     let setup = Setup::up(&cluster, Plan::new("paused")).await?;
     setup.pod("before").create().await?.served().await?;
     let vault = cluster.bed()?.vault()?;
@@ -78,23 +77,19 @@ async fn paused(cluster: Arc<Cluster>) -> Result<()> {
     };
     let pod = waiting.await;
     vault.resume().await?;
-    let pod = pod?;
-    pod.served().await?;
-    pod.took_one_push().await?;
+    pod?.served_once().await?;
     ensure!(setup.logins().await?.len() == 2, "one login for each pod");
     Ok(())
 }
 
-async fn api_server(cluster: Arc<Cluster>) -> Result<()> {
+async fn service_continues_after_an_api_server_restart(cluster: Arc<Cluster>) -> Result<()> {
     let setup = Setup::up(&cluster, Plan::new("restart")).await?;
     setup.pod("before").create().await?.served().await?;
     let lines = setup.controller.logs(&cluster).await?.lines().count();
     let plane = cluster.bed()?.control_plane();
     plane.kill_api_server().await;
     plane.start_api_server().await?;
-    let pod = setup.pod("after").create().await?;
-    pod.served().await?;
-    pod.took_one_push().await?;
+    setup.pod("after").create().await?.served_once().await?;
     let log = setup.controller.logs(&cluster).await?;
     let new = log.lines().count().saturating_sub(lines);
     ensure!(new < LOG_LINES, "{new} lines of log about one restart:\n{log}");
@@ -102,7 +97,7 @@ async fn api_server(cluster: Arc<Cluster>) -> Result<()> {
     Ok(())
 }
 
-async fn ca_bundle(cluster: Arc<Cluster>) -> Result<()> {
+async fn a_ca_bundle_reaches_the_pod_and_verifies_vault(cluster: Arc<Cluster>) -> Result<()> {
     ensure!(cluster.vault.for_pods.starts_with("https://"), "this Vault does not serve TLS");
     let setup = Setup::up(&cluster, Plan::new("bundle")).await?;
     let log = setup.pod("web").create().await?.served().await?;

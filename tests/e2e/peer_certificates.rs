@@ -8,34 +8,32 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
-use futures::FutureExt as _;
 use serde_json::{Value, json};
 use support::installation::cluster::{Cluster, LIMIT, eventually};
-use support::installation::controller::{sample, stateful_set};
+use support::installation::controller::sample;
 use support::installation::replicas::{Replicas, read};
 use support::installation::setup::Plan;
 use testbed::Signal;
 use tokio::process::{Child, Command};
 use tokio::time::Instant;
 
-use crate::failover::{create, served};
-use crate::helpers::clusters::{Case, On};
-use crate::helpers::scraper::{FileCa, Folder, LIFE, PORT, Pair, VaultPki, scrape};
+use crate::helpers::clusters::cases;
+use crate::helpers::scraper::{FileCa, LIFE, PORT, Pair, SecretVolume, VaultPki, scrape};
 
 const ROTATIONS: usize = 3;
 /// Vault's certificates are renewed after half of their lifetime. Allow twice that time.
-const PATIENCE: Duration = LIFE.saturating_mul(4);
+const ROTATIONS_LIMIT: Duration = LIFE.saturating_mul(4);
 /// Prometheus' address in the testbed's network.
 const PROMETHEUS: &str = "127.0.0.1:19090";
 /// A peer certificate from files may have this DNS name instead of the URI.
 const SERVICE: &str = "kubernetes-vault.peers-files-system.svc";
 
-pub(crate) const ALL: [(&str, On, Case); 2] = [
-    ("peers_renew_certificates_from_vault", On::Testbed, |cluster| by_vault(cluster).boxed_local()),
-    ("peers_reload_certificates_and_cas_from_files", On::Testbed, |cluster| by_files(cluster).boxed_local()),
-];
+cases! {
+    Testbed: peers_renew_certificates_from_vault,
+    Testbed: peers_reload_certificates_and_cas_from_files,
+}
 
-async fn by_vault(cluster: Arc<Cluster>) -> Result<()> {
+async fn peers_renew_certificates_from_vault(cluster: Arc<Cluster>) -> Result<()> {
     let vault = &cluster.vault;
     let pki = VaultPki::mount(vault, "peers-pki".to_owned()).await?;
     for role in ["metrics", "scraper"] {
@@ -71,30 +69,19 @@ async fn by_vault(cluster: Arc<Cluster>) -> Result<()> {
     let together = replicas.settled(3).await;
     cluster.bed()?.vault()?.unseal().await?;
     killed.and(together)?;
-    let last = create(&replicas.setup, "last", 2).await?;
-    served(&replicas, &last).await
+    replicas.serve_new_pods("last", 2).await
 }
 
-async fn by_files(cluster: Arc<Cluster>) -> Result<()> {
+async fn peers_reload_certificates_and_cas_from_files(cluster: Arc<Cluster>) -> Result<()> {
     let (old, new) = (FileCa::new("old CA")?, FileCa::new("new CA")?);
-    let path = "/var/lib/peers-files";
-    let folder = Folder::new(&cluster, path)?;
+    let volume = SecretVolume::new(&cluster, "peers-files")?;
     let show = |ca: &FileCa, trusted: &str| {
         let pair = ca.issue(&[SERVICE])?;
-        folder.swap(&[("tls.crt", &pair.certificate), ("tls.key", &pair.key), ("ca.crt", trusted)])
+        volume.swap(&[("tls.crt", &pair.certificate), ("tls.key", &pair.key), ("ca.crt", trusted)])
     };
     show(&old, &old.pem())?;
-    let mut set = stateful_set()?;
-    let spec = &mut set["spec"]["template"]["spec"];
-    let volume = json!({"name": "peer-tls", "hostPath": {"path": path, "type": "Directory"}});
-    spec["volumes"].as_array_mut().context("no volumes")?.push(volume);
-    let mounts = &mut spec["containers"][0]["volumeMounts"];
-    mounts
-        .as_array_mut()
-        .context("no mounts")?
-        .push(json!({"name": "peer-tls", "mountPath": "/peer", "readOnly": true}));
     let mut plan = Plan::new("peers-files");
-    plan.replicas = Some(vec![set]);
+    volume.mount(&mut plan, "/peer");
     plan.raft = json!({"tls": {"certFile": "/peer/tls.crt", "certKey": "/peer/tls.key", "caCert": "/peer/ca.crt"}});
     let replicas = Replicas::up(&cluster, plan).await?;
     let leader = replicas.settled(3).await?;
@@ -104,8 +91,7 @@ async fn by_files(cluster: Arc<Cluster>) -> Result<()> {
     let both = old.pem() + &new.pem();
     for (step, (ca, trusted)) in [(&old, both.clone()), (&new, both), (&new, new.pem())].into_iter().enumerate() {
         show(ca, &trusted)?;
-        let pods = create(&replicas.setup, &format!("step-{step}"), 2).await?;
-        served(&replicas, &pods).await?;
+        replicas.serve_new_pods(&format!("step-{step}"), 2).await?;
         let wanted = u64::try_from(step)? + 1;
         let followed = eventually("reload on all replicas", LIMIT, || async {
             for pod in replicas.pods().await? {
@@ -122,15 +108,14 @@ async fn by_files(cluster: Arc<Cluster>) -> Result<()> {
     ensure!(all.len() == before, "peers were refused:\n{}", all.join("\n"));
     ensure!(replicas.settled(3).await? == leader, "replaced certificates brought another leader");
     // A certificate without its key is reported, and the old pair stays in use.
-    folder.swap(&[("tls.crt", &new.issue(&[SERVICE])?.certificate), ("tls.key", "half"), ("ca.crt", &new.pem())])?;
+    volume.swap(&[("tls.crt", &new.issue(&[SERVICE])?.certificate), ("tls.key", "half"), ("ca.crt", &new.pem())])?;
     let failure = eventually("a reload that fails", LIMIT, || async {
         let metrics = replicas.setup.controller.metrics_of(&cluster, &leader).await?;
         let failing: Option<u8> = sample(&metrics, "kubernetesvault_tls_reload_failing{use=\"peers\"}");
         Ok((failing == Some(1)).then_some(()))
     });
     replicas.with_logs(failure.await).await?;
-    let last = create(&replicas.setup, "last", 2).await?;
-    served(&replicas, &last).await
+    replicas.serve_new_pods("last", 2).await
 }
 
 fn reloads(metrics: &str) -> Result<u64> {
@@ -165,8 +150,7 @@ impl Scrapers<'_> {
     }
 
     fn address(&self, pod: &str) -> Result<IpAddr> {
-        let namespace = self.replicas.namespace();
-        Ok(self.cluster.bed()?.node_of(namespace, pod)?.network(namespace, pod)?.ip.into())
+        Ok(self.replicas.network(pod)?.ip.into())
     }
 
     async fn page(&self, pod: &str) -> Result<String> {
@@ -179,9 +163,11 @@ async fn rotates(replicas: &Replicas, scrapers: &Scrapers<'_>) -> Result<()> {
     let begun = Instant::now();
     let mut seen: BTreeMap<String, BTreeSet<i64>> = BTreeMap::new();
     for round in 0_u32.. {
-        ensure!(begun.elapsed() < PATIENCE, "certificates were not renewed {ROTATIONS} times in {PATIENCE:?}");
-        let pods = create(&replicas.setup, &format!("round-{round}"), 2).await?;
-        served(replicas, &pods).await?;
+        ensure!(
+            begun.elapsed() < ROTATIONS_LIMIT,
+            "certificates were not renewed {ROTATIONS} times in {ROTATIONS_LIMIT:?}"
+        );
+        replicas.serve_new_pods(&format!("round-{round}"), 2).await?;
         for pod in replicas.pods().await? {
             let metrics = scrapers.page(&pod).await?;
             let series = "kubernetesvault_certificate_expiry_timestamp_seconds{use=\"peers\"}";

@@ -5,16 +5,17 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
-use futures::FutureExt as _;
+use futures::TryFutureExt as _;
 use k8s_openapi::jiff::Timestamp;
-use serde_json::{Value, json};
-use support::installation::cluster::{Cluster, LIMIT, eventually};
-use support::installation::controller::{lasting_set, stateful_set, surging_deployment};
+use serde_json::Value;
+use support::installation::cluster::Cluster;
+use support::installation::controller::{persistent_set, stateful_set, surging_deployment};
 use support::installation::replicas::Replicas;
 use support::installation::setup::{Plan, Setup};
 use support::installation::workload::{INIT, Workload};
 
-use crate::helpers::clusters::{Case, On};
+use crate::helpers::clusters::cases;
+use crate::helpers::ensured;
 
 /// Between two new pods. All replicas are replaced within three seconds.
 const TRICKLE: Duration = Duration::from_millis(300);
@@ -26,21 +27,21 @@ const LONGEST_WAIT: Duration = Duration::from_secs(8);
 /// The same with real containers, which take seconds to start on two cores.
 const LONGEST_WAIT_KUBELETS: Duration = Duration::from_secs(15);
 
-pub(crate) const ALL: [(&str, On, Case); 3] = [
-    ("a_rolling_update_does_not_delay_pods", On::Node, |cluster| goes_with_the_pod(cluster).boxed_local()),
-    ("a_rolling_update_with_volumes_keeps_all_voters", On::Testbed, |cluster| lasts(cluster).boxed_local()),
-    ("a_surging_deployment_does_not_delay_pods", On::Node, |cluster| surges(cluster).boxed_local()),
-];
+cases! {
+    Node: a_rolling_update_does_not_delay_pods,
+    Testbed: a_rolling_update_with_volumes_keeps_all_voters,
+    Node: a_surging_deployment_does_not_delay_pods,
+}
 
-async fn goes_with_the_pod(cluster: Arc<Cluster>) -> Result<()> {
+async fn a_rolling_update_does_not_delay_pods(cluster: Arc<Cluster>) -> Result<()> {
     let replicas = up(&cluster, "rollout", stateful_set()?).await?;
     replicas.storage_is_bound(true).await?;
     update(&replicas, "StatefulSet").await
 }
 
 /// Each replica returns at another address as the same member, and is ready at once. Then the next one stops.
-async fn lasts(cluster: Arc<Cluster>) -> Result<()> {
-    let replicas = up(&cluster, "rollout-lasting", lasting_set("/var/lib/rollout")?).await?;
+async fn a_rolling_update_with_volumes_keeps_all_voters(cluster: Arc<Cluster>) -> Result<()> {
+    let replicas = up(&cluster, "rollout-lasting", persistent_set("/var/lib/rollout")?).await?;
     replicas.storage_is_bound(false).await?;
     let was = replicas.nodes().await?;
     update(&replicas, "StatefulSet").await?;
@@ -49,7 +50,7 @@ async fn lasts(cluster: Arc<Cluster>) -> Result<()> {
     Ok(())
 }
 
-async fn surges(cluster: Arc<Cluster>) -> Result<()> {
+async fn a_surging_deployment_does_not_delay_pods(cluster: Arc<Cluster>) -> Result<()> {
     update(&up(&cluster, "surge", surging_deployment()?).await?, "Deployment").await
 }
 
@@ -63,18 +64,17 @@ async fn update(replicas: &Replicas, kind: &str) -> Result<()> {
     let cluster = &replicas.setup.cluster;
     let done = AtomicBool::new(false);
     let rolled = async {
-        let rolled = roll(replicas, kind).await;
+        let rolled = replicas.roll(kind).and_then(|()| replicas.settled(3)).await;
         done.store(true, Ordering::Relaxed);
         rolled
     };
     let (rolled, pods) = tokio::join!(rolled, trickle(&replicas.setup, &done));
-    replicas.with_logs(rolled).await?;
+    rolled?;
     let pods = pods?;
     ensure!(pods.len() > 3, "only {} pods came meanwhile", pods.len());
     let mut longest = Duration::ZERO;
     for pod in &pods {
-        replicas.with_logs(pod.served().await).await?;
-        pod.took_one_push().await?;
+        replicas.with_logs(pod.served_once().await).await?;
         longest = longest.max(waited(cluster, pod).await?);
     }
     replicas.settled(3).await?;
@@ -83,19 +83,6 @@ async fn update(replicas: &Replicas, kind: &str) -> Result<()> {
     let limit = if cluster.has_log_files() { LONGEST_WAIT } else { LONGEST_WAIT_KUBELETS };
     let bounded = ensured(longest <= limit, format!("a pod waited for {longest:?}"));
     replicas.with_logs(bounded).await
-}
-
-/// Updates the pod template, and waits until all pods are new and ready.
-pub(crate) async fn roll(replicas: &Replicas, kind: &str) -> Result<()> {
-    let old = replicas.uids().await?;
-    let template = json!({"metadata": {"annotations": {"e2e/rolled": "once"}}});
-    replicas.patch(kind, &json!({"spec": {"template": template}})).await?;
-    eventually("three new replicas", LIMIT, || async {
-        let new = replicas.uids().await?;
-        Ok((new.len() == 3 && new.is_disjoint(&old)).then_some(()))
-    })
-    .await?;
-    replicas.settled(3).await.map(drop)
 }
 
 async fn trickle<'a>(setup: &'a Setup, done: &AtomicBool) -> Result<Vec<Workload<'a>>> {
@@ -117,9 +104,4 @@ async fn waited(cluster: &Cluster, pod: &Workload<'_>) -> Result<Duration> {
         Ok(text.parse()?)
     };
     Ok(time("finishedAt")?.duration_since(time("startedAt")?).unsigned_abs())
-}
-
-pub(crate) fn ensured(holds: bool, message: String) -> Result<()> {
-    ensure!(holds, message);
-    Ok(())
 }

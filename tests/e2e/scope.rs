@@ -3,20 +3,19 @@
 use std::sync::Arc;
 
 use anyhow::{Result, ensure};
-use futures::FutureExt as _;
 use support::installation::cluster::{Cluster, LIMIT, eventually};
 use support::installation::controller::Rbac;
 use support::installation::setup::{Plan, Setup};
 
-use crate::helpers::clusters::{Case, On};
+use crate::helpers::clusters::cases;
 
-pub(crate) const ALL: [(&str, On, Case); 3] = [
-    ("a_regular_expression_selects_namespaces", On::Any, |cluster| expression(cluster).boxed_local()),
-    ("a_plain_namespace_needs_a_role_only", On::Any, |cluster| plain(cluster).boxed_local()),
-    ("missing_event_rights_cause_one_warning", On::Any, |cluster| no_events(cluster).boxed_local()),
-];
+cases! {
+    Any: a_regular_expression_selects_namespaces,
+    Any: a_plain_namespace_needs_a_role_only,
+    Any: missing_event_rights_cause_one_warning,
+}
 
-async fn expression(cluster: Arc<Cluster>) -> Result<()> {
+async fn a_regular_expression_selects_namespaces(cluster: Arc<Cluster>) -> Result<()> {
     // The match ignores case and is not anchored.
     let plan = Plan { watch: Some("~^TEAM-".into()), ..Plan::new("scope") };
     let setup = Setup::up(&cluster, plan).await?;
@@ -36,7 +35,7 @@ async fn expression(cluster: Arc<Cluster>) -> Result<()> {
     Ok(())
 }
 
-async fn plain(cluster: Arc<Cluster>) -> Result<()> {
+async fn a_plain_namespace_needs_a_role_only(cluster: Arc<Cluster>) -> Result<()> {
     // The namespace is converted to lower case.
     let plan = Plan { watch: Some("Plain".into()), rbac: Rbac::OneNamespace, ..Plan::new("plain") };
     let setup = Setup::up(&cluster, plan).await?;
@@ -48,7 +47,7 @@ async fn plain(cluster: Arc<Cluster>) -> Result<()> {
     Ok(())
 }
 
-async fn no_events(cluster: Arc<Cluster>) -> Result<()> {
+async fn missing_event_rights_cause_one_warning(cluster: Arc<Cluster>) -> Result<()> {
     let setup = Setup::up(&cluster, Plan { rbac: Rbac::NoEvents, ..Plan::new("no-events") }).await?;
     for name in ["one", "two", "three"] {
         setup.pod(name).create().await?.served().await?;

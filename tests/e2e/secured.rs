@@ -7,52 +7,47 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use anyhow::{Context as _, Result, ensure};
-use futures::FutureExt as _;
-use serde_json::{Value, json};
 use support::installation::cluster::{Cluster, LIMIT, eventually};
-use support::installation::controller::stateful_set;
 use support::installation::replicas::Replicas;
 use support::installation::setup::Plan;
 use support::paths::repository;
 use tokio::process::Command;
 
-use crate::failover::{create, served};
-use crate::helpers::clusters::{Case, On};
-use crate::helpers::scraper::{Folder, Pair, VaultPki, scrape};
+use crate::helpers::clusters::cases;
+use crate::helpers::plans::{EXTERNAL_CA, EXTERNAL_CA_SCRIPT, configured};
+use crate::helpers::scraper::{Pair, SecretVolume, VaultPki, scrape};
 
 const PAGE: &str = include_str!("../../docs/certificates.md");
-pub(crate) const EXTERNAL_CA_SCRIPT: &str = include_str!("../../examples/external-ca.sh");
-pub(crate) const EXTERNAL_CA: &str = include_str!("../../deploy/external-ca/configmap.yaml");
 const PRODUCTION: &str = include_str!("../../deploy/production/configmap.yaml");
 const PKI_POLICY: &str = include_str!("../../deploy/vault/pki.hcl");
 
-pub(crate) const ALL: [(&str, On, Case); 2] = [
-    ("the_example_with_an_external_ca_works", On::Breakable, |cluster| external(cluster).boxed_local()),
-    ("the_example_with_vault_as_the_ca_works", On::Breakable, |cluster| vault(cluster).boxed_local()),
-];
+cases! {
+    Breakable: the_example_with_an_external_ca_works,
+    Breakable: the_example_with_vault_as_the_ca_works,
+}
 
-async fn external(cluster: Arc<Cluster>) -> Result<()> {
+async fn the_example_with_an_external_ca_works(cluster: Arc<Cluster>) -> Result<()> {
     let name = "secured-files";
     let operator = Operator::new(&cluster, name)?;
     operator.run(EXTERNAL_CA_SCRIPT).await?;
     let ca = operator.read("ca.crt")?;
     operator.run(EXTERNAL_CA_SCRIPT).await?;
     ensure!(operator.read("ca.crt")? == ca, "a renewal has replaced the CA");
-    let folder = Folder::new(&cluster, &operator.on_node())?;
+    let volume = SecretVolume::new(&cluster, name)?;
     let mut files = Vec::new();
     for file in ["ca.crt", "metrics.crt", "metrics.key", "peer.crt", "peer.key"] {
         files.push((file, operator.read(file)?));
     }
     files.push(("vault-ca.crt", cluster.vault.ca.clone().context("Vault without TLS")?));
-    folder.swap(&files.iter().map(|(name, content)| (*name, content.as_str())).collect::<Vec<_>>())?;
-    let mut set = stateful_set()?;
-    mount(&mut set, &operator.on_node())?;
-    let plan = Plan { replicas: Some(vec![set]), ..configured(name, EXTERNAL_CA)? };
+    volume.swap(&files.iter().map(|(name, content)| (*name, content.as_str())).collect::<Vec<_>>())?;
+    let mut plan = configured(name, EXTERNAL_CA)?;
+    // Instead of the example's Secret.
+    volume.mount(&mut plan, "/tls");
     let own = Pair { certificate: operator.read("prometheus.crt")?, key: operator.read("prometheus.key")? };
     works(&cluster, plan, &ca, &own).await
 }
 
-async fn vault(cluster: Arc<Cluster>) -> Result<()> {
+async fn the_example_with_vault_as_the_ca_works(cluster: Arc<Cluster>) -> Result<()> {
     let name = "secured-vault";
     let operator = Operator::new(&cluster, name)?;
     let bundle = cluster.bed()?.vault()?.ca_bundle().context("Vault without TLS")?;
@@ -76,11 +71,10 @@ async fn vault(cluster: Arc<Cluster>) -> Result<()> {
 async fn works(cluster: &Arc<Cluster>, plan: Plan, ca: &str, own: &Pair) -> Result<()> {
     let replicas = Replicas::up(cluster, plan).await?;
     replicas.settled(3).await?;
-    let pods = create(&replicas.setup, "web", 2).await?;
-    served(&replicas, &pods).await?;
+    replicas.serve_new_pods("web", 2).await?;
     replicas.setup.pod("proven").authenticating().create().await?.served().await?;
     for pod in replicas.pods().await? {
-        let ip = cluster.bed()?.node_of(replicas.namespace(), &pod)?.network(replicas.namespace(), &pod)?.ip.into();
+        let ip = replicas.network(&pod)?.ip.into();
         let found = eventually("metrics page over TLS", LIMIT, || async {
             Ok(scrape(ip, ca, Some(own)).await.map_err(|error| eprintln!("{error:#}")).ok())
         });
@@ -88,28 +82,6 @@ async fn works(cluster: &Arc<Cluster>, plan: Plan, ca: &str, own: &Pair) -> Resu
         ensure!(page.contains("kubernetesvault_build_info"), "{page}");
         ensure!(scrape(ip, ca, None).await.is_err(), "{pod} serves a client without a certificate");
     }
-    Ok(())
-}
-
-/// A plan with the configuration in a ConfigMap. `kubernetes`, Vault's address and the token are the case's own.
-pub(crate) fn configured(name: &'static str, config_map: &str) -> Result<Plan> {
-    let config_map: Value = serde_yaml::from_str(config_map)?;
-    let mut example: Value =
-        serde_yaml::from_str(config_map["data"]["kubernetes-vault.yml"].as_str().context("no file")?)?;
-    let mut plan = Plan::new(name);
-    plan.vault = example["vault"].take();
-    ensure!(plan.vault["token"] == "$VAULT_TOKEN", "the example takes its token from somewhere else");
-    (plan.raft, plan.prometheus) = (example["raft"].take(), example["prometheus"].take());
-    Ok(plan)
-}
-
-/// Mounts a folder of the node at `/tls`, instead of the example's Secret.
-fn mount(set: &mut Value, path: &str) -> Result<()> {
-    let spec = &mut set["spec"]["template"]["spec"];
-    let volume = json!({"name": "tls", "hostPath": {"path": path, "type": "Directory"}});
-    spec["volumes"].as_array_mut().context("no volumes")?.push(volume);
-    let mounts = spec["containers"][0]["volumeMounts"].as_array_mut().context("no mounts")?;
-    mounts.push(json!({"name": "tls", "mountPath": "/tls", "readOnly": true}));
     Ok(())
 }
 
@@ -135,10 +107,6 @@ impl Operator {
         let vault = bed.vault()?;
         let client = vault.program().parent().map(Path::to_path_buf).context("Vault's program is nowhere")?;
         Ok(Self { name, folder, address: vault.address().to_owned(), client })
-    }
-
-    fn on_node(&self) -> String {
-        format!("/var/lib/{}", self.name)
     }
 
     async fn run(&self, commands: &str) -> Result<()> {

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use anyhow::{Context as _, Result, ensure};
-use futures::FutureExt as _;
 use kubernetes::peers::PeerDirectory;
 use serde_json::{Value, json};
 use support::installation::cluster::{Cluster, LIMIT, eventually};
@@ -13,9 +12,8 @@ use support::installation::replicas::{Replicas, read};
 use support::installation::setup::Plan;
 use testbed::Signal;
 
-use crate::failover::{create, served};
-use crate::helpers::clusters::{Case, On};
-use crate::rollout::ensured;
+use crate::helpers::clusters::cases;
+use crate::helpers::ensured;
 
 /// The label that the service selects pods by, also set on the separate pod.
 const LABEL: &str = "app.kubernetes.io/name";
@@ -27,10 +25,11 @@ const NEWCOMER: &str = "kubernetes-vault-3";
 /// The log messages of members and of a new replica.
 const SEVERAL: &str = "several clusters are behind this service";
 
-pub(crate) const ALL: [(&str, On, Case); 1] =
-    [("two_clusters_behind_one_service_stay_apart", On::Testbed, |cluster| stay_two(cluster).boxed_local())];
+cases! {
+    Testbed: two_clusters_behind_one_service_stay_apart,
+}
 
-async fn stay_two(cluster: Arc<Cluster>) -> Result<()> {
+async fn two_clusters_behind_one_service_stay_apart(cluster: Arc<Cluster>) -> Result<()> {
     let replicas = Replicas::up(&cluster, Plan::new("two-clusters")).await?;
     let leader = replicas.settled(3).await?;
     let first_cluster = cluster_of(&replicas, &leader).await?;
@@ -50,8 +49,7 @@ async fn stay_two(cluster: Arc<Cluster>) -> Result<()> {
             logs(&replicas, NEWCOMER, &["waiting for peers", SEVERAL, &first_cluster, &second_cluster, APART]).await,
         )
         .await?;
-    let pods = create(&replicas.setup, "two", 2).await?;
-    served(&replicas, &pods).await?;
+    replicas.serve_new_pods("two", 2).await?;
     let statuses = replicas.statuses().await?.into_iter();
     let are: BTreeMap<String, Value> = statuses.map(|mut seen| (seen.pod, seen.status["cluster"].take())).collect();
     let stay = |pod: &str| match pod {
@@ -65,8 +63,7 @@ async fn stay_two(cluster: Arc<Cluster>) -> Result<()> {
     // The remedy in docs/operations.md: one cluster stays, the storage of the other is deleted.
     cluster.delete_pod(replicas.namespace(), APART).await?;
     replicas.settled_with(4, 3).await?;
-    let pods = create(&replicas.setup, "one", 1).await?;
-    served(&replicas, &pods).await?;
+    replicas.serve_new_pods("one", 1).await?;
     replicas.served_once(3).await
 }
 
@@ -104,8 +101,7 @@ async fn cluster_of(replicas: &Replicas, pod: &str) -> Result<String> {
 
 /// Waits until a replica reports `other` as a member of `cluster` in its log, metrics and status.
 async fn names(replicas: &Replicas, pod: &str, other: &str, cluster: &str) -> Result<()> {
-    let bed = replicas.setup.cluster.bed()?;
-    let ip = bed.node_of(replicas.namespace(), other)?.network(replicas.namespace(), other)?.ip;
+    let ip = replicas.network(other)?.ip;
     logs(replicas, pod, &[SEVERAL, &format!("peer={ip}"), cluster]).await?;
     eventually(&format!("count of it in the metrics of {pod}"), LIMIT, || async {
         let metrics = replicas.setup.controller.metrics_of(&replicas.setup.cluster, pod).await?;

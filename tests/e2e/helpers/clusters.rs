@@ -11,6 +11,16 @@ use tokio::runtime::Runtime;
 use crate::kind;
 
 pub(crate) type Case = fn(Arc<Cluster>) -> LocalBoxFuture<'static, Result<()>>;
+pub(crate) type Named = (&'static str, On, Case);
+
+/// The cases of a module, each after the kind of cluster that it needs. A case has the name of its function.
+macro_rules! cases {
+    ($($on:ident: $name:ident,)*) => {
+        pub(crate) const ALL: &[crate::helpers::clusters::Named] =
+            &[$((stringify!($name), crate::helpers::clusters::On::$on, |cluster| Box::pin($name(cluster)))),*];
+    };
+}
+pub(crate) use cases;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum On {

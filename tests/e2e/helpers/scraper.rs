@@ -1,4 +1,4 @@
-//! Certificates and scrapes for the metrics page: a CA in files, a PKI of Vault, and folders that change like a mounted
+//! Certificates and scrapes for the metrics page: a CA in files, a PKI of Vault, and volumes that change like a mounted
 //! Secret.
 
 use std::fs;
@@ -9,14 +9,14 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
 use k8s_openapi::jiff::Timestamp;
-use rcgen::{
-    BasicConstraints, CertificateParams, CertifiedIssuer, DnType, ExtendedKeyUsagePurpose, IsCa, KeyPair, SanType,
-};
+use rcgen::{CertificateParams, CertifiedIssuer, ExtendedKeyUsagePurpose, KeyPair, SanType};
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::{ClientConfig, RootCertStore};
 use serde_json::json;
+use support::certificates::new_ca;
 use support::installation::cluster::Cluster;
+use support::installation::setup::Plan;
 use support::installation::vault::Vault;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
@@ -43,10 +43,7 @@ pub(crate) struct FileCa(CertifiedIssuer<'static, KeyPair>);
 
 impl FileCa {
     pub(crate) fn new(name: &str) -> Result<Self> {
-        let mut params = CertificateParams::default();
-        params.distinguished_name.push(DnType::CommonName, name);
-        params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-        Ok(Self(CertifiedIssuer::self_signed(params, KeyPair::generate()?)?))
+        new_ca(name).map(Self)
     }
 
     pub(crate) fn pem(&self) -> String {
@@ -107,17 +104,26 @@ impl VaultPki {
     }
 }
 
-/// A folder on the node whose files change like those of a mounted Secret: all at once, by replacing a symlink.
-pub(crate) struct Folder {
+/// A directory on the node whose files change like those of a mounted Secret: all at once, by replacing a symlink.
+pub(crate) struct SecretVolume {
+    /// As the node sees it.
+    path: String,
     at: PathBuf,
     version: std::cell::Cell<u32>,
 }
 
-impl Folder {
-    pub(crate) fn new(cluster: &Cluster, path: &str) -> Result<Self> {
-        let at = cluster.bed()?.nodes().first().context("no node")?.host_path(path)?;
+impl SecretVolume {
+    pub(crate) fn new(cluster: &Cluster, name: &str) -> Result<Self> {
+        let path = format!("/var/lib/{name}");
+        let at = cluster.bed()?.nodes().first().context("no node")?.host_path(&path)?;
         fs::create_dir_all(&at)?;
-        Ok(Self { at, version: std::cell::Cell::default() })
+        Ok(Self { path, at, version: std::cell::Cell::default() })
+    }
+
+    /// Mounts it in the controller's pods.
+    pub(crate) fn mount(&self, plan: &mut Plan, at: &str) {
+        plan.volumes.push(json!({"name": "tls", "hostPath": {"path": self.path, "type": "Directory"}}));
+        plan.mounts.push(json!({"name": "tls", "mountPath": at, "readOnly": true}));
     }
 
     /// Replaces all files.

@@ -2,13 +2,15 @@
 
 use std::net::Ipv4Addr;
 use std::sync::Arc;
+use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
-use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair, SanType};
+use rcgen::{CertificateParams, KeyPair, SanType};
 use rustls::ClientConfig;
 use rustls::crypto::ring::default_provider;
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use secrecy::SecretString;
+use support::certificates::new_ca;
 use support::installation::controller::NAME;
 use tls::crypto::AnyCertificate;
 use tls::{Channel, ClusterIdentity, Scope};
@@ -17,8 +19,8 @@ use tokio::net::TcpStream;
 use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
 
-use crate::other_clients::CLOSE_LIMIT;
-
+/// The controller allows 2 s for a handshake.
+pub(crate) const CLOSE_LIMIT: Duration = Duration::from_secs(15);
 const PIPE: usize = 64 << 10;
 
 /// Wrong credentials for the cluster of `token` in `namespace`, each with the expected reason for the refusal.
@@ -46,9 +48,7 @@ impl UnauthorizedPeers {
 
     /// Adds certificates for another controller and for the metrics page. Returns their CA, for the server to trust.
     pub(crate) fn add_other_names(&mut self) -> Result<String> {
-        let mut ca = CertificateParams::default();
-        ca.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-        let ca = CertifiedIssuer::self_signed(ca, KeyPair::generate()?)?;
+        let ca = new_ca("other names")?;
         for (shows, name) in [
             ("another URI", SanType::URI("kubernetes-vault://team/kubernetes-vault/peer".try_into()?)),
             ("a DNS name alone", SanType::DnsName(NAME.try_into()?)),

@@ -7,7 +7,6 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use anyhow::{Context as _, Result, ensure};
-use futures::FutureExt as _;
 use serde_json::{Map, json};
 use support::installation::cluster::Cluster;
 use support::installation::controller::documents;
@@ -15,9 +14,8 @@ use support::installation::replicas::Replicas;
 use support::installation::setup::Plan;
 use tokio::process::Command;
 
-use crate::failover::{create, served};
-use crate::helpers::clusters::{Case, On};
-use crate::secured::{EXTERNAL_CA, EXTERNAL_CA_SCRIPT, configured};
+use crate::helpers::clusters::cases;
+use crate::helpers::plans::{EXTERNAL_CA, EXTERNAL_CA_SCRIPT, configured};
 
 const PRIORITY_CLASS: &str = include_str!("../../../deploy/external-ca/priority-class.yaml");
 const STATEFUL_SET: &str = include_str!("../../../deploy/external-ca/statefulset.yaml");
@@ -25,10 +23,11 @@ const STATEFUL_SET: &str = include_str!("../../../deploy/external-ca/statefulset
 const FILES: [&str; 5] = ["ca.crt", "metrics.crt", "metrics.key", "peer.crt", "peer.key"];
 const PODS: usize = 3;
 
-pub(crate) const ALL: [(&str, On, Case); 1] =
-    [("replicas_read_their_certificates_from_a_secret", On::ThreeNodes, |cluster| from_secret(cluster).boxed_local())];
+cases! {
+    ThreeNodes: replicas_read_their_certificates_from_a_secret,
+}
 
-async fn from_secret(cluster: Arc<Cluster>) -> Result<()> {
+async fn replicas_read_their_certificates_from_a_secret(cluster: Arc<Cluster>) -> Result<()> {
     let name = "external-ca";
     let system = format!("{name}-system");
     let folder = tempfile::tempdir()?;
@@ -56,7 +55,6 @@ async fn from_secret(cluster: Arc<Cluster>) -> Result<()> {
     let running = replicas.setup.controller.pods(&cluster).await?;
     let nodes: BTreeSet<_> = running.iter().filter_map(|pod| pod.spec.as_ref()?.node_name.as_deref()).collect();
     ensure!(nodes.len() == 3, "three replicas are on {nodes:?}");
-    let pods = create(&replicas.setup, "web", PODS).await?;
-    served(&replicas, &pods).await?;
+    replicas.serve_new_pods("web", PODS).await?;
     replicas.served_once(PODS).await
 }

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use anyhow::{Context as _, Result, ensure};
-use futures::FutureExt as _;
 use k8s_openapi::jiff::Timestamp;
 use serde_json::{Value, json};
 use support::installation::cluster::Cluster;
@@ -12,7 +11,7 @@ use support::installation::setup::{Plan, Setup};
 use support::installation::workload::{APP, INIT};
 use support::paths::target_directory;
 
-use crate::helpers::clusters::{Case, On};
+use crate::helpers::clusters::cases;
 
 /// One after another: this measures one pod, not a busy node.
 const PODS: usize = 15;
@@ -26,18 +25,18 @@ const INIT_MS: f64 = 100.0;
 /// Older kubelets check their containers once a second, so the controller learns of a start up to a second later.
 const INIT_BEFORE_1_36_MS: f64 = 1_100.0;
 
-pub(crate) const ALL: [(&str, On, Case); 1] =
-    [("a_pod_gets_its_token_within_the_promised_time", On::Kind, |cluster| measure(cluster).boxed_local())];
+cases! {
+    Kind: a_pod_gets_its_token_within_the_promised_time,
+}
 
-async fn measure(cluster: Arc<Cluster>) -> Result<()> {
+async fn a_pod_gets_its_token_within_the_promised_time(cluster: Arc<Cluster>) -> Result<()> {
     let setup = Setup::up(&cluster, Plan::new("figures")).await?;
     setup.controller.ready(&cluster).await?;
     let (mut starts, mut inits) = (Vec::new(), Vec::new());
     for index in 0..PODS {
         let created = Timestamp::now();
         let pod = setup.pod(&format!("web-{index}")).create().await?;
-        pod.served().await?;
-        pod.took_one_push().await?;
+        pod.served_once().await?;
         let (ran, init) = times(&cluster, &pod.namespace, &pod.name, created).await?;
         starts.push(ran);
         inits.push(init);

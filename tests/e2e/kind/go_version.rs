@@ -5,16 +5,13 @@
 use std::sync::Arc;
 
 use anyhow::{Context as _, Result, ensure};
-use futures::FutureExt as _;
-use serde_json::{Value, json};
+use serde_json::json;
 use support::installation::cluster::{Cluster, LIMIT, eventually};
-use support::installation::controller::NAME;
-use support::installation::controller::{Rbac, documents};
+use support::installation::controller::{NAME, Rbac, documents};
 use support::installation::replicas::Replicas;
 use support::installation::setup::{Plan, Policy};
 
-use crate::failover::{create, served};
-use crate::helpers::clusters::{Case, On};
+use crate::helpers::clusters::cases;
 use crate::helpers::scraper::VaultPki;
 
 const RBAC: &str = include_str!("../../../deploy/reference/rbac.yaml");
@@ -28,10 +25,11 @@ const ARBITRARY_USER: u32 = 4711;
 const REPLICAS: usize = 3;
 const PODS: usize = 3;
 
-pub(crate) const ALL: [(&str, On, Case); 1] =
-    [("the_go_versions_quick_start_runs_unchanged", On::Kind, |cluster| quick_start(cluster).boxed_local())];
+cases! {
+    Kind: the_go_versions_quick_start_runs_unchanged,
+}
 
-async fn quick_start(cluster: Arc<Cluster>) -> Result<()> {
+async fn the_go_versions_quick_start_runs_unchanged(cluster: Arc<Cluster>) -> Result<()> {
     let pki = VaultPki::mount(&cluster.vault, "quick-start-pki".to_owned()).await?;
     pki.role(&cluster.vault, "kubernetes-vault").await?;
     let mut config = CONFIG_MAP.to_owned();
@@ -49,8 +47,7 @@ async fn quick_start(cluster: Arc<Cluster>) -> Result<()> {
     };
     let replicas = Replicas::up(&cluster, plan).await?;
     let leader = replicas.settled(REPLICAS).await?;
-    let pods = create(&replicas.setup, "first", PODS).await?;
-    served(&replicas, &pods).await?;
+    replicas.serve_new_pods("first", PODS).await?;
     let path = format!("/api/v1/namespaces/{}/pods/https:{leader}:443/proxy/metrics", replicas.namespace());
     let scraped = eventually("metrics page on 443", LIMIT, || async {
         let request = http::Request::get(&path).body(Vec::new())?;
@@ -62,25 +59,14 @@ async fn quick_start(cluster: Arc<Cluster>) -> Result<()> {
     // Another user, on a node where only root may bind ports below 1024.
     let low_ports = json!([{"name": "net.ipv4.ip_unprivileged_port_start", "value": "1024"}]);
     let context = json!({"runAsUser": ARBITRARY_USER, "runAsGroup": ARBITRARY_USER, "sysctls": low_ports});
-    roll(&replicas, &json!({"securityContext": context})).await?;
-    let pods = create(&replicas.setup, "second", PODS).await?;
-    served(&replicas, &pods).await?;
+    let old = replicas.uids().await?;
+    replicas.patch("Deployment", &json!({"spec": {"template": {"spec": {"securityContext": context}}}})).await?;
+    replicas.replaced(&old).await.context("after a change of their security context")?;
+    replicas.serve_new_pods("second", PODS).await?;
     for pod in replicas.pods().await? {
         let log = cluster.logs(replicas.namespace(), &pod, NAME).await?;
         let warnings = log.lines().filter(|line| line.contains("WARN") && line.contains("443")).count();
         ensure!(warnings == 1, "{warnings} warnings of a port that cannot be bound in the log of {pod}:\n{log}");
     }
     replicas.served_once(2 * PODS).await
-}
-
-/// Changes the pod template, and waits until all pods are new.
-async fn roll(replicas: &Replicas, spec: &Value) -> Result<()> {
-    let old = replicas.uids().await?;
-    replicas.patch("Deployment", &json!({"spec": {"template": {"spec": spec}}})).await?;
-    let replaced = eventually("three new replicas", LIMIT, || async {
-        let new = replicas.uids().await?;
-        Ok((new.len() == REPLICAS && new.is_disjoint(&old)).then_some(()))
-    });
-    replicas.with_logs(replaced.await).await.context("after a change of their security context")?;
-    replicas.settled(REPLICAS).await.map(drop)
 }

@@ -4,19 +4,17 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, bail, ensure};
-use futures::FutureExt as _;
 use k8s_openapi::api::core::v1::{Node, Pod};
 use kube::ResourceExt as _;
 use kube::api::{Api, EvictParams, ListParams, Patch, PatchParams, PostParams};
 use serde_json::json;
 use support::installation::cluster::{Cluster, LIMIT, eventually};
-use support::installation::controller::stateful_set;
 use support::installation::nodes::node_of;
 use support::installation::replicas::{Replicas, check_duration};
 use support::installation::setup::Plan;
 use support::installation::workload::INIT;
 
-use crate::helpers::clusters::{Case, On};
+use crate::helpers::clusters::cases;
 
 /// It runs the API server and etcd, so it must not be lost.
 const CONTROL_PLANE: &str = "control-plane";
@@ -28,13 +26,13 @@ const NODE_LOST: Duration = Duration::from_secs(15);
 /// Transfers until the leader is on another node. With three replicas, two usually suffice.
 const HANDOVERS: usize = 8;
 
-pub(crate) const ALL: [(&str, On, Case); 2] = [
-    ("pods_get_one_token_while_a_node_is_drained", On::ThreeNodes, |cluster| drained(cluster).boxed_local()),
-    ("deliveries_continue_when_the_leaders_node_fails", On::ThreeNodes, |cluster| without_power(cluster).boxed_local()),
-];
+cases! {
+    ThreeNodes: pods_get_one_token_while_a_node_is_drained,
+    ThreeNodes: deliveries_continue_when_the_leaders_node_fails,
+}
 
-async fn drained(cluster: Arc<Cluster>) -> Result<()> {
-    let replicas = Replicas::up(&cluster, Plan { replicas: Some(vec![stateful_set()?]), ..Plan::new("drain") }).await?;
+async fn pods_get_one_token_while_a_node_is_drained(cluster: Arc<Cluster>) -> Result<()> {
+    let replicas = Replicas::up(&cluster, Plan::new("drain")).await?;
     let (_, node) = leader_on_a_worker(&replicas, &cluster).await?;
     let pod = replicas.setup.pod("web").object()?;
     let labels = json!({"app": "web"});
@@ -71,9 +69,7 @@ async fn drained(cluster: Arc<Cluster>) -> Result<()> {
     cordon(&cluster, &node, false).await?;
     replicas.with_logs(moved).await?;
     for pod in pods.list(&ListParams::default()).await?.items {
-        let pod = replicas.setup.pod(&pod.name_any());
-        pod.served().await?;
-        pod.took_one_push().await?;
+        replicas.setup.pod(&pod.name_any()).served_once().await?;
     }
     // Evicted pods may have logged in before: at most as many as were on one node.
     let logins = replicas.setup.logins().await?.len();
@@ -81,8 +77,8 @@ async fn drained(cluster: Arc<Cluster>) -> Result<()> {
     replicas.settled(3).await.map(drop)
 }
 
-async fn without_power(cluster: Arc<Cluster>) -> Result<()> {
-    let replicas = Replicas::up(&cluster, Plan { replicas: Some(vec![stateful_set()?]), ..Plan::new("power") }).await?;
+async fn deliveries_continue_when_the_leaders_node_fails(cluster: Arc<Cluster>) -> Result<()> {
+    let replicas = Replicas::up(&cluster, Plan::new("power")).await?;
     let (leader, node) = leader_on_a_worker(&replicas, &cluster).await?;
     let other = other_worker(&cluster, &node).await?;
     create_on(&replicas, &cluster, "before", &other).await?;
@@ -107,8 +103,7 @@ async fn without_power(cluster: Arc<Cluster>) -> Result<()> {
         .await?;
     replicas.settled(3).await?;
     create_on(&replicas, &cluster, "again", &node).await?;
-    replicas.setup.pod("again").served().await?;
-    replicas.setup.pod("again").took_one_push().await?;
+    replicas.setup.pod("again").served_once().await?;
     replicas.served_once(3).await
 }
 
@@ -121,7 +116,7 @@ async fn leader_on_a_worker(replicas: &Replicas, cluster: &Cluster) -> Result<(S
         if !node.ends_with(CONTROL_PLANE) {
             return Ok((leader, node));
         }
-        cluster.delete_pod_in_order(replicas.namespace(), &leader).await?;
+        cluster.delete_pod_gracefully(replicas.namespace(), &leader).await?;
     }
     bail!("the leader stays on the control plane's node")
 }

@@ -3,27 +3,26 @@
 use std::sync::Arc;
 
 use anyhow::{Context as _, Result, ensure};
-use futures::FutureExt as _;
 use k8s_openapi::api::core::v1::Namespace;
 use kube::api::{Api, Patch, PatchParams};
 use serde_json::{Value, json};
 use support::installation::cluster::{Cluster, LIMIT, eventually};
-use support::installation::controller::{NAME, stateful_set};
+use support::installation::controller::NAME;
 use support::installation::replicas::Replicas;
 use support::installation::setup::{Plan, Setup};
 use support::installation::workload::{APP, field};
 
-use crate::helpers::clusters::{Case, On};
+use crate::helpers::clusters::cases;
 
-pub(crate) const ALL: [(&str, On, Case); 4] = [
-    ("all_pods_run_in_restricted_namespaces", On::Kind, |cluster| restricted(cluster).boxed_local()),
-    ("a_job_and_a_native_sidecar_get_a_token", On::Kind, |cluster| job_and_sidecar(cluster).boxed_local()),
-    ("same_named_stateful_sets_get_one_token_per_pod", On::Kind, |cluster| sets(cluster).boxed_local()),
-    ("a_pod_on_its_nodes_network_is_served_and_warned", On::Kind, |cluster| host_network(cluster).boxed_local()),
-];
+cases! {
+    Kind: all_pods_run_in_restricted_namespaces,
+    Kind: a_job_and_a_native_sidecar_get_a_token,
+    Kind: same_named_stateful_sets_get_one_token_per_pod,
+    Kind: a_pod_on_its_nodes_network_is_served_and_warned,
+}
 
 /// The API server refuses pods that violate the profile: a pod that exists complies.
-async fn restricted(cluster: Arc<Cluster>) -> Result<()> {
+async fn all_pods_run_in_restricted_namespaces(cluster: Arc<Cluster>) -> Result<()> {
     let name = "restricted";
     for namespace in [name.to_owned(), format!("{name}-system")] {
         cluster.namespace(&namespace).await?;
@@ -31,16 +30,14 @@ async fn restricted(cluster: Arc<Cluster>) -> Result<()> {
         let namespaces: Api<Namespace> = Api::all(cluster.client.clone());
         namespaces.patch(&namespace, &PatchParams::default(), &Patch::Merge(&labels)).await?;
     }
-    let replicas = Replicas::up(&cluster, Plan { replicas: Some(vec![stateful_set()?]), ..Plan::new(name) }).await?;
+    let replicas = Replicas::up(&cluster, Plan::new(name)).await?;
     replicas.settled(3).await?;
-    let pod = replicas.setup.pod("web").create().await?;
-    pod.served().await?;
-    pod.took_one_push().await?;
+    replicas.setup.pod("web").create().await?.served_once().await?;
     replicas.served_once(1).await
 }
 
 /// A job's pod ends. A native sidecar is an init container that keeps running; it starts after the annotated one.
-async fn job_and_sidecar(cluster: Arc<Cluster>) -> Result<()> {
+async fn a_job_and_a_native_sidecar_get_a_token(cluster: Arc<Cluster>) -> Result<()> {
     let setup = Setup::up(&cluster, Plan::new("shapes")).await?;
     let mut template = setup.pod("template").object()?;
     template["spec"]["restartPolicy"] = json!("Never");
@@ -84,7 +81,7 @@ async fn job_and_sidecar(cluster: Arc<Cluster>) -> Result<()> {
 }
 
 /// Pods of one name in two namespaces, and a pod that is created again under its name.
-async fn sets(cluster: Arc<Cluster>) -> Result<()> {
+async fn same_named_stateful_sets_get_one_token_per_pod(cluster: Arc<Cluster>) -> Result<()> {
     let setup = Setup::up(&cluster, Plan { watch: Some("~^sets(-too)?$".into()), ..Plan::new("sets") }).await?;
     cluster.namespace("sets-too").await?;
     for namespace in ["sets", "sets-too"] {
@@ -105,11 +102,10 @@ async fn sets(cluster: Arc<Cluster>) -> Result<()> {
     for namespace in ["sets", "sets-too"] {
         for name in ["db-0", "db-1"] {
             let pod = setup.pod(name).namespace(namespace);
-            accessors.push(field(&pod.served().await?, "accessor")?.to_owned());
-            pod.took_one_push().await?;
+            accessors.push(field(&pod.served_once().await?, "accessor")?.to_owned());
         }
     }
-    cluster.delete_pod_in_order("sets", "db-0").await?;
+    cluster.delete_pod_gracefully("sets", "db-0").await?;
     let again = eventually("token of the new db-0", LIMIT, || async {
         let log = setup.pod("db-0").served().await?;
         let accessor = field(&log, "accessor")?.to_owned();
@@ -125,7 +121,7 @@ async fn sets(cluster: Arc<Cluster>) -> Result<()> {
 }
 
 /// Any process of the node can listen on the pod's port: the pod is served, with a warning Event.
-async fn host_network(cluster: Arc<Cluster>) -> Result<()> {
+async fn a_pod_on_its_nodes_network_is_served_and_warned(cluster: Arc<Cluster>) -> Result<()> {
     let setup = Setup::up(&cluster, Plan::new("host")).await?;
     let mut pod = setup.pod("web").object()?;
     pod["spec"]["hostNetwork"] = json!(true);
@@ -137,8 +133,7 @@ async fn host_network(cluster: Arc<Cluster>) -> Result<()> {
     }
     cluster.apply(&pod).await?;
     let pod = setup.pod("web");
-    pod.served().await?;
-    pod.took_one_push().await?;
+    pod.served_once().await?;
     pod.event("HostNetworkPod").await?;
     // The controller's own pod has not moved.
     ensure!(setup.controller.pod(&cluster).await?.starts_with(NAME), "no controller");

@@ -13,8 +13,9 @@ use support::installation::setup::Plan;
 use testbed::Signal;
 use tokio::time::{Instant, sleep};
 
+use crate::helpers::load::run_pod;
+use crate::helpers::logs;
 use crate::helpers::machine::{self, Fault};
-use crate::update::run_pod;
 
 const CASE: &str = "followers";
 const LABEL: &str = "app.kubernetes.io/name";
@@ -34,7 +35,7 @@ pub(crate) async fn run(cluster: &Arc<Cluster>) -> Result<()> {
     replicas.with_logs(slow_disks(cluster, &replicas).await).await?;
     replicas.with_logs(unlisted(cluster, &replicas).await).await?;
     replicas.with_logs(lost(cluster, &replicas).await).await?;
-    crate::helpers::logs::are_plain(&replicas)
+    logs::are_plain(&replicas)
 }
 
 async fn roles(replicas: &Replicas) -> Result<(String, Vec<String>)> {

@@ -19,7 +19,7 @@ use tokio::process::Command;
 use tokio::sync::watch;
 
 use crate::helpers::applications::{Applications, Kind, RULES};
-use crate::update;
+use crate::helpers::load;
 
 const OLD_CONTROLLER: &str = "localhost/previous/controller";
 const OLD_INIT: &str = "localhost/previous/init";
@@ -96,12 +96,12 @@ impl Installation<'_> {
         let (replicas, setup) = (&self.replicas, &self.replicas.setup);
         let (old, known) = (replicas.uids().await?, setup.secret_ids().await?.len());
         let (stop, stopped) = watch::channel(false);
-        let load = tokio::spawn(update::run_pods(setup.cluster.client.clone(), setup.name, first_pod, stopped));
+        let pods = tokio::spawn(load::run_pods(setup.cluster.client.clone(), setup.name, first_pod, stopped));
         self.apply(step).await?;
         replicas.replaced(&old).await?;
         stop.send_replace(true);
-        update::check(replicas, known, &load.await??, setup.name).await?;
-        update::delete_pods(&setup.cluster.client, setup.name).await
+        load::check(replicas, known, &pods.await??, setup.name).await?;
+        load::delete_pods(&setup.cluster.client, setup.name).await
     }
 
     async fn apply(&self, step: Step) -> Result<()> {

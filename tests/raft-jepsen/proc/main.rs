@@ -6,51 +6,81 @@
 //! seed. The seed determines the order and length of the faults, but not the timing of real processes: it cannot replay
 //! a run. A failure prints the trace.
 //!
-//! An argument selects a part: `faults`, `followers`, `sidecars`, `updates` or `installations`. The last two need a
-//! released controller: `KV_RELEASED_BIN` that of 25beebf, `KV_PREVIOUS_BIN` that of 941e476.
+//! An argument selects one of [`PARTS`]. Without one, all parts run that have the released controller that they need.
 //!
 //! Must never happen: a run that passes although some kind of fault did not happen.
 
+mod faults;
 mod followers;
 mod helpers;
 mod installations;
 mod sidecars;
 mod update;
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use anyhow::{Context as _, Result};
-use helpers::{logs, machine, nemesis, oracle, pods};
+use futures::future::LocalBoxFuture;
+use helpers::number;
 use support::installation::cluster::Cluster;
-use support::installation::replicas::Replicas;
-use support::installation::setup::Plan;
 use support::paths::repository;
-use tokio::sync::watch;
 
-const NAME: &str = "proc";
-const PARTS: [&str; 5] = ["faults", "followers", "updates", "installations", "sidecars"];
-const SECONDS: u64 = 90;
-/// All pods are served this long after the last fault.
-const SETTLE: Duration = Duration::from_secs(60);
+struct Part {
+    name: &'static str,
+    /// The commit that it starts from, and the variable with the path of that commit's controller.
+    released: Option<(&'static str, &'static str)>,
+    /// It changes the CA of a Vault with TLS, so it cannot share the cluster of the other parts.
+    tls: bool,
+    run: Run,
+}
+
+/// Gets the cluster, the seed, and the released controller if the part has one.
+type Run = for<'a> fn(&'a Arc<Cluster>, u64, &'a Path) -> LocalBoxFuture<'a, Result<()>>;
+
+const PARTS: [Part; 5] = [
+    Part::new("faults", |cluster, seed, _| Box::pin(faults::run(cluster, seed))),
+    Part::new("followers", |cluster, _, _| Box::pin(followers::run(cluster))),
+    Part {
+        released: Some(("25beebf", "KV_RELEASED_BIN")),
+        ..Part::new("updates", |cluster, _, released| Box::pin(update::run(cluster, released)))
+    },
+    Part {
+        released: Some(("941e476", "KV_PREVIOUS_BIN")),
+        ..Part::new("installations", |cluster, _, released| Box::pin(installations::run(cluster, released)))
+    },
+    Part { tls: true, ..Part::new("sidecars", |cluster, seed, _| Box::pin(sidecars::run(cluster, seed))) },
+];
+
+impl Part {
+    const fn new(name: &'static str, run: Run) -> Self {
+        Self { name, released: None, tls: false, run }
+    }
+
+    /// Empty if the part needs none.
+    fn released_controller(&self) -> Result<PathBuf> {
+        let Some((commit, variable)) = self.released else { return Ok(PathBuf::new()) };
+        let path = std::env::var_os(variable);
+        Ok(repository().join(path.with_context(|| format!("{variable}=$(scripts/released {commit}) is missing"))?))
+    }
+}
 
 fn main() -> ExitCode {
     testbed::enter();
-    let list = std::env::args().any(|argument| argument == "--list");
-    if list {
-        println!("{}", PARTS.map(|part| format!("{part}: test")).join("\n"));
+    if std::env::args().any(|argument| argument == "--list") {
+        println!("{}", PARTS.map(|part| format!("{}: test", part.name)).join("\n"));
         return ExitCode::SUCCESS;
     }
-    let seed = number("KV_PROC_SEED").unwrap_or_else(|| u64::from(std::process::id()) ^ now());
+    let seed = number("KV_PROC_SEED").unwrap_or_else(rand::random);
     println!("proc: seed {seed} (KV_PROC_SEED={seed})");
     let named: Vec<String> = std::env::args().skip(1).filter(|argument| !argument.starts_with('-')).collect();
-    let is_chosen = |part: &&str| match named.is_empty() {
-        true => released_commit(part).is_none() || released(part).is_ok(),
-        false => named.iter().any(|name| name == part),
+    let is_chosen = |part: &&Part| match named.is_empty() {
+        true => part.released_controller().is_ok(),
+        false => named.iter().any(|name| name == part.name),
     };
-    let chosen: Vec<&str> = PARTS.into_iter().filter(is_chosen).collect();
+    let chosen: Vec<&Part> = PARTS.iter().filter(is_chosen).collect();
     let (started, mut passed) = (Instant::now(), 0);
     let result = testbed::block_on(run(&chosen, seed, &mut passed));
     if let Err(error) = &result {
@@ -68,87 +98,21 @@ fn main() -> ExitCode {
     if result.is_ok() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-async fn run(parts: &[&str], seed: u64, passed: &mut usize) -> Result<()> {
-    // `sidecars` changes the CA of a Vault with TLS, which it cannot share.
-    let (with_tls, without): (Vec<&str>, Vec<&str>) = parts.iter().partition(|part| **part == "sidecars");
-    for (tls, parts) in [(false, without), (true, with_tls)] {
-        if !parts.is_empty() {
-            let cluster = Arc::new(Cluster::start(tls).await?);
-            let result = run_on(&cluster, &parts, seed, passed).await;
-            cluster.stop().await;
-            result?;
-        }
+async fn run(parts: &[&Part], seed: u64, passed: &mut usize) -> Result<()> {
+    for parts in parts.chunk_by(|one, next| one.tls == next.tls) {
+        let cluster = Arc::new(Cluster::start(parts[0].tls).await?);
+        let result = run_on(&cluster, parts, seed, passed).await;
+        cluster.stop().await;
+        result?;
     }
     Ok(())
 }
 
-async fn run_on(cluster: &Arc<Cluster>, parts: &[&str], seed: u64, passed: &mut usize) -> Result<()> {
+async fn run_on(cluster: &Arc<Cluster>, parts: &[&Part], seed: u64, passed: &mut usize) -> Result<()> {
     testbed::fake_node::register(&cluster.client).await?;
-    for &part in parts {
-        match part {
-            "faults" => Box::pin(rig(cluster, seed)).await?,
-            "followers" => Box::pin(followers::run(cluster)).await?,
-            "updates" => Box::pin(update::run(cluster, &released(part)?)).await?,
-            "installations" => Box::pin(installations::run(cluster, &released(part)?)).await?,
-            _ => Box::pin(sidecars::run(cluster, seed)).await?,
-        }
+    for part in parts {
+        (part.run)(cluster, seed, &part.released_controller()?).await?;
         *passed += 1;
     }
     Ok(())
-}
-
-/// The commit that a part starts from, and the variable with the path of its controller.
-fn released_commit(part: &str) -> Option<(&'static str, &'static str)> {
-    match part {
-        "updates" => Some(("25beebf", "KV_RELEASED_BIN")),
-        "installations" => Some(("941e476", "KV_PREVIOUS_BIN")),
-        _ => None,
-    }
-}
-
-fn released(part: &str) -> Result<PathBuf> {
-    let (commit, variable) = released_commit(part).context("this part needs no released version")?;
-    let path = std::env::var_os(variable);
-    Ok(repository().join(path.with_context(|| format!("{variable}=$(scripts/released {commit}) is missing"))?))
-}
-
-async fn rig(cluster: &Arc<Cluster>, seed: u64) -> Result<()> {
-    let mut plan = Plan { replicas: Some(vec![machine::stateful_set(cluster)?]), ..Plan::new(NAME) };
-    // The checks read from Vault which pod and attempt each secret_id belongs to.
-    plan.vault["podMetadata"] = true.into();
-    // The upgrade comes among the faults.
-    plan.raft["rollbackWindow"] = "3s".into();
-    let replicas = Replicas::up(cluster, plan).await?;
-    replicas.settled(3).await?;
-    let (stop, stopped) = watch::channel(false);
-    let (served, pods) = pods::Pods::new(cluster.client.clone(), NAME);
-    let workload = tokio::spawn(pods.run(stopped));
-    let duration = Duration::from_secs(number("KV_PROC_SECONDS").unwrap_or(SECONDS));
-    let faults = nemesis::Nemesis::new(&replicas, cluster, seed, served.clone()).run(duration).await;
-    stop.send_replace(true);
-    let faults = replicas.with_logs(faults).await?;
-    let instances = tokio::time::timeout(SETTLE, workload).await;
-    let instances =
-        instances.with_context(|| format!("pods still wait a minute after the last fault:\n{}", served.waiting()));
-    let instances = replicas.with_logs(instances).await???;
-    let cluster_is_whole = replicas.settled(3).await;
-    cluster_is_whole.with_context(|| faults.summary())?;
-    println!("{}", faults.summary());
-    let secrets = oracle::secrets(&cluster.vault, NAME).await?;
-    let judged = oracle::check(&instances, &secrets, &replicas.deliveries()?, &oracle::issued(&replicas)?, &faults);
-    replicas.with_logs(judged).await?;
-    let calm = tokio::time::timeout(SETTLE, pods::Pods::calm(cluster.client.clone(), NAME)).await;
-    let calm = replicas.with_logs(calm.context("pods wait that refused their first push")).await??;
-    replicas.with_logs(oracle::one_push_each(&calm)).await?;
-    let gone = oracle::refused_are_gone(&cluster.vault, NAME, &calm).await;
-    replicas.with_logs(gone).await?;
-    logs::are_plain(&replicas)
-}
-
-fn number(variable: &str) -> Option<u64> {
-    std::env::var(variable).ok()?.parse().ok()
-}
-
-fn now() -> u64 {
-    k8s_openapi::jiff::Timestamp::now().as_millisecond().unsigned_abs()
 }

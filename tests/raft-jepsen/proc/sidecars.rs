@@ -21,7 +21,7 @@ use testbed::Signal;
 use tokio::time::sleep;
 
 use crate::helpers::applications::{Applications, Kind, LEASE, RULES};
-use crate::number;
+use crate::helpers::number;
 
 const CASE: &str = "sidecars";
 const SIDECARS: u64 = 9;
@@ -133,10 +133,8 @@ impl Run<'_> {
                 Ok(())
             }
             Fault::RestartReplicas => {
-                let old = replicas.uids().await?;
-                let template = json!({"metadata": {"annotations": {"proc/rolled": times.to_string()}}});
-                replicas.patch("StatefulSet", &json!({"spec": {"template": template}})).await?;
-                replicas.replaced(&old).await
+                replicas.roll("StatefulSet").await?;
+                replicas.settled(3).await.map(drop)
             }
             Fault::ChangeCa => vault.change_ca().await,
         }

@@ -3,45 +3,27 @@
 //!
 //! `KV_RELEASED_BIN` names the released controller: `scripts/released` builds it.
 
-use std::collections::BTreeMap;
 use std::path::Path;
 use std::process::Command;
 use std::sync::Arc;
-use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
-use k8s_openapi::api::core::v1::Pod;
-use kube::api::{DeleteParams, ListParams};
-use kube::{Api, Client};
 use serde_json::{Value, json};
 use support::installation::cluster::{Cluster, LIMIT, eventually, image};
-use support::installation::controller::{NAME, Rbac, lasting_set, rename, stateful_set};
+use support::installation::controller::{NAME, Rbac, persistent_set, rename, stateful_set};
 use support::installation::replicas::Replicas;
 use support::installation::setup::Plan;
 use support::paths::repository;
 use support::programs::controller_image;
-use support::simulated_init_container::{Reaction, Receiver};
-use testbed::fake_pods::{self, FakePod, simulated_ip};
-use tokio::sync::{Semaphore, watch};
-use tokio::task::JoinSet;
-use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
+use tokio::sync::watch;
+use tokio::time::Instant;
+
+use crate::helpers::load::{check, delete_pods, run_pod, run_pods};
 
 /// The fixture's storage belongs to the service of this case.
 const CASE: &str = "upgrade";
 const RELEASED: &str = "kubernetes-vault/released";
-/// A pod may have to wait for a new leader.
-const PUSH_LIMIT: Duration = Duration::from_secs(60);
 const REPLICAS: usize = 3;
-/// 50 pods a second.
-const EVERY: Duration = Duration::from_millis(20);
-/// At most this many pods wait at a time. On a busy machine more of them would slow down the start of replicas, which
-/// would delay the pods even more.
-const WAITING: usize = 25;
-/// From the start of an init container to its push. The output has the real figure. This limit is for a busy machine: a
-/// pod that waits longer was forgotten by a leader.
-const LONGEST_WAIT: Duration = Duration::from_secs(15);
-/// Simulated init containers do not exit, so the controller would serve them again after 30 s.
-const POD_LIFE: Duration = Duration::from_secs(25);
 /// The number of the first pod in the second part. Its address must be new.
 const SECOND_PODS: u16 = 20_000;
 /// On the node, a folder for each replica.
@@ -54,11 +36,11 @@ pub(crate) async fn run(cluster: &Arc<Cluster>, released: &Path) -> Result<()> {
     let node = cluster.bed()?.nodes().first().context("no node")?;
     node.add_image(RELEASED, controller_image(released))?;
     unpack(&node.host_path(&format!("{FOLDER}/{NAME}-0"))?)?;
-    let mut none = lasting_set(FOLDER)?;
+    let mut none = persistent_set(FOLDER)?;
     none["spec"]["replicas"] = json!(0);
     let raft = json!({"rollbackWindow": "$ROLLBACK_WINDOW"});
     let replicas = Replicas::up(cluster, Plan { raft, replicas: Some(vec![none]), ..Plan::new(CASE) }).await?;
-    start(&replicas, lasting_set(FOLDER)?).await?;
+    start(&replicas, persistent_set(FOLDER)?).await?;
     there_and_back(&replicas, "kept storage", 0).await?;
     upgrade(&replicas, SECOND_PODS - 1, "has the format 2 and this version knows 1").await?;
 
@@ -98,13 +80,6 @@ async fn serve_one(replicas: &Replicas, pod: u16) -> Result<()> {
     delete_pods(client, CASE).await
 }
 
-pub(crate) async fn delete_pods(client: &Client, case: &str) -> Result<()> {
-    let pods: Api<Pod> = Api::namespaced(client.clone(), case);
-    let simulated = ListParams::default().fields(&format!("spec.nodeName={}", fake_pods::NODE));
-    pods.delete_collection(&DeleteParams::default().grace_period(0), &simulated).await?;
-    Ok(())
-}
-
 async fn stop_all(replicas: &Replicas) -> Result<()> {
     replicas.scale(0).await?;
     eventually("end of all replicas", LIMIT, || async { Ok(replicas.uids().await?.is_empty().then_some(())) }).await
@@ -140,66 +115,11 @@ async fn there_and_back(replicas: &Replicas, storage: &str, first: u16) -> Resul
     delete_pods(client, CASE).await
 }
 
-/// A simulated init container that has been served.
-pub(crate) struct Served {
-    name: String,
-    uid: String,
-    pub(crate) waited: Duration,
-    receiver: Receiver,
-}
-
-/// Creates pods until `stop`, then waits until all are served.
-pub(crate) async fn run_pods(
-    client: Client,
-    case: &'static str,
-    first: u16,
-    stop: watch::Receiver<bool>,
-) -> Result<Vec<Served>> {
-    let mut every = interval(EVERY);
-    every.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let waiting = Arc::new(Semaphore::new(WAITING));
-    let mut pods = JoinSet::new();
-    for index in first.. {
-        every.tick().await;
-        if *stop.borrow() {
-            break;
-        }
-        let (permit, client) = (waiting.clone().acquire_owned().await?, client.clone());
-        pods.spawn(async move {
-            let served = run_pod(client, case, index).await;
-            drop(permit);
-            served
-        });
-    }
-    let mut served = Vec::new();
-    while let Some(pod) = pods.join_next().await {
-        served.push(pod??);
-    }
-    Ok(served)
-}
-
-/// Two requests only: the API server has to keep up with 50 pods a second.
-pub(crate) async fn run_pod(client: Client, case: &str, index: u16) -> Result<Served> {
-    let (name, ip) = (format!("pod-{index}"), simulated_ip(index + 1));
-    let receiver = Receiver::start(ip, &[Reaction::Accepts, Reaction::Answers(410, "", "")]).await?;
-    let pod = FakePod::asking_for(case, &name, case);
-    let uid = fake_pods::create_pending(&client, &pod).await?.metadata.uid.context("no UID")?;
-    let start = Instant::now();
-    fake_pods::set_init_running(&client, &pod, ip, &format!("containerd://{index:064}"), 0).await?;
-    let pushes = receiver.wait_within(1, PUSH_LIMIT).await.with_context(|| format!("{name} waits"))?;
-    tokio::spawn(async move {
-        sleep(POD_LIFE).await;
-        // Usually it is gone by now.
-        let _ = fake_pods::delete(&client, &pod).await;
-    });
-    Ok(Served { name, uid, waited: pushes[0].at.duration_since(start), receiver })
-}
-
 /// Starts a rolling update. An empty `rollback_window` is the default.
 async fn set_version(replicas: &Replicas, image: &str, rollback_window: &str) -> Result<()> {
     let env = json!([{"name": "ROLLBACK_WINDOW", "value": rollback_window}]);
     let containers = json!([{"name": NAME, "image": image, "env": env}]);
-    replicas.patch_within("StatefulSet", &json!({"spec": {"template": {"spec": {"containers": containers}}}})).await
+    replicas.patch_strategic("StatefulSet", &json!({"spec": {"template": {"spec": {"containers": containers}}}})).await
 }
 
 /// Replaces all replicas, one at a time.
@@ -215,32 +135,6 @@ async fn update(replicas: &Replicas, image: &str, rollback_window: &str) -> Resu
 async fn snapshot(replicas: &Replicas) -> Result<u64> {
     let all = replicas.statuses().await?;
     Ok(all.iter().filter_map(|seen| seen.status["log"]["snapshot"].as_u64()).max().unwrap_or_default())
-}
-
-/// Each init container was served once, and soon. During a change of leader, one may refuse a second push, and the
-/// controller revokes its `secret_id`. `known`: the number of earlier `secret_id`s.
-pub(crate) async fn check(replicas: &Replicas, known: usize, served: &[Served], storage: &str) -> Result<()> {
-    let mut waits: Vec<Duration> = served.iter().map(|pod| pod.waited).collect();
-    waits.sort_unstable();
-    let (half, longest) = (waits[waits.len() / 2], waits[waits.len() - 1]);
-    let refused: usize = served.iter().map(|pod| pod.receiver.pushes().len() - 1).sum();
-    eprintln!(
-        "{storage}: {} pods, half within {half:?}, all within {longest:?}; {refused} refused pushes",
-        waits.len()
-    );
-    let late: Vec<&str> = served.iter().filter(|pod| pod.waited > LONGEST_WAIT).map(|pod| &*pod.name).collect();
-    ensure!(late.is_empty(), "{storage}: these pods waited for more than {LONGEST_WAIT:?}: {late:?}");
-    let mut delivered = BTreeMap::<String, usize>::new();
-    replicas.deliveries()?.into_iter().for_each(|delivery| *delivered.entry(delivery.uid).or_default() += 1);
-    delivered.retain(|uid, times| *times > 1 && served.iter().any(|pod| pod.uid == *uid));
-    ensure!(delivered.is_empty(), "{storage}: delivered more than once: {delivered:?}");
-    // These init containers do not log in, so Vault lists what they accepted.
-    eventually("secret_id for each pod, and no other", LIMIT, || async {
-        let left = replicas.setup.secret_ids().await?.len() - known;
-        ensure!(left == served.len(), "{left} secret_ids for {} pods", served.len());
-        Ok(Some(()))
-    })
-    .await
 }
 
 /// The StatefulSet with an emptyDir, and an init container that puts the fixture into that of the first replica.

@@ -1,4 +1,7 @@
 //! Simulated init containers: TLS servers that answer pushes according to a script.
+//!
+//! Start a [`Receiver`] at the pod's address before its init container is reported as running. The benchmark, which has
+//! thousands of pods and one certificate, uses [`acceptor`] and [`read_push`] directly.
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;

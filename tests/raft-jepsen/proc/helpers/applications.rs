@@ -199,7 +199,7 @@ impl<'a> Applications<'a> {
         let application = self.running.lock().remove(name).context("no such pod")?;
         let mut tokens = vec![application.token()?];
         tokens.extend(application.reads_once.then_some(application.first_token));
-        self.setup.cluster.delete_pod_in_order(self.setup.name, name).await?;
+        self.setup.cluster.delete_pod_gracefully(self.setup.name, name).await?;
         for token in tokens {
             if kind != Kind::Batch && self.is_valid(&token).await? != Some(false) {
                 bail!("a token is not revoked: {}", self.describe(name).await);

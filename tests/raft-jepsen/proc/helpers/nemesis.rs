@@ -110,7 +110,7 @@ impl<'a> Nemesis<'a> {
         self.faults.trace.push(format!("{:>7} ms {kind}: leader {leader}, {hold:?}", self.begun.elapsed().as_millis()));
         let bed = self.cluster.bed()?;
         let at = Instant::now();
-        let network = |pod: &str| bed.node_of(self.replicas.namespace(), pod)?.network(self.replicas.namespace(), pod);
+        let network = |pod: &str| self.replicas.network(pod);
         match kind {
             "kill the leader" => self.replicas.signal(&leader, Signal::KILL)?,
             "kill another" => self.replicas.signal(&other, Signal::KILL)?,
@@ -146,17 +146,7 @@ impl<'a> Nemesis<'a> {
                 self.replicas.signal(&any, Signal::KILL)?;
                 self.replicas.restarted(&[&any], &was).await?;
             }
-            "rolling restart" => {
-                let old = self.replicas.uids().await?;
-                let template =
-                    json!({"metadata": {"annotations": {"proc/rolled": self.faults.trace.len().to_string()}}});
-                self.replicas.patch("StatefulSet", &json!({"spec": {"template": template}})).await?;
-                eventually("three new replicas", LIMIT, || async {
-                    let new = self.replicas.uids().await?;
-                    Ok((new.len() == 3 && new.is_disjoint(&old)).then_some(()))
-                })
-                .await?;
-            }
+            "rolling restart" => self.replicas.roll("StatefulSet").await?,
             "slow disks" => {
                 let slow = Fault::SyncDelay { ms: 100 + self.random.below(500) as i64 };
                 let two = || pods.iter().filter(|pod| **pod != any);
@@ -220,7 +210,7 @@ impl<'a> Nemesis<'a> {
         eventually("three pods", LIMIT, || async { Ok((replicas.uids().await?.len() == 3).then_some(())) }).await
     }
 
-    /// Gives the controller's rights to this service account.
+    /// Gives the controller's permissions to this service account.
     async fn bind_roles_to(&self, account: &str) -> Result<()> {
         let (bed, namespace) = (self.cluster.bed()?, self.replicas.namespace());
         let patch = json!([{"op": "replace", "path": "/subjects/0/name", "value": account}]).to_string();

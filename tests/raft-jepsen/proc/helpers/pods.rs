@@ -77,7 +77,7 @@ impl Served {
     }
 
     /// Retries, because the control plane crashes now and then.
-    async fn patiently<T, Fut: Future<Output = Result<T>>>(
+    async fn retried<T, Fut: Future<Output = Result<T>>>(
         &self,
         pod: &str,
         step: &str,
@@ -159,11 +159,11 @@ impl Pods {
         let receiver = Receiver::start(ip, script).await?;
         let pod = FakePod::asking_for(self.namespace, &name, self.namespace);
         let served = &self.served;
-        let created = served.patiently(&name, "to be created", || self.create(&pod)).await;
+        let created = served.retried(&name, "to be created", || self.create(&pod)).await;
         let uid = created.metadata.uid.unwrap_or_default();
         let id = format!("containerd://{index:064}");
         let start = Instant::now();
-        served.patiently(&name, "to run", || fake_pods::set_init_running(&self.client, &pod, ip, &id, 0)).await;
+        served.retried(&name, "to run", || fake_pods::set_init_running(&self.client, &pod, ip, &id, 0)).await;
         served.step(&name, "a push");
         let takes = usize::from(kind == Kind::Refusing);
         while receiver.pushes().len() <= takes {
@@ -175,9 +175,9 @@ impl Pods {
         let attempt = pushes.get(takes).map(Push::attempt).unwrap_or_default();
         let message = if kind == Kind::Go { String::new() } else { format!("attempt={attempt}") };
         let exit = || fake_pods::set_init_terminated(&self.client, &pod, &id, 0, &message);
-        served.patiently(&name, "to exit", exit).await;
-        served.patiently(&name, "its application", || fake_pods::set_running(&self.client, &pod, ip, &id)).await;
-        served.patiently(&name, "to be deleted", || fake_pods::delete(&self.client, &pod)).await;
+        served.retried(&name, "to exit", exit).await;
+        served.retried(&name, "its application", || fake_pods::set_running(&self.client, &pod, ip, &id)).await;
+        served.retried(&name, "to be deleted", || fake_pods::delete(&self.client, &pod)).await;
         served.waiting.lock().remove(&name);
         Ok(Instance { kind, name, uid, pushes: receiver.pushes() })
     }

@@ -178,7 +178,7 @@ impl Cluster {
     }
 
     /// Deletes a pod with its grace period, and waits until it is gone.
-    pub async fn delete_pod_in_order(&self, namespace: &str, name: &str) -> Result<()> {
+    pub async fn delete_pod_gracefully(&self, namespace: &str, name: &str) -> Result<()> {
         self.delete(namespace, name, &DeleteParams::default()).await
     }
 

@@ -72,10 +72,10 @@ impl Controller {
         let data = json!({"kubernetes-vault.yml": settings.config.to_string(), "ca.crt": cluster.vault.ca.as_deref().unwrap_or_default()});
         let map = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": meta, "data": data});
         cluster.apply(&map).await?;
-        for mut object in settings.replicas.clone().map_or_else(|| Ok(vec![deployment(settings)?]), Ok::<_, Error>)? {
+        for mut object in settings.replicas.clone().map_or_else(|| Ok(vec![deployment()?]), Ok::<_, Error>)? {
             rename(&mut object, namespace, settings.rbac);
-            if let Some(container) = object.pointer_mut("/spec/template/spec/containers/0") {
-                container["image"] = json!(image("controller"));
+            if let Some(pod) = object.pointer_mut("/spec/template/spec") {
+                customise(pod, settings)?;
             }
             cluster.apply(&object).await?;
         }
@@ -185,20 +185,24 @@ pub fn rename(object: &mut Value, namespace: &str, rbac: Rbac) {
     }
 }
 
-fn deployment(settings: &Settings<'_>) -> Result<Value> {
+fn deployment() -> Result<Value> {
     let mut object = documents(DEPLOYMENT)?.pop().context("no deployment")?;
-    let spec = object.pointer_mut("/spec/template/spec").context("a deployment without pods")?;
     // The quick start's ConfigMap has another name.
-    spec["volumes"][0]["configMap"]["name"] = json!(NAME);
-    if !settings.init_containers.is_empty() {
-        spec["initContainers"] = json!(settings.init_containers);
-    }
-    let append = |list: &mut Value, items: &[Value]| {
-        list.as_array_mut().map(|list| list.extend_from_slice(items)).context("a manifest without a list")
-    };
-    append(&mut spec["volumes"], &settings.volumes)?;
-    append(&mut spec["containers"][0]["volumeMounts"], &settings.mounts)?;
+    object["spec"]["template"]["spec"]["volumes"][0]["configMap"]["name"] = json!(NAME);
     Ok(object)
+}
+
+fn customise(pod: &mut Value, settings: &Settings<'_>) -> Result<()> {
+    pod["containers"][0]["image"] = json!(image("controller"));
+    if !settings.init_containers.is_empty() {
+        pod["initContainers"] = json!(settings.init_containers);
+    }
+    for (list, items) in [("/volumes", &settings.volumes), ("/containers/0/volumeMounts", &settings.mounts)] {
+        for item in items {
+            pod.pointer_mut(list).and_then(Value::as_array_mut).context(list)?.push(item.clone());
+        }
+    }
+    Ok(())
 }
 
 /// The StatefulSet of `deploy/replicated`, with a readiness probe every second, because cases often wait for it.
@@ -220,7 +224,7 @@ pub fn surging_deployment() -> Result<Value> {
 }
 
 /// The StatefulSet with one persistent volume per pod.
-pub fn lasting_set(path: &str) -> Result<Value> {
+pub fn persistent_set(path: &str) -> Result<Value> {
     let mut set = stateful_set()?;
     let spec = &mut set["spec"]["template"]["spec"];
     let of_raft =

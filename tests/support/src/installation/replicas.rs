@@ -18,6 +18,9 @@ pub use self::logs::read;
 use super::cluster::{Cluster, LIMIT, eventually, tail};
 use super::controller::{NAME, stateful_set};
 use super::setup::{Plan, Setup};
+use super::workload::Workload;
+use k8s_openapi::jiff::Timestamp;
+use testbed::PodNetwork;
 
 pub struct ReplicaStatus {
     pub pod: String,
@@ -140,11 +143,7 @@ impl Replicas {
     pub async fn settled_without(&self, apart: &[&str], replicas: usize, voters: usize) -> Result<String> {
         let what = format!("{voters} voters in {replicas} replicas");
         let found = eventually(&what, LIMIT, || async {
-            let all = self.statuses_without(apart).await?;
-            match agreed(&all, replicas, voters) {
-                Ok(leader) => Ok(Some(leader)),
-                Err(why) => bail!(why),
-            }
+            agreed(&self.statuses_without(apart).await?, replicas, voters).map(Some)
         });
         self.with_logs(found.await).await
     }
@@ -161,12 +160,25 @@ impl Replicas {
         self.with_logs(found.await).await
     }
 
+    /// Waits for another leader whose status reports `node` as lost. Returns its pod.
+    pub async fn wait_for_lost_member(&self, victim: &str, node: &str) -> Result<String> {
+        let found = eventually("leader that shows a member as lost", LIMIT, || async {
+            for pod in self.pods().await?.into_iter().filter(|pod| pod != victim) {
+                let status = self.status(&pod).await?;
+                let mut members = status["members"].as_array().into_iter().flatten();
+                let lost = members.any(|member| member["node"] == node && member["reachable"] == false);
+                if status["role"] == "leader" && lost {
+                    return Ok(Some(pod));
+                }
+            }
+            Ok(None)
+        });
+        self.with_logs(found.await).await
+    }
+
     /// Adds the pods and the ends of all logs to an error.
     pub async fn with_logs<T>(&self, result: Result<T>) -> Result<T> {
-        let error = match result {
-            Ok(value) => return Ok(value),
-            Err(error) => error,
-        };
+        let Err(error) = result else { return result };
         let mut text = self.describe_pods().await;
         if !self.cluster().has_log_files() {
             text += &self.setup.controller.logs(self.cluster()).await.unwrap_or_default();
@@ -179,9 +191,7 @@ impl Replicas {
     }
 
     async fn describe_pods(&self) -> String {
-        let pods: kube::Api<k8s_openapi::api::core::v1::Pod> =
-            kube::Api::namespaced(self.cluster().client.clone(), self.namespace());
-        let listed = match pods.list(&kube::api::ListParams::default()).await {
+        let listed = match self.cluster().pods(self.namespace()).list(&kube::api::ListParams::default()).await {
             Ok(listed) => listed,
             Err(error) => return format!("pods cannot be listed: {error}\n"),
         };
@@ -200,6 +210,10 @@ impl Replicas {
         self.cluster().bed()?.node_of(self.namespace(), pod)?.signal(self.namespace(), pod, NAME, signal)
     }
 
+    pub fn network(&self, pod: &str) -> Result<PodNetwork> {
+        self.cluster().bed()?.node_of(self.namespace(), pod)?.network(self.namespace(), pod)
+    }
+
     /// Cuts a replica off from all others, but from nothing else.
     pub async fn isolate(&self, pod: &str) -> Result<()> {
         self.cut(pod, &self.pods().await?).await
@@ -207,11 +221,9 @@ impl Replicas {
 
     /// Drops the packets between `pod` and `others`, until `pod` is healed.
     pub async fn cut(&self, pod: &str, others: &[String]) -> Result<()> {
-        let bed = self.cluster().bed()?;
-        let network = |pod: &str| bed.node_of(self.namespace(), pod)?.network(self.namespace(), pod);
-        let own = network(pod)?;
+        let own = self.network(pod)?;
         for other in others.iter().filter(|other| *other != pod) {
-            let peer = Some(network(other)?.ip.into());
+            let peer = Some(self.network(other)?.ip.into());
             own.drop_packets(Direction::In, peer).await?;
             own.drop_packets(Direction::Out, peer).await?;
         }
@@ -219,8 +231,7 @@ impl Replicas {
     }
 
     pub async fn heal(&self, pod: &str) -> Result<()> {
-        let bed = self.cluster().bed()?;
-        bed.node_of(self.namespace(), pod)?.network(self.namespace(), pod)?.let_packets_through().await
+        self.network(pod)?.let_packets_through().await
     }
 
     /// Patches the StatefulSet or the Deployment.
@@ -229,7 +240,7 @@ impl Replicas {
     }
 
     /// A strategic merge patch: lists are merged by name.
-    pub async fn patch_within(&self, kind: &str, patch: &Value) -> Result<()> {
+    pub async fn patch_strategic(&self, kind: &str, patch: &Value) -> Result<()> {
         self.patch_by(kind, &Patch::Strategic(patch)).await
     }
 
@@ -241,18 +252,43 @@ impl Replicas {
         Ok(())
     }
 
+    /// Starts a rolling update, and waits until all pods are new. They may have no leader yet.
+    pub async fn roll(&self, kind: &str) -> Result<()> {
+        let old = self.uids().await?;
+        let template = json!({"metadata": {"annotations": {"test/rolled": Timestamp::now().to_string()}}});
+        self.patch(kind, &json!({"spec": {"template": template}})).await?;
+        self.new_pods(&old).await
+    }
+
     /// Waits until no replica with one of these UIDs is left, and the new ones agree on a leader.
     pub async fn replaced(&self, old: &BTreeSet<String>) -> Result<()> {
+        self.new_pods(old).await?;
+        self.settled(old.len()).await.map(drop)
+    }
+
+    async fn new_pods(&self, old: &BTreeSet<String>) -> Result<()> {
         let replaced = eventually("new replicas", LIMIT, || async {
             let new = self.uids().await?;
             Ok((new.len() == old.len() && new.is_disjoint(old)).then_some(()))
         });
-        self.with_logs(replaced.await).await?;
-        self.settled(old.len()).await.map(drop)
+        self.with_logs(replaced.await).await
     }
 
     pub async fn scale(&self, replicas: usize) -> Result<()> {
         self.patch("StatefulSet", &json!({"spec": {"replicas": replicas}})).await
+    }
+
+    /// Creates pods, and waits until each has accepted one push.
+    pub async fn serve_new_pods(&self, name: &str, count: usize) -> Result<()> {
+        self.served(&self.setup.create_pods(name, count).await?).await
+    }
+
+    /// Waits until each pod has accepted one push.
+    pub async fn served(&self, pods: &[Workload<'_>]) -> Result<()> {
+        for pod in pods {
+            self.with_logs(pod.served_once().await).await?;
+        }
+        Ok(())
     }
 
     /// Checks that each pod was served exactly once: one login each, and no second acceptance in the logs. A kubelet
@@ -277,14 +313,14 @@ impl Replicas {
 }
 
 /// The leader's pod, if all replicas agree.
-fn agreed(all: &[ReplicaStatus], replicas: usize, voters: usize) -> Result<String, String> {
+fn agreed(all: &[ReplicaStatus], replicas: usize, voters: usize) -> Result<String> {
     let shown = || -> Vec<String> {
         let one =
             |seen: &ReplicaStatus| format!("{}: {}, {} voters", seen.pod, seen.status["role"], seen.voters().len());
         all.iter().map(one).collect()
     };
     let leaders: Vec<&ReplicaStatus> = all.iter().filter(|seen| seen.leads()).collect();
-    let [leader] = leaders.as_slice() else { return Err(format!("no single leader: {:?}", shown())) };
+    let [leader] = leaders.as_slice() else { bail!("no single leader: {:?}", shown()) };
     let node = &leader.status["node"];
     let agree = |seen: &ReplicaStatus| {
         seen.status["leader"] == *node
@@ -296,7 +332,7 @@ fn agreed(all: &[ReplicaStatus], replicas: usize, voters: usize) -> Result<Strin
     if all.len() == replicas && leader.voters().len() == voters && lives && all.iter().all(agree) {
         return Ok(leader.pod.clone());
     }
-    Err(format!("not agreed: {:?}", shown()))
+    bail!("not agreed: {:?}", shown())
 }
 
 /// Prints a measurement and checks its limit.

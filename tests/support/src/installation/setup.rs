@@ -5,6 +5,7 @@
 use std::sync::Arc;
 
 use anyhow::{Context as _, Result};
+use futures::future::try_join_all;
 use k8s_openapi::api::core::v1::Namespace;
 use kube::Api;
 use kube::api::DeleteParams;
@@ -39,6 +40,7 @@ pub struct Plan {
     pub secret_id_uses: u32,
     /// The section `vault` of the configuration, instead of address and token from the environment.
     pub vault: Value,
+    /// More volumes, mounts and init containers for the controller's pods.
     pub volumes: Vec<Value>,
     pub mounts: Vec<Value>,
     pub init_containers: Vec<Value>,
@@ -131,15 +133,16 @@ impl Setup {
         Workload::new(self, name)
     }
 
+    /// Creates `count` pods at once: `NAME-0`, `NAME-1` and so on.
+    pub async fn create_pods(&self, name: &str, count: usize) -> Result<Vec<Workload<'_>>> {
+        try_join_all((0..count).map(|index| self.pod(&format!("{name}-{index}")).create())).await
+    }
+
     /// Adds the controller's log to an error.
     pub async fn with_logs<T>(&self, result: Result<T>) -> Result<T> {
-        match result {
-            Ok(value) => Ok(value),
-            Err(error) => {
-                let log = self.controller.logs(&self.cluster).await.unwrap_or_default();
-                Err(error.context(format!("the controller's log:\n{}\n", super::cluster::tail(&log))))
-            }
-        }
+        let Err(error) = result else { return result };
+        let log = self.controller.logs(&self.cluster).await.unwrap_or_default();
+        Err(error.context(format!("the controller's log:\n{}\n", super::cluster::tail(&log))))
     }
 
     /// The accessors of the role's secret_ids.

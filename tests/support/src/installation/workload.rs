@@ -101,6 +101,12 @@ impl<'a> Workload<'a> {
         }
     }
 
+    /// The same, and checks that the init container started once and accepted one push.
+    pub async fn served_once(&self) -> Result<String> {
+        let log = self.served().await?;
+        self.took_one_push().await.map(|()| log)
+    }
+
     /// Waits until the init container has started.
     pub async fn waiting(&self) -> Result<()> {
         let started = |pod: &Value| pod["status"]["initContainerStatuses"][0]["state"]["running"].is_object();

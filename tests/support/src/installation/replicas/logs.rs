@@ -74,9 +74,8 @@ impl Replicas {
     /// Waits for words in any log.
     pub async fn wait_for_line(&self, words: &str) -> Result<()> {
         let found = eventually(&format!("log line that says {words:?}"), LIMIT, || async {
-            let files = self.log_files()?;
             let mut found = false;
-            for file in files {
+            for file in self.log_files()? {
                 found = found || read(&file)?.contains(words);
             }
             Ok(found.then_some(()))
