@@ -11,11 +11,11 @@ use testbed::fake_pods::{self, FakePod, simulated_ip};
 
 use crate::helpers::controller::{Controller, Settings};
 use crate::helpers::cpu::Cpu;
-use crate::helpers::receivers::Receivers;
+use crate::helpers::receivers::{Receivers, container_id};
+use crate::helpers::replicas::Replicas;
 use crate::helpers::report::{Report, Target, quantile};
 use crate::helpers::rig::Rig;
 use crate::helpers::sizes::Sizes;
-use crate::replicas::Replicas;
 
 const SECTION: &str = "burst";
 const SECTION_OF_THREE: &str = "burst3";
@@ -160,9 +160,7 @@ struct Waiting {
 
 impl Waiting {
     async fn all(rig: &Rig, sizes: &Sizes, section: &str, addresses: u16, round: u16) -> Result<Self> {
-        let name = |n: u16| format!("pod-{round}-{n}");
-        let pods: Vec<_> = (0..sizes.burst).map(|n| FakePod::asking_for(section, &name(n), section)).collect();
-        fake_pods::for_all(&pods, |_, pod| fake_pods::create_pending(&rig.client, pod)).await?;
+        let pods = rig.create_pods(section, &format!("pod-{round}"), sizes.burst.into()).await?;
         let first = addresses + sizes.burst * round;
         let waiting = Self { receivers: Receivers::of(rig, &pods, first).await?, pods, first };
         for n in 0..waiting.pods.len() {
@@ -176,7 +174,7 @@ impl Waiting {
     /// Reports the init containers as running.
     async fn say_running(&self, rig: &Rig) -> Result<()> {
         let reported = fake_pods::for_all(&self.pods, |n, pod| async move {
-            fake_pods::set_init_running(&rig.client, pod, self.address(n), &id(pod), 0).await
+            fake_pods::set_init_running(&rig.client, pod, self.address(n), &container_id(pod), 0).await
         });
         reported.await.map(drop)
     }
@@ -184,7 +182,7 @@ impl Waiting {
     /// Reports the applications as running.
     async fn run(&self, rig: &Rig) -> Result<()> {
         let reported = fake_pods::for_all(&self.pods, |n, pod| async move {
-            fake_pods::set_running(&rig.client, pod, self.address(n), &id(pod)).await
+            fake_pods::set_running(&rig.client, pod, self.address(n), &container_id(pod)).await
         });
         reported.await.map(drop)
     }
@@ -230,8 +228,4 @@ async fn bare_rate(rig: &Rig, count: usize) -> Result<f64> {
     let start = Instant::now();
     all(count).await?;
     Ok(count as f64 / start.elapsed().as_secs_f64())
-}
-
-fn id(pod: &FakePod) -> String {
-    format!("containerd://{}", pod.name)
 }

@@ -8,7 +8,7 @@ use futures::future::try_join_all;
 use testbed::fake_pods::{self, FakePod, simulated_ip};
 
 use crate::helpers::controller::Controller;
-use crate::helpers::receivers::Receivers;
+use crate::helpers::receivers::{Receivers, container_id};
 use crate::helpers::report::{Report, Target, quantile};
 use crate::helpers::rig::Rig;
 use crate::helpers::sizes::Sizes;
@@ -48,17 +48,14 @@ pub(crate) async fn measure(rig: &Rig, controller: &Controller, sizes: &Sizes, r
 /// The same for pods in the namespace `section`, with any controller. `block` gives them their own names and addresses.
 pub(crate) async fn latencies(rig: &Rig, section: &str, block: u16, sizes: &Sizes) -> Result<Latencies> {
     let address = |number: u16| address(block * BLOCK + number);
-    let pods: Vec<_> =
-        (0..sizes.deliveries).map(|n| FakePod::asking_for(section, &format!("pod-{block}-{n}"), section)).collect();
-    fake_pods::for_all(&pods, |_, pod| fake_pods::create_pending(&rig.client, pod)).await?;
+    let pods = rig.create_pods(section, &format!("pod-{block}"), sizes.deliveries.into()).await?;
     let mut receivers = Receivers::of(rig, &pods, ADDRESSES + block * BLOCK).await?;
     for number in 0..sizes.deliveries {
         receivers.listen(address(number)).await?;
     }
     let span = PACE * u32::from(sizes.deliveries);
     let starts = pods.iter().zip(0..).map(|(pod, number)| start_at_random(rig, pod, address(number), span));
-    let patched = async { try_join_all(starts).await };
-    let (patched, arrived) = tokio::try_join!(patched, receivers.collect(pods.len(), LIMIT))?;
+    let (patched, arrived) = tokio::try_join!(try_join_all(starts), receivers.collect(pods.len(), LIMIT))?;
     let (mut sent_to_post, mut answered_to_post) = (Vec::new(), Vec::new());
     for (number, (sent, answered)) in (0..).zip(patched) {
         let at = *arrived.get(&address(number)).context("a pod was not served")?;
@@ -67,7 +64,7 @@ pub(crate) async fn latencies(rig: &Rig, section: &str, block: u16, sizes: &Size
     }
     fake_pods::for_all(&pods, |n, pod| {
         let ip = address(u16::try_from(n).unwrap_or_default());
-        async move { fake_pods::set_running(&rig.client, pod, ip, &id(pod)).await }
+        async move { fake_pods::set_running(&rig.client, pod, ip, &container_id(pod)).await }
     })
     .await?;
     Ok(Latencies {
@@ -82,12 +79,8 @@ pub(crate) async fn latencies(rig: &Rig, section: &str, block: u16, sizes: &Size
 async fn start_at_random(rig: &Rig, pod: &FakePod, ip: IpAddr, span: Duration) -> Result<(Instant, Instant)> {
     tokio::time::sleep(span.mul_f64(rand::random())).await;
     let sent = Instant::now();
-    fake_pods::set_init_running(&rig.client, pod, ip, &id(pod), 0).await?;
+    fake_pods::set_init_running(&rig.client, pod, ip, &container_id(pod), 0).await?;
     Ok((sent, Instant::now()))
-}
-
-fn id(pod: &FakePod) -> String {
-    format!("containerd://{}", pod.name)
 }
 
 fn address(number: u16) -> IpAddr {

@@ -29,16 +29,16 @@ const MIB: f64 = 1_048_576.0;
 pub(crate) async fn at_rest(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Result<()> {
     report.say("init container at rest");
     let size = std::fs::metadata(&rig.init)?.len() as f64 / MIB;
-    let folder = rig.bed.directory().join("at-rest");
-    std::fs::create_dir(&folder)?;
+    let directory = rig.bed.directory().join("at-rest");
+    std::fs::create_dir(&directory)?;
     let (mut listening, mut resident) = (Vec::new(), Vec::new());
     for _ in 0..sizes.init_starts {
         let before = Instant::now();
-        let mut child = start(&rig.init, "none", &folder)?;
+        let mut child = start(&rig.init, "none", &directory)?;
         let after = tokio::task::spawn_blocking(move || wait_until_listening(before)).await??;
         listening.push(after.as_secs_f64() * 1_000.0);
         tokio::time::sleep(Duration::from_millis(50)).await;
-        resident.push(rss_kib(child.id().context("the init container has ended")?)? / 1_024.0);
+        resident.push(rss_kib(child.id().context("the init container has exited")?)? / 1_024.0);
         child.kill().await?;
     }
     report.row("init_size_mib", size, "MiB", Target::AtMost(3.5), "7.6");
@@ -71,10 +71,10 @@ pub(crate) async fn start_to_token(
 pub(crate) async fn vault_agent(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Result<()> {
     report.say("Vault Agent, start to token");
     let vault = rig.bed.vault()?;
-    let folder = rig.bed.directory().join("vault-agent");
-    std::fs::create_dir(&folder)?;
+    let directory = rig.bed.directory().join("vault-agent");
+    std::fs::create_dir(&directory)?;
     let [config, role_id, secret_id, token] =
-        ["agent.json", "role-id", "secret-id", "token"].map(|name| folder.join(name));
+        ["agent.json", "role-id", "secret-id", "token"].map(|name| directory.join(name));
     std::fs::write(&role_id, rig.role_id(SECTION).await?)?;
     let settings = json!({
         "vault": {"address": vault.address()},
@@ -95,7 +95,7 @@ pub(crate) async fn vault_agent(rig: &Rig, sizes: &Sizes, report: &mut Report) -
             .args(["agent", "-exit-after-auth", "-config"])
             .arg(&config)
             .env_clear()
-            .env("HOME", &folder)
+            .env("HOME", &directory)
             .stdin(Stdio::null())
             .stdout(Stdio::null())
             .stderr(Stdio::null())
@@ -105,7 +105,7 @@ pub(crate) async fn vault_agent(rig: &Rig, sizes: &Sizes, report: &mut Report) -
         let (status, most) = most_memory(&mut child).await?;
         took.push(before.elapsed().as_secs_f64() * 1_000.0);
         resident.push(most / 1_024.0);
-        ensure!(status.success() && token.is_file(), "Vault Agent ended with {status}");
+        ensure!(status.success() && token.is_file(), "Vault Agent exited with {status}");
         std::fs::remove_file(&token)?;
     }
     let row = |name| report.value(name);
@@ -120,7 +120,7 @@ pub(crate) async fn vault_agent(rig: &Rig, sizes: &Sizes, report: &mut Report) -
 
 /// Waits for the end of a process. Returns its peak memory in KiB.
 async fn most_memory(child: &mut Child) -> Result<(std::process::ExitStatus, f64)> {
-    let id = child.id().context("the process has ended")?;
+    let id = child.id().context("the process has exited")?;
     let mut most = 0.0_f64;
     loop {
         if let Ok(status) = timeout(LOOK, child.wait()).await {
@@ -135,23 +135,23 @@ async fn one_token(rig: &Rig, number: u16, role_id: &str) -> Result<f64> {
     let pod = FakePod::asking_for(SECTION, &format!("pod-{number}"), SECTION);
     let (ip, id) = (simulated_ip(100 + number), format!("containerd://{}", pod.name));
     fake_pods::create_pending(&rig.client, &pod).await?;
-    let folder = rig.bed.directory().join(format!("token-{number}"));
-    std::fs::create_dir(&folder)?;
+    let directory = rig.bed.directory().join(format!("token-{number}"));
+    std::fs::create_dir(&directory)?;
     let before = Instant::now();
-    let mut child = start(&rig.init, role_id, &folder)?;
+    let mut child = start(&rig.init, role_id, &directory)?;
     fake_pods::set_init_running(&rig.client, &pod, ip, &id, 0).await?;
     let status = timeout(LIMIT, child.wait()).await.context("the init container does not end")??;
     let took = before.elapsed().as_secs_f64() * 1_000.0;
-    ensure!(status.success() && folder.join("vault-token").is_file(), "the init container ended with {status}");
+    ensure!(status.success() && directory.join("vault-token").is_file(), "the init container exited with {status}");
     fake_pods::set_running(&rig.client, &pod, ip, &id).await?;
     Ok(took)
 }
 
-fn start(program: &Path, role_id: &str, folder: &Path) -> Result<Child> {
+fn start(program: &Path, role_id: &str, directory: &Path) -> Result<Child> {
     Command::new(program)
         .env_clear()
         .env("VAULT_ROLE_ID", role_id)
-        .env("CREDENTIALS_PATH", folder)
+        .env("CREDENTIALS_PATH", directory)
         .stdin(Stdio::null())
         .stdout(Stdio::null())
         .stderr(Stdio::null())

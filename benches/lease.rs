@@ -6,10 +6,11 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, Result};
 
 use crate::helpers::controller::Settings;
+use crate::helpers::replicas::Replicas;
 use crate::helpers::report::{Report, quantile};
 use crate::helpers::rig::Rig;
 use crate::helpers::sizes::Sizes;
-use crate::replicas::{Failure, Replicas, SECTION, gap_ms};
+use crate::replicas::{Failure, SECTION, gap_ms};
 use crate::{burst, delivery};
 
 /// The default, and the longest lease with a fail-over within 200 ms.
@@ -30,7 +31,7 @@ pub(crate) async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Re
         }
         report.note(format!("lease of {lease} ms: fail-over in {:.0} ms", quantile(&mut gaps, 0.5)?));
         replicas.settled().await?;
-        for (limit, controller) in limits.iter().zip(replicas.all()) {
+        for (limit, controller) in limits.iter().zip(&replicas.controllers) {
             fs::write(limit.0.join("cgroup.procs"), controller.local.process.id()?.to_string())?;
         }
         let steady = async { delivery::latencies(rig, SECTION, 2 + round, sizes).await.map(drop) };
@@ -45,7 +46,7 @@ pub(crate) async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Re
 /// Counts the elections during `work`, and the secret_ids that were revoked because the lease had ended.
 async fn losses(replicas: &Replicas, work: impl Future<Output = Result<()>>) -> Result<String> {
     let counters = async || -> Result<(f64, f64)> {
-        let term = replicas.all()[0].metric("kubernetesvault_raft_term", "").await?;
+        let term = replicas.controllers[0].metric("kubernetesvault_raft_term", "").await?;
         Ok((term, replicas.sum("kubernetesvault_incidents_total", "never_sent").await?))
     };
     let before = counters().await?;

@@ -33,12 +33,11 @@ use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 use util::clock::{Clock as _, RandomSource, SystemClock};
 
+use crate::helpers::replicas::RAFT_PORT;
 use crate::helpers::report::{Report, Target};
 use crate::helpers::rig::Rig;
 use crate::helpers::sizes::Sizes;
 
-/// The Raft port.
-pub(crate) const PORT: u16 = 45_679;
 /// The first of the nodes' addresses.
 const NODES: u16 = 51_301;
 /// Parallel deliveries: as many as a controller has pushes.
@@ -73,7 +72,7 @@ fn listed(n: u16) -> Listed {
 
 struct Node {
     handle: Handle,
-    folder: PathBuf,
+    directory: PathBuf,
     stop: CancellationToken,
     _thread: RaftThread,
 }
@@ -88,8 +87,8 @@ struct Leader {
 type Leaders = watch::Sender<Option<Leader>>;
 
 async fn start(rig: &Rig, list: &Arc<List>, identity: &ClusterIdentity, leaders: &Leaders, n: u16) -> Result<Node> {
-    let folder = rig.bed.directory().join(format!("ledger-{n}"));
-    let store = Store::start(RocksEngine::open(&folder)?)?;
+    let directory = rig.bed.directory().join(format!("ledger-{n}"));
+    let store = Store::start(RocksEngine::open(&directory)?)?;
     let me = listed(n);
     let random = RandomSource::system();
     let claimant = Claimant {
@@ -101,7 +100,7 @@ async fn start(rig: &Rig, list: &Arc<List>, identity: &ClusterIdentity, leaders:
     };
     let marker = marker::claim(&store, claimant.clone()).await?;
     let options = Options {
-        listen: SocketAddr::new(me.address, PORT),
+        listen: SocketAddr::new(me.address, RAFT_PORT),
         network: Some(Arc::new(TlsNetwork {
             identity: identity.clone(),
             channel: Channel::Raft,
@@ -127,7 +126,7 @@ async fn start(rig: &Rig, list: &Arc<List>, identity: &ClusterIdentity, leaders:
     tokio::spawn(record_leaders(leaders.clone(), handle.clone(), leaderships));
     let stop = CancellationToken::new();
     let (thread, _) = RaftThread::start(service.run(stop.clone()))?;
-    Ok(Node { handle, folder, stop, _thread: thread })
+    Ok(Node { handle, directory, stop, _thread: thread })
 }
 
 /// Records when `handle`'s node becomes the leader.
@@ -165,7 +164,7 @@ pub(crate) async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Re
         let since = Instant::now();
         work.deliver(MILLION - DELIVERIES - DELIVERIES / 10).await?;
         report.note(format!("a million deliveries: {:.0} s with both cores busy", since.elapsed().as_secs_f64()));
-        let most = nodes.iter().map(|node| rocks::disk_bytes(&node.folder)).collect::<io::Result<Vec<_>>>()?;
+        let most = nodes.iter().map(|node| rocks::disk_bytes(&node.directory)).collect::<io::Result<Vec<_>>>()?;
         let most = most.into_iter().max().unwrap_or_default() as f64 / MIB;
         report.row("disk_mib_1m", most, "MiB", Target::AtMost(64.0), "-");
         report.say("the ledger alone: on until ten minutes have passed");

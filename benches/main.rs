@@ -1,6 +1,7 @@
 //! `make bench`: speed and memory of the release binaries with a real API server and a real Vault.
 //!
-//! Prints a table and writes `target/bench.json`. docs/benchmarks.md has the options and the methods.
+//! Each file beside this one is a section. The run prints a table and writes `target/bench.json`.
+//! docs/benchmarks.md has the options and the methods.
 
 mod burst;
 mod delivery;

@@ -1,12 +1,11 @@
 //! The controller's resident memory, and its requests to the API server while it is idle.
 
-use std::net::IpAddr;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result};
 use serde_json::Value;
-use testbed::fake_pods::{self, FakePod, simulated_ip};
+use testbed::fake_pods;
 use testbed::poll_until;
 
 use crate::helpers::controller::Controller;
@@ -100,19 +99,11 @@ async fn idle(rig: &Rig, report: &mut Report) -> Result<f64> {
 async fn pending(rig: &Rig, sizes: &Sizes, report: &mut Report, controller: &Controller, before: f64) -> Result<()> {
     report.say("memory: creating pending pods");
     let count = usize::from(sizes.pending);
-    let pods: Vec<_> = (0..count).map(|n| FakePod::asking_for(PENDING, &format!("pod-{n}"), PENDING)).collect();
-    fake_pods::for_all(&pods, |_, pod| fake_pods::create_pending(&rig.client, pod)).await?;
+    let pods = rig.create_pods(PENDING, "pod", count).await?;
     tokio::time::sleep(REST).await;
     let waiting = controller.rss_kib()?;
     report.say("memory: their init containers start");
-    let mut receivers = Receivers::new()?;
-    for number in 0..count {
-        receivers.listen(address(number)).await?;
-    }
-    let started = fake_pods::for_all(&pods, |n, pod| async move {
-        fake_pods::set_init_running(&rig.client, pod, address(n), &format!("containerd://{}", pod.name), 0).await
-    });
-    tokio::try_join!(started, receivers.collect(count, LIMIT))?;
+    Receivers::serve_all(rig, &pods, ADDRESSES, LIMIT).await?;
     tokio::time::sleep(REST).await;
     let delivered = controller.rss_kib()?;
     let each = |kib: f64| (kib - before) / count as f64;
@@ -124,10 +115,6 @@ async fn pending(rig: &Rig, sizes: &Sizes, report: &mut Report, controller: &Con
         each(waiting)
     ));
     Ok(())
-}
-
-fn address(number: usize) -> IpAddr {
-    simulated_ip(ADDRESSES + u16::try_from(number).unwrap_or_default())
 }
 
 /// How often the idle controller asked for all pods: by a list, or by a watch that starts with one.

@@ -6,19 +6,18 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
 use futures::future::try_join_all;
-use testbed::fake_pods::{self, FakePod, simulated_ip};
 use tokio_util::sync::CancellationToken;
 
+use crate::delivery;
 use crate::helpers::certificates::Certificates;
 use crate::helpers::controller::{Controller, MetricsTls, Settings};
 use crate::helpers::cpu::Cpu;
 use crate::helpers::receivers::Receivers;
 use crate::helpers::rejected_clients::{self, Handshakes, RejectedClients};
+use crate::helpers::replicas::{RAFT_PORT, Replicas};
 use crate::helpers::report::{Report, Target, quantile};
 use crate::helpers::rig::Rig;
 use crate::helpers::sizes::Sizes;
-use crate::replicas::Replicas;
-use crate::{delivery, ledger};
 
 /// The namespace of both parts' pods.
 const SECTION: &str = "operators";
@@ -102,7 +101,7 @@ async fn with_rejected_clients(
     sizes: &Sizes,
 ) -> Result<(f64, Handshakes)> {
     let leader = replicas.settled().await?;
-    let before = refused(&replicas.all()[leader]).await?;
+    let before = refused(&replicas.controllers[leader]).await?;
     let stop = CancellationToken::new();
     let knocking = tokio::spawn(rejected_clients.clone().connect(ports(replicas, leader), stop.clone()));
     let latencies = delivery::latencies(rig, SECTION, block, sizes).await;
@@ -114,7 +113,7 @@ async fn with_rejected_clients(
         return Err(handshakes.odd.unwrap_or_else(|| anyhow::anyhow!("the machine is too busy for more")))
             .context(rate);
     }
-    let after = refused(&replicas.all()[leader]).await?;
+    let after = refused(&replicas.controllers[leader]).await?;
     for port in 0..REFUSED.len() {
         let (seen, made) = (after[port] - before[port], f64::from(handshakes.refused[port]));
         ensure!(seen >= made, "{} counts {seen} of {made} rejected clients", REFUSED[port].0);
@@ -156,7 +155,7 @@ async fn half_open(
 
 /// The metrics port and the Raft port of a replica.
 fn ports(replicas: &Replicas, n: usize) -> [SocketAddr; 2] {
-    [replicas.all()[n].local.metrics_address, SocketAddr::new(Replicas::address(n), ledger::PORT)]
+    [replicas.controllers[n].local.metrics_address, SocketAddr::new(Replicas::address(n), RAFT_PORT)]
 }
 
 /// The replica's own counters.
@@ -169,23 +168,14 @@ async fn refused(controller: &Controller) -> Result<[f64; 2]> {
 async fn pages(rig: &Rig, replicas: &mut Replicas, sizes: &Sizes, report: &mut Report) -> Result<()> {
     report.say("metrics: creating pending pods");
     let count = usize::from(sizes.pending);
-    let pods: Vec<_> = (0..2 * count).map(|n| FakePod::asking_for(SECTION, &format!("page-{n}"), SECTION)).collect();
-    fake_pods::for_all(&pods, |_, pod| fake_pods::create_pending(&rig.client, pod)).await?;
-    let mut receivers = Receivers::new()?;
-    let address = |number: usize| simulated_ip(ADDRESSES + u16::try_from(number).unwrap_or_default());
-    for number in 0..count {
-        receivers.listen(address(number)).await?;
-    }
+    let pods = rig.create_pods(SECTION, "page", 2 * count).await?;
     report.say("metrics: the init containers of half of them start");
-    let started = fake_pods::for_all(&pods[..count], |n, pod| async move {
-        fake_pods::set_init_running(&rig.client, pod, address(n), &format!("containerd://{}", pod.name), 0).await
-    });
-    tokio::try_join!(started, receivers.collect(count, LIMIT))?;
+    Receivers::serve_all(rig, &pods[..count], ADDRESSES, LIMIT).await?;
     tokio::time::sleep(REST).await;
     let leader = replicas.settled().await?;
     report.say("metrics: reading pages");
     let (mut slowest, mut largest, mut each) = (0.0_f64, 0.0_f64, Vec::new());
-    for (n, read) in read(replicas.all()).await?.into_iter().enumerate() {
+    for (n, read) in read(&replicas.controllers).await?.into_iter().enumerate() {
         let role = if n == leader { "the leader" } else { "a follower" };
         each.push(format!("{role} p50 {:.2}, p99 {:.2}, CPU {:.2} ms a page", read.p50, read.p99, read.cpu));
         (slowest, largest) = (slowest.max(read.p99), largest.max(read.kib));

@@ -7,23 +7,18 @@ use std::net::IpAddr;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
-use futures::future::{join_all, try_join_all};
-use testbed::Signal;
 use testbed::fake_pods::{self, FakePod, simulated_ip};
-use testbed::{network, poll_until};
-use tokio::net::TcpStream;
+use testbed::{Signal, network, poll_until};
 
-use crate::helpers::controller::{Controller, Settings};
-use crate::helpers::receivers::Receivers;
+use crate::delivery;
+use crate::helpers::controller::Controller;
+use crate::helpers::receivers::{Receivers, container_id};
+use crate::helpers::replicas::{COUNT, Replicas, addresses};
 use crate::helpers::report::{Report, Target, quantile};
 use crate::helpers::rig::Rig;
 use crate::helpers::sizes::Sizes;
-use crate::{delivery, ledger};
 
 pub(crate) const SECTION: &str = "failover";
-/// The first of the replicas' addresses.
-const REPLICAS: u16 = 51_201;
-const COUNT: u16 = 3;
 /// The first address of this section's pods.
 const ADDRESSES: u16 = 40_000;
 /// Between a start and the memory measurement, and the length of the CPU measurement.
@@ -32,87 +27,6 @@ const LIMIT: Duration = Duration::from_secs(60);
 /// How long a partitioned leader is observed.
 const CUT_OFF: Duration = Duration::from_secs(3);
 const KIB_PER_MIB: f64 = 1_024.0;
-
-/// Three controllers in one cluster.
-pub(crate) struct Replicas {
-    controllers: Vec<Controller>,
-}
-
-impl Replicas {
-    /// Starts them one after another: each takes the first free address.
-    pub(crate) async fn start(rig: &Rig, user: &str, namespaces: &str) -> Result<Self> {
-        Self::start_with(rig, user, namespaces, &Settings::default()).await
-    }
-
-    pub(crate) async fn start_with(rig: &Rig, user: &str, namespaces: &str, settings: &Settings) -> Result<Self> {
-        let peers: Vec<String> = addresses().map(|ip| ip.to_string()).collect();
-        let mut controllers = Vec::new();
-        for (n, ip) in addresses().enumerate() {
-            let settings = Settings {
-                raft_dir: Some(rig.bed.directory().join(format!("{user}-{n}.raft"))),
-                peers: peers.clone(),
-                ..settings.clone()
-            };
-            controllers.push(Controller::start_with(rig, format!("{user}-{n}"), namespaces, settings).await?);
-            let listens = || async { Ok(TcpStream::connect((ip, ledger::PORT)).await.ok().map(drop)) };
-            poll_until("a replica that listens", LIMIT, listens).await?;
-        }
-        Ok(Self { controllers })
-    }
-
-    /// Waits until all three are voters and one leads. Returns the leader.
-    pub(crate) async fn settled(&mut self) -> Result<usize> {
-        for controller in &mut self.controllers {
-            controller.wait_until_ready().await?;
-        }
-        let controllers = &self.controllers;
-        let settled = poll_until("three voters and one leader", LIMIT, || async move {
-            let seen = join_all(controllers.iter().map(|controller| async {
-                let voters = controller.metric("kubernetesvault_raft_voters", "").await.unwrap_or(0.0);
-                (voters, controller.metric("kubernetesvault_raft_leader", "").await.unwrap_or(0.0))
-            }));
-            let seen = seen.await;
-            let all_vote = seen.iter().all(|(voters, _)| *voters == f64::from(COUNT));
-            let leaders: Vec<usize> =
-                seen.iter().enumerate().filter(|(_, (_, leaders))| *leaders == 1.0).map(|(n, _)| n).collect();
-            Ok((all_vote && leaders.len() == 1).then(|| leaders[0]))
-        });
-        settled.await.with_context(|| self.logs())
-    }
-
-    pub(crate) fn all(&self) -> &[Controller] {
-        &self.controllers
-    }
-
-    /// The address of the `n`th replica.
-    pub(crate) fn address(n: usize) -> IpAddr {
-        simulated_ip(REPLICAS + u16::try_from(n).unwrap_or_default())
-    }
-
-    fn logs(&self) -> String {
-        self.controllers.iter().map(|one| one.local.process.output.printed()).collect()
-    }
-
-    pub(crate) async fn sum(&self, metric: &str, label: &str) -> Result<f64> {
-        let all = try_join_all(self.controllers.iter().map(|controller| controller.metric(metric, label)));
-        Ok(all.await?.into_iter().sum())
-    }
-
-    pub(crate) fn cpu_ms(&self) -> Result<f64> {
-        self.controllers.iter().map(Controller::cpu_ms).sum()
-    }
-
-    pub(crate) async fn stop(self) -> Result<()> {
-        for controller in self.controllers {
-            controller.stop().await?;
-        }
-        Ok(())
-    }
-}
-
-fn addresses() -> impl Iterator<Item = IpAddr> {
-    (0..COUNT).map(|n| simulated_ip(REPLICAS + n))
-}
 
 pub(crate) async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Result<()> {
     report.say("three replicas: starting");
@@ -189,7 +103,7 @@ impl Failure {
 pub(crate) async fn gap_ms(rig: &Rig, replicas: &mut Replicas, failure: Failure, number: u16) -> Result<f64> {
     let leader = replicas.settled().await?;
     let (pod, ip) = (FakePod::asking_for(SECTION, &format!("pod-{number}"), SECTION), simulated_ip(ADDRESSES + number));
-    let id = format!("containerd://{}", pod.name);
+    let id = container_id(&pod);
     fake_pods::create_pending(&rig.client, &pod).await?;
     fake_pods::set_init_running(&rig.client, &pod, ip, &id, 0).await?;
     // The pod waits: a replica has tried to reach it.

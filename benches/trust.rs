@@ -67,13 +67,13 @@ pub(crate) async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Re
 }
 
 async fn keep_at_rest(rig: &Rig, report: &mut Report) -> Result<()> {
-    let folder = tempfile::tempdir()?;
+    let directory = tempfile::tempdir()?;
     let file = json!({"clientToken": rig.token, "leaseDuration": 3600, "renewable": true, "vaultAddr": rig.bed.vault()?.address()});
-    std::fs::write(folder.path().join("vault-token"), file.to_string())?;
+    std::fs::write(directory.path().join("vault-token"), file.to_string())?;
     let mut keep = Command::new(&rig.init);
-    keep.arg("keep").env_clear().env("VAULT_ROLE_ID", "none").env("CREDENTIALS_PATH", folder.path());
+    keep.arg("keep").env_clear().env("VAULT_ROLE_ID", "none").env("CREDENTIALS_PATH", directory.path());
     let keep = keep.stderr(Stdio::null()).kill_on_drop(true).spawn()?;
-    let pid = keep.id().context("keep has ended")?;
+    let pid = keep.id().context("keep has exited")?;
     let cpu_ms_after_rest = async || -> Result<f64> {
         tokio::time::sleep(REST).await;
         let stat = std::fs::read_to_string(format!("/proc/{pid}/schedstat"))?;

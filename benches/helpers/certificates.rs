@@ -5,13 +5,12 @@ use std::path::Path;
 use std::sync::Arc;
 
 use anyhow::{Context as _, Result};
-use rcgen::{
-    BasicConstraints, CertificateParams, CertifiedIssuer, DnType, ExtendedKeyUsagePurpose, IsCa, KeyPair, SanType,
-};
+use rcgen::{CertificateParams, CertifiedIssuer, ExtendedKeyUsagePurpose, KeyPair, SanType};
 use rustls::crypto::ring;
 use rustls::pki_types::PrivateKeyDer;
 use rustls::{ClientConfig, RootCertStore};
 use serde_json::{Value, json};
+use support::certificates::new_ca;
 
 /// A certificate for both server and client, and its CA.
 pub(crate) struct Certificates {
@@ -22,10 +21,7 @@ pub(crate) struct Certificates {
 
 impl Certificates {
     pub(crate) fn new(name: &str) -> Result<Self> {
-        let mut params = CertificateParams::default();
-        params.distinguished_name.push(DnType::CommonName, name);
-        params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-        let ca = CertifiedIssuer::self_signed(params, KeyPair::generate()?)?;
+        let ca = new_ca(name)?;
         let mut params = CertificateParams::default();
         // The controllers serve their metrics there.
         params.subject_alt_names.push(SanType::IpAddress(IpAddr::V4(Ipv4Addr::LOCALHOST)));
@@ -35,10 +31,10 @@ impl Certificates {
         Ok(Self { ca, certificate, key })
     }
 
-    /// Writes the files into `folder`. Returns the section `prometheus.tls`.
-    pub(crate) fn write(&self, folder: &Path) -> Result<Value> {
+    /// Writes the files into `directory`. Returns the section `prometheus.tls`.
+    pub(crate) fn write(&self, directory: &Path) -> Result<Value> {
         let file = |name: &str, pem: String| {
-            let path = folder.join(name);
+            let path = directory.join(name);
             std::fs::write(&path, pem).with_context(|| format!("cannot write {}", path.display())).map(|()| path)
         };
         Ok(json!({

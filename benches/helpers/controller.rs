@@ -19,7 +19,7 @@ static PORT: AtomicU16 = AtomicU16::new(9_100);
 
 #[derive(Clone, Default)]
 pub(crate) struct Settings {
-    /// The folder of its ledger; a new one unless set.
+    /// The directory of its ledger; a new one unless set.
     pub(crate) raft_dir: Option<PathBuf>,
     /// All replicas; empty for a single controller.
     pub(crate) peers: Vec<String>,
@@ -117,5 +117,5 @@ pub(crate) fn rss_kib(pid: u32) -> Result<f64> {
     let status = std::fs::read_to_string(format!("/proc/{pid}/status"))?;
     let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
     let kib = line.and_then(|line| line.split_whitespace().next());
-    kib.context("no VmRSS")?.parse().context("VmRSS is no number")
+    kib.context("no VmRSS")?.parse().context("VmRSS is not a number")
 }

@@ -6,6 +6,7 @@ pub(crate) mod cpu;
 pub(crate) mod etcd;
 pub(crate) mod receivers;
 pub(crate) mod rejected_clients;
+pub(crate) mod replicas;
 pub(crate) mod report;
 pub(crate) mod rig;
 pub(crate) mod sizes;

@@ -57,6 +57,19 @@ impl Receivers {
         Ok(Self { tls: acceptor(Some(&cas))?, tokens, ..Self::new()? })
     }
 
+    /// Starts the init containers of `pods`, whose addresses follow `first`, and waits until each has its push.
+    pub(crate) async fn serve_all(rig: &Rig, pods: &[FakePod], first: u16, limit: Duration) -> Result<()> {
+        let mut receivers = Self::new()?;
+        let address = |number: usize| simulated_ip(first + u16::try_from(number).unwrap_or_default());
+        for number in 0..pods.len() {
+            receivers.listen(address(number)).await?;
+        }
+        let started = fake_pods::for_all(pods, |n, pod| async move {
+            fake_pods::set_init_running(&rig.client, pod, address(n), &container_id(pod), 0).await
+        });
+        tokio::try_join!(started, receivers.collect(pods.len(), limit)).map(drop)
+    }
+
     /// Listens on a pod's address until a push was accepted.
     pub(crate) async fn listen(&self, ip: IpAddr) -> Result<()> {
         let listener = TcpListener::bind((ip, limits::PORT)).await.with_context(|| format!("cannot listen on {ip}"))?;
@@ -92,6 +105,10 @@ impl Receivers {
         }
         Ok(seen)
     }
+}
+
+pub(crate) fn container_id(pod: &FakePod) -> String {
+    format!("containerd://{}", pod.name)
 }
 
 fn acceptor(controller_cas: Option<&str>) -> Result<TlsAcceptor> {

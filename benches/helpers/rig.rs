@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use anyhow::{Context as _, Result, ensure};
 use kube::Client;
 use support::programs;
+use testbed::fake_pods::FakePod;
 use testbed::{ControlPlaneOptions, ControllerPolicy, Testbed, TokenRole, fake_pods};
 
 /// Each section has its own namespace, and an AppRole of that name.
@@ -40,6 +41,14 @@ impl Rig {
         }
         let token = vault.create_controller_token(ControllerPolicy::Full, &TokenRole::default()).await?;
         Ok(Self { client, token, controller, init, bed })
+    }
+
+    /// Creates pending pods `PREFIX-0`, `PREFIX-1` and so on, which ask for the section's AppRole.
+    pub(crate) async fn create_pods(&self, section: &str, prefix: &str, count: usize) -> Result<Vec<FakePod>> {
+        let pods: Vec<_> =
+            (0..count).map(|n| FakePod::asking_for(section, &format!("{prefix}-{n}"), section)).collect();
+        fake_pods::for_all(&pods, |_, pod| fake_pods::create_pending(&self.client, pod)).await?;
+        Ok(pods)
     }
 
     pub(crate) async fn role_id(&self, section: &str) -> Result<String> {

@@ -3,15 +3,12 @@
 use std::path::PathBuf;
 
 use anyhow::{Result, ensure};
-use serde_json::json;
 use support::process::{LIMIT, Process};
-use support::programs;
 use testbed::poll_until;
-use tokio::process::Command;
 
-use crate::controller_push::deliver;
 use crate::helpers::case::Case;
-use crate::helpers::controller::{Controller, Settings, program};
+use crate::helpers::controller::{Controller, Settings, program, run_with_file};
+use crate::helpers::simulated_pod::deliver;
 use crate::helpers::tls::BOTH;
 use crate::helpers::world::{PKI, World};
 
@@ -85,9 +82,7 @@ async fn mistakes(_: &World) -> Result<()> {
     let yaml = "vault:\n  addr: CANARY\n  token: [hvs.CANARY]\n  wrappingTTL: 5M\n  tls: {caCert: /nope.pem}\n\
                 kubernetes:\n  watchNamespace: \"~(\"\n  serviceNamespace: default\n  service: kubernetes\n  \
                 service: kubernetes\n";
-    let directory = tempfile::tempdir()?;
-    std::fs::write(directory.path().join("kubernetes-vault.yml"), yaml)?;
-    let ended = program(&[], &[], directory.path())?.wait().await?;
+    let ended = run_with_file(yaml, &[]).await?;
     ended.expect(
         2,
         &[
@@ -133,17 +128,8 @@ async fn old_account(world: &World, namespace: &str) -> Result<PathBuf> {
     let role = format!("--role={namespace}");
     bed.kubectl(&["create", "rolebinding", namespace, "-n", "default", &role, &account]).await?;
     let token = bed.kubectl(&["create", "token", "old", "-n", namespace]).await?;
-    let plane = bed.control_plane();
-    let ca = wire::base64_encode(plane.ca().as_bytes()).to_string();
-    let kubeconfig = json!({
-        "apiVersion": "v1", "kind": "Config", "current-context": "c",
-        "contexts": [{"name": "c", "context": {"cluster": "c", "user": "u"}}],
-        "clusters": [{"name": "c", "cluster": {"server": plane.url(), "certificate-authority-data": ca}}],
-        "users": [{"name": "u", "user": {"token": token.trim()}}],
-    });
     let path = tempfile::tempdir()?.keep().join("kubeconfig");
-    std::fs::write(&path, kubeconfig.to_string())?;
-    Ok(path)
+    support::kubeconfig::write(&path, bed, &bed.control_plane().url(), &token).map(|()| path)
 }
 
 /// Starts the controller with only this file: metrics and health have their default addresses.
@@ -153,13 +139,8 @@ fn start(world: &World, yaml: &str, namespace: &str, arguments: &[&str]) -> Resu
     // Each controller needs its own storage.
     let yaml = yaml.replace("/var/lib/kubernetes-vault/", &format!("{}/", directory.join("raft").display()));
     std::fs::write(directory.join("given.yml"), yaml)?;
-    let mut command = Command::new(programs::controller()?);
-    command
-        .args(arguments)
-        .env_clear()
-        .env("KUBECONFIG", world.bed.kubeconfig())
-        .env("VAULT_TOKEN", &world.token)
-        .env("KUBERNETES_NAMESPACE", namespace)
-        .current_dir(directory);
-    Process::start(command)
+    let kubeconfig = world.bed.kubeconfig().display().to_string();
+    let environment =
+        [("KUBECONFIG", &*kubeconfig), ("VAULT_TOKEN", &world.token), ("KUBERNETES_NAMESPACE", namespace)];
+    program(arguments, &environment, &directory)
 }

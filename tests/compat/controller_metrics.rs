@@ -2,10 +2,10 @@
 
 use anyhow::{Context as _, Result, ensure};
 
-use crate::controller_push::{SimulatedPod, deliver};
 use crate::helpers::case::Case;
 use crate::helpers::controller::{Controller, Settings};
 use crate::helpers::go_init::GoInit;
+use crate::helpers::simulated_pod::{SimulatedPod, deliver};
 use crate::helpers::tls::BOTH;
 use crate::helpers::vectors::{Section, sections};
 use crate::helpers::world::{ROLE, World};

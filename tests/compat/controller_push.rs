@@ -4,12 +4,12 @@ use std::net::IpAddr;
 
 use anyhow::{Context as _, Result, bail, ensure};
 use serde_json::Value;
-use testbed::fake_pods::{self, FakePod};
 
 use crate::helpers::case::Case;
 use crate::helpers::controller::{Controller, Settings};
 use crate::helpers::go_init::{GoInit, Received};
-use crate::helpers::tls::{BOTH, TLS12, Versions};
+use crate::helpers::simulated_pod::{SimulatedPod, deliver};
+use crate::helpers::tls::{BOTH, TLS12};
 use crate::helpers::vectors::{Section, sections, shape};
 use crate::helpers::world::{PKI, ROLE, World};
 
@@ -25,42 +25,6 @@ pub(crate) fn cases() -> Vec<Case> {
     let mut cases: Vec<_> = sections("push.txt").into_iter().map(one).collect();
     cases.push(Case::new("push: once for each instance, whatever its exit code", Vec::new(), once_per_instance));
     cases
-}
-
-/// A simulated pod with an init container of the Go version.
-pub(crate) struct SimulatedPod {
-    pub(crate) pod: FakePod,
-    pub(crate) ip: IpAddr,
-}
-
-impl SimulatedPod {
-    /// Creates the pod. Its init container does not run yet.
-    pub(crate) async fn create(world: &World, namespace: &str, role: &str) -> Result<Self> {
-        let pod = FakePod::asking_for(namespace, &format!("pod-{}", world.next_number()), role);
-        fake_pods::create_pending(&world.bed.client(), &pod).await?;
-        Ok(Self { pod, ip: world.next_ip() })
-    }
-
-    /// Reports this init container as running, as the kubelet does.
-    pub(crate) async fn runs(&self, world: &World, id: &str, restarts: u32) -> Result<()> {
-        fake_pods::set_init_running(&world.bed.client(), &self.pod, self.ip, id, restarts).await
-    }
-
-    /// Reports this init container as terminated, as the kubelet does.
-    async fn ended(&self, world: &World, id: &str, code: i32) -> Result<()> {
-        fake_pods::set_init_terminated(&world.bed.client(), &self.pod, id, code, "").await
-    }
-}
-
-/// Runs one pod until its init container has ended.
-pub(crate) async fn deliver(world: &World, namespace: &str, versions: Versions) -> Result<(SimulatedPod, Received)> {
-    let simulated = SimulatedPod::create(world, namespace, ROLE).await?;
-    let mut init = GoInit::listen(simulated.ip, versions).await?;
-    simulated.runs(world, "containerd://1", 0).await?;
-    let received = init.pushed().await?;
-    drop(init);
-    simulated.ended(world, "containerd://1", 0).await?;
-    Ok((simulated, received))
 }
 
 async fn check(world: &World, section: Section) -> Result<()> {

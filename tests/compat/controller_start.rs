@@ -4,9 +4,8 @@ use anyhow::{Result, bail, ensure};
 use support::process::Exited;
 
 use crate::helpers::case::Case;
-use crate::helpers::controller::program;
-use crate::helpers::vectors::{Section, sections};
-use crate::init_environment::same_version_line;
+use crate::helpers::controller::{program, run_with_file};
+use crate::helpers::vectors::{Section, same_version_line, sections};
 
 /// Exit code for mistakes in arguments and configuration. The Go version exits with 1 or 255.
 const USAGE: i32 = 2;
@@ -115,14 +114,14 @@ async fn check(section: Section) -> Result<()> {
             let keys: Vec<_> = keys.captures_iter(&message).map(|found| found[1].to_owned()).collect();
             ensure!(keys.len() == 5, "the recorded message has another form: {message}");
             let texts: Vec<_> = keys.iter().map(String::as_str).collect();
-            with_file("").await?.expect(USAGE, &texts)?;
+            run_with_file("", &[]).await?.expect(USAGE, &texts)?;
         }
         title => {
             let Some((_, files)) = FILES.iter().find(|(known, _)| *known == title) else {
                 bail!("no case for this section");
             };
             for (file, code, texts) in *files {
-                let ended = with_file(file).await?;
+                let ended = run_with_file(file, &[]).await?;
                 ended.expect(*code, texts)?;
                 ensure!(!ended.printed().contains("CANARY"), "a secret got out:\n{}", ended.printed());
             }
@@ -145,11 +144,4 @@ async fn log_level() -> Result<()> {
 async fn run(arguments: &[&str]) -> Result<Exited> {
     let directory = tempfile::tempdir()?;
     program(arguments, &[], directory.path())?.wait().await
-}
-
-/// Runs the controller with this configuration file.
-async fn with_file(yaml: &str) -> Result<Exited> {
-    let directory = tempfile::tempdir()?;
-    std::fs::write(directory.path().join("kubernetes-vault.yml"), yaml)?;
-    program(&[], &[], directory.path())?.wait().await
 }

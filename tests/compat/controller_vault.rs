@@ -6,7 +6,7 @@ use support::process::LIMIT;
 use testbed::ROOT_TOKEN;
 
 use crate::helpers::case::Case;
-use crate::helpers::controller::{Controller, Settings, program};
+use crate::helpers::controller::{Controller, Settings, run_with_file};
 use crate::helpers::vectors::{Section, sections};
 use crate::helpers::world::World;
 
@@ -59,24 +59,18 @@ async fn check(world: &World, section: Section) -> Result<()> {
         }
         "service without endpoints" => {
             let mut controller = Controller::start(world, &Settings { service: "nosuch".to_owned(), ..good }, &[])?;
-            controller
-                .local
-                .process
-                .wait_for_log("the Endpoints default/nosuch cannot be read")
-                .await
-                .context(NO_ENDPOINTS)?;
-            controller.local.process.wait_for_log("logged in to Vault").await?;
+            let process = &mut controller.local.process;
+            process.wait_for_log("the Endpoints default/nosuch cannot be read").await.context(NO_ENDPOINTS)?;
+            process.wait_for_log("logged in to Vault").await?;
             let ended = controller.terminate().await?;
             ended.expect(0, &["endpoints \"nosuch\" not found"]).context(NO_ENDPOINTS)?;
             ensure!(!ended.err.contains("Status {"), "a data structure instead of words:\n{}", ended.err);
         }
         "no service account mounted" => {
-            let directory = tempfile::tempdir()?;
             let yaml = "vault: {addr: 'http://127.0.0.1:9', token: t}\n\
                         kubernetes: {watchNamespace: default, serviceNamespace: default, service: kubernetes}\n";
-            std::fs::write(directory.path().join("kubernetes-vault.yml"), yaml)?;
             let environment = [("KUBERNETES_SERVICE_HOST", "10.96.0.1"), ("KUBERNETES_SERVICE_PORT", "443")];
-            let ended = program(&[], &environment, directory.path())?.wait().await?;
+            let ended = run_with_file(yaml, &environment).await?;
             ended.expect(1, &["service account token is mounted", "No such file or directory"])?;
         }
         "good, SIGTERM after 15 s" => {

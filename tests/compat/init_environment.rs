@@ -8,7 +8,7 @@ use wire::duration;
 
 use crate::helpers::case::Case;
 use crate::helpers::pod::Pod;
-use crate::helpers::vectors::{Section, sections};
+use crate::helpers::vectors::{Section, same_version_line, sections};
 use crate::helpers::world::World;
 
 /// The variables for titles without NAME=VALUE. An empty value unsets a variable.
@@ -77,14 +77,5 @@ async fn check(world: &World, section: Section) -> Result<()> {
         // A negative timeout has passed at once.
         ensure!(started.elapsed() >= wanted.unwrap_or_default(), "it ended before its TIMEOUT");
     }
-    Ok(())
-}
-
-/// Expects `<text> VERSION (COMMIT) built on DATE`.
-pub(crate) fn same_version_line(line: &str, section: Section) -> Result<()> {
-    let recorded = section.after("stdout: ").context("no recorded line")?;
-    let words = recorded.split_once(" dev (").context("the recorded line has another form")?.0;
-    let form = format!(r"^{words} \S+ \(\S+\) built on \S+\n$");
-    ensure!(regex::Regex::new(&form)?.is_match(line), "{line:?} has not the form of {recorded:?}");
     Ok(())
 }

@@ -4,11 +4,11 @@
 use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;
 
-use crate::controller_push::deliver;
 use crate::helpers::case::Case;
 use crate::helpers::controller::{Controller, Settings, program};
 use crate::helpers::go_controller::push;
 use crate::helpers::pod::Pod;
+use crate::helpers::simulated_pod::deliver;
 use crate::helpers::tls::BOTH;
 use crate::helpers::world::{PKI, World};
 

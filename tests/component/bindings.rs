@@ -1,17 +1,17 @@
 //! Bindings, with the real API server and the real Vault.
 
-use anyhow::{Context as _, Result, ensure};
-use serde_json::{Value, json};
+use anyhow::{Result, ensure};
+use serde_json::json;
 use support::simulated_init_container::{Reaction, Receiver};
-use tempfile::TempDir;
-use testbed::fake_pods::{self, FakePod};
-use testbed::{ControllerPolicy, poll_until};
+use testbed::fake_pods::FakePod;
+use testbed::poll_until;
 
-use crate::commands::{Checked, Printed, explained, program};
-use crate::helpers::controller::{Controller, Pod, Settings, namespace};
+use crate::helpers::bindings::Files;
+use crate::helpers::commands::{Checked, explained};
+use crate::helpers::controller::{Controller, Settings};
 use crate::helpers::fault_proxy::{Fault, FaultProxy};
+use crate::helpers::pods::{Pod, annotations, custom_pod, init_running, namespace};
 use crate::helpers::suite::{LIMIT, Suite, cases};
-use crate::push::pods::custom_pod;
 
 cases! { ALL:
     an_unbound_pod_waits_for_a_binding,
@@ -22,42 +22,6 @@ cases! { ALL:
     a_namespace_grants_and_withdraws_its_approles,
     a_mirror_pod_gets_no_secret_id,
     check_lists_running_pods_without_a_binding,
-}
-
-/// A folder with one file of bindings.
-pub(crate) struct Files(TempDir);
-
-impl Files {
-    fn new(bindings: &[(&str, &str)]) -> Result<Self> {
-        let files = Self::with("")?;
-        files.write(bindings)?;
-        Ok(files)
-    }
-
-    /// With these items of the list.
-    pub(crate) fn with(items: &str) -> Result<Self> {
-        let folder = tempfile::tempdir()?;
-        std::fs::write(folder.path().join("teams.yaml"), format!("bindings:\n{items}"))?;
-        Ok(Self(folder))
-    }
-
-    /// Replaces all bindings. Each allows an AppRole to a namespace.
-    fn write(&self, bindings: &[(&str, &str)]) -> Result<()> {
-        let line = |(number, (role, namespace)): (usize, &(&str, &str))| {
-            format!("  - {{name: binding-{number}, approles: ['{role}'], namespaces: ['{namespace}']}}\n")
-        };
-        let text: String = bindings.iter().enumerate().map(line).collect();
-        Ok(std::fs::write(self.0.path().join("teams.yaml"), format!("bindings:\n{text}"))?)
-    }
-
-    /// The section of the configuration.
-    fn section(&self, enforce: bool) -> String {
-        format!("bindings: {{path: {}, enforce: {enforce}}}\n", self.0.path().display())
-    }
-
-    pub(crate) fn settings(&self) -> Settings {
-        Settings { sections: self.section(true), ..Settings::default() }
-    }
 }
 
 async fn an_unbound_pod_waits_for_a_binding(suite: &Suite) -> Result<()> {
@@ -73,17 +37,9 @@ async fn an_unbound_pod_waits_for_a_binding(suite: &Suite) -> Result<()> {
     files.write(&[("*", &namespace)])?;
     receiver.wait_for(1).await?;
     pod.event(suite, "SecretIdDelivered").await?;
-    let metadata = &first_secret_id(suite, &pod.role).await?["metadata"];
+    let metadata = &suite.first_secret_id(&pod.role).await?["metadata"];
     ensure!(metadata["binding"] == "binding-0", "{metadata}");
     Ok(())
-}
-
-/// What Vault knows of the only `secret_id` of an AppRole.
-pub(crate) async fn first_secret_id(suite: &Suite, role: &str) -> Result<Value> {
-    let accessors = suite.secret_ids(role).await?;
-    let accessor = accessors.first().context("there is no secret_id")?;
-    let path = format!("auth/approle/role/{role}/secret-id-accessor/lookup");
-    Ok(suite.vault()?.write(&path, &json!({"secret_id_accessor": accessor})).await?["data"].take())
 }
 
 async fn a_removed_binding_stops_a_waiting_pod(suite: &Suite) -> Result<()> {
@@ -111,7 +67,7 @@ async fn a_removed_binding_stops_a_waiting_pod(suite: &Suite) -> Result<()> {
     Ok(())
 }
 
-// src/app/bindings.rs tests the other mistakes.
+// src/app/bindings/tests.rs has the other errors.
 async fn an_emptied_file_keeps_the_old_bindings(suite: &Suite) -> Result<()> {
     let namespace = namespace(suite, "emptied").await?;
     let files = Files::new(&[("*", &namespace)])?;
@@ -135,8 +91,8 @@ async fn a_shared_pattern_ends_the_start(suite: &Suite) -> Result<()> {
     let code = controller.exit_code().await?;
     let log = controller.log();
     ensure!(code == Some(2) && log.contains("teams.yaml:2: {namespace}-* needs"), "{code:?}: {log}");
-    let checked = controller.command(program()?, &["check", "--all-pods", "--output=json"]);
-    let checked = Printed::of({ checked }.env("KUBECONFIG", suite.bed.kubeconfig()).output().await?)?;
+    let checked = Checked { config: controller.config, kubeconfig: suite.bed.kubeconfig() };
+    let checked = checked.run_with(&["--all-pods"]).await?;
     ensure!(checked.code == Some(2) && checked.findings("error")?[0].contains("teams.yaml:2"), "{}", checked.text);
     Ok(())
 }
@@ -170,11 +126,8 @@ async fn a_namespace_grants_and_withdraws_its_approles(suite: &Suite) -> Result<
     let change = async |verb, what: &str| suite.bed.kubectl(&[verb, "namespace", &namespace, what]).await;
     let lacks = async |what| {
         let explains = || async {
-            let printed = controller
-                .command(program()?, &["explain", "pod", &format!("{namespace}/web"), "--output=json"])
-                .output()
-                .await?;
-            Ok(Printed::of(printed)?.text.contains(&format!("except for the {what} of the Namespace")).then_some(()))
+            let printed = controller.run(&["explain", "pod", &format!("{namespace}/web"), "--output=json"]).await?;
+            Ok(printed.text.contains(&format!("except for the {what} of the Namespace")).then_some(()))
         };
         poll_until(what, LIMIT, explains).await
     };
@@ -194,16 +147,11 @@ async fn a_mirror_pod_gets_no_secret_id(suite: &Suite) -> Result<()> {
     let role = suite.approle("mirror").await?;
     let files = Files::new(&[("*", "*")])?;
     let _controller = Controller::start_with(suite, &namespace, files.settings()).await?;
-    let annotations = json!({
-        "pod.boostport.com/vault-approle": role, "pod.boostport.com/vault-init-container": "init",
-        "kubernetes.io/config.mirror": "0123456789abcdef0123456789abcdef",
-    });
+    let mut annotations = annotations(&role, "init");
+    annotations["kubernetes.io/config.mirror"] = json!("0123456789abcdef0123456789abcdef");
     let address = suite.address();
     let receiver = Receiver::start(address, &[Reaction::Accepts]).await?;
-    let status = json!({"phase": "Pending", "podIP": address, "podIPs": [{"ip": address}], "initContainerStatuses": [{
-        "name": "init", "image": "i", "imageID": "", "ready": false, "restartCount": 0, "containerID": "containerd://x",
-        "state": {"running": {"startedAt": "2026-01-01T00:00:00Z"}},
-    }]});
+    let status = init_running(address, 0);
     let pod = custom_pod(suite, &namespace, "mirror", &json!({"/metadata/annotations": annotations}), &status).await?;
     let note = pod.event(suite, "AppRoleNotAllowed").await?;
     ensure!(note.contains(&format!("a mirror pod in the namespace {namespace}")), "{note}");
@@ -215,11 +163,10 @@ async fn check_lists_running_pods_without_a_binding(suite: &Suite) -> Result<()>
     let namespace = namespace(suite, "compared").await?;
     let (bound, runs) =
         (Pod::pending(suite, &namespace, "bound").await?, Pod::pending(suite, &namespace, "runs").await?);
-    fake_pods::set_running(&suite.bed.client(), &runs.fake, runs.ip, &runs.id).await?;
+    runs.run_application(suite).await?;
     let files = Files::new(&[(&bound.role, &namespace)])?;
-    let checked = Checked::new(suite, &namespace, &suite.token(ControllerPolicy::Full).await?)?;
-    let configuration = std::fs::read_to_string(&checked.config)? + &files.section(false);
-    std::fs::write(&checked.config, configuration)?;
+    let checked = Checked::watching(suite, &namespace).await?;
+    checked.add_section(&files.section(false))?;
     let printed = checked.run_with(&["--all-pods"]).await?;
     let unbound = &printed.json()?["unboundPods"];
     let expected = json!([{"namespace": namespace, "name": "runs", "serviceAccount": "default", "appRole": runs.role}]);

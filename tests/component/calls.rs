@@ -11,10 +11,10 @@ use tokio::net::{TcpSocket, TcpStream};
 use tokio_rustls::TlsConnector;
 use wire::proof::CALL_PORT;
 
-use crate::helpers::controller::{Controller, Pod, Settings, namespace};
+use crate::helpers::controller::{Controller, Settings};
 use crate::helpers::fault_proxy::{Fault, FaultProxy};
-use crate::helpers::suite::{Suite, cases};
-use crate::proofs::token;
+use crate::helpers::pods::{Pod, namespace};
+use crate::helpers::suite::{LIMIT, Suite, cases};
 
 cases! { ALL:
     stolen_token_fails_from_another_address,
@@ -34,7 +34,7 @@ async fn start(suite: &Suite, settings: Settings) -> Result<(Controller, IpAddr,
 
 async fn running(suite: &Suite, namespace: &str, name: &str) -> Result<Pod> {
     let pod = Pod::pending(suite, namespace, name).await?;
-    fake_pods::set_running(&suite.bed.client(), &pod.fake, pod.ip, &pod.id).await?;
+    pod.run_application(suite).await?;
     Ok(pod)
 }
 
@@ -64,19 +64,19 @@ async fn call_once(from: IpAddr, to: IpAddr, token: &str) -> Result<String> {
 async fn call(from: IpAddr, to: IpAddr, token: &str, status: u16) -> Result<String> {
     let is_final = |sent: &String| !sent.starts_with("HTTP/1.1 421") && !sent.starts_with("HTTP/1.1 503");
     let answered = || async { Ok(Some(call_once(from, to, token).await?).filter(is_final)) };
-    let sent = testbed::poll_until("an answer to the call", crate::helpers::suite::LIMIT, answered).await?;
+    let sent = testbed::poll_until("an answer to the call", LIMIT, answered).await?;
     ensure!(sent.starts_with(&format!("HTTP/1.1 {status}")), "not {status}: {:?}", sent.lines().next());
     Ok(sent)
 }
 
 async fn stolen_token_fails_from_another_address(suite: &Suite) -> Result<()> {
     let (_controller, address, pod) = start(suite, Settings::default()).await?;
-    let stolen = token(suite, &pod).await?;
+    let stolen = pod.token(suite).await?;
     ensure!(call(suite.address(), address, &stolen, 403).await?.contains("not in the pod's status"));
     ensure!(pod.event(suite, "CallRefused").await?.contains("not in the pod's status"));
     call(pod.ip, address, "forged", 401).await?;
     let unwatched = running(suite, &namespace(suite, "unwatched").await?, "web").await?;
-    ensure!(call(unwatched.ip, address, &token(suite, &unwatched).await?, 403).await?.contains("watchNamespace"));
+    ensure!(call(unwatched.ip, address, &unwatched.token(suite).await?, 403).await?.contains("watchNamespace"));
     fake_pods::delete(&suite.bed.client(), &pod.fake).await?;
     call(pod.ip, address, &stolen, 404).await?;
     let successor = running(suite, &pod.fake.namespace, "web").await?;
@@ -94,7 +94,7 @@ async fn calls_are_limited_to_one_a_minute(suite: &Suite) -> Result<()> {
     for _ in 0..300 {
         idle.push(TcpStream::connect((address, CALL_PORT)).await?);
     }
-    let token = token(suite, &pod).await?;
+    let token = pod.token(suite).await?;
     ensure!(call(pod.ip, address, &token, 101).await?.contains("\"podName\":\"web\""));
     pod.event(suite, "SecretIdDelivered").await?;
     ensure!(call(pod.ip, address, &token, 429).await?.contains("retry-after: "));
@@ -104,9 +104,8 @@ async fn calls_are_limited_to_one_a_minute(suite: &Suite) -> Result<()> {
 
 async fn a_call_gets_one_secret_id_despite_crashes(suite: &Suite) -> Result<()> {
     let vault = FaultProxy::start(suite).await?;
-    let (mut controller, address, pod) =
-        start(suite, Settings { vault: Some(vault.url()), ..Settings::default() }).await?;
-    let token = token(suite, &pod).await?;
+    let (mut controller, address, pod) = start(suite, vault.settings()).await?;
+    let token = pod.token(suite).await?;
     vault.inject("/secret-id", Fault::Hang, 1);
     let crash = async {
         vault.wait_for("/secret-id").await?;
@@ -116,7 +115,7 @@ async fn a_call_gets_one_secret_id_despite_crashes(suite: &Suite) -> Result<()> 
     ensure!(!interrupted.contains("podName"));
     // A call in the same second has the same key in the ledger, so it gets no push.
     let pushed = || async { Ok(call(pod.ip, address, &token, 101).await?.contains("podName").then_some(())) };
-    testbed::poll_until("a push", crate::helpers::suite::LIMIT, pushed).await?;
+    testbed::poll_until("a push", LIMIT, pushed).await?;
     pod.event(suite, "SecretIdDelivered").await?;
     controller.crash().await?;
     call(pod.ip, address, &token, 429).await?;
@@ -128,8 +127,8 @@ async fn a_call_beyond_the_limits_gets_retry_after(suite: &Suite) -> Result<()> 
     let sections = "limits: {perNamespacePerSecond: 0.01}\n".to_owned();
     let (_controller, address, first) = start(suite, Settings { sections, ..Settings::default() }).await?;
     let second = running(suite, &first.fake.namespace, "second").await?;
-    call(first.ip, address, &token(suite, &first).await?, 101).await?;
-    let sent = call_once(second.ip, address, &token(suite, &second).await?).await?;
+    call(first.ip, address, &first.token(suite).await?, 101).await?;
+    let sent = call_once(second.ip, address, &second.token(suite).await?).await?;
     let says = ["HTTP/1.1 503", "retry-after: 5\r\n", "limits.perNamespacePerSecond"];
     ensure!(says.iter().all(|words| sent.contains(words)), "{:?}", sent.lines().next());
     second.event(suite, "SecretIdDelayed").await?;
@@ -139,7 +138,7 @@ async fn a_call_beyond_the_limits_gets_retry_after(suite: &Suite) -> Result<()> 
 
 async fn a_pod_may_call_during_its_grace_period(suite: &Suite) -> Result<()> {
     let (_controller, address, pod) = start(suite, Settings::default()).await?;
-    let token = token(suite, &pod).await?;
+    let token = pod.token(suite).await?;
     let delete = ["delete", "pod", "web", "-n", &pod.fake.namespace, "--grace-period=3600", "--wait=false"];
     suite.bed.kubectl(&delete).await?;
     ensure!(call(pod.ip, address, &token, 101).await?.contains("podName"));

@@ -1,21 +1,16 @@
 //! `check` against the real servers, `explain` and `status` against a running controller: text, JSON and exit codes.
 
-use std::cell::RefCell;
-use std::path::PathBuf;
-use std::process::{Output, Stdio};
-
-use anyhow::{Context as _, Result, ensure};
-use serde_json::Value;
-use support::programs;
+use anyhow::{Result, ensure};
 use support::simulated_init_container::{Reaction, Receiver};
 use testbed::fake_pods::FakePod;
-use testbed::{ControllerPolicy, ROOT_TOKEN, poll_until};
-use tokio::process::Command;
+use testbed::{ControllerPolicy, ROOT_TOKEN};
 
-use crate::helpers::controller::{Controller, Pod, Settings, create, namespace};
+use crate::helpers::accounts::watcher_kubeconfig;
+use crate::helpers::commands::{Checked, DENIED, Printed, SEALED, STANDBY, explained};
+use crate::helpers::controller::{Controller, program};
 use crate::helpers::fault_proxy::{Fault, FaultProxy};
-use crate::helpers::suite::{LIMIT, Suite, cases};
-use crate::kubernetes::watch::watcher_kubeconfig;
+use crate::helpers::pods::{Pod, create, namespace};
+use crate::helpers::suite::{Suite, cases};
 
 cases! { ALL:
     check_without_findings_exits_0_and_changes_nothing,
@@ -29,85 +24,6 @@ cases! { ALL:
     commands_without_a_controller_exit_1_and_misuse_2,
 }
 
-const SEALED: &str = r#"{"errors":["Vault is sealed"]}"#;
-pub(crate) const STANDBY: &str = r#"{"standby":true}"#;
-pub(crate) const DENIED: &str = r#"{"errors":["permission denied"]}"#;
-
-/// The controller's program, without environment variables that would change it.
-pub(crate) fn program() -> Result<Command> {
-    let mut command = Command::new(programs::controller()?);
-    for variable in ["KUBECONFIG", "KUBERNETES_SERVICE_HOST", "HTTP_PROXY", "HTTPS_PROXY", "NO_COLOR"] {
-        command.env_remove(variable);
-    }
-    command.stdin(Stdio::null()).kill_on_drop(true);
-    Ok(command)
-}
-
-pub(crate) struct Printed {
-    pub(crate) code: Option<i32>,
-    pub(crate) text: String,
-}
-
-impl Printed {
-    pub(crate) fn of(output: Output) -> Result<Self> {
-        let text = String::from_utf8(output.stdout)? + &String::from_utf8(output.stderr)?;
-        ensure!(!text.contains('\u{1b}'), "a pipe got colours: {text:?}");
-        Ok(Self { code: output.status.code(), text })
-    }
-
-    pub(crate) fn json(&self) -> Result<Value> {
-        serde_json::from_str(&self.text).with_context(|| format!("exit code {:?}: {}", self.code, self.text))
-    }
-
-    fn says(&self, code: i32, words: &[&str]) -> Result<()> {
-        let says = self.code == Some(code) && words.iter().all(|word| self.text.contains(word));
-        ensure!(says, "not {code} with {words:?}, but {:?}:\n{}", self.code, self.text);
-        Ok(())
-    }
-
-    /// Cause and remedy of each finding of this level.
-    pub(crate) fn findings(&self, level: &str) -> Result<Vec<String>> {
-        let json = self.json()?;
-        let all = json["findings"].as_array().context("no findings")?;
-        let of_level = all.iter().filter(|one| one["level"] == level);
-        let text = |one: &Value, key: &str| one[key].as_str().unwrap_or_default().to_owned();
-        Ok(of_level.map(|one| format!("{} -> {}", text(one, "cause"), text(one, "remedy"))).collect())
-    }
-}
-
-pub(crate) struct Checked {
-    pub(crate) config: PathBuf,
-    pub(crate) kubeconfig: PathBuf,
-}
-
-impl Checked {
-    pub(crate) fn new(suite: &Suite, namespaces: &str, token: &str) -> Result<Self> {
-        let tls = format!("  tls: {{caCert: {}}}\n", suite.ca_file().display());
-        Self::with(suite, namespaces, token, suite.vault()?.address(), &tls)
-    }
-
-    pub(crate) fn with(suite: &Suite, namespaces: &str, token: &str, vault: &str, tls: &str) -> Result<Self> {
-        let text = format!(
-            "vault:\n  addr: {vault}\n  token: {token}\n{tls}kubernetes:\n  watchNamespace: \"{namespaces}\"\n  \
-             serviceNamespace: default\n  service: kubernetes\nraft: {{secrets: [{}]}}\n",
-            "0123456789abcdef".repeat(3)
-        );
-        let config = suite.bed.directory().join(suite.name("check.yml"));
-        std::fs::write(&config, text)?;
-        Ok(Self { config, kubeconfig: suite.bed.kubeconfig() })
-    }
-
-    pub(crate) async fn run(&self) -> Result<Printed> {
-        self.run_with(&[]).await
-    }
-
-    pub(crate) async fn run_with(&self, flags: &[&str]) -> Result<Printed> {
-        let config = format!("--config={}", self.config.display());
-        let arguments = ["check", "--output=json", config.as_str()];
-        Printed::of(program()?.args(arguments).args(flags).env("KUBECONFIG", &self.kubeconfig).output().await?)
-    }
-}
-
 async fn check_without_findings_exits_0_and_changes_nothing(suite: &Suite) -> Result<()> {
     let namespace = namespace(suite, "checked").await?;
     let pod = Pod::pending(suite, &namespace, "waits").await?;
@@ -118,10 +34,10 @@ async fn check_without_findings_exits_0_and_changes_nothing(suite: &Suite) -> Re
     // There are no bindings, and the permissions and the token are not the controller's.
     let warnings = printed.findings("warning")?;
     ensure!(warnings.len() == 3 && warnings[1].contains("kubeconfig's user"), "{warnings:?}");
-    let well = printed.findings("ok")?.join("\n");
+    let passed = printed.findings("ok")?.join("\n");
     let role = format!("AppRole \"{}\" ({namespace}/waits) exists, and the policy allows it", pod.role);
     for words in [role.as_str(), "unsealed and active", "passes the startup checks", "renew itself", "pending: 1"] {
-        ensure!(well.contains(words), "no {words:?} in {well}");
+        ensure!(passed.contains(words), "no {words:?} in {passed}");
     }
     ensure!(suite.secret_ids(&pod.role).await?.is_empty(), "a secret_id was made");
     ensure!(!printed.text.contains(&token), "the token was printed");
@@ -194,7 +110,7 @@ async fn check_names_the_roles_that_pods_cannot_get(suite: &Suite) -> Result<()>
     for (name, role) in [("gone", "no-such-role"), ("bad", "../../token/create")] {
         create(suite, &FakePod::asking_for(&namespace, name, role)).await?;
     }
-    let limited = Checked::new(suite, &namespace, &suite.token(ControllerPolicy::Full).await?)?.run().await?;
+    let limited = Checked::watching(suite, &namespace).await?.run().await?;
     let (errors, warnings) = (limited.findings("error")?, limited.findings("warning")?.join("\n"));
     ensure!(limited.code == Some(1) && errors.len() == 1, "{}", limited.text);
     let gone = format!("AppRole \"no-such-role\" ({namespace}/gone) does not exist");
@@ -211,8 +127,8 @@ async fn check_names_the_roles_that_pods_cannot_get(suite: &Suite) -> Result<()>
 }
 
 async fn check_lists_all_configuration_errors_and_exits_2(suite: &Suite) -> Result<()> {
-    let config = suite.bed.directory().join(suite.name("bad.yml"));
-    std::fs::write(&config, "vault: {addr: 'ftp://x', tokn: hvs.canary}\nkubernetes: {watchNamespace: '~('}\n")?;
+    let config =
+        suite.file("bad.yml", "vault: {addr: 'ftp://x', tokn: hvs.canary}\nkubernetes: {watchNamespace: '~('}\n")?;
     let checked = Checked { config, kubeconfig: suite.bed.kubeconfig() };
     let printed = checked.run().await?;
     let errors = printed.findings("error")?.join("\n");
@@ -226,33 +142,6 @@ async fn check_lists_all_configuration_errors_and_exits_2(suite: &Suite) -> Resu
     ensure!(!printed.text.contains("canary"), "a value was printed");
     let nowhere = Checked { config: "/nowhere/kubernetes-vault.yml".into(), ..checked };
     nowhere.run().await?.says(2, &["cannot read the configuration file", "--config"])
-}
-
-/// Waits for an explanation of this kind with these words, then checks all of it.
-pub(crate) async fn explained(controller: &Controller, pod: &str, kind: &str, code: i32, words: &[&str]) -> Result<()> {
-    let what = format!("{pod}: {kind}");
-    let last = RefCell::new(String::new());
-    let found = poll_until(&what, LIMIT, || async {
-        let arguments = ["explain", "pod", pod, "--output=json"];
-        let printed = Printed::of(controller.command(program()?, &arguments).output().await?)?;
-        let json = printed.json()?;
-        if json["error"].is_string() {
-            // The controller has just started.
-            last.replace(printed.text);
-            return Ok(None);
-        }
-        let conclusion = json["conclusion"].as_str().context("no conclusion")?;
-        let sentence = conclusion.strip_suffix('.').context("no sentence")?;
-        ensure!(!sentence.ends_with('.') && !sentence.contains(". "), "more than a sentence: {conclusion}");
-        let is_it = json["kind"] == kind && words.iter().all(|word| conclusion.contains(word));
-        *last.borrow_mut() = conclusion.to_owned();
-        Ok(is_it.then_some(printed))
-    });
-    let printed = found.await.with_context(|| format!("{what} {words:?}; last: {}", last.borrow()))?;
-    ensure!(printed.code == Some(code), "{pod}: exit code {:?}: {}", printed.code, printed.text);
-    let text = Printed::of(controller.command(program()?, &["explain", "pod", pod]).output().await?)?;
-    ensure!(text.text.lines().next().is_some_and(|first| first.contains(pod)), "{}", text.text);
-    Ok(())
 }
 
 async fn explain_names_the_cause_for_each_pod(suite: &Suite) -> Result<()> {
@@ -286,7 +175,7 @@ async fn explain_names_the_cause_for_each_pod(suite: &Suite) -> Result<()> {
     let idle = Pod::pending(suite, &namespace, "idle").await?;
     takes.wait_for(1).await?;
     explained(&controller, &name("served"), "deliveredStillRuns", 0, &["attempt"]).await?;
-    let status = Printed::of(controller.command(program()?, &["status", "--output=json"]).output().await?)?;
+    let status = controller.run(&["status", "--output=json"]).await?;
     let json = status.json()?;
     ensure!(status.code == Some(0) && json["role"] == "leader", "{}", status.text);
     ensure!(json["anotherClusterMetMs"].is_null() && json["vault"].is_null(), "{}", status.text);
@@ -316,11 +205,9 @@ async fn explain_names_the_cause_for_each_pod(suite: &Suite) -> Result<()> {
 async fn explain_names_missing_objects_in_vault(suite: &Suite) -> Result<()> {
     let namespace = namespace(suite, "lacking").await?;
     let proxy = FaultProxy::start(suite).await?;
-    let settings = Settings { vault: Some(proxy.url()), ..Settings::default() };
-    let controller = Controller::start_with(suite, &namespace, settings).await?;
+    let controller = Controller::start_with(suite, &namespace, proxy.settings()).await?;
     // Before the login, every pod gets the same refusal.
-    poll_until("a login", LIMIT, || async { Ok(controller.log().contains("logged in to Vault").then_some(())) })
-        .await?;
+    controller.wait_for_log("logged in to Vault").await?;
     let answers = |status, body| {
         proxy.heal();
         proxy.inject("", Fault::Answer(status, Vec::new(), body), usize::MAX);
@@ -333,7 +220,7 @@ async fn explain_names_missing_objects_in_vault(suite: &Suite) -> Result<()> {
     let receiver = waiting("first").await?;
     let name = format!("{namespace}/first");
     explained(&controller, &name, "vaultUnavailable", 1, &["Vault is sealed"]).await?;
-    let status = Printed::of(controller.command(program()?, &["status"]).output().await?)?;
+    let status = controller.run(&["status"]).await?;
     status.says(1, &["! this replica cannot use Vault: Vault is sealed", "vault    not usable"])?;
     answers(429, STANDBY);
     explained(&controller, &name, "vaultUnavailable", 1, &["standby"]).await?;

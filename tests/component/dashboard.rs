@@ -9,7 +9,8 @@ use testbed::poll_until;
 use tokio::process::Command;
 use url::Url;
 
-use crate::helpers::controller::{Controller, Pod};
+use crate::helpers::controller::Controller;
+use crate::helpers::pods::Pod;
 use crate::helpers::suite::{LIMIT, Suite, cases};
 
 cases! { ALL:

@@ -4,10 +4,11 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use support::simulated_init_container::{Reaction, Receiver};
-use testbed::fake_pods::{self, FakePod};
+use testbed::fake_pods::FakePod;
 use testbed::poll_until;
 
-use crate::helpers::controller::{Controller, Pod, Settings, namespace};
+use crate::helpers::controller::{Controller, Settings};
+use crate::helpers::pods::{Pod, namespace};
 use crate::helpers::suite::{LIMIT, Suite, cases};
 
 cases! { ALL:
@@ -65,10 +66,8 @@ async fn a_rate_limit_shows_in_metrics_and_events(suite: &Suite) -> Result<()> {
 // The queue is fair between namespaces, whichever limit applies.
 async fn a_busy_namespace_does_not_delay_another(suite: &Suite) -> Result<()> {
     let stem = suite.name("fair");
-    let (many, few) = (format!("{stem}-many"), format!("{stem}-few"));
-    for name in [&many, &few] {
-        fake_pods::create_namespace(&suite.bed.client(), name).await?;
-    }
+    let (many, few) =
+        (namespace(suite, &format!("{stem}-many")).await?, namespace(suite, &format!("{stem}-few")).await?);
     let role = suite.approle("fair").await?;
     let settings = with_limits("vaultRequestsPerSecond: 0.5");
     let controller = Controller::start_with(suite, &format!("~^{stem}-"), settings).await?;

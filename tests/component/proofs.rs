@@ -12,11 +12,12 @@ use serde_json::{Value, json};
 use support::simulated_init_container::{Reaction, Receiver};
 use testbed::{fake_pods, poll_until};
 
-use crate::bindings::Files;
-use crate::commands::explained;
 use crate::helpers::api_proxy::ApiProxy;
-use crate::helpers::controller::{Controller, Pod, Settings, namespace};
+use crate::helpers::bindings::Files;
+use crate::helpers::commands::explained;
+use crate::helpers::controller::{Controller, Settings};
 use crate::helpers::fault_proxy::{Fault, FaultProxy};
+use crate::helpers::pods::{AUDIENCE, Pod, namespace};
 use crate::helpers::suite::{LIMIT, Suite, cases};
 
 cases! { PARALLEL:
@@ -31,12 +32,7 @@ cases! { ALONE:
     proofs_outlast_the_api_server_and_its_key,
 }
 
-pub(crate) const AUDIENCE: &str = "kubernetes-vault://default/kubernetes";
 const REQUIRED: &str = "  - {name: all, approles: ['*'], namespaces: ['*'], authenticated: true}";
-
-pub(crate) async fn token(suite: &Suite, pod: &Pod) -> Result<String> {
-    fake_pods::token(&suite.bed.client(), &pod.fake, AUDIENCE).await
-}
 
 async fn got_nothing(suite: &Suite, pod: &Pod, receiver: &Receiver) -> Result<()> {
     ensure!(
@@ -51,7 +47,7 @@ async fn a_binding_can_require_a_proof(suite: &Suite) -> Result<()> {
     let (namespace, files) = (namespace(suite, "required").await?, Files::with(REQUIRED)?);
     let controller = Controller::start_with(suite, &namespace, files.settings()).await?;
     let (new, old) = (Pod::pending(suite, &namespace, "new").await?, Pod::pending(suite, &namespace, "old").await?);
-    let token = token(suite, &new).await?;
+    let token = new.token(suite).await?;
     let _proves = Receiver::showing(new.ip, &token).await?;
     // An old pod spec, or a relay that pretends to be one.
     let silent = Receiver::start(old.ip, &[Reaction::Accepts]).await?;
@@ -68,9 +64,9 @@ async fn a_binding_can_require_a_proof(suite: &Suite) -> Result<()> {
 // All pods have the same service account, and no binding requires a proof.
 async fn token_of_another_pod_is_rejected(suite: &Suite) -> Result<()> {
     let (namespace, controller) = Controller::in_new_namespace(suite, "impostor").await?;
-    let other = token(suite, &Pod::pending(suite, &namespace, "other").await?).await?;
+    let other = Pod::pending(suite, &namespace, "other").await?.token(suite).await?;
     let deleted = Pod::pending(suite, &namespace, "same-name").await?;
-    let of_deleted = token(suite, &deleted).await?;
+    let of_deleted = deleted.token(suite).await?;
     fake_pods::delete(&suite.bed.client(), &deleted.fake).await?;
     let rejected = async |name, token| {
         let pod = Pod::pending(suite, &namespace, name).await?;
@@ -91,7 +87,7 @@ async fn a_review_decides_what_the_keys_cannot(suite: &Suite) -> Result<()> {
         let settings = Settings { kubeconfig: Some(proxy.kubeconfig()), ..files.settings() };
         let controller = Controller::start_with(suite, &namespace, settings).await?;
         let pod = Pod::pending(suite, &namespace, "web").await?;
-        let token = token(suite, &pod).await?;
+        let token = pod.token(suite).await?;
         let receiver = Receiver::showing(pod.ip, &token).await?;
         pod.run(suite).await?;
         receiver.wait_for(1).await?;
@@ -109,7 +105,7 @@ async fn a_proof_ends_with_its_leader(suite: &Suite) -> Result<()> {
     let settings = Settings { vault: Some(vault.url()), ..files.settings() };
     let mut controller = Controller::start_with(suite, &namespace, settings).await?;
     let pod = Pod::pending(suite, &namespace, "web").await?;
-    let token = token(suite, &pod).await?;
+    let token = pod.token(suite).await?;
     let proven = Receiver::showing(pod.ip, &token).await?;
     // Holds the leader between the proof and the push.
     vault.inject("/secret-id", Fault::Hang, 1);
@@ -204,7 +200,7 @@ async fn invalid_tokens_are_rejected(suite: &Suite) -> Result<()> {
     ];
     let check = async |(case, words, reviewed): (&str, Option<&str>, bool)| {
         let pod = Pod::pending(suite, &namespace, case).await?;
-        let token = forge(suite, &token(suite, &pod).await?, case)?;
+        let token = forge(suite, &pod.token(suite).await?, case)?;
         ensure!(token.is_empty() || passes_token_review(suite, &token).await? == reviewed, "TokenReview of {case}");
         let receiver = Receiver::showing(pod.ip, &token).await?;
         pod.run(suite).await?;
@@ -221,17 +217,16 @@ async fn proofs_outlast_the_api_server_and_its_key(suite: &Suite) -> Result<()> 
     let controller = Controller::start_with(suite, &namespace, files.settings()).await?;
     let plane = suite.bed.control_plane();
     let during = Pod::pending(suite, &namespace, "during").await?;
-    let old = token(suite, &during).await?;
+    let old = during.token(suite).await?;
     during.run(suite).await?;
-    let dialled = || async { Ok(controller.log().contains("does not answer yet").then_some(())) };
-    poll_until("a dial", LIMIT, dialled).await?;
+    controller.wait_for_log("does not answer yet").await?;
     plane.rotate_signing_key()?;
     plane.kill_api_server().await;
     let served = async { Receiver::showing(during.ip, &old).await?.wait_for(1).await }.await;
     plane.start_api_server().await?;
     served?;
     let after = Pod::pending(suite, &namespace, "after").await?;
-    let new = token(suite, &after).await?;
+    let new = after.token(suite).await?;
     ensure!(new.split('.').next() != old.split('.').next(), "the key is the same");
     let receiver = Receiver::showing(after.ip, &new).await?;
     after.run(suite).await?;

@@ -4,8 +4,9 @@ use anyhow::{Result, ensure};
 use serde_json::json;
 use support::simulated_init_container::{Reaction, Receiver};
 
-use crate::bindings::{Files, first_secret_id};
-use crate::helpers::controller::{Controller, Pod, Settings, namespace};
+use crate::helpers::bindings::Files;
+use crate::helpers::controller::{Controller, Settings};
+use crate::helpers::pods::{Pod, namespace};
 use crate::helpers::suite::{Suite, cases};
 
 cases! { ALL:
@@ -29,7 +30,7 @@ async fn secret_id_limits_reach_vault(suite: &Suite) -> Result<()> {
     let _controller = Controller::start_with(suite, &namespace, files.settings()).await?;
     let receiver = pod.run_with(suite, &[Reaction::Accepts]).await?;
     receiver.wait_for(1).await?;
-    let secret_id = first_secret_id(suite, &pod.role).await?;
+    let secret_id = suite.first_secret_id(&pod.role).await?;
     let address = format!("{}/32", pod.ip);
     for (key, expected) in [
         ("secret_id_ttl", json!(300)),
@@ -86,17 +87,10 @@ async fn a_dual_stack_pod_needs_both_families(suite: &Suite) -> Result<()> {
 }
 
 async fn limits_are_never_left_out(suite: &Suite) -> Result<()> {
-    let (namespace, name) = (namespace(suite, "kept").await?, suite.name("kept"));
+    let namespace = namespace(suite, "kept").await?;
     let pod = Pod::pending(suite, &namespace, "kept").await?;
-    let vault = suite.vault()?;
-    let rules = format!(
-        "path \"auth/approle/role/+/secret-id\" {{ capabilities = [\"update\"] allowed_parameters = {{ \"metadata\" = [] }} }}\n\
-         path \"auth/token/roles/{name}\" {{ capabilities = [\"read\"] }}"
-    );
-    vault.write_policy(&name, &rules).await?;
-    let definition = json!({"allowed_policies": [name], "period": "1h", "renewable": true, "orphan": true});
-    vault.write(&format!("auth/token/roles/{name}"), &definition).await?;
-    let token = Some(vault.create_token(&name, &[&name]).await?);
+    let rules = r#"path "auth/approle/role/+/secret-id" { capabilities = ["update"] allowed_parameters = { "metadata" = [] } }"#;
+    let token = Some(suite.token_with_rules(rules).await?);
     let files = Files::with(&limited(&namespace, &pod.role, "{ttl: 5m}"))?;
     let _controller = Controller::start_with(suite, &namespace, Settings { token, ..files.settings() }).await?;
     let receiver = pod.run_with(suite, &[Reaction::Accepts]).await?;

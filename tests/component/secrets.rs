@@ -16,8 +16,9 @@ use serde_json::Value;
 use support::simulated_init_container::{Reaction, Receiver};
 use testbed::{ControllerPolicy, KnownSecrets};
 
-use crate::helpers::controller::{Controller, Pod, Settings, namespace};
+use crate::helpers::controller::{Controller, Settings};
 use crate::helpers::fault_proxy::{Fault, FaultProxy};
+use crate::helpers::pods::{Pod, namespace};
 use crate::helpers::suite::{Suite, cases};
 
 cases! { ALL:

@@ -42,7 +42,7 @@ async fn a_replica_with_damaged_storage_does_not_start(cluster: Arc<Cluster>) ->
     fs::rename(&storage, storage.with_extension("damaged"))?;
     replicas.restarted(&[&victim], &nodes).await?;
     replicas.settled(3).await?;
-    replicas.served_once(pods.len()).await
+    replicas.served_once(1).await
 }
 
 /// Flips a bit in the log that RocksDB is writing.

@@ -40,8 +40,8 @@ impl Case {
 
 /// Fails if a section of a recording has no case.
 pub(crate) fn check_coverage(covered: &BTreeSet<(&str, &str)>) -> Result<()> {
-    let folder = repository().join("tests/compat/vectors");
-    for entry in std::fs::read_dir(&folder).with_context(|| format!("cannot read {}", folder.display()))? {
+    let directory = repository().join("tests/compat/vectors");
+    for entry in std::fs::read_dir(&directory).with_context(|| format!("cannot read {}", directory.display()))? {
         let name = entry?.file_name();
         let is_known = vectors::FILES.iter().any(|(file, _)| name == **file);
         ensure!(is_known, "{} is in no list of tests/compat/helpers/vectors.rs", name.display());

@@ -59,6 +59,13 @@ pub(crate) fn program(arguments: &[&str], environment: &[(&str, &str)], director
     Process::start(command)
 }
 
+/// Runs the controller with this configuration file until it exits.
+pub(crate) async fn run_with_file(yaml: &str, environment: &[(&str, &str)]) -> Result<Exited> {
+    let directory = tempfile::tempdir()?;
+    std::fs::write(directory.path().join("kubernetes-vault.yml"), yaml)?;
+    program(&[], environment, directory.path())?.wait().await
+}
+
 pub(crate) struct Controller {
     pub(crate) local: LocalController,
     _directory: TempDir,

@@ -10,9 +10,9 @@ use support::process::LIMIT;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::mpsc;
-use tokio::task::JoinHandle;
 use tokio::time::timeout;
 use tokio_rustls::TlsAcceptor;
+use tokio_util::task::AbortOnDropHandle;
 
 use crate::helpers::go_controller::content_length;
 use crate::helpers::pod::PORT;
@@ -31,7 +31,7 @@ pub(crate) struct Received {
 pub(crate) struct GoInit {
     received: mpsc::Receiver<Received>,
     posts: Arc<AtomicUsize>,
-    task: JoinHandle<()>,
+    task: AbortOnDropHandle<()>,
 }
 
 #[derive(Clone)]
@@ -60,7 +60,7 @@ impl GoInit {
                 connections.spawn(handler.clone().serve(acceptor.clone(), stream));
             }
         });
-        Ok(Self { received, posts, task })
+        Ok(Self { received, posts, task: AbortOnDropHandle::new(task) })
     }
 
     pub(crate) async fn pushed(&mut self) -> Result<Received> {
@@ -68,9 +68,9 @@ impl GoInit {
     }
 
     /// Stops the server and waits for that, so that the address is free.
-    pub(crate) async fn end(mut self) {
+    pub(crate) async fn end(self) {
         self.task.abort();
-        let _ = (&mut self.task).await;
+        let _ = self.task.await;
     }
 
     /// The number of pushes, including unanswered ones.
@@ -79,19 +79,9 @@ impl GoInit {
     }
 }
 
-impl Drop for GoInit {
-    fn drop(&mut self) {
-        self.task.abort();
-    }
-}
-
 impl Handler {
-    async fn serve(self, acceptor: TlsAcceptor, stream: TcpStream) {
-        // A client may disconnect early; only complete pushes count.
-        let _ = self.answer(acceptor, stream).await;
-    }
-
-    async fn answer(&self, acceptor: TlsAcceptor, stream: TcpStream) -> Result<()> {
+    /// A client may disconnect early; only complete pushes count.
+    async fn serve(self, acceptor: TlsAcceptor, stream: TcpStream) -> Result<()> {
         let mut stream = acceptor.accept(stream).await?;
         let (server_name, alpn) = {
             let (_, connection) = stream.get_ref();

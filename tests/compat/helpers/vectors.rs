@@ -2,6 +2,7 @@
 
 use std::sync::LazyLock;
 
+use anyhow::{Context as _, Result, ensure};
 use regex::Regex;
 
 pub(crate) const FILES: &[(&str, &str)] = &[
@@ -90,4 +91,13 @@ pub(crate) fn shape(json: &str) -> String {
         _ => ":NUMBER",
     };
     VALUE.replace_all(json, kind).into_owned()
+}
+
+/// Expects `<text> VERSION (COMMIT) built on DATE`.
+pub(crate) fn same_version_line(line: &str, section: Section) -> Result<()> {
+    let recorded = section.after("stdout: ").context("no recorded line")?;
+    let words = recorded.split_once(" dev (").context("the recorded line has another form")?.0;
+    let form = format!(r"^{words} \S+ \(\S+\) built on \S+\n$");
+    ensure!(Regex::new(&form)?.is_match(line), "{line:?} has not the form of {recorded:?}");
+    Ok(())
 }

@@ -1,18 +1,17 @@
 //! `check` names each failure of configuration, token and Vault in one sentence.
 
 use anyhow::{Context as _, Result, ensure};
-use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair, date_time_ymd};
+use rcgen::{CertificateParams, KeyPair, date_time_ymd};
 use rustls::pki_types::PrivateKeyDer;
 use serde_json::json;
+use support::certificates::new_ca;
 use support::simulated_init_container::{Reaction, Receiver};
 use testbed::ControllerPolicy;
 
-use crate::commands::{Checked, Printed, STANDBY};
-use crate::helpers::controller::namespace;
+use crate::helpers::commands::{Checked, Printed, STANDBY, found};
 use crate::helpers::fault_proxy::{Fault, FaultProxy};
+use crate::helpers::pods::namespace;
 use crate::helpers::suite::{Suite, cases};
-use crate::vault::tls::other_ca;
-use crate::vault::tokens::{created, of_role};
 
 cases! { ALL:
     check_names_each_invalid_configuration_key,
@@ -20,25 +19,6 @@ cases! { ALL:
     check_distinguishes_each_vault_error,
     check_explains_each_rejected_certificate,
     check_finds_invalid_certificates_of_the_controller,
-}
-
-/// Exactly one finding of this level has all these words, and each cause is one sentence.
-pub(crate) fn found(printed: &Printed, code: i32, level: &str, words: &[&str]) -> Result<()> {
-    let json = printed.json()?;
-    for finding in json["findings"].as_array().context("no findings")? {
-        let cause = finding["cause"].as_str().context("no cause")?;
-        let one = !cause.is_empty() && !cause.ends_with('.') && !cause.contains(". ") && !cause.contains('\n');
-        ensure!(one, "not one sentence: {cause:?}");
-    }
-    let findings = printed.findings(level)?;
-    let matches_words = findings.iter().any(|finding| words.iter().all(|word| finding.contains(word)));
-    ensure!(
-        matches_words && printed.code == Some(code),
-        "not {code}, {level}, {words:?}: {:?}\n{}",
-        printed.code,
-        printed.text
-    );
-    Ok(())
 }
 
 const SOUND: &str = "vault:\n  addr: http://vault:8200\n  token: hvs.canary\nkubernetes:\n  watchNamespace: default\n  \
@@ -62,8 +42,7 @@ async fn check_names_each_invalid_configuration_key(suite: &Suite) -> Result<()>
         ("yaml", instead("token: hvs.canary", "token: [hvs.canary"), ["the file", "YAML"]),
         ("bytes", vec![0xff, 0xfe, b'a'], ["the file", "UTF-8"]),
     ] {
-        let config = suite.bed.directory().join(suite.name(name));
-        std::fs::write(&config, content)?;
+        let config = suite.file(name, content)?;
         let printed = Checked { config, kubeconfig: suite.bed.kubeconfig() }.run().await?;
         found(&printed, 2, "error", &words).with_context(|| name.to_owned())?;
         ensure!(!printed.text.contains("canary"), "{name}: a value was printed: {}", printed.text);
@@ -83,11 +62,11 @@ async fn check_explains_each_unsuitable_token(suite: &Suite) -> Result<()> {
     vault.write(&format!("auth/token/roles/{hidden}"), &json!({"period": "1h", "renewable": true})).await?;
     let hidden = format!("auth/token/create/{hidden}");
     for (token, words) in [
-        (created(suite, "auth/token/create", fixed).await?, ["it is not renewable", "renewable=true"]),
-        (created(suite, "auth/token/create", roleless).await?, ["not created from a token role", "-role="]),
-        (of_role(suite, capped).await?, ["has an explicit max TTL", "explicit_max_ttl=0"]),
-        (of_role(suite, json!({"renewable": true})).await?, ["has no period", "set period="]),
-        (created(suite, &hidden, json!({"policies": ["default"]})).await?, ["cannot be read", "allow read on"]),
+        (suite.create_token("auth/token/create", fixed).await?, ["it is not renewable", "renewable=true"]),
+        (suite.create_token("auth/token/create", roleless).await?, ["not created from a token role", "-role="]),
+        (suite.token_of_role(capped).await?, ["has an explicit max TTL", "explicit_max_ttl=0"]),
+        (suite.token_of_role(json!({"renewable": true})).await?, ["has no period", "set period="]),
+        (suite.create_token(&hidden, json!({"policies": ["default"]})).await?, ["cannot be read", "allow read on"]),
         (revoked, ["Vault refuses vault.token", "provide a valid token"]),
     ] {
         let printed = Checked::new(suite, "default", &token)?.run().await?;
@@ -141,10 +120,7 @@ async fn check_distinguishes_each_vault_error(suite: &Suite) -> Result<()> {
 
 /// A proxy in front of Vault whose certificate is valid in these years, and the CA file for it.
 async fn serving_from(suite: &Suite, years: std::ops::Range<i32>) -> Result<(FaultProxy, String)> {
-    let (mut ca, ip) = (CertificateParams::new(Vec::new())?, suite.address());
-    ca.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-    ca.distinguished_name.push(DnType::CommonName, "ca");
-    let ca = CertifiedIssuer::self_signed(ca, KeyPair::generate()?)?;
+    let (ca, ip) = (new_ca("ca")?, suite.address());
     let (mut leaf, key) = (CertificateParams::new(vec![ip.to_string()])?, KeyPair::generate()?);
     leaf.not_before = date_time_ymd(years.start, 1, 1);
     leaf.not_after = date_time_ymd(years.end, 1, 1);
@@ -156,9 +132,7 @@ async fn serving_from(suite: &Suite, years: std::ops::Range<i32>) -> Result<(Fau
 
 /// Configuration lines that trust these certificates.
 fn trusting(suite: &Suite, pem: &str) -> Result<String> {
-    let file = suite.bed.directory().join(suite.name("trusted"));
-    std::fs::write(&file, pem)?;
-    Ok(format!("  tls: {{caCert: {}}}\n", file.display()))
+    Ok(format!("  tls: {{caCert: {}}}\n", suite.file("trusted", pem)?.display()))
 }
 
 async fn check_explains_each_rejected_certificate(suite: &Suite) -> Result<()> {
@@ -169,7 +143,7 @@ async fn check_explains_each_rejected_certificate(suite: &Suite) -> Result<()> {
     let answers = Receiver::start(suite.address(), &[Reaction::PlainHttp]).await?;
     let vault = suite.vault()?.address();
     let (none, right_ca) = (String::new(), trusting(suite, &suite.vault()?.ca().context("no TLS")?)?);
-    let namesake = trusting(suite, &other_ca("testbed-vault")?)?;
+    let namesake = trusting(suite, &new_ca("testbed-vault")?.pem())?;
     for (address, tls, words) in [
         (expired.url(), trusts_expired, ["certificate expired", "renew Vault's certificate"]),
         (early.url(), trusts_early, ["not valid yet", "clock"]),
@@ -197,16 +171,12 @@ async fn check_finds_invalid_certificates_of_the_controller(suite: &Suite) -> Re
     let token = suite.token(ControllerPolicy::Full).await?;
     let key = KeyPair::generate()?;
     let certificate = CertificateParams::new(vec!["metrics".to_owned()])?.self_signed(&key)?.pem();
-    let write = |name: &str, text: &str| {
-        let file = suite.bed.directory().join(suite.name(name));
-        std::fs::write(&file, text).map(|()| file.display().to_string())
-    };
+    let write = |name: &str, text: &str| suite.file(name, text).map(|file| file.display().to_string());
     let (certificate, key) = (write("metrics.crt", &certificate)?, write("metrics.key", &key.serialize_pem())?);
     let another = write("another.key", &KeyPair::generate()?.serialize_pem())?;
     let with = async |tls: String| -> Result<Printed> {
         let checked = Checked::new(suite, &namespace, &token)?;
-        let text = std::fs::read_to_string(&checked.config)? + &format!("prometheus: {{tls: {{{tls}}}}}\n");
-        std::fs::write(&checked.config, text)?;
+        checked.add_section(&format!("prometheus: {{tls: {{{tls}}}}}\n"))?;
         checked.run().await
     };
     let sound = with(format!("certFile: {certificate}, certKey: {key}")).await?;

@@ -4,9 +4,9 @@ mod approles;
 mod writes;
 
 use anyhow::{Result, ensure};
-use serde_json::{Value, json};
+use serde_json::json;
 use testbed::ControllerPolicy;
-use testbed::fake_pods::{FakePod, NODE};
+use testbed::fake_pods::FakePod;
 
 use self::approles::{
     check_finds_a_missing_pki_role, check_reads_bindings_without_any_server,
@@ -16,14 +16,14 @@ use self::writes::{
     check_and_explain_name_keep_without_calls, check_and_explain_show_a_refused_config_map,
     check_shows_a_policy_that_refuses_events, check_verifies_a_real_token,
 };
-use crate::check::failures::found;
-use crate::commands::{Checked, explained};
+use crate::helpers::accounts::{kubeconfig, watcher_kubeconfig};
 use crate::helpers::api_proxy::ApiProxy;
-use crate::helpers::controller::{Controller, Pod, Settings, create, namespace};
+use crate::helpers::commands::{Checked, explained, found};
+use crate::helpers::controller::{Controller, Settings};
+use crate::helpers::pods::{
+    Pod, annotations, create, custom_pod, init_failed, init_running, namespace, undecodable_pod,
+};
 use crate::helpers::suite::{Suite, cases};
-use crate::kubernetes::faults::undecodable_pod;
-use crate::kubernetes::watch::{kubeconfig, watcher_kubeconfig};
-use crate::push::pods::custom_pod;
 
 cases! { ALL:
     check_and_explain_name_each_wrong_annotation,
@@ -45,14 +45,9 @@ cases! { ALL:
 async fn check_finds_a_missing_service_and_annotation(suite: &Suite) -> Result<()> {
     let namespace = namespace(suite, "nowhere").await?;
     let env = json!([{"name": "VAULT_ROLE_ID", "value": "x"}]);
-    let change =
-        json!({"/metadata/annotations": {}, "/spec/initContainers/0": {"name": "init", "image": "i", "env": env}});
-    let status = json!({"phase": "Pending", "initContainerStatuses": [{
-        "name": "init", "image": "i", "imageID": "", "ready": false, "restartCount": 0, "containerID": "containerd://x",
-        "state": {"running": {"startedAt": "2026-01-01T00:00:00Z"}},
-    }]});
-    custom_pod(suite, &namespace, "bare", &change, &status).await?;
-    let checked = Checked::new(suite, &namespace, &suite.token(ControllerPolicy::Full).await?)?;
+    let change = json!({"/metadata/annotations": {}, "/spec/initContainers/0/env": env});
+    custom_pod(suite, &namespace, "bare", &change, &init_running(suite.address(), 0)).await?;
+    let checked = Checked::watching(suite, &namespace).await?;
     let config = std::fs::read_to_string(&checked.config)?;
     std::fs::write(&checked.config, config.replace("service: kubernetes", "service: kubernets"))?;
     let printed = checked.run().await?;
@@ -77,18 +72,10 @@ async fn wrong_pods(suite: &Suite, namespace: &str) -> Result<Vec<(String, &'sta
         create(suite, &FakePod::asking_for(namespace, name, role)).await?;
         wrong.push((name.to_owned(), words));
     }
-    let names = |container: &str| {
-        let annotations =
-            json!({"pod.boostport.com/vault-approle": "odd", "pod.boostport.com/vault-init-container": container});
-        json!({"/metadata/annotations": annotations})
-    };
+    let names = |container: &str| json!({"/metadata/annotations": annotations("odd", container)});
     let one = |annotation: &str| json!({"/metadata/annotations": {annotation: "init"}});
-    let container = |name: &str| json!({"name": name, "image": "simulated"});
-    let never = json!({"/spec": {
-        "nodeName": NODE, "restartPolicy": "Never", "automountServiceAccountToken": false,
-        "initContainers": [container("init")], "containers": [container("app")],
-    }});
-    let (pending, ended) = (json!({"phase": "Pending"}), ended());
+    let never = json!({"/spec/restartPolicy": "Never"});
+    let (pending, ended) = (json!({"phase": "Pending"}), init_failed());
     for (name, change, status, words) in [
         ("nowhere", names("nowhere"), &pending, "no init container of that name"),
         ("ordinary", names("app"), &pending, "which is a regular container"),
@@ -100,13 +87,6 @@ async fn wrong_pods(suite: &Suite, namespace: &str) -> Result<Vec<(String, &'sta
         wrong.push((name.to_owned(), words));
     }
     Ok(wrong)
-}
-
-fn ended() -> Value {
-    json!({"phase": "Pending", "initContainerStatuses": [{
-        "name": "init", "image": "simulated", "imageID": "", "ready": false, "restartCount": 0, "containerID": "containerd://x",
-        "state": {"terminated": {"exitCode": 7, "containerID": "containerd://x"}},
-    }]})
 }
 
 async fn check_and_explain_name_each_wrong_annotation(suite: &Suite) -> Result<()> {
@@ -146,11 +126,10 @@ async fn check_and_explain_name_an_undecodable_pod(suite: &Suite) -> Result<()> 
     let proxy = ApiProxy::start(suite, Some((r#""hostNetwork":true"#, r#""hostNetwork":"no""#))).await?;
     undecodable_pod(suite, &namespace, "garbled").await?;
     let name = format!("{namespace}/garbled");
-    let mut checked = Checked::new(suite, &namespace, &suite.token(ControllerPolicy::Full).await?)?;
+    let mut checked = Checked::watching(suite, &namespace).await?;
     checked.kubeconfig = proxy.kubeconfig();
     found(&checked.run().await?, 0, "warning", &["cannot be decoded are not served", &name, "explain pod shows why"])?;
-    let settings = Settings { kubeconfig: Some(proxy.kubeconfig()), ..Settings::default() };
-    let controller = Controller::start_with(suite, &namespace, settings).await?;
+    let controller = Controller::start_with(suite, &namespace, proxy.settings()).await?;
     explained(&controller, &name, "unreadable", 1, &["cannot be decoded", "boolean"]).await
 }
 

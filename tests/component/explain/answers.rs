@@ -4,8 +4,9 @@ use anyhow::{Context as _, Result};
 use support::simulated_init_container::{Reaction, Receiver};
 use testbed::fake_pods::FakePod;
 
-use crate::commands::explained;
-use crate::helpers::controller::{Controller, Pod, namespace};
+use crate::helpers::commands::explained;
+use crate::helpers::controller::Controller;
+use crate::helpers::pods::Pod;
 use crate::helpers::suite::{Suite, cases};
 
 cases! { ALL:
@@ -19,8 +20,7 @@ type Row = (&'static str, Option<Reaction>, &'static str, i32, &'static [&'stati
 
 /// Checks all rows at once with one controller.
 async fn each(suite: &Suite, stem: &str, rows: &[Row]) -> Result<()> {
-    let namespace = namespace(suite, stem).await?;
-    let controller = Controller::start(suite, &namespace).await?;
+    let (namespace, controller) = Controller::in_new_namespace(suite, stem).await?;
     let role = suite.approle(stem).await?;
     let mut receivers = Vec::new();
     for (name, reaction, ..) in rows {

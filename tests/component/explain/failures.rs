@@ -3,12 +3,12 @@
 use anyhow::{Result, ensure};
 use support::simulated_init_container::{Reaction, Receiver};
 use testbed::fake_pods;
-use testbed::poll_until;
 
-use crate::commands::{DENIED, explained};
-use crate::helpers::controller::{Controller, Pod, Settings, create, namespace};
+use crate::helpers::commands::{DENIED, explained};
+use crate::helpers::controller::{Controller, Settings};
 use crate::helpers::fault_proxy::{Fault, FaultProxy};
-use crate::helpers::suite::{LIMIT, Suite, cases};
+use crate::helpers::pods::{Pod, create, namespace};
+use crate::helpers::suite::{Suite, cases};
 
 cases! { ALL:
     explain_covers_each_vault_error,
@@ -19,11 +19,9 @@ cases! { ALL:
 async fn explain_covers_each_vault_error(suite: &Suite) -> Result<()> {
     let namespace = namespace(suite, "troubled").await?;
     let (proxy, other) = (FaultProxy::start(suite).await?, FaultProxy::start(suite).await?);
-    let settings = Settings { vault: Some(proxy.url()), ..Settings::default() };
-    let controller = Controller::start_with(suite, &namespace, settings).await?;
+    let controller = Controller::start_with(suite, &namespace, proxy.settings()).await?;
     // Before the login, every pod gets the same refusal.
-    poll_until("a login", LIMIT, || async { Ok(controller.log().contains("logged in to Vault").then_some(())) })
-        .await?;
+    controller.wait_for_log("logged in to Vault").await?;
     let elsewhere = vec![("Location", format!("{}/v1/x", other.url()))];
     let host = format!("redirects to another host ({})", other.url());
     let own_error = r#"{"errors":["internal error"]}"#;
@@ -78,10 +76,7 @@ async fn explain_covers_an_unreachable_vault(suite: &Suite) -> Result<()> {
 
 async fn explain_distinguishes_pods_with_the_same_name(suite: &Suite) -> Result<()> {
     let stem = suite.name("namesakes");
-    let (one, two) = (format!("{stem}-one"), format!("{stem}-two"));
-    for name in [&one, &two] {
-        fake_pods::create_namespace(&suite.bed.client(), name).await?;
-    }
+    let (one, two) = (namespace(suite, &stem).await?, namespace(suite, &stem).await?);
     let controller = Controller::start(suite, &format!("~^{stem}-")).await?;
     let (served, receiver) = Pod::running(suite, &one, "twin", &[Reaction::Accepts]).await?;
     let silent = Pod::pending(suite, &two, "twin").await?;

@@ -5,9 +5,10 @@ use support::simulated_init_container::Reaction;
 use testbed::fake_pods::FakePod;
 use testbed::poll_until;
 
-use crate::commands::{Printed, explained, program};
 use crate::helpers::api_proxy::ApiProxy;
-use crate::helpers::controller::{Controller, Pod, Settings, create, namespace};
+use crate::helpers::commands::explained;
+use crate::helpers::controller::Controller;
+use crate::helpers::pods::{Pod, create, namespace};
 use crate::helpers::suite::{LIMIT, Suite, cases};
 
 cases! { PARALLEL:
@@ -19,9 +20,9 @@ cases! { ALONE:
 }
 
 /// The text about the watch, if it is not up to date.
-async fn vault_error(controller: &Controller, pod: &str) -> Result<Option<String>> {
+async fn watch_problem(controller: &Controller, pod: &str) -> Result<Option<String>> {
     let arguments = ["explain", "pod", pod, "--output=json"];
-    let json = Printed::of(controller.command(program()?, &arguments).output().await?)?.json()?;
+    let json = controller.run(&arguments).await?.json()?;
     let facts = json["facts"].as_array().context("no facts")?;
     let watch = facts.iter().find(|fact| fact["name"] == "watch");
     Ok(watch.and_then(|fact| fact["text"].as_str()).map(str::to_owned))
@@ -30,21 +31,20 @@ async fn vault_error(controller: &Controller, pod: &str) -> Result<Option<String
 async fn explain_reports_watches_that_keep_ending(suite: &Suite) -> Result<()> {
     let namespace = namespace(suite, "stormy").await?;
     let proxy = ApiProxy::start(suite, None).await?;
-    let settings = Settings { kubeconfig: Some(proxy.kubeconfig()), ..Settings::default() };
-    let controller = Controller::start_with(suite, &namespace, settings).await?;
+    let controller = Controller::start_with(suite, &namespace, proxy.settings()).await?;
     let pod = Pod::pending(suite, &namespace, "stormy").await?;
     let name = format!("{namespace}/stormy");
     explained(&controller, &name, "initContainerNotStarted", 0, &[]).await?;
     proxy.end_watches(true);
     poll_until("a report that the watch is not up to date", LIMIT, || async {
-        Ok(vault_error(&controller, &name).await?.filter(|text| text.starts_with("not up to date: ")))
+        Ok(watch_problem(&controller, &name).await?.filter(|text| text.starts_with("not up to date: ")))
     })
     .await?;
     let _receiver = pod.run_with(suite, &[Reaction::Accepts]).await?;
     proxy.end_watches(false);
     explained(&controller, &name, "deliveredStillRuns", 0, &["has its secret_id"]).await?;
     poll_until("a watch that is up to date", LIMIT, || async {
-        Ok(vault_error(&controller, &name).await?.is_none().then_some(()))
+        Ok(watch_problem(&controller, &name).await?.is_none().then_some(()))
     })
     .await
 }

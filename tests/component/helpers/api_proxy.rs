@@ -10,13 +10,14 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use anyhow::{Context as _, Result};
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, ServerName};
-use serde_json::json;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _, split};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
-use tokio::task::JoinHandle;
 use tokio_rustls::TlsConnector;
+use tokio_util::task::AbortOnDropHandle;
 
+use crate::helpers::accounts::kubeconfig;
+use crate::helpers::controller::Settings;
 use crate::helpers::suite::Suite;
 
 /// Stops when dropped.
@@ -24,14 +25,14 @@ pub(crate) struct ApiProxy {
     kubeconfig: PathBuf,
     end_watches: watch::Sender<bool>,
     watches: Arc<AtomicUsize>,
-    task: JoinHandle<()>,
+    _task: AbortOnDropHandle<()>,
 }
 
 /// A word and its replacement. Both have the same length, so that lengths in headers stay right.
 pub(crate) type Replacement = (&'static str, &'static str);
 
 #[derive(Clone)]
-struct Path {
+struct Route {
     server: SocketAddr,
     tls: TlsConnector,
     replacement: Option<Replacement>,
@@ -48,28 +49,33 @@ impl ApiProxy {
         let port = plane.url().rsplit(':').next().context("no port")?.parse()?;
         let listener = TcpListener::bind(SocketAddr::new(suite.address(), 6443)).await?;
         let address = listener.local_addr()?;
-        let (end_watches, is_storm) = watch::channel(false);
+        let (end_watches, ends_watches) = watch::channel(false);
         let watches = Arc::new(AtomicUsize::new(0));
-        let path = Path {
+        let route = Route {
             server: SocketAddr::new(plane.ip().into(), port),
             tls: TlsConnector::from(Arc::new(tls)),
             replacement,
-            end_watches: is_storm,
+            end_watches: ends_watches,
             watches: watches.clone(),
         };
         let task = tokio::spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
                 // Broken connections are expected here.
-                tokio::spawn(path.clone().pass(stream));
+                tokio::spawn(route.clone().pass(stream));
             }
         });
-        let kubeconfig = kubeconfig(suite, address).await?;
-        Ok(Self { kubeconfig, end_watches, watches, task })
+        let kubeconfig = admin_kubeconfig(suite, address).await?;
+        Ok(Self { kubeconfig, end_watches, watches, _task: AbortOnDropHandle::new(task) })
     }
 
     /// A kubeconfig of an administrator, for this proxy.
     pub(crate) fn kubeconfig(&self) -> PathBuf {
         self.kubeconfig.clone()
+    }
+
+    /// For a controller behind this proxy.
+    pub(crate) fn settings(&self) -> Settings {
+        Settings { kubeconfig: Some(self.kubeconfig()), ..Settings::default() }
     }
 
     /// While `on`, each watch ends as soon as it has begun. Open watches end at once.
@@ -83,31 +89,17 @@ impl ApiProxy {
     }
 }
 
-impl Drop for ApiProxy {
-    fn drop(&mut self) {
-        self.task.abort();
-    }
-}
-
-async fn kubeconfig(suite: &Suite, address: SocketAddr) -> Result<PathBuf> {
+async fn admin_kubeconfig(suite: &Suite, address: SocketAddr) -> Result<PathBuf> {
     let name = suite.name("proxied");
     let bed = &suite.bed;
     bed.kubectl(&["create", "serviceaccount", &name, "-n", "default"]).await?;
     let (role, account) = ("--clusterrole=cluster-admin", format!("--serviceaccount=default:{name}"));
     bed.kubectl(&["create", "clusterrolebinding", &name, role, &account]).await?;
     let token = bed.kubectl(&["create", "token", &name, "-n", "default"]).await?;
-    let config = json!({
-        "apiVersion": "v1", "kind": "Config", "current-context": "it",
-        "clusters": [{"name": "it", "cluster": {"server": format!("http://{address}")}}],
-        "users": [{"name": "it", "user": {"token": token.trim()}}],
-        "contexts": [{"name": "it", "context": {"cluster": "it", "user": "it"}}],
-    });
-    let path = bed.directory().join(format!("{name}.kubeconfig"));
-    std::fs::write(&path, config.to_string())?;
-    Ok(path)
+    kubeconfig(suite, &format!("http://{address}"), &token)
 }
 
-impl Path {
+impl Route {
     async fn pass(mut self, inner: TcpStream) -> Result<()> {
         let outer = TcpStream::connect(self.server).await?;
         let outer = self.tls.connect(ServerName::IpAddress(self.server.ip().into()), outer).await?;

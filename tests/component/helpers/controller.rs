@@ -1,31 +1,27 @@
-//! Starts the real controller as a process, and simulates the pods that it serves.
+//! Starts the real controller as a process.
 
 use std::cell::RefCell;
-use std::collections::BTreeMap;
-use std::net::IpAddr;
 use std::path::PathBuf;
+use std::process::Stdio;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
-use k8s_openapi::api::events::v1::Event;
-use kube::Api;
-use kube::api::ListParams;
 use reqwest::Client;
 use support::controller::LocalController;
 use support::installation::controller::sample;
 use support::process::{Output, Process};
 use support::programs;
-use support::simulated_init_container::{Reaction, Receiver};
-use testbed::fake_pods::{self, FakePod};
 use testbed::{ControllerPolicy, Signal, poll_until};
 use tokio::process::Command;
 
+use crate::helpers::commands::Printed;
+use crate::helpers::pods::{Pod, namespace};
 use crate::helpers::suite::{LIMIT, Suite};
 
 /// Killed when dropped.
 pub(crate) struct Controller {
     pub(crate) local: LocalController,
-    config: PathBuf,
+    pub(crate) config: PathBuf,
     raft_dir: PathBuf,
 }
 
@@ -107,14 +103,12 @@ impl Controller {
             settings.sections
         );
         std::fs::write(&config, text)?;
-        let mut command = Command::new(programs::controller()?);
+        let mut command = program()?;
         command
             .arg(format!("--config={}", config.display()))
             .args(settings.arguments)
             .env("KUBECONFIG", settings.kubeconfig.unwrap_or_else(|| suite.bed.kubeconfig()))
-            .env("HOSTNAME", &name)
-            .env_remove("HTTP_PROXY")
-            .env_remove("HTTPS_PROXY");
+            .env("HOSTNAME", &name);
         let process = Process::start(command)?;
         LOGS.with_borrow_mut(|logs| logs.push((name, process.output.clone())));
         // Without a pool, so that no request uses a connection from before a crash.
@@ -129,10 +123,9 @@ impl Controller {
         Ok(Self { local, config, raft_dir })
     }
 
-    /// Runs `program` with these arguments and this controller's configuration.
-    pub(crate) fn command(&self, mut program: Command, arguments: &[&str]) -> Command {
-        program.args(arguments).arg(format!("--config={}", self.config.display()));
-        program
+    /// Runs a command with this controller's configuration.
+    pub(crate) async fn run(&self, arguments: &[&str]) -> Result<Printed> {
+        Printed::of(program()?.args(arguments).arg(format!("--config={}", self.config.display())).output().await?)
     }
 
     /// Sends SIGTERM, as Kubernetes does.
@@ -161,30 +154,35 @@ impl Controller {
         self.local.process.output.printed()
     }
 
+    pub(crate) async fn wait_for_log(&self, text: &str) -> Result<()> {
+        poll_until(&format!("{text:?} in the log"), LIMIT, || async { Ok(self.log().contains(text).then_some(())) })
+            .await
+    }
+
+    /// Waits until the end of the init container has settled its attempts.
+    pub(crate) async fn settled(&self, pod: &Pod) -> Result<()> {
+        let name = format!("pod={}/{}", pod.fake.namespace, pod.fake.name);
+        let is_settled = |line: &str| line.contains("settles its attempts") && line.contains(&name);
+        let look = || async { Ok(self.log().lines().any(is_settled).then_some(())) };
+        poll_until(&format!("the settling of {name}"), LIMIT, look).await
+    }
+
     /// Output of `status` as text and as JSON.
     pub(crate) async fn status(&self) -> Result<String> {
-        let mut printed = String::new();
-        for form in ["text", "json"] {
-            let output = Command::new(programs::controller()?)
-                .args(["status", "--output", form, &format!("--config={}", self.config.display())])
-                .output()
-                .await?;
-            printed.push_str(&String::from_utf8_lossy(&output.stdout));
-            printed.push_str(&String::from_utf8_lossy(&output.stderr));
-        }
-        Ok(printed)
+        Ok(self.run(&["status", "--output", "text"]).await?.text
+            + &self.run(&["status", "--output", "json"]).await?.text)
     }
 
     /// The files in `raftDir` with their contents.
     pub(crate) fn storage(&self) -> Result<Vec<(PathBuf, Vec<u8>)>> {
         let mut files = Vec::new();
-        let mut folders = vec![self.raft_dir.clone()];
-        while let Some(folder) = folders.pop() {
-            for entry in std::fs::read_dir(&folder)? {
+        let mut directories = vec![self.raft_dir.clone()];
+        while let Some(directory) = directories.pop() {
+            for entry in std::fs::read_dir(&directory)? {
                 let entry = entry?;
                 let kind = entry.file_type()?;
                 if kind.is_dir() {
-                    folders.push(entry.path());
+                    directories.push(entry.path());
                 } else if kind.is_file() {
                     // RocksDB may delete a file meanwhile.
                     std::fs::read(entry.path()).map(|content| files.push((entry.path(), content))).ok();
@@ -198,6 +196,16 @@ impl Controller {
     pub(crate) async fn metric(&self, line: &str) -> Result<f64> {
         Ok(sample(&self.local.metrics().await?, line).unwrap_or_default())
     }
+}
+
+/// The controller's program, without environment variables that would change it.
+pub(crate) fn program() -> Result<Command> {
+    let mut command = Command::new(programs::controller()?);
+    for variable in ["KUBECONFIG", "KUBERNETES_SERVICE_HOST", "HTTP_PROXY", "HTTPS_PROXY", "NO_COLOR"] {
+        command.env_remove(variable);
+    }
+    command.stdin(Stdio::null()).kill_on_drop(true);
+    Ok(command)
 }
 
 thread_local! {
@@ -214,89 +222,4 @@ pub(crate) fn with_logs(result: Result<()>) -> Result<()> {
             format!("the log of {name} ends with\n{}", &log[from..])
         })
     })
-}
-
-pub(crate) struct Pod {
-    pub(crate) fake: FakePod,
-    pub(crate) role: String,
-    pub(crate) ip: IpAddr,
-    pub(crate) id: String,
-}
-
-/// A new namespace in which pods can be created.
-pub(crate) async fn namespace(suite: &Suite, stem: &str) -> Result<String> {
-    let name = suite.name(stem);
-    fake_pods::create_namespace(&suite.bed.client(), &name).await?;
-    Ok(name)
-}
-
-impl Pod {
-    /// A pod with an AppRole of its own, whose init container has not started.
-    pub(crate) async fn pending(suite: &Suite, namespace: &str, name: &str) -> Result<Self> {
-        let role = suite.approle(name).await?;
-        Self::of(suite, FakePod::asking_for(namespace, name, &role), &role).await
-    }
-
-    pub(crate) async fn of(suite: &Suite, fake: FakePod, role: &str) -> Result<Self> {
-        create(suite, &fake).await?;
-        let id = format!("containerd://{}", suite.name(&fake.name));
-        Ok(Self { role: role.to_owned(), ip: suite.address(), id, fake })
-    }
-
-    /// Reports the init container as running.
-    pub(crate) async fn run(&self, suite: &Suite) -> Result<()> {
-        fake_pods::set_init_running(&suite.bed.client(), &self.fake, self.ip, &self.id, 0).await
-    }
-
-    /// A new pod whose init container runs, and reacts to pushes as in `script`.
-    pub(crate) async fn running(
-        suite: &Suite,
-        namespace: &str,
-        name: &str,
-        script: &[Reaction],
-    ) -> Result<(Self, Receiver)> {
-        let pod = Self::pending(suite, namespace, name).await?;
-        pod.run_with(suite, script).await.map(|receiver| (pod, receiver))
-    }
-
-    /// Starts a receiver at the pod's address, and then reports the init container as running.
-    pub(crate) async fn run_with(&self, suite: &Suite, script: &[Reaction]) -> Result<Receiver> {
-        let receiver = Receiver::start(self.ip, script).await?;
-        self.run(suite).await.map(|()| receiver)
-    }
-
-    /// Reports the init container as ended.
-    pub(crate) async fn exit(&self, suite: &Suite, code: i32, message: &str) -> Result<()> {
-        fake_pods::set_init_terminated(&suite.bed.client(), &self.fake, &self.id, code, message).await
-    }
-
-    /// Waits for an Event with this reason and returns its note.
-    pub(crate) async fn event(&self, suite: &Suite, reason: &str) -> Result<String> {
-        let what = format!("Event {reason} on {}/{}", self.fake.namespace, self.fake.name);
-        let found = poll_until(&what, LIMIT, || async { Ok(self.events(suite).await?.remove(reason)) }).await;
-        found.with_context(|| what)
-    }
-
-    /// Notes of the pod's Events by reason.
-    pub(crate) async fn events(&self, suite: &Suite) -> Result<BTreeMap<String, String>> {
-        let events: Api<Event> = Api::namespaced(suite.bed.client(), &self.fake.namespace);
-        let all = events.list(&ListParams::default()).await?;
-        let of_pod = all.items.into_iter().filter(|event| {
-            event.regarding.as_ref().and_then(|pod| pod.name.as_deref()) == Some(self.fake.name.as_str())
-        });
-        Ok(of_pod.map(|event| (event.reason.unwrap_or_default(), event.note.unwrap_or_default())).collect())
-    }
-}
-
-/// A new namespace may lack its service account for a few seconds.
-pub(crate) async fn create(suite: &Suite, fake: &FakePod) -> Result<k8s_openapi::api::core::v1::Pod> {
-    let client = suite.bed.client();
-    poll_until(&format!("pod {}", fake.name), LIMIT, || async {
-        match fake_pods::create_pending(&client, fake).await {
-            Ok(pod) => Ok(Some(pod)),
-            Err(error) if format!("{error:#}").contains("serviceaccount") => Ok(None),
-            Err(error) => Err(error),
-        }
-    })
-    .await
 }

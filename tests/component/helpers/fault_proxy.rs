@@ -11,10 +11,11 @@ use reqwest::{Certificate, Client};
 use support::http1::{read_request, respond};
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt as _, BufReader};
 use tokio::net::{TcpListener, TcpStream};
-use tokio::task::JoinHandle;
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
+use tokio_util::task::AbortOnDropHandle;
 
+use crate::helpers::controller::Settings;
 use crate::helpers::suite::{LIMIT, Suite};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -48,7 +49,7 @@ pub(crate) struct FaultProxy {
     address: SocketAddr,
     scheme: &'static str,
     script: Arc<Mutex<Script>>,
-    task: JoinHandle<()>,
+    _task: AbortOnDropHandle<()>,
 }
 
 impl FaultProxy {
@@ -83,12 +84,17 @@ impl FaultProxy {
                 });
             }
         });
-        Ok(Self { address, scheme, script, task })
+        Ok(Self { address, scheme, script, _task: AbortOnDropHandle::new(task) })
     }
 
     /// The value for `vault.addr`.
     pub(crate) fn url(&self) -> String {
         format!("{}://{}", self.scheme, self.address)
+    }
+
+    /// For a controller behind this proxy.
+    pub(crate) fn settings(&self) -> Settings {
+        Settings { vault: Some(self.url()), ..Settings::default() }
     }
 
     /// The next `times` requests whose path contains `part` get `fault`.
@@ -107,12 +113,6 @@ impl FaultProxy {
 
     pub(crate) async fn wait_for(&self, part: &str) -> Result<Seen> {
         testbed::poll_until(part, LIMIT, || async { Ok(self.seen(part).pop()) }).await
-    }
-}
-
-impl Drop for FaultProxy {
-    fn drop(&mut self) {
-        self.task.abort();
     }
 }
 

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result};
 use futures::future::LocalBoxFuture;
+use serde_json::{Value, json};
 use testbed::fake_pods::simulated_ip;
 use testbed::{ControllerPolicy, Testbed, TokenRole, Vault, VaultOptions, poll_until};
 
@@ -58,6 +59,19 @@ impl Suite {
         format!("{stem}-{}", self.number())
     }
 
+    /// Writes a new file.
+    pub(crate) fn file(&self, stem: &str, content: impl AsRef<[u8]>) -> Result<PathBuf> {
+        let path = self.bed.directory().join(self.name(stem));
+        std::fs::write(&path, content)?;
+        Ok(path)
+    }
+
+    /// Applies a list of objects.
+    pub(crate) async fn apply(&self, items: Value) -> Result<()> {
+        let path = self.file("objects", json!({"apiVersion": "v1", "kind": "List", "items": items}).to_string())?;
+        self.bed.kubectl(&["apply", "-f", &path.display().to_string()]).await.map(drop)
+    }
+
     /// An unused address for one pod or process.
     pub(crate) fn address(&self) -> IpAddr {
         simulated_ip(self.number() + 256)
@@ -67,6 +81,32 @@ impl Suite {
     pub(crate) async fn token(&self, policy: ControllerPolicy) -> Result<String> {
         let role = TokenRole { name: self.name("controller"), period: "6h".into() };
         self.vault()?.create_controller_token(policy, &role).await
+    }
+
+    /// A periodic controller token with only these rules, and the permission to read its token role.
+    pub(crate) async fn token_with_rules(&self, rules: &str) -> Result<String> {
+        let (vault, name) = (self.vault()?, self.name("narrow"));
+        let role = format!("auth/token/roles/{name}");
+        vault.write_policy(&name, &format!("{rules}\npath \"{role}\" {{ capabilities = [\"read\"] }}")).await?;
+        vault
+            .write(&role, &json!({"allowed_policies": [name], "period": "1h", "renewable": true, "orphan": true}))
+            .await?;
+        vault.create_token(&name, &[&name]).await
+    }
+
+    /// A token of a token role with this definition.
+    pub(crate) async fn token_of_role(&self, definition: Value) -> Result<String> {
+        let name = self.name("odd");
+        let rules = testbed::controller_rules(ControllerPolicy::Full, "approle", &name);
+        self.vault()?.write_policy(&name, &rules).await?;
+        self.vault()?.write(&format!("auth/token/roles/{name}"), &definition).await?;
+        self.create_token(&format!("auth/token/create/{name}"), json!({"policies": [name]})).await
+    }
+
+    pub(crate) async fn create_token(&self, path: &str, body: Value) -> Result<String> {
+        let answer = self.vault()?.write(path, &body).await?;
+        let token = answer.pointer("/auth/client_token").and_then(Value::as_str);
+        Ok(token.context("no token")?.to_owned())
     }
 
     pub(crate) async fn approle(&self, stem: &str) -> Result<String> {
@@ -80,6 +120,14 @@ impl Suite {
         self.vault()?.list(&format!("auth/approle/role/{role}/secret-id")).await
     }
 
+    /// What Vault knows of the only `secret_id` of an AppRole.
+    pub(crate) async fn first_secret_id(&self, role: &str) -> Result<Value> {
+        let accessors = self.secret_ids(role).await?;
+        let accessor = accessors.first().context("there is no secret_id")?;
+        let path = format!("auth/approle/role/{role}/secret-id-accessor/lookup");
+        Ok(self.vault()?.write(&path, &json!({"secret_id_accessor": accessor})).await?["data"].take())
+    }
+
     pub(crate) async fn wait_for_secret_ids(&self, role: &str, count: usize) -> Result<()> {
         let what = format!("{count} secret_ids of {role}");
         poll_until(&what, LIMIT, || async {
@@ -91,4 +139,10 @@ impl Suite {
         })
         .await
     }
+}
+
+/// Runs `case` on a runtime of its own, so that it can move the time.
+pub(crate) fn with_own_time(case: impl AsyncFnOnce() -> Result<()> + Send) -> Result<()> {
+    let run = || tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(case());
+    std::thread::scope(|scope| scope.spawn(run).join().map_err(|_| anyhow::anyhow!("the case panicked"))?)
 }

@@ -5,13 +5,14 @@ use futures::future::try_join_all;
 use k8s_openapi::api::core::v1::ConfigMap;
 use kube::Api;
 use kube::api::{DeleteParams, PostParams};
-use serde_json::{Value, json};
-use testbed::fake_pods::{self, FakePod};
+use serde_json::json;
+use testbed::fake_pods::FakePod;
 use testbed::poll_until;
 
-use crate::helpers::controller::{Controller, Pod, Settings, namespace};
+use crate::helpers::accounts::kubeconfig;
+use crate::helpers::controller::{Controller, Settings};
+use crate::helpers::pods::{Pod, namespace};
 use crate::helpers::suite::{LIMIT, Suite, cases};
-use crate::kubernetes::watch::kubeconfig;
 
 cases! { ALL:
     a_deleted_configmap_is_restored,
@@ -25,12 +26,6 @@ cases! { ALL:
 const NAME: &str = "kubernetes-ca";
 const EVENT: &str = "CAConfigMapNotWritten";
 const VERBS: &[&str] = &["create", "patch", "list", "watch"];
-
-async fn apply(suite: &Suite, items: Value) -> Result<()> {
-    let path = suite.bed.directory().join(suite.name("objects"));
-    std::fs::write(&path, json!({"apiVersion": "v1", "kind": "List", "items": items}).to_string())?;
-    suite.bed.kubectl(&["apply", "-f", &path.display().to_string()]).await.map(drop)
-}
 
 /// Gives the service account `account` the permissions for pods and Events, and `verbs` on the ConfigMap.
 async fn grant(suite: &Suite, account: &str, verbs: &[&str]) -> Result<()> {
@@ -49,13 +44,13 @@ async fn grant(suite: &Suite, account: &str, verbs: &[&str]) -> Result<()> {
          "roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": account},
          "subjects": [{"kind": "ServiceAccount", "name": account, "namespace": "default"}]},
     ]);
-    apply(suite, objects).await
+    suite.apply(objects).await
 }
 
 async fn settings(suite: &Suite, account: &str, verbs: &[&str]) -> Result<Settings> {
     grant(suite, account, verbs).await?;
     let token = suite.bed.kubectl(&["create", "token", account, "-n", "default"]).await?;
-    let kubeconfig = kubeconfig(suite, &suite.bed.control_plane().url(), token.trim())?;
+    let kubeconfig = kubeconfig(suite, &suite.bed.control_plane().url(), &token)?;
     Ok(Settings { kubeconfig: Some(kubeconfig), ..Settings::default() })
 }
 
@@ -98,7 +93,7 @@ async fn restores(suite: &Suite, verbs: &[&str]) -> Result<String> {
     let mut first = start(suite, &namespace, verbs).await?;
     let pod = waiting_pod(suite, &namespace).await?;
     let before = published(suite, &namespace).await?;
-    fake_pods::set_running(&suite.bed.client(), &pod.fake, pod.ip, &pod.id).await?;
+    pod.run_application(suite).await?;
     // A new leader has never seen this pod start.
     first.crash().await?;
     delete(suite, &namespace).await?;
@@ -128,8 +123,7 @@ async fn all_namespaces_get_it_after_a_late_permission(suite: &Suite) -> Result<
     let namespaces = try_join_all((0..20).map(|_| namespace(suite, &stem))).await?;
     try_join_all(namespaces.iter().map(|namespace| waiting_pod(suite, namespace))).await?;
     let controller = Controller::start_with(suite, &format!("~^{stem}-"), settings(suite, &stem, &[]).await?).await?;
-    let refused = || async { Ok(controller.log().contains("grant the permission").then_some(())) };
-    poll_until("a line about the permission", LIMIT, refused).await?;
+    controller.wait_for_log("grant the permission").await?;
     grant(suite, &stem, VERBS).await?;
     try_join_all(namespaces.iter().map(|namespace| published(suite, namespace))).await?;
     ensure!(controller.log().matches("grant the permission").count() == 1);
@@ -142,13 +136,13 @@ async fn a_quota_is_reported_on_the_waiting_pod(suite: &Suite) -> Result<()> {
         let (metadata, hard) = (json!({"name": "objects", "namespace": namespace}), json!({"configmaps": maps}));
         json!([{"apiVersion": "v1", "kind": "ResourceQuota", "metadata": metadata, "spec": {"hard": hard}}])
     };
-    apply(suite, quota("0")).await?;
+    suite.apply(quota("0")).await?;
     wait_until_refused(suite, &namespace, "exceeded quota").await?;
     let controller = start(suite, &namespace, VERBS).await?;
     let note = waiting_pod(suite, &namespace).await?.event(suite, EVENT).await?;
     ensure!(note.contains("exceeded quota: objects") && note.contains("Raise the namespace's quota"), "{note}");
     ensure!(controller.log().lines().any(|line| line.contains("WARN") && line.contains("exceeded quota: objects")));
-    apply(suite, quota("10")).await?;
+    suite.apply(quota("10")).await?;
     published(suite, &namespace).await.map(drop)
 }
 
@@ -168,7 +162,7 @@ async fn added_labels_satisfy_an_admission_policy(suite: &Suite) -> Result<()> {
         {"apiVersion": version, "kind": "ValidatingAdmissionPolicyBinding", "metadata": {"name": namespace},
          "spec": {"policyName": namespace, "validationActions": ["Deny"]}},
     ]);
-    apply(suite, policy).await?;
+    suite.apply(policy).await?;
     wait_until_refused(suite, &namespace, message).await?;
     let without_labels = start(suite, &namespace, VERBS).await?;
     let note = waiting_pod(suite, &namespace).await?.event(suite, EVENT).await?;

@@ -17,9 +17,9 @@ use testbed::poll_until;
 use tokio_util::sync::CancellationToken;
 use util::clock::{Clock, SystemClock};
 
-use crate::helpers::controller::{create, namespace};
-use crate::helpers::suite::{LIMIT, Suite, cases};
-use crate::kubernetes::watch::watcher_only;
+use crate::helpers::accounts::watcher_only;
+use crate::helpers::pods::{create, namespace};
+use crate::helpers::suite::{LIMIT, Suite, cases, with_own_time};
 
 cases! { ALL:
     an_event_names_the_pod_and_what_to_do,
@@ -72,24 +72,16 @@ async fn an_event_names_the_pod_and_what_to_do(suite: &Suite) -> Result<()> {
     Ok(())
 }
 
-/// On its own runtime, so that time can be moved: a series is written at most once a minute.
+/// A series is written at most once a minute.
 async fn repeated_events_become_one_series(suite: &Suite) -> Result<()> {
     let namespace = namespace(suite, "series").await?;
     let pod = pod(suite, &namespace, "again").await?;
     let kubeconfig = suite.bed.kubeconfig();
     let plane = suite.bed.control_plane();
-    let own_time = std::thread::scope(|scope| {
-        let own = scope.spawn(|| {
-            let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-            runtime.block_on(series(plane.client(&kubeconfig), &pod))
-        });
-        own.join().map_err(|_| anyhow::anyhow!("the case panicked"))
-    });
-    own_time?
+    with_own_time(async || series(plane.client(&kubeconfig).await?, &pod).await)
 }
 
-async fn series(client: impl Future<Output = Result<kube::Client>>, pod: &PodRef) -> Result<()> {
-    let client = client.await?;
+async fn series(client: kube::Client, pod: &PodRef) -> Result<()> {
     let stop = CancellationToken::new();
     let recorder = recorder(client.clone(), &stop);
     let sealed = || Announcement::VaultUnavailable(Problem::new("Vault is sealed", "unseal it"));

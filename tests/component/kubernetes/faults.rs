@@ -3,16 +3,15 @@
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use serde_json::json;
 use support::simulated_init_container::{Reaction, Receiver};
-use testbed::fake_pods::FakePod;
 use testbed::{ControllerPolicy, poll_until};
 use tokio::time::Instant;
 
+use crate::helpers::accounts::watcher_kubeconfig;
 use crate::helpers::api_proxy::ApiProxy;
-use crate::helpers::controller::{Controller, Pod, Settings, create, namespace};
+use crate::helpers::controller::{Controller, Settings};
+use crate::helpers::pods::{Pod, namespace, undecodable_pod};
 use crate::helpers::suite::{LIMIT, Suite, cases};
-use crate::kubernetes::watch::watcher_kubeconfig;
 
 cases! { ALL:
     ending_watches_cause_no_busy_loop_and_lose_no_pod,
@@ -23,8 +22,7 @@ cases! { ALL:
 async fn ending_watches_cause_no_busy_loop_and_lose_no_pod(suite: &Suite) -> Result<()> {
     let namespace = namespace(suite, "storm").await?;
     let proxy = ApiProxy::start(suite, None).await?;
-    let settings = Settings { kubeconfig: Some(proxy.kubeconfig()), ..Settings::default() };
-    let controller = Controller::start_with(suite, &namespace, settings).await?;
+    let controller = Controller::start_with(suite, &namespace, proxy.settings()).await?;
     let pod = Pod::pending(suite, &namespace, "storm").await?;
     let receiver = Receiver::start(pod.ip, &[Reaction::Accepts]).await?;
     let before = proxy.watches();
@@ -48,8 +46,7 @@ async fn an_undecodable_pod_hides_no_other_pod(suite: &Suite) -> Result<()> {
     let proxy = ApiProxy::start(suite, Some((r#""hostNetwork":true"#, r#""hostNetwork":"no""#))).await?;
     // One arrives in the list, one in the watch.
     undecodable_pod(suite, &namespace, "listed").await?;
-    let settings = Settings { kubeconfig: Some(proxy.kubeconfig()), ..Settings::default() };
-    let controller = Controller::start_with(suite, &namespace, settings).await?;
+    let controller = Controller::start_with(suite, &namespace, proxy.settings()).await?;
     undecodable_pod(suite, &namespace, "watched").await?;
     let (pod, receiver) = Pod::running(suite, &namespace, "sound", &[Reaction::Accepts]).await?;
     receiver.wait_for(1).await?;
@@ -82,24 +79,9 @@ async fn the_go_versions_rights_suffice_with_one_warning(suite: &Suite) -> Resul
     }
     let taken = || async { Ok((controller.log().matches("INFO delivered").count() == 3).then_some(())) };
     poll_until("three deliveries", LIMIT, taken).await?;
-    let warned = || async { Ok(controller.log().contains("events.k8s.io").then_some(())) };
-    poll_until("a warning about Events", LIMIT, warned).await?;
+    controller.wait_for_log("events.k8s.io").await?;
     let warnings = controller.log().lines().filter(|line| line.contains("events.k8s.io")).count();
     ensure!(warnings == 1, "{warnings} warnings about Events");
     ensure!(served[0].0.events(suite).await?.is_empty());
-    Ok(())
-}
-
-/// A pod whose `hostNetwork` the proxy makes undecodable.
-pub(crate) async fn undecodable_pod(suite: &Suite, namespace: &str, name: &str) -> Result<()> {
-    // The service account exists once another pod could be created.
-    create(suite, &FakePod::plain(namespace, &format!("before-{name}"))).await?;
-    let pod = serde_json::from_value(json!({
-        "metadata": {"name": name},
-        "spec": {"nodeName": testbed::fake_pods::NODE, "hostNetwork": true, "automountServiceAccountToken": false,
-                 "containers": [{"name": "app", "image": "simulated"}]},
-    }))?;
-    let pods: kube::Api<k8s_openapi::api::core::v1::Pod> = kube::Api::namespaced(suite.bed.client(), namespace);
-    pods.create(&kube::api::PostParams::default(), &pod).await?;
     Ok(())
 }

@@ -15,9 +15,9 @@ use testbed::poll_until;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
-use crate::helpers::controller::{create, namespace};
+use crate::helpers::accounts::limited;
+use crate::helpers::pods::{create, namespace};
 use crate::helpers::suite::{LIMIT, Suite, cases};
-use crate::kubernetes::watch::limited;
 
 cases! { ALL:
     unready_and_terminating_pods_are_peers,

@@ -1,7 +1,6 @@
 //! The pod watch with the real API server.
 
 use std::net::IpAddr;
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -19,7 +18,8 @@ use testbed::fake_pods::{self, FakePod};
 use testbed::poll_until;
 use tokio::time::timeout;
 
-use crate::helpers::controller::{Pod, create, namespace};
+use crate::helpers::accounts::{limited, watcher_only};
+use crate::helpers::pods::{Pod, create, namespace};
 use crate::helpers::suite::{LIMIT, Suite, cases};
 
 cases! { ALL:
@@ -107,7 +107,7 @@ async fn the_watch_shows_a_pods_whole_start(suite: &Suite) -> Result<()> {
     let Some(ContainerState::Terminated(end)) = state(&ended) else { bail!("not ended: {ended:?}") };
     ensure!(end.exit_code == 0 && end.message.as_deref() == Some("attempt=abc"), "{end:?}");
 
-    fake_pods::set_running(&suite.bed.client(), &pod.fake, pod.ip, &pod.id).await?;
+    pod.run_application(suite).await?;
     match watch.next().await? {
         PodEvent::Removed(left) => {
             ensure!(left.reference == ended.reference && left.phase == Phase::Running, "{left:?}");
@@ -120,7 +120,7 @@ async fn the_watch_shows_a_pods_whole_start(suite: &Suite) -> Result<()> {
 async fn running_pods_are_not_listed(suite: &Suite) -> Result<()> {
     let namespace = namespace(suite, "busy").await?;
     let running = Pod::pending(suite, &namespace, "running").await?;
-    fake_pods::set_running(&suite.bed.client(), &running.fake, running.ip, &running.id).await?;
+    running.run_application(suite).await?;
     Pod::pending(suite, &namespace, "waiting").await?;
     let mut watch = Watch::of(suite, &namespace);
     ensure!(watch.list().await? == ["waiting"]);
@@ -139,7 +139,7 @@ async fn running_pods_that_initialise_again_are_listed(suite: &Suite) -> Result<
     for initialized in ["False", "True"] {
         let namespace = namespace(suite, "again").await?;
         let done = Pod::pending(suite, &namespace, "done").await?;
-        fake_pods::set_running(&client, &done.fake, done.ip, &done.id).await?;
+        done.run_application(suite).await?;
         Pod::pending(suite, &namespace, "again").await?.run(suite).await?;
         let app = json!({"name": "app", "image": "simulated", "imageID": "", "ready": false, "restartCount": 0,
                          "state": {"terminated": {"exitCode": 255, "reason": "Unknown"}}});
@@ -150,65 +150,6 @@ async fn running_pods_that_initialise_again_are_listed(suite: &Suite) -> Result<
         ensure!(Watch::of(suite, &namespace).list().await? == ["again"], "with Initialized={initialized}");
     }
     Ok(())
-}
-
-/// A token with these rights in `namespace` and no others.
-async fn token(suite: &Suite, namespace: &str, rules: serde_json::Value) -> Result<String> {
-    let manifest = json!({"apiVersion": "v1", "kind": "List", "items": [
-        {"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"name": "limited", "namespace": namespace}},
-        {"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "Role",
-         "metadata": {"name": "limited", "namespace": namespace}, "rules": rules},
-        {"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "RoleBinding",
-         "metadata": {"name": "limited", "namespace": namespace},
-         "roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "Role", "name": "limited"},
-         "subjects": [{"kind": "ServiceAccount", "name": "limited", "namespace": namespace}]},
-    ]});
-    let path = suite.bed.directory().join(suite.name("limited"));
-    std::fs::write(&path, manifest.to_string())?;
-    suite.bed.kubectl(&["apply", "-f", &path.display().to_string()]).await?;
-    let token = suite.bed.kubectl(&["create", "token", "limited", "-n", namespace]).await?;
-    Ok(token.trim().to_owned())
-}
-
-/// A client with these rights in `namespace` and no others.
-pub(crate) async fn limited(suite: &Suite, namespace: &str, rules: serde_json::Value) -> Result<kube::Client> {
-    let token = token(suite, namespace, rules).await?;
-    let plane = suite.bed.control_plane();
-    let mut config = kube::Config::new(plane.url().parse()?);
-    let ca = rustls::pki_types::pem::PemObject::from_pem_slice(plane.ca().as_bytes());
-    let ca: rustls::pki_types::CertificateDer<'_> = ca?;
-    config.root_cert = Some(vec![ca.to_vec()]);
-    config.auth_info.token = Some(token.into());
-    Ok(kube::Client::try_from(config)?)
-}
-
-/// The Go version's rights in the namespace that it watches.
-fn watch_pods() -> serde_json::Value {
-    json!([{"apiGroups": [""], "resources": ["pods"], "verbs": ["list", "watch"]}])
-}
-
-pub(crate) async fn watcher_only(suite: &Suite, namespace: &str) -> Result<kube::Client> {
-    limited(suite, namespace, watch_pods()).await
-}
-
-/// The same as a kubeconfig.
-pub(crate) async fn watcher_kubeconfig(suite: &Suite, namespace: &str) -> Result<PathBuf> {
-    let token = token(suite, namespace, watch_pods()).await?;
-    kubeconfig(suite, &suite.bed.control_plane().url(), &token)
-}
-
-pub(crate) fn kubeconfig(suite: &Suite, server: &str, token: &str) -> Result<PathBuf> {
-    let (plane, directory) = (suite.bed.control_plane(), suite.bed.directory());
-    let (ca, path) = (directory.join(suite.name("ca")), directory.join(suite.name("kubeconfig")));
-    std::fs::write(&ca, plane.ca())?;
-    let config = json!({
-        "apiVersion": "v1", "kind": "Config", "current-context": "it",
-        "clusters": [{"name": "it", "cluster": {"server": server, "certificate-authority": ca}}],
-        "users": [{"name": "it", "user": {"token": token}}],
-        "contexts": [{"name": "it", "context": {"cluster": "it", "user": "it"}}],
-    });
-    std::fs::write(&path, config.to_string())?;
-    Ok(path)
 }
 
 async fn one_namespace_needs_a_role_only(suite: &Suite) -> Result<()> {
@@ -243,7 +184,7 @@ async fn a_pod_is_read_by_name_in_any_phase(suite: &Suite) -> Result<()> {
     let feed = Feed::new(suite.bed.client(), NamespaceFilter::One(namespace.as_str().into()));
     let read = feed.read(&namespace, "read").await?.context("not found")?;
     ensure!(read.phase == Phase::Pending && &*read.reference.name == "read", "{read:?}");
-    fake_pods::set_running(&suite.bed.client(), &pod.fake, pod.ip, &pod.id).await?;
+    pod.run_application(suite).await?;
     let read = feed.read(&namespace, "read").await?.context("not found")?;
     ensure!(read.phase == Phase::Running, "{read:?}");
     let Some(ContainerState::Terminated(end)) = state(&read) else { bail!("{read:?}") };

@@ -8,8 +8,9 @@ use serde_json::json;
 use support::simulated_init_container::Reaction;
 use testbed::ControllerPolicy;
 
-use crate::helpers::controller::{Controller, Pod, Settings, namespace};
-use crate::helpers::suite::{Suite, cases};
+use crate::helpers::controller::{Controller, Settings};
+use crate::helpers::pods::{Pod, namespace};
+use crate::helpers::suite::{LIMIT, Suite, cases};
 
 cases! { ALL:
     an_accepted_push_uses_one_secret_id,
@@ -131,5 +132,5 @@ async fn without_destroy_right_refused_ones_are_unwrapped(suite: &Suite) -> Resu
         let lookup = suite.vault()?.call(Method::POST, "sys/wrapping/lookup", None, Some(&body)).await;
         Ok(lookup.is_err().then_some(()))
     };
-    testbed::poll_until("the end of the wrapping token", crate::helpers::suite::LIMIT, gone).await
+    testbed::poll_until("the end of the wrapping token", LIMIT, gone).await
 }

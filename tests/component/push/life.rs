@@ -5,12 +5,11 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use serde_json::json;
 use support::simulated_init_container::{Reaction, Receiver};
-use testbed::fake_pods::NODE;
 use testbed::poll_until;
 
-use crate::helpers::controller::{Controller, Pod, Settings, namespace};
+use crate::helpers::controller::{Controller, Settings};
+use crate::helpers::pods::{Pod, annotations, custom_pod, init_running, namespace};
 use crate::helpers::suite::{LIMIT, Suite, cases};
-use crate::push::pods::custom_pod;
 
 cases! { ALL:
     a_busy_init_container_gets_a_new_token_in_time,
@@ -57,10 +56,8 @@ async fn the_second_address_is_tried_if_the_first_fails(suite: &Suite) -> Result
     let (namespace, _controller) = Controller::in_new_namespace(suite, "dual").await?;
     Pod::pending(suite, &namespace, "first").await?;
     let (role, ip) = (suite.approle("odd").await?, suite.address());
-    let annotations = json!({
-        "pod.boostport.com/vault-approle": role, "pod.boostport.com/vault-init-container": "init",
-    });
-    let mut status = running(&ip.to_string(), 0);
+    let annotations = annotations(&role, "init");
+    let mut status = init_running(ip, 0);
     status["podIP"] = json!("fd00:dead::1");
     status["podIPs"] = json!([{"ip": "fd00:dead::1"}, {"ip": ip}]);
     let receiver = Receiver::start(ip, &[Reaction::Accepts]).await?;
@@ -71,29 +68,13 @@ async fn the_second_address_is_tried_if_the_first_fails(suite: &Suite) -> Result
     Ok(())
 }
 
-fn running(ip: &str, restarts: u32) -> serde_json::Value {
-    json!({"phase": "Pending", "podIP": ip, "podIPs": [{"ip": ip}], "initContainerStatuses": [{
-        "name": "init", "image": "simulated", "imageID": "", "ready": false, "restartCount": restarts,
-        "containerID": "containerd://odd", "state": {"running": {"startedAt": "2026-01-01T00:00:00Z"}},
-    }]})
-}
-
 async fn a_pod_on_its_nodes_network_is_served_and_warned(suite: &Suite) -> Result<()> {
     let (namespace, _controller) = Controller::in_new_namespace(suite, "host").await?;
     Pod::pending(suite, &namespace, "first").await?;
     let (role, ip) = (suite.approle("odd").await?, suite.address());
-    let change = json!({
-        "/metadata/annotations": {
-            "pod.boostport.com/vault-approle": role, "pod.boostport.com/vault-init-container": "init",
-        },
-        "/spec": {
-            "nodeName": NODE, "hostNetwork": true, "automountServiceAccountToken": false,
-            "initContainers": [{"name": "init", "image": "simulated"}],
-            "containers": [{"name": "app", "image": "simulated"}],
-        },
-    });
+    let change = json!({"/metadata/annotations": annotations(&role, "init"), "/spec/hostNetwork": true});
     let receiver = Receiver::start(ip, &[Reaction::Accepts]).await?;
-    let mut status = running(&ip.to_string(), 0);
+    let mut status = init_running(ip, 0);
     status["hostIP"] = json!(ip);
     status["hostIPs"] = json!([{"ip": ip}]);
     let pod = custom_pod(suite, &namespace, "host", &change, &status).await?;
@@ -107,13 +88,9 @@ async fn a_restarted_sidecar_gets_an_event(suite: &Suite) -> Result<()> {
     let (namespace, _controller) = Controller::in_new_namespace(suite, "sidecar").await?;
     Pod::pending(suite, &namespace, "first").await?;
     let ip = suite.address();
-    let change = json!({"/spec": {
-        "nodeName": NODE, "automountServiceAccountToken": false,
-        "initContainers": [{"name": "init", "image": "simulated", "restartPolicy": "Always"}],
-        "containers": [{"name": "app", "image": "simulated"}],
-    }});
+    let change = json!({"/spec/initContainers/0/restartPolicy": "Always"});
     let receiver = Receiver::start(ip, &[Reaction::Accepts]).await?;
-    let pod = custom_pod(suite, &namespace, "sidecar", &change, &running(&ip.to_string(), 1)).await?;
+    let pod = custom_pod(suite, &namespace, "sidecar", &change, &init_running(ip, 1)).await?;
     let note = pod.event(suite, "SecretIdNotDelivered").await?;
     ensure!(note.contains("first start only"), "{note}");
     ensure!(receiver.pushes().is_empty());

@@ -2,12 +2,11 @@
 
 use anyhow::{Result, ensure};
 use support::simulated_init_container::{Reaction, Receiver};
-use testbed::ControllerPolicy;
 
-use crate::helpers::controller::{Controller, Pod, Settings, namespace};
+use crate::helpers::controller::Controller;
 use crate::helpers::fault_proxy::{Fault, FaultProxy};
+use crate::helpers::pods::{Pod, namespace};
 use crate::helpers::suite::{Suite, cases};
-use crate::push::unknown::settled;
 
 cases! { PARALLEL:
     pods_wait_while_vault_limits_the_rate,
@@ -31,8 +30,7 @@ struct Setup {
 async fn setup(suite: &Suite, stem: &str) -> Result<Setup> {
     let namespace = namespace(suite, stem).await?;
     let proxy = FaultProxy::start(suite).await?;
-    let settings = Settings { vault: Some(proxy.url()), policy: ControllerPolicy::Full, ..Settings::default() };
-    let controller = Controller::start_with(suite, &namespace, settings).await?;
+    let controller = Controller::start_with(suite, &namespace, proxy.settings()).await?;
     let pod = Pod::pending(suite, &namespace, stem).await?;
     let receiver = Receiver::start(pod.ip, &[Reaction::Accepts]).await?;
     Ok(Setup { proxy, controller, pod, receiver })
@@ -126,7 +124,7 @@ async fn pods_that_start_during_an_api_outage_are_served(suite: &Suite) -> Resul
     second.wait_for(1).await?;
     after.event(suite, "SecretIdDelivered").await?;
     suite.wait_for_secret_ids(&before.role, 1).await?;
-    settled(&controller, &gone).await?;
+    controller.settled(&gone).await?;
     ensure!(suite.secret_ids(&gone.role).await?.len() == 1, "destroyed although it may have been used");
     ensure!(first.pushes().len() == 2, "served again after the restart");
     let complaints = controller.log().matches("the watch of pods was interrupted").count();

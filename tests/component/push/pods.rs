@@ -1,14 +1,15 @@
 //! Reused names and addresses, late statuses, and wrong annotations.
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Result, ensure};
 use kube::Api;
-use kube::api::{Patch, PatchParams, PostParams};
+use kube::api::{Patch, PatchParams};
 use serde_json::{Value, json};
 use support::simulated_init_container::{Reaction, Receiver};
 use testbed::fake_pods::{self, FakePod};
 
-use crate::helpers::controller::{Controller, Pod, Settings, namespace};
+use crate::helpers::controller::Controller;
 use crate::helpers::fault_proxy::FaultProxy;
+use crate::helpers::pods::{Pod, annotations, create, custom_pod, init_failed, namespace};
 use crate::helpers::suite::{Suite, cases};
 
 cases! { ALL:
@@ -29,10 +30,7 @@ fn uid(receiver: &Receiver) -> Value {
 
 async fn same_named_pods_in_two_namespaces_are_served(suite: &Suite) -> Result<()> {
     let stem = suite.name("twins");
-    let (one, two) = (format!("{stem}-one"), format!("{stem}-two"));
-    for name in [&one, &two] {
-        fake_pods::create_namespace(&suite.bed.client(), name).await?;
-    }
+    let (one, two) = (namespace(suite, &stem).await?, namespace(suite, &stem).await?);
     let _controller = Controller::start(suite, &format!("~^{stem}-")).await?;
     let mut served = Vec::new();
     for name in [&one, &two] {
@@ -56,7 +54,7 @@ async fn a_recreated_pod_is_a_new_pod(suite: &Suite) -> Result<()> {
     fake_pods::delete(&suite.bed.client(), &first.fake).await?;
     // Same name, same address, even the same containerID.
     let second = Pod { fake: first.fake.clone(), role: first.role.clone(), ip: first.ip, id: first.id.clone() };
-    crate::helpers::controller::create(suite, &second.fake).await?;
+    create(suite, &second.fake).await?;
     second.run(suite).await?;
     let pushes = receiver.wait_for(2).await?;
     ensure!(pushes[0].message["podUID"] != pushes[1].message["podUID"], "the same pod was served twice");
@@ -135,55 +133,14 @@ async fn a_container_that_is_restarted_is_served_again(suite: &Suite) -> Result<
     suite.wait_for_secret_ids(&pod.role, 2).await
 }
 
-/// Creates a pod from JSON with our annotations, and sets its status.
-pub(crate) async fn custom_pod(
-    suite: &Suite,
-    namespace: &str,
-    name: &str,
-    change: &Value,
-    status: &Value,
-) -> Result<Pod> {
-    let role = "odd";
-    let fake = FakePod::asking_for(namespace, name, role);
-    let container = |name: &str| json!({"name": name, "image": "simulated"});
-    let mut object = json!({
-        "metadata": {"name": name, "namespace": namespace, "annotations": fake.annotations},
-        "spec": {
-            "nodeName": fake_pods::NODE, "automountServiceAccountToken": false, "terminationGracePeriodSeconds": 0,
-            "initContainers": [container("init")], "containers": [container("app")],
-        },
-    });
-    for (pointer, value) in change.as_object().context("no object")? {
-        let at = object.pointer_mut(pointer).with_context(|| format!("no {pointer}"))?;
-        *at = value.clone();
-    }
-    let api: Api<k8s_openapi::api::core::v1::Pod> = Api::namespaced(suite.bed.client(), namespace);
-    api.create(&PostParams::default(), &serde_json::from_value(object)?).await?;
-    let status = Patch::Merge(json!({"status": status}));
-    api.patch_status(name, &PatchParams::default(), &status).await?;
-    Ok(Pod { fake, role: role.to_owned(), ip: suite.address(), id: "containerd://odd".to_owned() })
-}
-
 async fn wrong_annotations_get_an_event(suite: &Suite) -> Result<()> {
     let (namespace, _controller) = Controller::in_new_namespace(suite, "odd").await?;
     // The service account exists once a first pod could be created.
     Pod::pending(suite, &namespace, "first").await?;
-    let names = |name: &str| {
-        let annotations = json!({
-            "pod.boostport.com/vault-approle": "odd", "pod.boostport.com/vault-init-container": name,
-        });
-        json!({"/metadata/annotations": annotations})
-    };
+    let names = |container: &str| json!({"/metadata/annotations": annotations("odd", container)});
     let only_role = json!({"/metadata/annotations": {"pod.boostport.com/vault-approle": "odd"}});
-    let never = json!({"/spec": {
-        "nodeName": fake_pods::NODE, "restartPolicy": "Never", "automountServiceAccountToken": false,
-        "initContainers": [{"name": "init", "image": "simulated"}], "containers": [{"name": "app", "image": "simulated"}],
-    }});
-    let ended = json!({"phase": "Pending", "initContainerStatuses": [{
-        "name": "init", "image": "simulated", "imageID": "", "ready": false, "restartCount": 0, "containerID": "containerd://x",
-        "state": {"terminated": {"exitCode": 7, "containerID": "containerd://x"}},
-    }]});
-    let pending = json!({"phase": "Pending"});
+    let never = json!({"/spec/restartPolicy": "Never"});
+    let (pending, ended) = (json!({"phase": "Pending"}), init_failed());
     for (name, change, status, words) in [
         ("nowhere", names("nowhere"), &pending, "no init container of that name"),
         ("ordinary", names("app"), &pending, "regular container"),
@@ -219,8 +176,7 @@ async fn an_unknown_role_gets_an_event_and_few_retries(suite: &Suite) -> Result<
 async fn invalid_role_names_never_reach_vault(suite: &Suite) -> Result<()> {
     let namespace = namespace(suite, "names").await?;
     let proxy = FaultProxy::start(suite).await?;
-    let settings = Settings { vault: Some(proxy.url()), ..Settings::default() };
-    let _controller = Controller::start_with(suite, &namespace, settings).await?;
+    let _controller = Controller::start_with(suite, &namespace, proxy.settings()).await?;
     let long = "a".repeat(10_000);
     let mut pods = Vec::new();
     for (index, role) in ["../../sys/seal", "a/b", "a%2fb", "a\nb", &long, "rôle", "", ".."].into_iter().enumerate() {

@@ -5,8 +5,9 @@ use support::simulated_init_container::Reaction;
 use testbed::{ControllerPolicy, ROOT_TOKEN, poll_until};
 use tokio::net::TcpStream;
 
-use crate::helpers::controller::{Controller, Pod, Settings, namespace};
+use crate::helpers::controller::{Controller, Settings};
 use crate::helpers::fault_proxy::{Fault, FaultProxy};
+use crate::helpers::pods::{Pod, namespace};
 use crate::helpers::suite::{LIMIT, Suite, cases};
 
 const RAFT: u16 = 45_679;
@@ -34,13 +35,11 @@ async fn pods_wait_for_a_vault_that_is_down_at_the_start(suite: &Suite) -> Resul
     let namespace = namespace(suite, "down").await?;
     let proxy = FaultProxy::start(suite).await?;
     proxy.inject("", Fault::Reset, usize::MAX);
-    let settings = Settings { vault: Some(proxy.url()), ..Settings::default() };
-    let controller = Controller::start_with(suite, &namespace, settings).await?;
+    let controller = Controller::start_with(suite, &namespace, proxy.settings()).await?;
     let (pod, receiver) = Pod::running(suite, &namespace, "down", &[Reaction::Accepts]).await?;
     let note = pod.event(suite, "VaultUnavailable").await?;
     ensure!(note.contains("The controller tries again"), "{note}");
-    let logged = || async { Ok(controller.log().contains("cannot be reached").then_some(())) };
-    poll_until("a line about Vault", LIMIT, logged).await?;
+    controller.wait_for_log("cannot be reached").await?;
     ensure!(receiver.pushes().is_empty());
     proxy.heal();
     receiver.wait_for(1).await?;

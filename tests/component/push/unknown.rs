@@ -7,8 +7,9 @@ use anyhow::{Result, ensure};
 use support::simulated_init_container::{Reaction, Receiver};
 use tokio::time::Instant;
 
-use crate::helpers::controller::{Controller, Pod};
-use crate::helpers::suite::{Suite, cases};
+use crate::helpers::controller::Controller;
+use crate::helpers::pods::Pod;
+use crate::helpers::suite::{LIMIT, Suite, cases};
 
 cases! { ALL:
     a_hanging_init_container_delays_no_other_pod,
@@ -79,17 +80,9 @@ async fn an_unanswered_push_is_kept_after_a_successful_exit(suite: &Suite) -> Re
     let (pod, _) = unanswered(suite, &namespace, "success", Reaction::Closes).await?;
     pod.event(suite, "SecretIdRetrying").await?;
     pod.exit(suite, 0, "").await?;
-    settled(&controller, &pod).await?;
+    controller.settled(&pod).await?;
     ensure!(suite.secret_ids(&pod.role).await?.len() == 1, "an accepted secret_id was destroyed");
     Ok(())
-}
-
-/// Waits until the end of the init container has settled its attempts.
-pub(crate) async fn settled(controller: &Controller, pod: &Pod) -> Result<()> {
-    let name = format!("pod={}/{}", pod.fake.namespace, pod.fake.name);
-    let is_settled = |line: &str| line.contains("settles its attempts") && line.contains(&name);
-    let look = || async { Ok(controller.log().lines().any(is_settled).then_some(())) };
-    testbed::poll_until(&format!("the settling of {name}"), crate::helpers::suite::LIMIT, look).await
 }
 
 async fn the_termination_message_names_the_used_attempt(suite: &Suite) -> Result<()> {
@@ -120,7 +113,7 @@ async fn an_unnamed_200_leaves_earlier_attempts_unknown(suite: &Suite) -> Result
     ensure!(suite.secret_ids(&pod.role).await?.len() == 2, "destroyed while its fate was unknown");
     // It fails after all, so neither secret_id was used successfully.
     pod.exit(suite, 1, "").await?;
-    settled(&controller, &pod).await?;
+    controller.settled(&pod).await?;
     suite.wait_for_secret_ids(&pod.role, 1).await
 }
 
@@ -129,12 +122,12 @@ async fn a_pod_that_vanishes_keeps_its_secret_id(suite: &Suite) -> Result<()> {
     let (pod, _) = unanswered(suite, &namespace, "vanishes", Reaction::Closes).await?;
     pod.event(suite, "SecretIdRetrying").await?;
     testbed::fake_pods::delete(&suite.bed.client(), &pod.fake).await?;
-    settled(&controller, &pod).await?;
+    controller.settled(&pod).await?;
     ensure!(suite.secret_ids(&pod.role).await?.len() == 1, "destroyed although it may have been used");
     // Counted once the ledger has it, so after the line in the log.
     let lost = "kubernetesvault_incidents_total{kind=\"fate_unknown\"}";
     let counted = || async { Ok((controller.metric(lost).await? == 1.0).then_some(())) };
-    testbed::poll_until("the count of unknown outcomes", crate::helpers::suite::LIMIT, counted).await
+    testbed::poll_until("the count of unknown outcomes", LIMIT, counted).await
 }
 
 async fn a_pod_that_left_pending_has_used_its_secret_id(suite: &Suite) -> Result<()> {
@@ -142,8 +135,8 @@ async fn a_pod_that_left_pending_has_used_its_secret_id(suite: &Suite) -> Result
     let (pod, _) = unanswered(suite, &namespace, "passed", Reaction::Closes).await?;
     pod.event(suite, "SecretIdRetrying").await?;
     // The watch shows no status between "running" and this one: the pod leaves the selection and is read by name.
-    testbed::fake_pods::set_running(&suite.bed.client(), &pod.fake, pod.ip, &pod.id).await?;
-    settled(&controller, &pod).await?;
+    pod.run_application(suite).await?;
+    controller.settled(&pod).await?;
     ensure!(suite.secret_ids(&pod.role).await?.len() == 1, "an accepted secret_id was destroyed");
     let counted = controller.metric("kubernetesvault_incidents_total{kind=\"fate_unknown\"}").await?;
     ensure!(counted == 0.0, "its fate is known");

@@ -1,6 +1,6 @@
 //! Kubernetes auth, checked by a real API server, and a token file that is rewritten.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ use testbed::fake_pods::create_namespace;
 use testbed::{ControllerPolicy, controller_rules};
 use vault::{Login, Options};
 
-use crate::helpers::suite::{Suite, cases};
+use crate::helpers::suite::{Suite, cases, with_own_time};
 use crate::helpers::vault_adapter::{Adapter, options};
 
 cases! { ALL:
@@ -51,8 +51,7 @@ async fn kubernetes_auth(suite: &Suite, namespace: &str, name: &str) -> Result<O
         "token_policies": [policy], "token_ttl": "1h",
     });
     vault.write(&format!("auth/{mount}/role/controller"), &role).await?;
-    let token_path = suite.bed.directory().join(suite.name("projected"));
-    std::fs::write(&token_path, service_account(suite, namespace, name).await?)?;
+    let token_path = suite.file("projected", service_account(suite, namespace, name).await?)?;
     let mut options = options(suite, "unused")?;
     options.login = Login::Kubernetes { mount, role: "controller".to_owned(), token_path };
     Ok(options)
@@ -99,17 +98,10 @@ async fn a_service_account_outside_the_role_is_refused(suite: &Suite) -> Result<
     Ok(())
 }
 
-fn token_file(suite: &Suite, content: &str) -> Result<PathBuf> {
-    let path = suite.bed.directory().join(suite.name("token"));
-    std::fs::write(&path, content)?;
-    Ok(path)
-}
-
 async fn a_changed_token_file_is_used(suite: &Suite) -> Result<()> {
     let (first, second) = (suite.token(ControllerPolicy::Full).await?, suite.token(ControllerPolicy::Full).await?);
-    let path = token_file(suite, &first)?;
-    let mut options = options(suite, "unused")?;
-    options.login = Login::File(path.clone());
+    let path = suite.file("token", &first)?;
+    let options = Options { login: Login::File(path.clone()), ..options(suite, "unused")? };
     let adapter = Adapter::ready(options).await?;
     // An incomplete or invalid file changes nothing.
     std::fs::write(&path, "hvs.half-of-a-tok")?;
@@ -123,20 +115,13 @@ async fn a_changed_token_file_is_used(suite: &Suite) -> Result<()> {
     adapter.stop().await
 }
 
-/// On its own runtime, so that time can be moved: the file is read every 30 s.
+/// The file is read every 30 s.
 async fn a_token_file_is_read_before_its_old_token_fails(suite: &Suite) -> Result<()> {
     let (first, second) = (suite.token(ControllerPolicy::Full).await?, suite.token(ControllerPolicy::Full).await?);
-    let path = token_file(suite, &first)?;
-    let mut options = options(suite, "unused")?;
-    options.login = Login::File(path.clone());
+    let path = suite.file("token", &first)?;
+    let options = Options { login: Login::File(path.clone()), ..options(suite, "unused")? };
     let role = suite.approle("looked-at").await?;
-    std::thread::scope(|scope| {
-        let own_time = scope.spawn(|| {
-            let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-            runtime.block_on(rotated(options, &path, &second, &role))
-        });
-        own_time.join().map_err(|_| anyhow::anyhow!("the case panicked"))?
-    })
+    with_own_time(async || rotated(options, &path, &second, &role).await)
 }
 
 async fn rotated(options: Options, path: &Path, second: &str, role: &str) -> Result<()> {
@@ -168,8 +153,6 @@ async fn rotated(options: Options, path: &Path, second: &str, role: &str) -> Res
 }
 
 async fn a_token_file_may_end_with_a_line_break(suite: &Suite) -> Result<()> {
-    let path = token_file(suite, &format!("  {}\n", suite.token(ControllerPolicy::Full).await?))?;
-    let mut options = options(suite, "unused")?;
-    options.login = Login::File(path);
-    Adapter::ready(options).await?.stop().await
+    let path = suite.file("token", format!("  {}\n", suite.token(ControllerPolicy::Full).await?))?;
+    Adapter::ready(Options { login: Login::File(path), ..options(suite, "unused")? }).await?.stop().await
 }

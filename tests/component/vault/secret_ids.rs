@@ -7,7 +7,7 @@ use domain::ids::RoleName;
 use reqwest::Method;
 use secrecy::ExposeSecret as _;
 use serde_json::{Value, json};
-use testbed::ControllerPolicy;
+use testbed::{ControllerPolicy, controller_rules};
 
 use crate::helpers::fault_proxy::FaultProxy;
 use crate::helpers::suite::{Suite, cases};
@@ -96,16 +96,9 @@ async fn invalid_role_names_are_refused_locally(_: &Suite) -> Result<()> {
 }
 
 async fn metadata_is_left_out_if_the_policy_refuses_it(suite: &Suite) -> Result<()> {
-    let (name, role) = (suite.name("bare"), suite.approle("bare").await?);
-    let vault = suite.vault()?;
-    let rules = format!(
-        "path \"auth/approle/role/+/secret-id\" {{ capabilities = [\"update\"] allowed_parameters = {{ \"cidr_list\" = [] }} }}\n\
-         path \"auth/token/roles/{name}\" {{ capabilities = [\"read\"] }}"
-    );
-    vault.write_policy(&name, &rules).await?;
-    let definition = json!({"allowed_policies": [name], "period": "1h", "renewable": true, "orphan": true});
-    vault.write(&format!("auth/token/roles/{name}"), &definition).await?;
-    let token = vault.create_token(&name, &[&name]).await?;
+    let role = suite.approle("bare").await?;
+    let rules = r#"path "auth/approle/role/+/secret-id" { capabilities = ["update"] allowed_parameters = { "cidr_list" = [] } }"#;
+    let token = suite.token_with_rules(rules).await?;
     let proxy = FaultProxy::start(suite).await?;
     let adapter = Adapter::ready(plain(&proxy.url(), static_token(&token))).await?;
     for _ in 0..2 {
@@ -120,13 +113,7 @@ async fn metadata_is_left_out_if_the_policy_refuses_it(suite: &Suite) -> Result<
 }
 
 async fn a_role_outside_the_policy_is_forbidden(suite: &Suite) -> Result<()> {
-    let name = suite.name("narrow");
-    let vault = suite.vault()?;
-    let rules = format!("path \"auth/token/roles/{name}\" {{ capabilities = [\"read\"] }}");
-    vault.write_policy(&name, &rules).await?;
-    let definition = json!({"allowed_policies": [name], "period": "1h", "renewable": true});
-    vault.write(&format!("auth/token/roles/{name}"), &definition).await?;
-    let token = vault.create_token(&name, &[&name]).await?;
+    let token = suite.token_with_rules("").await?;
     let adapter = Adapter::ready(options(suite, &token)?).await?;
     let found = vault_error(adapter.wrap(&suite.approle("uncovered").await?).await?)?;
     ensure!(matches!(found, VaultError::Forbidden(_)), "{found:?}");
@@ -135,29 +122,17 @@ async fn a_role_outside_the_policy_is_forbidden(suite: &Suite) -> Result<()> {
 }
 
 async fn a_wrapping_ttl_above_the_policys_limit_is_named(suite: &Suite) -> Result<()> {
-    let (name, role) = (suite.name("short"), suite.approle("short").await?);
-    let vault = suite.vault()?;
-    let rules = format!(
-        "path \"auth/approle/role/+/secret-id\" {{ capabilities = [\"update\"] max_wrapping_ttl = \"30s\" }}\n\
-         path \"auth/token/roles/{name}\" {{ capabilities = [\"read\"] }}"
-    );
-    vault.write_policy(&name, &rules).await?;
-    let definition = json!({"allowed_policies": [name], "period": "1h", "renewable": true});
-    vault.write(&format!("auth/token/roles/{name}"), &definition).await?;
-    let adapter = Adapter::ready(options(suite, &vault.create_token(&name, &[&name]).await?)?).await?;
+    let role = suite.approle("short").await?;
+    let rules = r#"path "auth/approle/role/+/secret-id" { capabilities = ["update"] max_wrapping_ttl = "30s" }"#;
+    let token = suite.token_with_rules(rules).await?;
+    let adapter = Adapter::ready(options(suite, &token)?).await?;
     let found = vault_error(adapter.wrap(&role).await?)?.to_string();
     ensure!(found.contains("vault.wrappingTTL is 60s") && found.contains("max_wrapping_ttl"), "{found}");
     adapter.stop().await
 }
 
 async fn a_missing_mount_is_named(suite: &Suite) -> Result<()> {
-    let name = suite.name("elsewhere");
-    let vault = suite.vault()?;
-    let rules = testbed::controller_rules(ControllerPolicy::Full, "nowhere", &name);
-    vault.write_policy(&name, &rules).await?;
-    let definition = json!({"allowed_policies": [name], "period": "1h", "renewable": true});
-    vault.write(&format!("auth/token/roles/{name}"), &definition).await?;
-    let token = vault.create_token(&name, &[&name]).await?;
+    let token = suite.token_with_rules(&controller_rules(ControllerPolicy::Full, "nowhere", "none")).await?;
     let mut options = options(suite, &token)?;
     "nowhere".clone_into(&mut options.approle_mount);
     let adapter = Adapter::ready(options).await?;
@@ -171,10 +146,8 @@ async fn a_nested_mount_path_works(suite: &Suite) -> Result<()> {
     let mount = format!("teams/{name}/approle");
     vault.enable_auth(&mount, "approle").await?;
     vault.create_approle(&mount, "app", &["default"]).await?;
-    vault.write_policy(&name, &testbed::controller_rules(ControllerPolicy::Full, &mount, &name)).await?;
-    let definition = json!({"allowed_policies": [name], "period": "1h", "renewable": true});
-    vault.write(&format!("auth/token/roles/{name}"), &definition).await?;
-    let mut options = options(suite, &vault.create_token(&name, &[&name]).await?)?;
+    let token = suite.token_with_rules(&controller_rules(ControllerPolicy::Full, &mount, "none")).await?;
+    let mut options = options(suite, &token)?;
     options.approle_mount = format!("{mount}/");
     let adapter = Adapter::ready(options).await?;
     let secret = adapter.wrap("app").await??;

@@ -2,10 +2,11 @@
 
 use anyhow::{Context as _, Result, ensure};
 use delivery::ports::SecretIssuer as _;
-use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, KeyPair};
+use rcgen::{CertificateParams, KeyPair};
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use serde_json::json;
+use support::certificates::new_ca;
 use testbed::{ControllerPolicy, poll_until};
 use tls::x509::Fingerprint;
 use vault::{Ca, ClientCertificate, Options, State, Tls};
@@ -32,21 +33,12 @@ async fn unreachable(options: Options, words: &[&str]) -> Result<()> {
     adapter.stop().await
 }
 
-pub(crate) fn other_ca(name: &str) -> Result<String> {
-    let mut params = CertificateParams::new(Vec::new())?;
-    params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-    params.distinguished_name.push(DnType::CommonName, name);
-    Ok(params.self_signed(&KeyPair::generate()?)?.pem())
-}
-
 async fn a_vault_of_another_ca_is_rejected_with_a_remedy(suite: &Suite) -> Result<()> {
     let token = suite.token(ControllerPolicy::Full).await?;
     // A CA of another name, and one of the same name with another key.
     for name in ["another-vault", "testbed-vault"] {
-        let file = suite.bed.directory().join(suite.name("other-ca"));
-        std::fs::write(&file, other_ca(name)?)?;
         let mut options = options(suite, &token)?;
-        options.tls.ca = Ca::File(file);
+        options.tls.ca = Ca::File(suite.file("other-ca", new_ca(name)?.pem())?);
         unreachable(options, &["vault.tls.caCert", "vault.tls.vaultCABackends"]).await?;
     }
     Ok(())
@@ -73,13 +65,9 @@ async fn vault_gets_the_configured_client_certificate(suite: &Suite) -> Result<(
     let vault = suite.vault()?;
     let strict = || Ok::<_, anyhow::Error>(Options { address: vault.strict_address(), ..options(suite, &token)? });
     unreachable(strict()?, &["vault.tls.clientCert", "vault.tls.clientKey"]).await?;
-    let write = |name: &str, text: &str| {
-        let file = suite.bed.directory().join(suite.name(name));
-        std::fs::write(&file, text).map(|()| file)
-    };
     let shown = |certificate: &str, key: &str| -> Result<Options> {
         let mut options = strict()?;
-        let (certificate, key) = (write("client.crt", certificate)?, write("client.key", key)?);
+        let (certificate, key) = (suite.file("client.crt", certificate)?, suite.file("client.key", key)?);
         options.tls.client = Some(ClientCertificate { certificate, key });
         Ok(options)
     };
@@ -167,7 +155,7 @@ async fn a_pki_mount_without_a_ca_is_named(suite: &Suite) -> Result<()> {
     for mount in [&empty, &keyless] {
         vault.write(&format!("sys/mounts/{mount}"), &json!({"type": "pki"})).await?;
     }
-    let bundle = json!({"pem_bundle": other_ca("keyless")?});
+    let bundle = json!({"pem_bundle": new_ca("keyless")?.pem()});
     let imported = vault.write(&format!("{keyless}/issuers/import/cert"), &bundle).await?;
     let issuer = json!({"default": imported["data"]["imported_issuers"][0]});
     vault.write(&format!("{keyless}/config/issuers"), &issuer).await?;

@@ -2,9 +2,9 @@
 
 use std::sync::atomic::Ordering;
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Result, ensure};
 use domain::delivery::VaultError;
-use serde_json::{Value, json};
+use serde_json::json;
 use testbed::{ControllerPolicy, ROOT_TOKEN, TokenRole, poll_until};
 use vault::Login;
 
@@ -33,33 +33,18 @@ async fn refused(suite: &Suite, token: &str, words: &[&str]) -> Result<()> {
     Ok(())
 }
 
-pub(crate) async fn created(suite: &Suite, path: &str, body: Value) -> Result<String> {
-    let answer = suite.vault()?.write(path, &body).await?;
-    let token = answer.pointer("/auth/client_token").and_then(Value::as_str);
-    Ok(token.context("no token")?.to_owned())
-}
-
-/// A token of a token role with this definition.
-pub(crate) async fn of_role(suite: &Suite, definition: Value) -> Result<String> {
-    let name = suite.name("odd");
-    let rules = testbed::controller_rules(ControllerPolicy::Full, "approle", &name);
-    suite.vault()?.write_policy(&name, &rules).await?;
-    suite.vault()?.write(&format!("auth/token/roles/{name}"), &definition).await?;
-    created(suite, &format!("auth/token/create/{name}"), json!({"policies": [name]})).await
-}
-
 async fn a_root_token_is_refused(suite: &Suite) -> Result<()> {
     refused(suite, ROOT_TOKEN, &["vault.token must not be used", "root token", "vault token create -role"]).await
 }
 
 async fn a_non_renewable_token_is_refused(suite: &Suite) -> Result<()> {
     let body = json!({"policies": ["default"], "renewable": false, "ttl": "1h"});
-    let token = created(suite, "auth/token/create", body).await?;
+    let token = suite.create_token("auth/token/create", body).await?;
     refused(suite, &token, &["not renewable", "renewable=true", "not created from a token role"]).await
 }
 
 async fn a_token_without_a_token_role_is_refused(suite: &Suite) -> Result<()> {
-    let token = created(suite, "auth/token/create", json!({"policies": ["default"], "period": "1h"})).await?;
+    let token = suite.create_token("auth/token/create", json!({"policies": ["default"], "period": "1h"})).await?;
     refused(suite, &token, &["not created from a token role", "vault.skipTokenRoleNameValidation"]).await?;
     let mut options = options(suite, &token)?;
     options.login = Login::Token { token: token.as_str().into(), skip_token_role: true };
@@ -67,12 +52,12 @@ async fn a_token_without_a_token_role_is_refused(suite: &Suite) -> Result<()> {
 }
 
 async fn a_token_role_with_a_max_ttl_is_refused(suite: &Suite) -> Result<()> {
-    let token = of_role(suite, json!({"period": "1h", "explicit_max_ttl": "2h", "renewable": true})).await?;
+    let token = suite.token_of_role(json!({"period": "1h", "explicit_max_ttl": "2h", "renewable": true})).await?;
     refused(suite, &token, &["explicit max TTL", "explicit_max_ttl=0"]).await
 }
 
 async fn a_token_role_without_a_period_is_refused(suite: &Suite) -> Result<()> {
-    let token = of_role(suite, json!({"renewable": true})).await?;
+    let token = suite.token_of_role(json!({"renewable": true})).await?;
     refused(suite, &token, &["has no period", "set period="]).await
 }
 
@@ -80,7 +65,7 @@ async fn an_unreadable_token_role_is_refused(suite: &Suite) -> Result<()> {
     let name = suite.name("hidden");
     let path = format!("auth/token/roles/{name}");
     suite.vault()?.write(&path, &json!({"period": "1h", "renewable": true})).await?;
-    let token = created(suite, &format!("auth/token/create/{name}"), json!({"policies": ["default"]})).await?;
+    let token = suite.create_token(&format!("auth/token/create/{name}"), json!({"policies": ["default"]})).await?;
     refused(suite, &token, &["cannot be read", "permission denied", &format!("allow read on {path}")]).await
 }
 

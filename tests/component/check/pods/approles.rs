@@ -4,9 +4,9 @@ use anyhow::{Context as _, Result, ensure};
 use serde_json::json;
 use testbed::{ControllerPolicy, TokenRole};
 
-use crate::check::failures::found;
-use crate::commands::{Checked, Printed, program};
-use crate::helpers::controller::namespace;
+use crate::helpers::commands::{Checked, Printed, found};
+use crate::helpers::controller::program;
+use crate::helpers::pods::namespace;
 use crate::helpers::suite::Suite;
 
 /// A configuration, and a function that replaces the rules for AppRoles in its policy.
@@ -26,11 +26,9 @@ async fn with_policy<'a>(
 pub(super) async fn check_tests_an_approle_before_a_pod_exists(suite: &Suite) -> Result<()> {
     let (namespace, role) = (namespace(suite, "planned").await?, suite.approle("planned").await?);
     let (checked, write_policy) = with_policy(suite, "~^planned-").await?;
-    let bindings = suite.bed.directory().join(suite.name("bindings"));
     let binding = format!("{{name: web, approles: [{role}], namespaces: ['*'], serviceAccounts: [web]}}");
-    std::fs::write(&bindings, format!("bindings: [{binding}]\n"))?;
-    let config = std::fs::read_to_string(&checked.config)?;
-    std::fs::write(&checked.config, format!("{config}bindings: {{path: {}}}\n", bindings.display()))?;
+    let bindings = suite.file("bindings", format!("bindings: [{binding}]\n"))?;
+    checked.add_section(&format!("bindings: {{path: {}}}\n", bindings.display()))?;
     let flags = ["--approle", &role, "-n", &namespace, "--service-account=web"];
 
     write_policy("").await?;
@@ -77,9 +75,7 @@ pub(super) async fn check_finds_a_missing_pki_role(suite: &Suite) -> Result<()> 
     vault.write(&format!("{mount}/root/generate/internal"), &json!({"common_name": "ca", "key_type": "ec"})).await?;
     let (checked, write_policy) = with_policy(suite, &namespace(suite, "pki").await?).await?;
     write_policy(&format!("path \"{mount}/issue/metrics\" {{ capabilities = [\"update\"] }}")).await?;
-    let config = std::fs::read_to_string(&checked.config)?;
-    let section = format!("prometheus: {{tls: {{vaultCertBackend: {mount}, vaultCertRole: metrics}}}}\n");
-    std::fs::write(&checked.config, config + &section)?;
+    checked.add_section(&format!("prometheus: {{tls: {{vaultCertBackend: {mount}, vaultCertRole: metrics}}}}\n"))?;
     found(&checked.run().await?, 1, "error", &["has no role \"metrics\"", "prometheus.tls.vaultCertRole"])?;
     let any = json!({"allow_any_name": true, "require_cn": false, "ttl": "1h"});
     vault.write(&format!("{mount}/roles/metrics"), &any).await?;

@@ -2,23 +2,18 @@
 
 use anyhow::{Result, ensure};
 use serde_json::{Value, json};
-use testbed::{ControllerPolicy, poll_until};
+use testbed::poll_until;
 
-use crate::check::failures::found;
-use crate::commands::{Checked, Printed, explained, program};
+use crate::helpers::accounts::watcher_kubeconfig;
 use crate::helpers::api_proxy::ApiProxy;
-use crate::helpers::controller::{Controller, Pod, namespace};
+use crate::helpers::commands::{Checked, explained, found};
+use crate::helpers::controller::Controller;
+use crate::helpers::pods::{Pod, annotations, custom_pod, namespace};
 use crate::helpers::suite::{LIMIT, Suite};
-use crate::kubernetes::watch::watcher_kubeconfig;
-use crate::push::pods::custom_pod;
-
-async fn checked(suite: &Suite, watched: &str) -> Result<Checked> {
-    Checked::new(suite, watched, &suite.token(ControllerPolicy::Full).await?)
-}
 
 pub(super) async fn check_and_explain_show_a_refused_config_map(suite: &Suite) -> Result<()> {
     let namespace = namespace(suite, "quota").await?;
-    let checked = checked(suite, &namespace).await?;
+    let checked = Checked::watching(suite, &namespace).await?;
     found(&checked.run().await?, 0, "ok", &["a dry run writes the ConfigMap", &namespace])?;
     let maps = suite.bed.kubectl(&["get", "configmaps", "-n", &namespace]).await?;
     ensure!(!maps.contains("kubernetes-ca"), "check has written it: {maps}");
@@ -45,8 +40,7 @@ pub(super) async fn check_and_explain_show_a_refused_config_map(suite: &Suite) -
     found(&checked.run().await?, 1, "error", &["kubernetes-ca", "quota: none"])?;
     let controller = Controller::start(suite, &namespace).await?;
     explained(&controller, &format!("{namespace}/mounts"), "caConfigMapNotWritten", 1, &["quota: none"]).await?;
-    let other = controller.command(program()?, &["explain", "pod/other", "-n", &namespace, "-o", "json"]).output();
-    let other = Printed::of(other.await?)?;
+    let other = controller.run(&["explain", "pod/other", "-n", &namespace, "-o", "json"]).await?;
     ensure!(other.code == Some(0) && other.json()?["facts"].to_string().contains("quota: none"), "{}", other.text);
     Ok(())
 }
@@ -65,11 +59,13 @@ pub(super) async fn check_shows_a_policy_that_refuses_events(suite: &Suite) -> R
         "validations": [{"expression": "false", "message": "no Events here"}],
     });
     let binding = json!({"policyName": namespace, "validationActions": ["Deny"]});
-    let items = [object("ValidatingAdmissionPolicy", policy), object("ValidatingAdmissionPolicyBinding", binding)];
-    let path = suite.bed.directory().join(suite.name("policy"));
-    std::fs::write(&path, json!({"apiVersion": "v1", "kind": "List", "items": items}).to_string())?;
-    suite.bed.kubectl(&["apply", "-f", &path.display().to_string()]).await?;
-    let checked = checked(suite, &namespace).await?;
+    suite
+        .apply(json!([
+            object("ValidatingAdmissionPolicy", policy),
+            object("ValidatingAdmissionPolicyBinding", binding)
+        ]))
+        .await?;
+    let checked = Checked::watching(suite, &namespace).await?;
     let refused =
         || async { Ok(found(&checked.run().await?, 0, "warning", &["get no Events", "no Events here"]).ok()) };
     poll_until("a refusal", LIMIT, refused).await
@@ -77,7 +73,7 @@ pub(super) async fn check_shows_a_policy_that_refuses_events(suite: &Suite) -> R
 
 pub(super) async fn check_verifies_a_real_token(suite: &Suite) -> Result<()> {
     let namespace = namespace(suite, "own-token").await?;
-    let mut checked = checked(suite, &namespace).await?;
+    let mut checked = Checked::watching(suite, &namespace).await?;
     // The testbed's administrator has a certificate.
     found(&checked.run().await?, 0, "warning", &["pod authentication was not tested"])?;
     checked.kubeconfig = watcher_kubeconfig(suite, &namespace).await?;
@@ -104,19 +100,17 @@ pub(super) async fn check_and_explain_name_keep_without_calls(suite: &Suite) -> 
     Pod::pending(suite, &namespace, "first").await?;
     let env = json!([{"name": "VAULT_ROLE_ID", "value": "x"}]);
     let keep = json!({"name": "keep", "image": "i", "args": ["keep"], "env": env, "restartPolicy": "Always"});
-    let annotations =
-        json!({"pod.boostport.com/vault-approle": "deleted-role", "pod.boostport.com/vault-init-container": "init"});
     let containers = json!([{"name": "init", "image": "i"}, keep]);
-    let change = json!({"/spec/initContainers": containers, "/metadata/annotations": annotations});
+    let change =
+        json!({"/spec/initContainers": containers, "/metadata/annotations": annotations("deleted-role", "init")});
     custom_pod(suite, &namespace, "web", &change, &json!({"phase": "Running"})).await?;
     let name = format!("{namespace}/web");
     explained(&controller, &name, "delivered", 0, &["got its first token", "accepts no calls"]).await?;
-    let checked = checked(suite, &namespace).await?;
+    let checked = Checked::watching(suite, &namespace).await?;
     let printed = checked.run_with(&["--all-pods"]).await?;
     found(&printed, 0, "warning", &["keep sidecar cannot replace", &name, "calls.enabled=true"])?;
     found(&printed, 0, "warning", &["\"deleted-role\"", &name, "does not exist"])?;
-    let config = std::fs::read_to_string(&checked.config)?;
-    std::fs::write(&checked.config, config + "calls: {address: ':45680'}\n")?;
+    checked.add_section("calls: {address: ':45680'}\n")?;
     let printed = checked.run_with(&["--all-pods"]).await?;
     ensure!(printed.code == Some(0) && !printed.text.contains("keep sidecar"), "{}", printed.text);
     Ok(())
