@@ -1,7 +1,7 @@
 #!/bin/sh
-# Makes the certificates of deploy/external-ca with openssl, in the current folder. NAMESPACE is the controller's.
+# Creates the certificates of deploy/external-ca with openssl, in the current directory. NAMESPACE is the controller's.
 #
-# They are valid for 90 days. To renew them, run it again in the same folder: it keeps the CA that it finds there.
+# They are valid for 90 days. To renew them, run it again in the same directory: it keeps the CA that it finds there.
 set -eu
 case $* in
   '') ;;
@@ -20,7 +20,7 @@ issue() { # issue NAME SUBJECT_ALT_NAMES
   rm "$1.csr" "$1.ext"
 }
 
-# The metrics page: the name that Prometheus is told to expect (server_name).
+# The metrics endpoint: the name that Prometheus is told to expect (server_name).
 issue metrics DNS:kubernetes-vault
 # Replicas: the URI that identifies a replica.
 issue peer "URI:kubernetes-vault://${NAMESPACE:-kubernetes-vault}/kubernetes-vault/peer"

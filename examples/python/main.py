@@ -27,7 +27,7 @@ def connect(directory: Path) -> hvac.Client:
 
 
 def renew_token(vault: hvac.Client) -> None:
-    """Ends the process when Vault refuses to renew the token."""
+    """Exits when Vault refuses to renew the token."""
     while True:
         try:
             renewed = vault.auth.token.renew_self()

@@ -96,7 +96,7 @@ fn load<T: DeserializeOwned>(directory: &Path, name: &str) -> Result<Option<T>> 
     let Some(bytes) = read_if_there(&path)? else { return Ok(None) };
     // The parser's error may quote a value, which could be a token.
     let parsed = serde_json::from_slice(&bytes).map_err(|error| {
-        anyhow::anyhow!("{} is not what an init container writes (at column {})", path.display(), error.column())
+        anyhow::anyhow!("{} is not a valid credential file (at column {})", path.display(), error.column())
     });
     parsed.map(Some)
 }

@@ -72,7 +72,7 @@ impl Vault {
         let created = wrapping::lookup(&self.0, wrapping.expose())
             .await
             .map_err(explain)
-            .context("the wrapping token cannot be looked up; it is good for one use, and for its TTL only")?;
+            .context("the wrapping token cannot be looked up; it is valid for one use, and only within its TTL")?;
         ensure!(
             is_creation_path(&created.creation_path, mount, self.0.middle.namespace.as_deref()),
             "the wrapping token was made at {}, not at auth/{mount}/role/<role>/secret-id: an attacker may have \
@@ -90,7 +90,7 @@ impl Vault {
         let login = approle::login(&self.0, mount, role_id, secret_id.expose()).await.map_err(explain);
         let login = login.with_context(|| {
             format!(
-                "cannot log in at auth/{mount}/login; a secret_id is good for one use unless its role says otherwise"
+                "cannot log in at auth/{mount}/login; a secret_id is valid for one use unless its role says otherwise"
             )
         })?;
         self.0.set_token(&login.client_token);
@@ -107,7 +107,7 @@ impl Vault {
         };
         secret
             .map_err(explain)
-            .with_context(|| format!("cannot read {path}; does the AppRole's policy allow it, and is it there?"))
+            .with_context(|| format!("cannot read {path}; does the AppRole's policy allow it, and does it exist?"))
     }
 
     /// Renews the token at once, because the file does not tell how old it is, and then at half of each lease.
@@ -128,7 +128,7 @@ impl Vault {
 
 /// vaultrs panics if a header cannot hold a value.
 fn header(name: &str, value: &str) -> Result<String> {
-    ensure!(HeaderValue::from_str(value).is_ok(), "{name} has characters that a header cannot hold");
+    ensure!(HeaderValue::from_str(value).is_ok(), "{name} contains characters that are not valid in an HTTP header");
     Ok(value.to_owned())
 }
 
@@ -143,7 +143,7 @@ fn explain(error: ClientError) -> Error {
         ClientError::RestClientError { source } => match source {
             HttpError::ServerResponseError { code, .. } => refused(code, &[]),
             HttpError::RequestError { source, .. } => source.context("Vault cannot be reached"),
-            HttpError::ResponseError { source } => source.context("Vault's answer broke off"),
+            HttpError::ResponseError { source } => source.context("Vault's response is incomplete"),
             // Without the parser's error, which could quote a value.
             _ => anyhow!("Vault's answer is not in the expected form"),
         },

@@ -219,7 +219,7 @@ async fn watch_pods(context: Arc<Context>) {
                 let uid = pod.uid().unwrap_or_default();
                 workers.retain(|known, sender| *known != uid || forget(sender));
             }
-            Err(error) => context.warn(&format!("the watch of pods broke off: {error}")),
+            Err(error) => context.warn(&format!("the watch of pods was interrupted: {error}")),
         }
     }
 }

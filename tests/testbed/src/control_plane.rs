@@ -144,7 +144,7 @@ impl ControlPlane {
     /// Starts or restarts the API server, and waits until it is ready.
     pub async fn start_api_server(&self) -> Result<()> {
         let mut slot = self.api_server.lock().await;
-        ensure!(slot.is_none(), "the API server runs already");
+        ensure!(slot.is_none(), "the API server is already running");
         let flags = flags::api_server(&self.directory, self.ip, &self.options);
         let server = Server::spawn("kube-apiserver", &self.servers.api_server, &flags, &self.directory)?;
         let server = slot.insert(server);

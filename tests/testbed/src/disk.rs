@@ -46,7 +46,7 @@ impl Disk {
     }
 
     fn release_reserved(&self, file: &Path) -> Result<()> {
-        let failed = || format!("cannot take back what is reserved for {}", file.display());
+        let failed = || format!("cannot free the space that is reserved for {}", file.display());
         let file = File::options().write(true).open(file).with_context(failed)?;
         let end = file.metadata()?.len().next_multiple_of(BLOCK.len() as u64);
         fallocate(&file, FallocateFlags::PUNCH_HOLE | FallocateFlags::KEEP_SIZE, end, self.bytes).with_context(failed)

@@ -26,7 +26,7 @@ while (($#)); do
         ;;
     -*)
         [[ -n $verb ]] || exec "$kubectl" "${arguments[@]}"
-        die "$verb does not know $1"
+        die "$verb does not support $1"
         ;;
     *)
         if [[ -n $verb ]]; then
@@ -56,7 +56,7 @@ pods=$("$kubectl" "${namespace[@]}" get pods "${selection[@]}" \
 [[ -n $pods ]] || die "there is no such pod"
 
 while read -r uid first; do
-    # One folder for each start of the container.
+    # One directory for each start of the container.
     start=$(printf '%s\n' /run/testbed/*/nodes/*/kubelet/pods/"$uid/containers/${container:-$first}"/* | sort -V | tail -1)
     [[ -e $start/log ]] || die "the container ${container:-$first} has not started"
     if [[ $verb == exec ]]; then

@@ -130,7 +130,7 @@ impl ClusterArgs {
         for (variable, name) in IMAGES {
             let Some(path) = std::env::var_os(variable) else { continue };
             let path = std::path::absolute(path).with_context(|| variable.to_owned())?;
-            // The manifests call the controller by its name, and mount a folder at /kubernetes-vault.
+            // The manifests call the controller by its name, and mount a directory at /kubernetes-vault.
             let inside = format!("/app/{}", path.file_name().unwrap_or_default().to_string_lossy());
             builder = builder.image(name, Image::new(path).at(&inside).env("PATH", "/app:/usr/bin:/bin"));
         }
@@ -146,7 +146,7 @@ async fn up(cluster: &ClusterArgs) -> Result<ExitCode> {
     println!("# These variables only work in the private network. To enter it from another terminal, run one of:");
     println!("#   testbed exec --pid {pid} -- bash");
     println!("#   {} bash", testbed::join_command(pid).join(" "));
-    println!("# Ctrl-C ends everything.");
+    println!("# Ctrl-C stops the testbed.");
     wait_for_signal().await?;
     bed.stop().await;
     Ok(ExitCode::SUCCESS)
@@ -223,8 +223,8 @@ fn exec(pid: Option<u32>, command: &[OsString]) -> Result<ExitCode> {
     let pid = match (pid, running.as_slice()) {
         (Some(pid), _) => pid,
         (None, [pid]) => *pid,
-        (None, []) => bail!("no testbed runs: start one with `testbed up` in another terminal"),
-        (None, _) => bail!("several testbeds run: choose one with --pid, of {running:?}"),
+        (None, []) => bail!("no testbed is running: start one with `testbed up` in another terminal"),
+        (None, _) => bail!("several testbeds are running: use --pid with one of {running:?}"),
     };
     let join = testbed::join_command(pid);
     let [program, arguments @ ..] = join.as_slice() else { bail!("no command") };

@@ -78,7 +78,7 @@ pub(crate) fn set_up() -> Result<()> {
     for verb in ["add", "delete"] {
         run_blocking("ip", &["netns", verb, "first"])?;
     }
-    std::fs::write("/proc/sys/net/ipv4/ip_forward", "1").context("cannot switch forwarding on")?;
+    std::fs::write("/proc/sys/net/ipv4/ip_forward", "1").context("cannot enable IP forwarding")?;
     Ok(())
 }
 

@@ -23,7 +23,7 @@ impl Authority {
         parameters.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         parameters.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
         let issuer = CertifiedIssuer::self_signed(parameters, KeyPair::generate()?)
-            .with_context(|| format!("cannot make the authority {name}"))?;
+            .with_context(|| format!("cannot create the CA {name}"))?;
         Ok(Self(issuer))
     }
 

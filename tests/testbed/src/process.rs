@@ -49,14 +49,14 @@ impl Server {
 
     pub(crate) fn signal(&self, signal: Signal) -> Result<()> {
         let pid = self.child.id().and_then(|id| Pid::from_raw(id.cast_signed()));
-        let pid = pid.with_context(|| format!("{} has ended", self.name))?;
+        let pid = pid.with_context(|| format!("{} has exited", self.name))?;
         kill_process(pid, signal).with_context(|| format!("cannot signal {}", self.name))
     }
 
     /// Sends SIGSTOP, and waits until every thread has stopped: before that, one may still answer.
     pub(crate) async fn pause(&mut self) -> Result<()> {
         self.signal(Signal::STOP)?;
-        let threads = format!("/proc/{}/task", self.child.id().context("the process has ended")?);
+        let threads = format!("/proc/{}/task", self.child.id().context("the process has exited")?);
         self.wait_until("pause", STOP_LIMIT, || async {
             for thread in fs::read_dir(&threads)? {
                 let status = fs::read_to_string(thread?.path().join("stat"))?;
@@ -81,7 +81,7 @@ impl Server {
                 Err(error) => error,
             };
             if let Some(status) = self.child.try_wait()? {
-                bail!("{} died ({status}) before {what}:\n{}", self.name, tail(&self.log));
+                bail!("{} exited ({status}) before {what}:\n{}", self.name, tail(&self.log));
             }
             if Instant::now() >= deadline {
                 bail!("{}: no {what} after {limit:?}: {error:#}\n{}", self.name, tail(&self.log));

@@ -117,15 +117,15 @@ fn report(result: Result<i32>) -> i32 {
 fn run_inside() -> Result<i32> {
     let namespaces = choose_namespaces()?;
     let servers = servers::locate()?;
-    let (reader, writer) = std::io::pipe().context("cannot make a pipe")?;
+    let (reader, writer) = std::io::pipe().context("cannot create a pipe")?;
     // The init inherits only the reading end, so that the pipe closes if this process dies.
-    fcntl_setfd(&reader, FdFlags::empty()).context("cannot hand the pipe down")?;
+    fcntl_setfd(&reader, FdFlags::empty()).context("cannot pass the pipe to the sandbox")?;
     let mut command = Command::new("setpriv");
     command
         .args(["--pdeathsig", "KILL", "unshare"])
         .args(namespaces)
         .args(["--net", "--mount", "--pid", "--fork", "--kill-child", "--"])
-        .arg(env::current_exe().context("cannot tell which program this is")?)
+        .arg(env::current_exe().context("cannot find the path of this program")?)
         .arg(INIT_ARG)
         .arg(reader.as_raw_fd().to_string())
         .args(env::args_os().skip(1))

@@ -142,7 +142,7 @@ impl Server {
         }
         let work = cache.work_folder(&name)?;
         let (work, output) = (work.path(), work.path().join("output"));
-        fs::create_dir(&output).context("cannot create a folder")?;
+        fs::create_dir(&output).context("cannot create a directory")?;
         let programs = || self.programs.iter().map(|(program, _)| *program).chain(self.extras.iter().copied());
         eprintln!("testbed: getting {} {} {}, once on this machine", self.name, release.version, release.source);
         match &release.source {

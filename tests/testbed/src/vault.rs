@@ -210,7 +210,7 @@ impl Vault {
 
     async fn spawn(&self) -> Result<()> {
         let mut slot = self.process.lock().await;
-        ensure!(slot.is_none(), "Vault runs already");
+        ensure!(slot.is_none(), "Vault is already running");
         let arguments = ["server".to_owned(), format!("-config={}", self.directory.join("vault.json").display())];
         let process = slot.insert(Server::spawn("vault", &self.program, &arguments, &self.directory)?);
         process

@@ -84,13 +84,13 @@ fn a_page_in_place_of_the_release_is_refused() {
     let machine =
         Machine::new(&[("curl", "while [ \"$1\" != --output ]; do shift; done; echo '<html>' > \"$2\"")]).unwrap();
     let errors = machine.errors(&machine.cache(), &mut testbed_build()).unwrap();
-    assert!(errors.contains("is not the release that it should be: its sha512 checksum is "), "{errors}");
+    assert!(errors.contains("is not the expected release: its sha512 checksum is "), "{errors}");
 }
 
 #[test]
 fn a_folder_of_another_user_is_named() {
     let errors = Machine::new(&[]).unwrap().errors(Path::new("/proc/cache"), &mut testbed_build()).unwrap();
-    assert!(errors.contains("cannot create /proc/cache/servers: set KV_CACHE to a folder of yours"), "{errors}");
+    assert!(errors.contains("cannot create /proc/cache/servers: set KV_CACHE to a writable directory"), "{errors}");
 }
 
 #[test]

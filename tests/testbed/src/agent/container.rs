@@ -67,7 +67,7 @@ pub(crate) struct Files {
 pub(crate) fn new_id() -> Result<String> {
     let mut id = String::from("containerd://");
     for _ in 0..2 {
-        let uuid = fs::read_to_string("/proc/sys/kernel/random/uuid").context("no random numbers")?;
+        let uuid = fs::read_to_string("/proc/sys/kernel/random/uuid").context("cannot read a random UUID")?;
         id.extend(uuid.chars().filter(char::is_ascii_hexdigit));
     }
     Ok(id)
@@ -95,7 +95,7 @@ pub(crate) async fn start(container: &Container, image: &Image, pod: PodSettings
     // The running program, even if its file was replaced by a newer build.
     let program = format!("/proc/{}/exe", std::process::id());
     // The new process keeps the pipe open until it executes the container's program.
-    let (reader, writer) = std::io::pipe().context("cannot make a pipe")?;
+    let (reader, writer) = std::io::pipe().context("cannot create a pipe")?;
     let mut reader = pipe::Receiver::from_owned_fd(reader.into())?;
     let child = Command::new("unshare")
         .args(["--mount", "--uts", "--propagation", "private", "--", &program, CONTAINER_ARG])

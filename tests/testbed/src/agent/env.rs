@@ -73,7 +73,7 @@ async fn from_source(
     } else if let Some(reference) = &source.secret_key_ref {
         (secret(client, namespace, &reference.name).await?, &reference.key, reference.optional, &reference.name)
     } else {
-        bail!("valueFrom is of a kind that the testbed does not know");
+        bail!("valueFrom has a type that the testbed does not support");
     };
     match data.and_then(|mut data| data.remove(key)) {
         Some(value) => Ok(Some(text(value))),
@@ -100,7 +100,7 @@ pub(crate) fn field(path: &str, fields: &Fields<'_>) -> Result<String> {
             let (map, key) = match path.split_once("['").and_then(|(map, key)| Some((map, key.strip_suffix("']")?))) {
                 Some(("metadata.labels", key)) => (meta.labels.as_ref(), key),
                 Some(("metadata.annotations", key)) => (meta.annotations.as_ref(), key),
-                _ => bail!("the testbed does not know the field {path:?}"),
+                _ => bail!("the testbed does not support the field {path:?}"),
             };
             Some(map.and_then(|map| map.get(key)).cloned().unwrap_or_default())
         }

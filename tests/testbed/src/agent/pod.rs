@@ -167,7 +167,7 @@ impl PodTask {
         if unknown.is_empty() {
             return;
         }
-        let message = format!("the testbed's kubelet does not know {}", unknown.join(", "));
+        let message = format!("the testbed's kubelet does not support {}", unknown.join(", "));
         self.record_warning("UnsupportedByTestbed", &message).await;
         self.failure = Some(("UnsupportedByTestbed".to_owned(), message));
     }

@@ -143,7 +143,7 @@ async fn once(probe: &Probe, container: &Container, target: &Target) -> Result<(
         } else if let Some(action) = &probe.exec {
             execute(action.command.as_deref().unwrap_or_default(), target).await
         } else {
-            bail!("the probe has no action that the testbed knows")
+            bail!("the testbed does not support the probe's action")
         }
     };
     timeout(limit, check).await.unwrap_or_else(|_| bail!("no answer within {limit:?}"))
@@ -189,7 +189,7 @@ fn port(port: &IntOrString, container: &Container) -> Result<u16> {
             .or_else(|| name.parse().ok())
             .with_context(|| format!("there is no port {name:?}"))?,
     };
-    u16::try_from(number).with_context(|| format!("{number} is no port"))
+    u16::try_from(number).with_context(|| format!("{number} is not a valid port"))
 }
 
 async fn execute(command: &[String], target: &Target) -> Result<()> {

@@ -175,7 +175,7 @@ fn bind(source: &Path, root: &Path, target: &str, read_only: bool) -> Result<()>
         fs::create_dir_all(&place).with_context(|| format!("cannot create {target}"))?;
     } else {
         if let Some(parent) = place.parent() {
-            fs::create_dir_all(parent).with_context(|| format!("cannot create the folder of {target}"))?;
+            fs::create_dir_all(parent).with_context(|| format!("cannot create the directory of {target}"))?;
         }
         File::options().create(true).append(true).open(&place).with_context(|| format!("cannot create {target}"))?;
     }
@@ -210,7 +210,7 @@ fn enter_root(root: &Path, read_only: bool) -> Result<()> {
     pivot_root(".", ".").context("cannot change the root")?;
     // The old root is now mounted over the new one.
     mount_change(".", MountPropagationFlags::DOWNSTREAM | MountPropagationFlags::REC)
-        .context("cannot part from the old root")?;
+        .context("cannot change the mount propagation of the old root")?;
     unmount(".", UnmountFlags::DETACH).context("cannot leave the old root")?;
     chdir("/").context("cannot enter the new root")?;
     if read_only {

@@ -112,7 +112,7 @@ pub(crate) fn folder(directory: &Path, volume: &Volume) -> Result<PathBuf> {
     } else if volume.downward_api.is_some() {
         "downward-api"
     } else {
-        bail!("volume {} is of a kind that the testbed does not know", volume.name);
+        bail!("volume {} has a type that the testbed does not support", volume.name);
     };
     Ok(directory.join("volumes").join(format!("kubernetes.io~{kind}")).join(&volume.name))
 }
@@ -120,10 +120,10 @@ pub(crate) fn folder(directory: &Path, volume: &Volume) -> Result<PathBuf> {
 /// The directory of a hostPath, within the agent's directory.
 fn on_node(directory: &Path, source: &HostPathVolumeSource) -> Result<PathBuf> {
     if !matches!(source.type_.as_deref(), None | Some("" | "Directory" | "DirectoryOrCreate")) {
-        bail!("a hostPath of another type than a directory is not known to the testbed");
+        bail!("the testbed only supports a hostPath that is a directory");
     }
     // `<kubelet>/pods/<uid>`
-    let kubelet = directory.ancestors().nth(2).context("a pod's folder lies in the kubelet's")?;
+    let kubelet = directory.ancestors().nth(2).context("the pod's directory is not in the kubelet's")?;
     in_agent(kubelet, &source.path)
 }
 
@@ -131,7 +131,7 @@ fn on_node(directory: &Path, source: &HostPathVolumeSource) -> Result<PathBuf> {
 pub(crate) fn in_agent(kubelet: &Path, path: &str) -> Result<PathBuf> {
     let path = Path::new(path);
     if !path.is_absolute() || path.components().any(|part| part == Component::ParentDir) {
-        bail!("{path:?} is no path of a node");
+        bail!("{path:?} is not a valid path on a node");
     }
     Ok(kubelet.join("host").join(path.strip_prefix("/")?))
 }
@@ -223,7 +223,7 @@ fn write_items(path: &Path, data: &Data, items: Option<&[KeyToPath]>, mode: i32,
 
 fn write_fields(path: &Path, items: Option<&[DownwardAPIVolumeFile]>, mode: i32, fields: &Fields<'_>) -> Result<()> {
     for item in items.unwrap_or_default() {
-        let reference = item.field_ref.as_ref().context("resourceFieldRef is not known to the testbed")?;
+        let reference = item.field_ref.as_ref().context("the testbed does not support resourceFieldRef")?;
         let value = field(&reference.field_path, fields)?;
         write_file(&path.join(&item.path), value.as_bytes(), item.mode.unwrap_or(mode))?;
     }
@@ -231,7 +231,7 @@ fn write_fields(path: &Path, items: Option<&[DownwardAPIVolumeFile]>, mode: i32,
 }
 
 fn write_file(path: &Path, content: &[u8], mode: i32) -> Result<()> {
-    let parent = path.parent().context("a file needs a folder")?;
+    let parent = path.parent().context("the path has no parent directory")?;
     fs::create_dir_all(parent).with_context(|| format!("cannot create {}", parent.display()))?;
     let temporary = parent.join(format!("..{}", path.file_name().unwrap_or_default().to_string_lossy()));
     fs::write(&temporary, content).with_context(|| format!("cannot write {}", temporary.display()))?;

@@ -39,7 +39,7 @@ pub(super) fn run() -> Result<i32> {
     let host_pid = fs::read_link("/proc/self").context("cannot read /proc/self")?;
     mount_private_files()?;
     network::set_up()?;
-    let program = env::current_exe().context("cannot tell which program this is")?;
+    let program = env::current_exe().context("cannot find the path of this program")?;
     let child = Command::new(program)
         .args(arguments)
         .env(INSIDE_ENV, host_pid)

@@ -31,7 +31,7 @@ impl Cache {
 
     pub(super) fn at(folder: PathBuf) -> Result<Self> {
         fs::create_dir_all(&folder)
-            .with_context(|| format!("cannot create {}: set KV_CACHE to a folder of yours", folder.display()))?;
+            .with_context(|| format!("cannot create {}: set KV_CACHE to a writable directory", folder.display()))?;
         Ok(Self(folder))
     }
 
@@ -52,11 +52,11 @@ impl Cache {
     }
 
     pub(super) fn check_space(&self) -> Result<()> {
-        let disk = statvfs(&self.0).with_context(|| format!("cannot look at {}", self.0.display()))?;
+        let disk = statvfs(&self.0).with_context(|| format!("cannot read the free space of {}", self.0.display()))?;
         let free = disk.f_bavail.saturating_mul(disk.f_frsize) >> 20;
         ensure!(
             free >= NEEDED_MIB,
-            "{free} MiB are free in {}, and {NEEDED_MIB} are needed: make room, or set KV_CACHE to a folder on another disk",
+            "{free} MiB are free in {}, and {NEEDED_MIB} are needed: free space, or set KV_CACHE to a directory on another disk",
             self.0.display()
         );
         Ok(())
@@ -71,7 +71,7 @@ impl Cache {
                 let _ = fs::remove_dir_all(entry.path());
             }
         }
-        tempfile::Builder::new().prefix(&prefix).tempdir_in(&self.0).context("cannot create a folder to work in")
+        tempfile::Builder::new().prefix(&prefix).tempdir_in(&self.0).context("cannot create a temporary directory")
     }
 
     /// Moves a complete release to its final name.

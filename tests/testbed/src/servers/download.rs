@@ -32,7 +32,7 @@ pub(super) fn fetch(
         format!("{} MiB", fs::metadata(&archive).map_or(0, |file| file.len() >> 20))
     })
     .with_context(|| format!("cannot download {url}"))?;
-    verify(&archive, checksum).with_context(|| format!("{url} is not the release that it should be"))?;
+    verify(&archive, checksum).with_context(|| format!("{url} is not the expected release"))?;
     unpack(&archive, url, &programs.collect::<Vec<_>>(), output).with_context(|| format!("cannot unpack {url}"))
 }
 
@@ -126,7 +126,7 @@ mod tests {
         let length = body.len();
         let url = serve("release.tar.gz", body, length);
         let error = format!("{:#}", fetch_to(folder.path(), &url, &checksum).unwrap_err());
-        assert!(error.contains("is not the release that it should be: its sha256 checksum is "), "{error}");
+        assert!(error.contains("is not the expected release: its sha256 checksum is "), "{error}");
     }
 
     #[test]

@@ -23,7 +23,7 @@ pub(super) fn install(
     work: &Path,
     output: &Path,
 ) -> Result<()> {
-    let tool = tool().context("there is neither micromamba nor mamba nor conda")?;
+    let tool = tool().context("micromamba, mamba or conda must be on PATH")?;
     let prefix = work.join("prefix");
     let mut command = Command::new(tool);
     command

@@ -135,7 +135,7 @@ fn row(line: &'static str) -> Result<Release> {
         ("package", []) => Source::Package(what.split(',').collect()),
         ("download", &[checksum]) => Source::Download { url: what, checksum },
         ("module", []) => Source::Module(what),
-        _ => bail!("{from} is no source, or has other columns"),
+        _ => bail!("{from} is not a known source, or has the wrong number of columns"),
     };
     let usage = match usage {
         "default" => Usage::Default,

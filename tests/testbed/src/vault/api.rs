@@ -48,7 +48,7 @@ impl VaultApi {
         // The settings panic on an invalid address.
         reqwest::Url::parse(address).with_context(|| format!("{address} is not a valid address of Vault"))?;
         let client = VaultClient {
-            http: rustify::clients::reqwest::Client::new(address, http.context("cannot make a client for Vault")?),
+            http: rustify::clients::reqwest::Client::new(address, http.context("cannot create a client for Vault")?),
             middle: EndpointMiddleware { token: token.into(), version: "v1".into(), wrap: None, namespace: None },
             settings: VaultClientSettingsBuilder::default().address(address).build()?,
         };
@@ -98,7 +98,7 @@ impl VaultApi {
         }
         let answer = request.send().await.with_context(|| format!("{name} failed"))?;
         let status = answer.status();
-        let text = answer.text().await.with_context(|| format!("{name}: the answer broke off"))?;
+        let text = answer.text().await.with_context(|| format!("{name}: the response is incomplete"))?;
         if !status.is_success() {
             let message = text.trim().to_owned();
             return Err(StatusError { status: status.as_u16(), request: name, message }.into());

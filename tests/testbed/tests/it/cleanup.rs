@@ -73,7 +73,7 @@ fn up() -> Result<(Child, Inside)> {
         if let Some((_, rest)) = line.split_once("exec --pid ") {
             init = rest.split(' ').next().map(str::to_owned);
         }
-        if line.contains("Ctrl-C ends everything") {
+        if line.contains("Ctrl-C stops the testbed") {
             let init = init.context("testbed up does not say how to join it")?;
             let status = fs::read_to_string(format!("/proc/{init}/status"))?;
             let parent = status.lines().find_map(|line| line.strip_prefix("PPid:")).context("no parent")?;

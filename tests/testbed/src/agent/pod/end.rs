@@ -156,7 +156,7 @@ impl PodTask {
         while self.any_live(&[Kind::Init, Kind::Main, Kind::Sidecar]) {
             tokio::select! {
                 Some(message) = self.receiver.recv() => self.handle_message(message).await,
-                () = sleep_until(deadline) => bail!("the containers do not end"),
+                () = sleep_until(deadline) => bail!("the containers do not exit"),
             }
         }
         if let Some(network) = self.network.take() {

@@ -58,7 +58,7 @@ impl PodTask {
     fn wanted_ip(&self) -> Result<Ipv4Addr> {
         let annotations = self.pod.metadata.annotations.as_ref();
         match annotations.and_then(|annotations| annotations.get(IP_ANNOTATION)) {
-            Some(ip) => ip.parse().with_context(|| format!("annotation {IP_ANNOTATION}: {ip:?} is no address")),
+            Some(ip) => ip.parse().with_context(|| format!("annotation {IP_ANNOTATION}: {ip:?} is not an IP address")),
             None => next_pod_ip(),
         }
     }
