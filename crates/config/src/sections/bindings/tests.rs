@@ -85,7 +85,7 @@ fn each_error_names_its_line() {
         assert!(problem.contains(expected), "{yaml}\n{problem}\n{expected}");
     }
     let twice = read(&[("a.yaml", GOOD.as_bytes()), ("b.yaml", GOOD.as_bytes())]).unwrap_err();
-    assert!(twice.contains("b.yaml:2") && twice.contains("which a.yaml uses already"), "{twice}");
+    assert!(twice.contains("b.yaml:2") && twice.contains("which a.yaml already uses"), "{twice}");
 }
 
 #[test]
