@@ -1,6 +1,9 @@
 //! The delivery service's ports for one leadership of one controller. They act on the simulation, can be stopped at
 //! each named point, and record every step.
 
+mod pod_client;
+mod secret_issuer;
+
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::task::Poll;
@@ -9,20 +12,16 @@ use std::time::Duration;
 use async_trait::async_trait;
 use cluster::raft::RaftLedger;
 use delivery::Ports;
-use delivery::calls::Calls;
 use delivery::ports::*;
 use domain::announcement::Announcement;
 use domain::delivery::{Answer, VaultError};
 use domain::ids::{InstanceKey, PodRef, RoleName, Term, Timestamp};
-use domain::ledger::{Accessors, Command, Entry, Proposer, Reply};
+use domain::ledger::{Command, Entry, Proposer, Reply};
 use domain::limits::Limit;
 use domain::pod::{Pod, PodError};
-use domain::problem::Problem;
-use domain::proof::Proof;
 use futures::StreamExt;
 use futures::stream::{self, BoxStream};
 use parking_lot::Mutex;
-use secrecy::{ExposeSecret, SecretString};
 use tokio::sync::Notify;
 use tokio::time::timeout;
 use util::clock::{Clock, RandomSource};
@@ -30,14 +29,9 @@ use util::clock::{Clock, RandomSource};
 use super::environment::{Endpoint, Shared, TICK};
 use super::nemesis::Point;
 use super::rng::Rng;
-use super::vault::{self, RevokeMode, TTL_SECONDS, Token};
 use crate::helpers::history::{EventKind, key_of};
 
-/// Limits of the push client: for a dial as in production; for a push 4 s instead of 30 s, to save simulated time.
-const DIAL: Duration = Duration::from_secs(1);
-const PUSH: Duration = Duration::from_secs(4);
-
-const CALL_PAUSE: Duration = Duration::from_secs(1);
+pub(crate) use self::pod_client::run_calls;
 
 /// For requests to Vault and to the API server.
 const REQUEST: Duration = Duration::from_secs(5);
@@ -172,249 +166,6 @@ impl PodFeed for Port {
             Ok(Ok(found)) => Ok(found),
             _ => Err(ReadError("it cannot be reached".to_owned())),
         }
-    }
-}
-
-#[async_trait]
-impl SecretIssuer for Port {
-    async fn usable(&self) {}
-
-    fn login_problem(&self) -> Problem {
-        Problem::default()
-    }
-
-    async fn wrap(&self, request: &SecretIdRequest) -> Result<WrappedSecretId, VaultError> {
-        let (n, attempt, role) = (self.controller.n, request.attempt.clone(), request.role.clone());
-        self.controller.env.lock().record(EventKind::SecretIdWanted {
-            n,
-            attempt: attempt.clone(),
-            role,
-            pod: request.pod.uid.clone(),
-        });
-        self.controller.point(Point::Wrap, true).await;
-        let asked = {
-            let mut env = self.controller.env.lock();
-            env.record(EventKind::VaultAsked { n: self.controller.n, by: self.by, attempt: attempt.clone() });
-            env.call(self.controller.endpoint(), Endpoint::Vault, move |env, answer| {
-                let takes = env.vault.takes();
-                if env.vault.sealed {
-                    env.cover("Vault sealed");
-                    return answer.send(env, takes, Err(VaultError::Sealed));
-                }
-                let now = env.now;
-                let number = env.vault.make(attempt.clone(), now);
-                env.record(EventKind::VaultIssued { attempt: attempt.clone(), accessor: vault::accessor(number) });
-                if env.vault.loses_this_answer() {
-                    env.cover("answer lost after creation");
-                    env.record(EventKind::VaultAnswerLost { attempt });
-                    return answer.lose(env);
-                }
-                answer.send(env, takes, Ok(number));
-            })
-        };
-        let number = match timeout(REQUEST, asked).await {
-            Ok(Ok(answered)) => answered,
-            Ok(Err(_)) => Err(VaultError::Unreachable("the connection broke".into())),
-            Err(_) => Err(VaultError::TimedOut("vault".to_owned())),
-        }?;
-        self.controller.env.lock().vault.receive(number);
-        self.controller.point(Point::Wrap, false).await;
-        Ok(WrappedSecretId {
-            token: SecretString::from(format!("token-{number}")),
-            creation_time: jiff::Timestamp::UNIX_EPOCH,
-            ttl_seconds: TTL_SECONDS,
-            index: None,
-            accessors: Accessors {
-                wrapping: format!("wrapping-{number}").into(),
-                secret_id: Some(vault::accessor(number).into()),
-            },
-        })
-    }
-
-    async fn revoke(&self, _role: &RoleName, accessors: &Accessors, token: Option<SecretString>) -> Revocation {
-        let _open = OpenRevocation::begin(&self.controller.env);
-        let name = accessors.secret_id.as_deref().unwrap_or_default().to_owned();
-        let number = vault::number_in(&name);
-        let mut how = Revocation::LeftToExpire;
-        for _ in 0..3 {
-            let Some(number) = number else { break };
-            match self.destroy(number).await {
-                Some(RevokeMode::Works) => how = Revocation::Destroyed,
-                Some(RevokeMode::Forbidden) => {}
-                Some(RevokeMode::Broken) | None => {
-                    tokio::time::sleep(Duration::from_millis(100)).await;
-                    continue;
-                }
-            }
-            break;
-        }
-        let held = token.and_then(|token| vault::number_in(token.expose_secret()));
-        if let (Revocation::LeftToExpire, Some(number)) = (how, held) {
-            let mut env = self.controller.env.lock();
-            let now = env.now;
-            if !env.vault.sealed && env.vault.unwrap(number, now) == Token::Good {
-                how = Revocation::Unwrapped;
-            }
-        }
-        let done = how != Revocation::LeftToExpire;
-        self.controller.env.lock().record(EventKind::Revoke { n: self.controller.n, accessor: name, done });
-        how
-    }
-
-    fn address(&self) -> Arc<VaultAddress> {
-        Arc::new(VaultAddress {
-            address: "http://vault:8200".into(),
-            ca_bundle: None,
-            namespace: None,
-            server_name: None,
-        })
-    }
-}
-
-/// Counts while it exists: a lost request is only retried after its time limit.
-struct OpenRevocation(Shared);
-
-impl OpenRevocation {
-    fn begin(env: &Shared) -> Self {
-        env.lock().open_revocations += 1;
-        Self(env.clone())
-    }
-}
-
-impl Drop for OpenRevocation {
-    fn drop(&mut self) {
-        self.0.lock().open_revocations -= 1;
-    }
-}
-
-impl Port {
-    async fn destroy(&self, number: usize) -> Option<RevokeMode> {
-        let asked = self.controller.env.lock().call(self.controller.endpoint(), Endpoint::Vault, move |env, answer| {
-            let how = if env.vault.sealed { RevokeMode::Broken } else { env.vault.revoke_mode };
-            match how {
-                RevokeMode::Works => env.vault.destroy(number),
-                RevokeMode::Forbidden => env.cover("destroy 403"),
-                RevokeMode::Broken => env.cover("destroy 500"),
-            }
-            let takes = env.vault.takes();
-            answer.send(env, takes, how);
-        });
-        timeout(REQUEST, asked).await.ok()?.ok()
-    }
-}
-
-/// A connection to an init container.
-struct SimConnection {
-    controller: Controller,
-    by: Proposer,
-    ip: IpAddr,
-    instance: u64,
-    proof: Proof,
-    open: OpenConnection,
-}
-
-/// Records when the connection is closed.
-struct OpenConnection(Shared, u64);
-
-impl Drop for OpenConnection {
-    fn drop(&mut self) {
-        self.0.lock().record(EventKind::Disconnected { connection: self.1 });
-    }
-}
-
-fn connect(controller: &Controller, by: Proposer, ip: IpAddr, instance: u64) -> Box<dyn PodConnection> {
-    let mut env = controller.env.lock();
-    env.ops += 1;
-    let (connection, token) = (env.ops, env.pods.token_of(instance));
-    let proven = token.as_ref().map(|token| token.pod.uid.clone());
-    env.record(EventKind::Connected { n: controller.n, connection, proven });
-    let (proof, open) = (token.map_or(Proof::None, Proof::Valid), OpenConnection(controller.env.clone(), connection));
-    Box::new(SimConnection { controller: controller.clone(), by, ip, instance, proof, open })
-}
-
-/// Passes the calls of waiting init containers to a leader. They race with its own pushes.
-pub(crate) async fn run_calls(controller: Controller, by: Proposer, calls: Calls) {
-    loop {
-        let callers = {
-            let env = controller.env.lock();
-            env.pods.callers(env.now)
-        };
-        for (instance, ip, caller) in callers {
-            let (controller, calls) = (controller.clone(), calls.clone());
-            tokio::spawn(async move {
-                let Ok(call) = calls.admit(&caller, ip).await else { return };
-                if call.deliver(connect(&controller, by, ip, instance)).await {
-                    controller.env.lock().cover("a call is served");
-                }
-            });
-        }
-        tokio::time::sleep(CALL_PAUSE).await;
-    }
-}
-
-#[async_trait]
-impl PodClient for Port {
-    async fn dial(&self, addresses: &[IpAddr]) -> Result<Box<dyn PodConnection>, DialError> {
-        self.controller.point(Point::Dial, true).await;
-        for ip in addresses.iter().copied() {
-            let dialled =
-                self.controller.env.lock().call(self.controller.endpoint(), Endpoint::Apps, move |env, answer| {
-                    let listening = env.pods.at(ip);
-                    answer.send(env, TICK, listening);
-                });
-            if let Ok(Ok(Some(instance))) = timeout(DIAL, dialled).await {
-                self.controller.point(Point::Dial, false).await;
-                return Ok(connect(&self.controller, self.by, ip, instance));
-            }
-        }
-        Err(DialError::Unreachable("no answer".to_owned()))
-    }
-}
-
-#[async_trait]
-impl PodConnection for SimConnection {
-    fn peer(&self) -> IpAddr {
-        self.ip
-    }
-
-    fn proof(&self) -> &Proof {
-        &self.proof
-    }
-
-    async fn push(self: Box<Self>, request: &PushRequest) -> Answer {
-        let Self { controller, by, ip, instance, open, .. } = *self;
-        let (attempt, pod) = (request.attempt.clone(), request.pod.uid.clone());
-        controller.point(Point::Send, true).await;
-        let secret = vault::number_in(request.secret.token.expose_secret());
-        let sent = {
-            let mut env = controller.env.lock();
-            env.record(EventKind::PushBegun {
-                n: controller.n,
-                by,
-                attempt: attempt.clone(),
-                connection: open.1,
-                to: ip,
-                pod: pod.clone(),
-            });
-            let attempt = attempt.clone();
-            env.call(controller.endpoint(), Endpoint::Apps, move |env, answer| {
-                // If the init container has ended meanwhile, the connection breaks.
-                if let (Some(secret), true) = (secret, env.pods.at(ip) == Some(instance)) {
-                    env.take_push(instance, attempt, pod, secret, answer);
-                }
-            })
-        };
-        controller.point(Point::Send, false).await;
-        let (status, answer) = match timeout(PUSH, sent).await {
-            Ok(Ok(crate::receivers::Reply { status, named, token_used })) => {
-                (Some(status), Answer::complete(status, &"".into(), named, token_used, None))
-            }
-            Ok(Err(_)) => (None, Answer::incomplete("the connection broke")),
-            Err(_) => (None, Answer::incomplete("none in time")),
-        };
-        controller.env.lock().record(EventKind::PushEnded { n: controller.n, attempt, status });
-        controller.point(Point::Answer, false).await;
-        answer
     }
 }
 
