@@ -27,7 +27,7 @@ const ROTATIONS: usize = 2;
 /// Files are replaced this often, long before the old certificate expires.
 const FILES_EVERY: Duration = Duration::from_secs(20);
 /// The controller renews Vault's certificates after half of their lifetime. Allow twice that time.
-const ROTATIONS_LIMIT: Duration = LIFE.saturating_mul(4);
+const TIME_LIMIT: Duration = LIFE.saturating_mul(4);
 /// Between two pods that have to be served during the rotations.
 const PODS_EVERY: Duration = Duration::from_secs(5);
 const SCRAPE_EVERY: Duration = Duration::from_millis(250);
@@ -158,11 +158,7 @@ async fn rotates(
     let begun = Instant::now();
     let mut next_pod = begun;
     while shown.len() <= ROTATIONS {
-        ensure!(
-            begun.elapsed() < ROTATIONS_LIMIT,
-            "only {} certificates were shown in {ROTATIONS_LIMIT:?}",
-            shown.len()
-        );
+        ensure!(begun.elapsed() < TIME_LIMIT, "only {} certificates were shown in {TIME_LIMIT:?}", shown.len());
         keep_fresh().await?;
         if Instant::now() >= next_pod {
             pods.push(setup.pod(&format!("r-{}", pods.len())).create().await?);

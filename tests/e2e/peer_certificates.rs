@@ -22,7 +22,7 @@ use crate::helpers::scraper::{FileCa, LIFE, PORT, Pair, SecretVolume, VaultPki, 
 
 const ROTATIONS: usize = 3;
 /// Vault's certificates are renewed after half of their lifetime. Allow twice that time.
-const ROTATIONS_LIMIT: Duration = LIFE.saturating_mul(4);
+const TIME_LIMIT: Duration = LIFE.saturating_mul(4);
 /// Prometheus' address in the testbed's network.
 const PROMETHEUS: &str = "127.0.0.1:19090";
 /// A peer certificate from files may have this DNS name instead of the URI.
@@ -163,10 +163,7 @@ async fn rotates(replicas: &Replicas, scrapers: &Scrapers<'_>) -> Result<()> {
     let begun = Instant::now();
     let mut seen: BTreeMap<String, BTreeSet<i64>> = BTreeMap::new();
     for round in 0_u32.. {
-        ensure!(
-            begun.elapsed() < ROTATIONS_LIMIT,
-            "certificates were not renewed {ROTATIONS} times in {ROTATIONS_LIMIT:?}"
-        );
+        ensure!(begun.elapsed() < TIME_LIMIT, "certificates were not renewed {ROTATIONS} times in {TIME_LIMIT:?}");
         replicas.serve_new_pods(&format!("round-{round}"), 2).await?;
         for pod in replicas.pods().await? {
             let metrics = scrapers.page(&pod).await?;

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use delivery::ports::DeliveryMetrics;
+use delivery::ports::DeliveryMetrics as _;
 use domain::delivery::{Answer, VaultError};
 use domain::ids::RoleName;
 use kubernetes_vault::metrics::{Metrics, RaftSample, Sample, StorageSpace, TlsUse};
@@ -47,12 +47,8 @@ fn full_page(metrics: &Metrics) -> String {
 fn promtool_accepts_all_but_the_go_versions_names() {
     let metrics = metrics();
     let page = full_page(&metrics);
-    for descriptions in metrics.descriptions() {
-        assert!(
-            page.contains(&format!("# TYPE {} {}\n", descriptions.name, descriptions.kind)),
-            "{} is not on it",
-            descriptions.name
-        );
+    for metric in metrics.descriptions() {
+        assert!(page.contains(&format!("# TYPE {} {}\n", metric.name, metric.kind)), "{} is not on it", metric.name);
     }
     let (_, output) = promtool(&["check", "metrics"], page.as_bytes());
     let found: BTreeSet<&str> = output.lines().filter(|line| !line.trim().is_empty()).collect();
@@ -63,6 +59,6 @@ fn promtool_accepts_all_but_the_go_versions_names() {
 #[test]
 fn promtool_finds_a_bad_name() {
     let page = b"# HELP things Things.\n# TYPE things counter\nthings 1\n";
-    let (content, output) = promtool(&["check", "metrics"], page);
-    assert!(!content && output.contains("should have \"_total\" suffix"), "{output}");
+    let (accepted, output) = promtool(&["check", "metrics"], page);
+    assert!(!accepted && output.contains("should have \"_total\" suffix"), "{output}");
 }

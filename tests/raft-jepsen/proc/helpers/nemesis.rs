@@ -5,6 +5,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail};
+use rand::rngs::StdRng;
+use rand::seq::SliceRandom as _;
+use rand::{RngExt as _, SeedableRng as _};
 use serde_json::json;
 use support::installation::cluster::{Cluster, LIMIT, eventually};
 use support::installation::controller::NAME;
@@ -64,7 +67,7 @@ impl Faults {
 pub(crate) struct Nemesis<'a> {
     replicas: &'a Replicas,
     cluster: &'a Cluster,
-    random: RandomSource,
+    random: StdRng,
     served: Served,
     faults: Faults,
     begun: Instant,
@@ -72,7 +75,7 @@ pub(crate) struct Nemesis<'a> {
 
 impl<'a> Nemesis<'a> {
     pub(crate) fn new(replicas: &'a Replicas, cluster: &'a Cluster, seed: u64, served: Served) -> Self {
-        let (random, faults, begun) = (RandomSource(seed | 1), Faults::default(), Instant::now());
+        let (random, faults, begun) = (StdRng::seed_from_u64(seed), Faults::default(), Instant::now());
         Self { replicas, cluster, random, served, faults, begun }
     }
 
@@ -82,9 +85,7 @@ impl<'a> Nemesis<'a> {
         while self.begun.elapsed() < duration || !order.is_empty() || self.faults.counted.is_empty() {
             if order.is_empty() {
                 order = KINDS.to_vec();
-                for index in (1..order.len()).rev() {
-                    order.swap(index, self.random.below(index + 1));
-                }
+                order.shuffle(&mut self.random);
                 // After the first round, stop when the time is over.
                 if !self.faults.counted.is_empty() {
                     order.truncate(1);
@@ -104,9 +105,9 @@ impl<'a> Nemesis<'a> {
         let leader = self.replicas.settled(3).await?;
         let pods = self.replicas.pods().await?;
         let others: Vec<&String> = pods.iter().filter(|pod| **pod != leader).collect();
-        let other = (*others[self.random.below(others.len())]).clone();
-        let any = pods[self.random.below(pods.len())].clone();
-        let hold = Duration::from_millis(200 + self.random.below(2_800) as u64);
+        let other = (*others[self.random.random_range(0..others.len())]).clone();
+        let any = pods[self.random.random_range(0..pods.len())].clone();
+        let hold = Duration::from_millis(self.random.random_range(200..3_000));
         self.faults.trace.push(format!("{:>7} ms {kind}: leader {leader}, {hold:?}", self.begun.elapsed().as_millis()));
         let bed = self.cluster.bed()?;
         let at = Instant::now();
@@ -148,14 +149,14 @@ impl<'a> Nemesis<'a> {
             }
             "rolling restart" => self.replicas.roll("StatefulSet").await?,
             "slow disks" => {
-                let slow = Fault::SyncDelay { ms: 100 + self.random.below(500) as i64 };
+                let slow = Fault::SyncDelay { ms: self.random.random_range(100..600) };
                 let two = || pods.iter().filter(|pod| **pod != any);
                 two().try_for_each(|pod| machine::set(self.cluster, pod, slow))?;
                 sleep(hold).await;
                 two().try_for_each(|pod| machine::set(self.cluster, pod, Fault::None))?;
             }
             "clock jump" => {
-                let seconds = 3_600 * [1, 24 * 30, 24 * 365][self.random.below(3)];
+                let seconds = 3_600 * [1, 24 * 30, 24 * 365][self.random.random_range(0..3)];
                 machine::set(self.cluster, &leader, Fault::ClockAhead { seconds })?;
                 sleep(hold).await;
                 machine::set(self.cluster, &leader, Fault::None)?;
@@ -233,17 +234,5 @@ impl<'a> Nemesis<'a> {
         }
         self.faults.counted.entry(kind).or_default().push(at.elapsed());
         Ok(())
-    }
-}
-
-/// xorshift: good enough to choose faults.
-struct RandomSource(u64);
-
-impl RandomSource {
-    fn below(&mut self, bound: usize) -> usize {
-        self.0 ^= self.0 << 13;
-        self.0 ^= self.0 >> 7;
-        self.0 ^= self.0 << 17;
-        usize::try_from(self.0 % bound as u64).unwrap_or_default()
     }
 }

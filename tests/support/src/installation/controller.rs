@@ -11,6 +11,7 @@ use serde::Deserialize as _;
 use serde_json::{Value, json};
 
 use super::cluster::{Cluster, LIMIT, eventually, image};
+use super::setup::Plan;
 
 /// The service account and its rights in its own namespace.
 const BASE: &str = include_str!("../../../../deploy/base/rbac.yaml");
@@ -31,20 +32,6 @@ pub enum Rbac {
     OneNamespace,
 }
 
-pub struct Settings<'a> {
-    pub namespace: &'a str,
-    pub rbac: Rbac,
-    /// The configuration file, as JSON, which is valid YAML.
-    pub config: Value,
-    pub token: &'a str,
-    /// More volumes for the pod.
-    pub volumes: Vec<Value>,
-    pub mounts: Vec<Value>,
-    pub init_containers: Vec<Value>,
-    /// Objects that replace the quick start's Deployment. With an empty list, the case installs all but the Secret.
-    pub replicas: Option<Vec<Value>>,
-}
-
 pub struct Controller {
     pub namespace: String,
     client: Client,
@@ -52,30 +39,29 @@ pub struct Controller {
 
 impl Controller {
     /// Applies all objects. Does not wait for the controller: pods do that.
-    pub async fn apply(cluster: &Cluster, settings: &Settings<'_>) -> Result<Self> {
-        let namespace = settings.namespace;
+    pub async fn apply(cluster: &Cluster, plan: &Plan, namespace: &str, config: &Value, token: &str) -> Result<Self> {
         let controller = Self { namespace: namespace.to_owned(), client: cluster.client.clone() };
         let meta = json!({"name": NAME, "namespace": namespace});
-        let data = json!({"addr": cluster.vault.for_pods, "token": settings.token});
+        let data = json!({"addr": cluster.vault.for_pods, "token": token});
         cluster.apply(&json!({"apiVersion": "v1", "kind": "Secret", "metadata": meta, "stringData": data})).await?;
-        if settings.replicas.as_ref().is_some_and(Vec::is_empty) {
+        if plan.replicas.as_ref().is_some_and(Vec::is_empty) {
             return Ok(controller);
         }
-        let rbac = if settings.rbac == Rbac::OneNamespace { RBAC_ONE_NAMESPACE } else { RBAC };
+        let rbac = if plan.rbac == Rbac::OneNamespace { RBAC_ONE_NAMESPACE } else { RBAC };
         let around = [documents(BASE)?, documents(rbac)?, documents(SERVICE)?].concat();
         // Objects that include a Service are a complete installation.
-        let complete = settings.replicas.iter().flatten().any(|object| object["kind"] == "Service");
+        let complete = plan.replicas.iter().flatten().any(|object| object["kind"] == "Service");
         for mut object in around.into_iter().filter(|_| !complete) {
-            rename(&mut object, namespace, settings.rbac);
+            rename(&mut object, namespace, plan.rbac);
             cluster.apply(&object).await?;
         }
-        let data = json!({"kubernetes-vault.yml": settings.config.to_string(), "ca.crt": cluster.vault.ca.as_deref().unwrap_or_default()});
+        let data = json!({"kubernetes-vault.yml": config.to_string(), "ca.crt": cluster.vault.ca.as_deref().unwrap_or_default()});
         let map = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": meta, "data": data});
         cluster.apply(&map).await?;
-        for mut object in settings.replicas.clone().map_or_else(|| Ok(vec![deployment()?]), Ok::<_, Error>)? {
-            rename(&mut object, namespace, settings.rbac);
+        for mut object in plan.replicas.clone().map_or_else(|| Ok(vec![deployment()?]), Ok::<_, Error>)? {
+            rename(&mut object, namespace, plan.rbac);
             if let Some(pod) = object.pointer_mut("/spec/template/spec") {
-                customise(pod, settings)?;
+                customise(pod, plan)?;
             }
             cluster.apply(&object).await?;
         }
@@ -192,12 +178,12 @@ fn deployment() -> Result<Value> {
     Ok(object)
 }
 
-fn customise(pod: &mut Value, settings: &Settings<'_>) -> Result<()> {
+fn customise(pod: &mut Value, plan: &Plan) -> Result<()> {
     pod["containers"][0]["image"] = json!(image("controller"));
-    if !settings.init_containers.is_empty() {
-        pod["initContainers"] = json!(settings.init_containers);
+    if !plan.init_containers.is_empty() {
+        pod["initContainers"] = json!(plan.init_containers);
     }
-    for (list, items) in [("/volumes", &settings.volumes), ("/containers/0/volumeMounts", &settings.mounts)] {
+    for (list, items) in [("/volumes", &plan.volumes), ("/containers/0/volumeMounts", &plan.mounts)] {
         for item in items {
             pod.pointer_mut(list).and_then(Value::as_array_mut).context(list)?.push(item.clone());
         }

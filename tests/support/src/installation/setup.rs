@@ -12,7 +12,7 @@ use kube::api::DeleteParams;
 use serde_json::{Value, json};
 
 use super::cluster::Cluster;
-use super::controller::{Controller, Rbac, Settings};
+use super::controller::{Controller, Rbac};
 use super::workload::Workload;
 
 const FULL: &str = include_str!("../../../../deploy/vault/kubernetes-vault.hcl");
@@ -98,15 +98,16 @@ impl Setup {
         // With a Role, the controller runs in the namespace that it serves.
         let system = if plan.rbac == Rbac::OneNamespace { name.to_owned() } else { format!("{name}-system") };
         cluster.namespace(&system).await?;
-        let mut vault = plan.vault;
+        let mut vault = plan.vault.clone();
         vault["addr"] = json!("$VAULT_ADDR");
         if cluster.vault.ca.is_some() && vault.get("tls").is_none() {
             vault["tls"] = json!({"caCert": "/kubernetes-vault/ca.crt"});
         }
+        // JSON is valid YAML.
         let config = json!({
             "vault": vault,
             "kubernetes": {
-                "watchNamespace": plan.watch.unwrap_or_else(|| format!("~^{name}$")),
+                "watchNamespace": plan.watch.clone().unwrap_or_else(|| format!("~^{name}$")),
                 "serviceNamespace": system, "service": "kubernetes-vault",
             },
             "raft": plan.raft,
@@ -114,17 +115,7 @@ impl Setup {
             "prometheus": plan.prometheus,
             "log": {"level": "debug"},
         });
-        let settings = Settings {
-            namespace: &system,
-            rbac: plan.rbac,
-            config,
-            token: &token,
-            volumes: plan.volumes,
-            mounts: plan.mounts,
-            init_containers: plan.init_containers,
-            replicas: plan.replicas,
-        };
-        let controller = Controller::apply(cluster, &settings).await?;
+        let controller = Controller::apply(cluster, &plan, &system, &config, &token).await?;
         Ok(Self { cluster: cluster.clone(), name, mount: plan.mount, role_id, controller, token })
     }
 
