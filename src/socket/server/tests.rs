@@ -179,7 +179,7 @@ async fn silent_connections_are_limited() {
         if answered {
             break;
         }
-        sleep(Duration::from_millis(10)).await;
+        tokio::time::sleep(Duration::from_millis(10)).await;
     }
     assert!(answered);
 }
