@@ -70,6 +70,10 @@ examples: ## tests the examples for applications in Go, Python, Node.js and Java
 soak: ready ## the fault suite for HOURS (1 unless given): simulated seeds, then faults on real servers, in turn
 	@scripts/soak $(or $(HOURS),1)
 
+.PHONY: fuzz
+fuzz: prerequisites ## each parser under libFuzzer for SECONDS (600), JOBS (1) at once; FILTER selects targets by name
+	@scripts/fuzz $(or $(SECONDS),600) $(or $(JOBS),1) $(if $(FILTER),'$(FILTER)')
+
 .PHONY: bench
 bench: prerequisites ## speed and memory on the testbed, as a table and target/bench.json
 	@scripts/bench $(ARGS)

@@ -15,6 +15,7 @@ let
     path:
     !withTests
     && builtins.elem (baseNameOf path) [
+      "fuzz.rs"
       "tests"
       "tests.rs"
     ];

@@ -14,6 +14,8 @@
 pub mod answer;
 mod base64;
 pub mod duration;
+#[cfg(test)]
+mod fuzz;
 pub mod gojson;
 pub mod limits;
 mod message;

@@ -7,6 +7,8 @@
 //! With a CA bundle, no public root is trusted.
 
 mod extensions;
+#[cfg(test)]
+mod fuzz;
 
 use std::sync::Arc;
 

@@ -12,6 +12,8 @@ mod values;
 mod yaml;
 
 #[cfg(test)]
+mod fuzz;
+#[cfg(test)]
 mod tests;
 
 use std::path::PathBuf;

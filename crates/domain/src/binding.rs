@@ -303,4 +303,6 @@ impl Binding {
 }
 
 #[cfg(test)]
+mod fuzz;
+#[cfg(test)]
 mod tests;

@@ -10,6 +10,8 @@ pub mod delivery;
 pub mod explain;
 pub mod fair_queue;
 pub mod findings;
+#[cfg(test)]
+mod fuzz;
 pub mod ids;
 pub mod ledger;
 pub mod limits;

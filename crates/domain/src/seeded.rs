@@ -3,6 +3,9 @@
 //! They exist only with the feature `seeded-bugs`, which no released build has. Without it [`on`] is always false, and
 //! the compiler removes them.
 
+#[cfg(all(feature = "seeded-bugs", not(debug_assertions)))]
+compile_error!("the feature `seeded-bugs` is only for tests: remove it, or build without --release");
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
 pub enum Bug {

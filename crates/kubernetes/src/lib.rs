@@ -9,6 +9,8 @@ mod annotations;
 pub mod ca;
 pub mod client;
 pub mod events;
+#[cfg(test)]
+mod fuzz;
 pub mod health;
 pub mod namespaces;
 pub mod peers;

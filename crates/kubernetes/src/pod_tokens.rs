@@ -199,4 +199,6 @@ pub async fn try_token(client: kube::Client, token: &[u8]) -> Result<VerifiedBy,
 }
 
 #[cfg(test)]
+mod fuzz;
+#[cfg(test)]
 mod tests;

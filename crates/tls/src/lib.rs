@@ -26,6 +26,8 @@ mod verify;
 pub mod x509;
 
 #[cfg(test)]
+mod fuzz;
+#[cfg(test)]
 mod tests;
 
 pub use self::configured_file::ConfiguredFile;

@@ -303,4 +303,6 @@ impl Reader {
 }
 
 #[cfg(test)]
+mod fuzz;
+#[cfg(test)]
 mod tests;

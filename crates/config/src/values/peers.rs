@@ -20,7 +20,7 @@ pub struct PeerAddr {
 
 impl PeerAddr {
     /// Reads `host` or `host:port`. An IPv6 address must be in brackets.
-    fn parse(text: &str) -> Option<(Self, Option<u16>)> {
+    pub(crate) fn parse(text: &str) -> Option<(Self, Option<u16>)> {
         let (host, port) = match text.strip_prefix('[') {
             Some(rest) => {
                 let (host, port) = rest.split_once(']')?;

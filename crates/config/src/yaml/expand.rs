@@ -156,6 +156,19 @@ mod tests {
         out
     }
 
+    mod fuzz {
+        use super::{expand, go_expand};
+
+        #[test]
+        fn expansion() {
+            let lookup = |name: &str| (!name.starts_with('_')).then(|| format!("<${name}>"));
+            fuzzing::text(&["a${HOME}b$USER_1-$_x", "${*}$$${}${é ^a$"], |text| {
+                assert_eq!(expand(text, &lookup).into_bytes(), go_expand(text.as_bytes(), &lookup));
+                Some(())
+            });
+        }
+    }
+
     proptest! {
         #![proptest_config(ProptestConfig::with_cases(2000))]
         #[test]

@@ -184,3 +184,6 @@ pub(super) enum ExchangeError {
     #[error("the response body could not be read")]
     Body(#[source] Box<dyn std::error::Error + Send + Sync>),
 }
+
+#[cfg(test)]
+mod fuzz;

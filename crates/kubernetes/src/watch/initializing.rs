@@ -105,3 +105,6 @@ impl Row {
         self.cells.get(column)?.as_str()
     }
 }
+
+#[cfg(test)]
+mod fuzz;

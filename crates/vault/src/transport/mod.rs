@@ -2,6 +2,8 @@
 
 pub(crate) mod ca;
 pub(crate) mod client;
+#[cfg(test)]
+mod fuzz;
 pub(crate) mod http_status;
 pub(crate) mod no_response;
 pub(crate) mod proxies;

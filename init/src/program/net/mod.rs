@@ -3,6 +3,8 @@
 pub(crate) mod body;
 pub(crate) mod controller_verifier;
 pub(crate) mod endpoint;
+#[cfg(test)]
+mod fuzz;
 pub(crate) mod http_client;
 pub(crate) mod proxy;
 pub(crate) mod resolve;

@@ -6,6 +6,8 @@
 pub(crate) mod call;
 pub(crate) mod cert;
 mod connections;
+#[cfg(test)]
+mod fuzz;
 pub(crate) mod listener;
 pub(crate) mod push_handler;
 mod push_slot;

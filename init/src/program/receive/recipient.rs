@@ -74,7 +74,7 @@ fn differ(own: &str, named: &str) -> bool {
 }
 
 /// The pod UIDs in a mountinfo: those of the kubelet's own mounts if there are any, else the only UID.
-fn uids(mountinfo: &str) -> BTreeSet<String> {
+pub(super) fn uids(mountinfo: &str) -> BTreeSet<String> {
     let mut own = BTreeSet::new();
     let mut all = BTreeSet::new();
     for line in mountinfo.lines() {

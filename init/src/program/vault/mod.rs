@@ -3,6 +3,8 @@
 //! Errors never contain a secret, and a token is never sent to another host.
 
 pub(crate) mod creation_path;
+#[cfg(test)]
+mod fuzz;
 mod response;
 mod token;
 

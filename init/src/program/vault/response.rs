@@ -21,7 +21,7 @@ const RETRY_WAIT_MAX: Duration = Duration::from_secs(2);
 const RETRY_AFTER_SECS_MAX: u64 = 3600;
 
 /// How much of Vault's error text is logged and answered.
-const WORDS_CHARS_MAX: usize = 300;
+pub(super) const WORDS_CHARS_MAX: usize = 300;
 
 /// Vault's errors for an unknown wrapping token, in old and new versions.
 const UNKNOWN_TOKEN: [&str; 2] = ["wrapping token is not valid or does not exist", "bad token"];

@@ -3,6 +3,8 @@
 //! Gossip only wakes up the leader's reconciliation and counts metrics. Raft alone decides which nodes are members.
 
 mod event;
+#[cfg(test)]
+mod fuzz;
 mod identity;
 mod inbound;
 mod options;

@@ -77,7 +77,7 @@ impl Formats {
 }
 
 /// The bytes of each line, by name.
-fn released() -> BTreeMap<&'static str, Vec<u8>> {
+pub(in crate::raft) fn released() -> BTreeMap<&'static str, Vec<u8>> {
     let lines = RELEASED.lines().filter(|line| !line.starts_with('#')).filter_map(|line| line.split_once(':'));
     lines.map(|(name, bytes)| (name, unhex(bytes.trim()))).collect()
 }
