@@ -85,7 +85,9 @@ pub async fn run(config: Config, stop: CancellationToken) -> Result<(), Error> {
             startup: &state.startup,
             tasks: &tasks,
         };
-        raft_node::start(&config, peers, &volume, identity, raft_stop.clone()).await
+        let node = raft_node::start(&config, peers, &volume, identity, raft_stop.clone()).await?;
+        let authentication = authentication::start(&config, node.certificate.clone(), &kube, &metrics, &tasks).await?;
+        Ok((node, authentication))
     };
     let started = tokio::select! {
         () = stop.cancelled() => None,
@@ -95,11 +97,9 @@ pub async fn run(config: Config, stop: CancellationToken) -> Result<(), Error> {
     let ended = match started {
         None => Ok(()),
         Some(Err(error)) => Err(error),
-        Some(Ok(node)) => {
+        Some(Ok((node, authentication))) => {
             state.raft.get_or_init(|| node.handle.clone());
             let recent_events = Arc::<RecentEvents>::default();
-            let authentication =
-                authentication::start(&config, node.certificate.clone(), &kube, &metrics, &tasks).await?;
             let ports = Ports {
                 feed,
                 rules,

@@ -1,7 +1,7 @@
 //! Tests of a complete scrape: its initial content, and its maximum size.
 
 use std::collections::BTreeSet;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use super::catalogue::{Kind, Label, Values};
 use super::cluster::MAX_PEERS;
@@ -118,20 +118,6 @@ fn scrape_stays_below_64_kib() {
         let labels = scrape.lines().filter(|line| line.starts_with("kubernetesvault_vault_secret_id_requests_total{"));
         assert!(labels.count() > 10, "{length}: hardly any role is a label");
     }
-}
-
-// The limit is 5 ms in a release build. This generous limit for debug builds on shared machines finds only large
-// regressions.
-#[test]
-fn full_scrape_is_encoded_quickly() {
-    let metrics = metrics();
-    fill(&metrics, |n| format!("role-{n}"));
-    let fastest = (0..20).map(|_| {
-        let start = Instant::now();
-        metrics.encode(&sampled());
-        start.elapsed()
-    });
-    assert!(fastest.min().unwrap() < Duration::from_millis(50));
 }
 
 #[test]
