@@ -1,9 +1,9 @@
 // One binary for the Kubernetes programs of a node, and kubeadm.
 //
 // It runs the program whose name it is called by, like busybox: kubelet, kubeadm, kube-proxy or kubectl. The servers
-// are in the testbed's binary (tests/testbed/servers/control-plane), which every machine with tests already has; adding
-// these programs there would mean building it again. kubectl is in both binaries: it adds 20 MB here, while the other
-// binary would add 130 MB to each node.
+// are in the testbed's binary (../main.go), which every machine with tests already has; adding these
+// programs there would mean building it again. kubectl is in both binaries: it adds 20 MB here, while the other binary
+// would add 130 MB to each node.
 package main
 
 import (
