@@ -169,6 +169,12 @@ fn misplaced_secrets_are_not_repeated() {
     }
 }
 
+#[test]
+fn token_inside_a_path_is_not_printed() {
+    let report = reject(&with_vault("tls: {caCert: /certs/hvs.CAESIJcanaryGGjMGDpYdaYbhRdr}")).to_string();
+    assert!(report.contains("cannot be read") && !report.contains("canary"), "{report}");
+}
+
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(300))]
     /// No message repeats a secret, whatever its key and form.

@@ -15,9 +15,11 @@ pub(crate) fn readable(setting: Located<String>, cx: &mut Context<'_>) -> Option
         cx.problem(&location, "must be the path of a file, not its content");
         return None;
     }
-    let path = PathBuf::from(value);
+    let path = PathBuf::from(&value);
     if let Err(error) = try_read(&path) {
-        cx.problem(&location, format!("names a file that cannot be read: {}: {error}", path.display()));
+        // A variable in the path may contain a token: `/certs/$VAULT_TOKEN`.
+        let shown = if wire::words::has_token(&value) { "(withheld)" } else { &value };
+        cx.problem(&location, format!("names a file that cannot be read: {shown}: {error}"));
         return None;
     }
     Some(path)
