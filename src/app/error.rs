@@ -34,7 +34,7 @@ pub enum Error {
     Marker(#[from] MarkerError),
     #[error("the replicated ledger has failed")]
     Raft(#[from] raft::Error),
-    #[error("cannot listen on calls.address; set a free port, such as \":45680\"")]
+    #[error("cannot listen on calls.address, which must be a free port of this pod")]
     Calls(#[source] std::io::Error),
     #[error("no threads can be started")]
     Threads(#[source] std::io::Error),

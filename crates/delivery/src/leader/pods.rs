@@ -83,7 +83,7 @@ impl Pods {
     }
 
     pub(super) fn reconcile_all(&mut self, backlog: &mut Backlog) {
-        self.by_uid.values_mut().for_each(|tracked| tracked.reconcile(&self.ctx, backlog));
+        in_order(self.by_uid.iter_mut()).for_each(|tracked| tracked.reconcile(&self.ctx, backlog));
     }
 
     pub(super) fn logged_in(&mut self, backlog: &mut Backlog) {
@@ -93,10 +93,8 @@ impl Pods {
 
     /// Schedules all pods that waited for the login or for a circuit breaker.
     pub(super) fn wake_blocked(&mut self, backlog: &mut Backlog) {
-        let mut blocked: Vec<_> = self.by_uid.iter_mut().filter(|(_, tracked)| tracked.is_blocked()).collect();
-        // Sorted, so that simulations are reproducible.
-        blocked.sort_unstable_by_key(|(uid, _)| *uid);
-        blocked.into_iter().for_each(|(_, tracked)| tracked.wake(backlog));
+        let blocked = self.by_uid.iter_mut().filter(|(_, tracked)| tracked.is_blocked());
+        in_order(blocked).for_each(|tracked| tracked.wake(backlog));
     }
 
     /// Settles claims that were committed after their proposal had timed out, and whose pod is no longer tracked.
@@ -223,6 +221,13 @@ impl Pods {
             self.remove(&uid, backlog);
         }
     }
+}
+
+/// The order of a hash map differs in each run, and a simulation must be reproducible.
+fn in_order<'a, T>(pods: impl Iterator<Item = (&'a PodUid, T)>) -> impl Iterator<Item = T> {
+    let mut pods: Vec<_> = pods.collect();
+    pods.sort_unstable_by_key(|(uid, _)| *uid);
+    pods.into_iter().map(|(_, pod)| pod)
 }
 
 #[cfg(test)]
