@@ -7,7 +7,7 @@ use anyhow::{Result, ensure};
 use testbed::fake_pods;
 use tls::crypto::AnyCertificate;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::net::{TcpSocket, TcpStream};
+use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio_rustls::TlsConnector;
 use wire::proof::CALL_PORT;
 
@@ -22,6 +22,7 @@ cases! { ALL:
     a_call_gets_one_secret_id_despite_crashes,
     a_call_beyond_the_limits_gets_retry_after,
     a_pod_may_call_during_its_grace_period,
+    a_port_in_use_stops_the_controller,
 }
 
 /// A controller, the address of its port for calls, and a running pod.
@@ -143,4 +144,12 @@ async fn a_pod_may_call_during_its_grace_period(suite: &Suite) -> Result<()> {
     suite.bed.kubectl(&delete).await?;
     ensure!(call(pod.ip, address, &token, 101).await?.contains("podName"));
     Ok(())
+}
+
+async fn a_port_in_use_stops_the_controller(suite: &Suite) -> Result<()> {
+    let in_use = TcpListener::bind((suite.address(), CALL_PORT)).await?;
+    let settings =
+        Settings { sections: format!("calls: {{address: '{}'}}", in_use.local_addr()?), ..Settings::default() };
+    let controller = Controller::spawn(suite, &namespace(suite, "calls").await?, settings).await?;
+    controller.local.process.wait().await?.expect(1, &["cannot listen on calls.address", "free port"])
 }
