@@ -51,7 +51,7 @@ needs_shape() {
 needs_space() {
     local free
     free=$(df --output=avail --block-size=1G "$2" | tail -1)
-    ((free >= $1)) || fail "$2 has $((free)) GB free, $1 are needed" "make space, or set KV_CACHE to a folder on another disk"
+    ((free >= $1)) || fail "$2 has $((free)) GB free, $1 are needed" "make space, or set KV_CACHE to a directory on another disk"
 }
 
 # Labels the containers that the suite starts beside a cluster.
