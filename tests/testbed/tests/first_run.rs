@@ -101,6 +101,6 @@ fn a_full_disk_is_named_before_anything_is_downloaded() {
     let script = r#"/bin/mount -t tmpfs -o size=1m tmpfs "$KV_CACHE" && exec "$0" build"#;
     command.args(["--user", "--map-root-user", "--mount", "/bin/sh", "-c", script, env!("CARGO_BIN_EXE_testbed")]);
     let errors = machine.errors(&machine.cache(), &mut command).unwrap();
-    assert!(errors.contains("MiB are free in ") && errors.contains("make room, or set KV_CACHE"), "{errors}");
+    assert!(errors.contains("MiB are free in ") && errors.contains("free space, or set KV_CACHE"), "{errors}");
     assert!(!errors.contains("used"), "{errors}");
 }

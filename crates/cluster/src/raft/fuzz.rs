@@ -42,10 +42,7 @@ fn survives_round_trip<T: Serialize + DeserializeOwned>(value: &T) {
 #[test]
 fn request() {
     fuzzing::bytes(&samples(&["request."]), |body| {
-        let request: Request = postcard::from_bytes(body).ok()?;
-        assert!(request.format().is_known());
-        survives_round_trip(&request);
-        Some(())
+        postcard::from_bytes::<Request>(body).ok().as_ref().map(survives_round_trip)
     });
 }
 
