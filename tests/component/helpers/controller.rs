@@ -162,7 +162,7 @@ impl Controller {
     /// Waits until the end of the init container has settled its attempts.
     pub(crate) async fn settled(&self, pod: &Pod) -> Result<()> {
         let name = format!("pod={}/{}", pod.fake.namespace, pod.fake.name);
-        let is_settled = |line: &str| line.contains("settles its attempts") && line.contains(&name);
+        let is_settled = |line: &str| line.contains("settling its attempts") && line.contains(&name);
         let look = || async { Ok(self.log().lines().any(is_settled).then_some(())) };
         poll_until(&format!("the settling of {name}"), LIMIT, look).await
     }
