@@ -13,6 +13,7 @@ pub mod findings;
 #[cfg(test)]
 mod fuzz;
 pub mod ids;
+pub mod kubelets;
 pub mod label;
 pub mod label_check;
 pub mod ledger;

@@ -12,6 +12,7 @@ pub mod events;
 #[cfg(test)]
 mod fuzz;
 pub mod health;
+pub mod kubelets;
 pub mod label;
 pub mod namespaces;
 pub mod peers;

@@ -6,6 +6,9 @@
 #
 # The CEL of Kubernetes 1.34 has no `flatten`. All values in a literal must have one type, which is why there is `dyn`.
 # `[a, b].transformMapEntry(i, part, part)` merges the maps a and b.
+#
+# The value of a patch must not contain a list or an object of the pod, only its strings and numbers. Kubernetes 1.37
+# cannot encode them once any policy has evaluated a matchCondition. So patches append with "/-", or name an index.
 failurePolicy: Fail
 # A container that a later policy or webhook adds, such as a proxy, gets no secrets.
 reinvocationPolicy: Never
@@ -63,8 +66,6 @@ variables:
       variables.containers.map(c, c.prefixed.filter(e,
         e.value.matches(r'^[^:]*:([^:][^#]*)?#') ||
         e.value.matches(r'^[^:]*:([^:][^/]*)?/') && !e.value.matches(r'^[^:]*:([0-9]+[/,?]|//)')))
-  - name: referenceNames
-    expression: variables.references.map(references, references.map(e, e.name))
   - name: escaped
     expression: |-
       variables.containers.map(c, c.prefixed.filter(e, e.value.matches('^[^:]*::')).map(e, c.name + '/' + e.name))
@@ -84,6 +85,23 @@ variables:
 
   - name: volumeNames
     expression: "['vault-credentials', 'vault-identity', 'vault-secrets', 'vault-env']"
+  # The variables that change, by their path. Each stays in its place, because $(NAME) only refers to earlier ones.
+  - name: newEnv
+    expression: |-
+      variables.containers.transformMapEntry(i, c, size(c.prefixed) > 0,
+        [c.env.map(e, e.name)].map(names, variables.references[i].transformMapEntry(j, e, {
+          string(c.path) + '/env/' + string(names.indexOf(e.name)): dyn({
+            'name': dyn(e.name),
+            'valueFrom': dyn({'fileKeyRef': {
+              'volumeName': 'vault-env', 'path': string(c.name) + '.env', 'key': string(e.name)
+            }})
+          })
+        }))[0])
+  - name: unescapedValues
+    expression: |-
+      variables.containers.transformMapEntry(i, c, c.prefixed.exists(e, e.value.matches('^[^:]*::')),
+        c.env.transformMapEntry(j, e, has(e.value) && e.value.matches(r'(?i)^\s*vault::'),
+          {string(c.path) + '/env/' + string(j) + '/value': string(e.value).replace('::', ':', 1)}))
   # For each container, its new mounts. One that already mounts the volume has chosen another path.
   - name: newMounts
     expression: |-
@@ -113,6 +131,10 @@ variables:
         ]})}
       ] + ((variables.hasFiles ? ['vault-secrets'] : []) + (variables.hasVariables ? ['vault-env'] : []))
         .map(name, {'name': dyn(name), 'emptyDir': dyn({'medium': 'Memory', 'sizeLimit': '32Mi'})})
+  - name: pullSecrets
+    expression: |-
+      variables.imagePullSecrets.filter(secret,
+        !object.spec.?imagePullSecrets.orValue([]).exists(own, own.?name.orValue('') == secret.name))
   # "$" is percent-encoded, because the kubelet replaces "$$" in a value.
   - name: secretEnv
     expression: |-
@@ -292,38 +314,35 @@ mutations:
         // "no such key:" and the message.
         variables.error != '' && !variables.validation ? {'': [JSONPatch{}]}[variables.error] :
 
-        (has(object.metadata.annotations) ? [] : [JSONPatch{op: 'add', path: '/metadata/annotations', value: {}}]) +
+        // An empty map or list is not in the JSON, so it must be added first.
+        (size(object.metadata.?annotations.orValue({})) > 0 ? [] :
+          [JSONPatch{op: 'add', path: '/metadata/annotations', value: {}}]) +
         variables.annotations.transformList(name, value,
           JSONPatch{op: 'add', path: '/metadata/annotations/pod.boostport.com~1vault-' + name, value: value}) +
+        (size(variables.ownVolumes) > 0 ? [] : [JSONPatch{op: 'add', path: '/spec/volumes', value: []}]) +
 
         (variables.error != '' ?
           // The pod may mount our volumes. Without them, Kubernetes would refuse it first, and hide the cause.
-          [JSONPatch{op: 'add', path: '/spec/volumes', value: variables.ownVolumes +
-            variables.volumeNames.map(name, !variables.ownVolumes.exists(v, v.name == name), {'name': name})
-          }] :
+          variables.volumeNames.map(name, !variables.ownVolumes.exists(v, v.name == name),
+            JSONPatch{op: 'add', path: '/spec/volumes/-', value: {'name': name}}) :
 
-          // Each variable stays in its place, because $(NAME) only refers to earlier ones.
-          variables.containers.transformList(i, c, size(c.prefixed) > 0, JSONPatch{
-            op: 'add', path: c.path + '/env', value: c.env.map(e,
-              e.name in variables.referenceNames[i]
-                ? dyn({'name': dyn(e.name), 'valueFrom': dyn({'fileKeyRef': {
-                    'volumeName': 'vault-env', 'path': string(c.name) + '.env', 'key': string(e.name)
-                  }})})
-              : has(e.value) && e.value.matches(r'(?i)^\s*vault::')
-                ? dyn({'name': string(e.name), 'value': e.value.replace('::', ':', 1)})
-              : e)
-          }) +
-          variables.containers.transformList(i, c, size(variables.newMounts[i]) > 0,
-            JSONPatch{op: 'add', path: c.path + '/volumeMounts', value: c.mounts + variables.newMounts[i]}) +
+          variables.volumes.map(volume, JSONPatch{op: 'add', path: '/spec/volumes/-', value: volume}) +
+          variables.newEnv.transformList(path, e, JSONPatch{op: 'replace', path: path, value: e}) +
+          variables.unescapedValues.transformList(path, text, JSONPatch{op: 'replace', path: path, value: text}) +
+
+          // A container gets at most two mounts.
+          variables.containers.transformList(i, c, size(variables.newMounts[i]) > 0, size(c.mounts) == 0
+            ? JSONPatch{op: 'add', path: c.path + '/volumeMounts', value: [variables.newMounts[i][0]]}
+            : JSONPatch{op: 'add', path: c.path + '/volumeMounts/-', value: variables.newMounts[i][0]}) +
+          variables.containers.transformList(i, c, size(variables.newMounts[i]) > 1,
+            JSONPatch{op: 'add', path: c.path + '/volumeMounts/-', value: variables.newMounts[i][1]}) +
 
           // After the patches above, which count the pod's own init containers from 0.
-          (has(object.spec.initContainers) ? [] : [JSONPatch{op: 'add', path: '/spec/initContainers', value: []}]) +
+          (size(variables.ownInitContainers) > 0 ? [] :
+            [JSONPatch{op: 'add', path: '/spec/initContainers', value: []}]) +
           variables.initContainers.transformList(i, c,
             JSONPatch{op: 'add', path: '/spec/initContainers/' + string(i), value: c}) +
 
-          [JSONPatch{op: 'add', path: '/spec/volumes', value: variables.ownVolumes + variables.volumes}] +
-          (size(variables.imagePullSecrets) == 0 ? [] : [JSONPatch{
-            op: 'add', path: '/spec/imagePullSecrets',
-            value: object.spec.?imagePullSecrets.orValue([]).filter(own, !(own in variables.imagePullSecrets)) +
-              variables.imagePullSecrets
-          }]))
+          (size(object.spec.?imagePullSecrets.orValue([])) > 0 ? [] :
+            [JSONPatch{op: 'add', path: '/spec/imagePullSecrets', value: []}]) +
+          variables.pullSecrets.map(secret, JSONPatch{op: 'add', path: '/spec/imagePullSecrets/-', value: secret}))

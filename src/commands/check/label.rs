@@ -5,6 +5,7 @@ use super::report::Checked;
 use crate::app::options;
 use config::Config;
 use domain::findings::Finding;
+use domain::kubelets;
 use domain::label_check::{DryRuns, LabelledPods, Policies};
 use kubernetes::client::{self, Client};
 use kubernetes::label;
@@ -14,12 +15,23 @@ pub(super) async fn alone(namespace: Option<&str>) -> Checked {
     let findings = match client::connect_from_anywhere().await {
         Ok((kube, _)) => {
             let namespace = namespace.unwrap_or(kube.default_namespace());
-            let (lacks_api, dry_runs) = tokio::join!(label::lacks_api(&kube), label::dry_runs(&kube, namespace));
-            Policies { audience: None, lacks_api, dry_runs, pods: LabelledPods::default() }.findings()
+            let (lacks_api, dry_runs, kubelets) =
+                tokio::join!(label::lacks_api(&kube), label::dry_runs(&kube, namespace), check_kubelets(&kube));
+            let mut findings =
+                Policies { audience: None, lacks_api, dry_runs, pods: LabelledPods::default() }.findings();
+            findings.push(kubelets);
+            findings
         }
         Err(error) => vec![client_finding(&error)],
     };
     Checked { findings, configured: true, unbound_pods: None }
+}
+
+async fn check_kubelets(kube: &Client) -> Finding {
+    match kubernetes::kubelets::list(kube).await {
+        Ok(all) => kubelets::finding(&all),
+        Err(error) => kubelets::not_checked(&error.to_string()),
+    }
 }
 
 /// `scope`: the only namespace to check. `known`: other watched namespaces, in which the policies can be tried.
