@@ -12,7 +12,7 @@ MAKEFLAGS += --no-print-directory
 export KV_CACHE ?= $(HOME)/.cache/kubernetes-vault
 # At the end, so that the cargo of `nix develop` comes first. Debian has nft in a directory that only root's PATH has.
 export PATH := $(PATH):$(HOME)/.cargo/bin:/usr/sbin:/sbin
-# The data for incremental builds would only make the first build slower.
+# The data for incremental builds would only make the first build slower. scripts/cargo has the same default.
 export CARGO_INCREMENTAL ?= 0
 
 TARGET := $(or $(CARGO_TARGET_DIR),$(CURDIR)/target)
@@ -22,7 +22,6 @@ help: ## lists the commands
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-12s %s\n", $$1, $$2 }' Makefile
 
 .PHONY: demo
-demo: export KV_DEMO := 1
 demo: export KV_CONTROLLER_BIN := $(TARGET)/debug/kubernetes-vault
 demo: export KV_INIT_BIN := $(TARGET)/debug/kubernetes-vault-init
 demo: export KV_SAMPLE_BIN := $(TARGET)/debug/sample-app
@@ -33,8 +32,12 @@ demo: ## delivers secrets on a real control plane with a real Vault (ARGS=--exit
 		"$(TARGET)/debug/testbed" run -- scripts/demo $(ARGS) || [[ $$? == 130 ]]
 
 .PHONY: test
-test: ## every test that needs no root, container engine or Nix
+test: ## the tests that need no root, container engine or Nix, apart from the slow cases
 	@scripts/test
+
+.PHONY: test-slow
+test-slow: ## the slow cases: whole installation guides, rolling updates, outages, expiring leases
+	@scripts/test --slow
 
 .PHONY: check
 check: ## format, lints, documentation, licences and bans, scripts, workflows
@@ -47,25 +50,24 @@ check: ## format, lints, documentation, licences and bans, scripts, workflows
 	@scripts/workflows
 
 .PHONY: test-all
-test-all: check ## `make check`, `make test`, and the images, kind, old versions and more faults
-	@# The newest Kubernetes, even if it must be built.
-	@KV_KUBERNETES=$${KV_KUBERNETES:-default} $(MAKE) test
+test-all: check ## `make check`, `make test`, the slow cases, and the images, kind, old versions and more faults
+	@$(MAKE) test
 	@$(MAKE) test-rest
 
 .PHONY: test-rest
-test-rest: ## only what `make test-all` adds to `make check` and `make test`
+test-rest: test-slow ## only what `make test-all` adds to `make check` and `make test`
 	@scripts/test-rest
 
 .PHONY: versions
-versions: ready ## delivers tokens with each tested version of Kubernetes, Vault and OpenBao, and prints a table
-	@scripts/versions
+versions: ready ## the main cases and the label with each tested version of Kubernetes, Vault and OpenBao (ARGS=--newest)
+	@scripts/versions $(ARGS)
 
 # Not part of `make test-all`, because it needs the package registries of four languages.
 .PHONY: examples
 examples: ## tests the examples for applications in Go, Python, Node.js and Java, with a real Vault
 	@scripts/prerequisites --demo
 	@scripts/programs testbed
-	@KV_DEMO=1 scripts/examples $(ARGS)
+	@scripts/examples $(ARGS)
 
 .PHONY: soak
 soak: ready ## the fault suite for HOURS (1 unless given): simulated seeds, then faults on real servers, in turn

@@ -46,6 +46,7 @@ let
     "docs/install.md"
     "kind"
     "scripts/arguments.sh"
+    "scripts/blocks"
   ];
 in
 {
@@ -60,7 +61,6 @@ in
       export KV_CONTROLLER_BIN=${packages.controller}/bin/kubernetes-vault
       export KV_INIT_BIN=${packages.init}/bin/kubernetes-vault-init
       export KV_SAMPLE_BIN=${packages.sample-app}/bin/sample-app
-      export KV_DEMO=1
       exec ${testPrograms.testbed}/bin/testbed run -- bash ${demo}/scripts/demo "$@"
     '';
   };

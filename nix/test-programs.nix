@@ -28,7 +28,6 @@ in
     paths = ofTheTestbed ++ [
       "crates"
       "deploy"
-      "docs/certificates.md"
       "examples/external-ca.sh"
       "examples/vault-agent.yaml"
       "init"

@@ -17,7 +17,7 @@ needs_go() {
 # shellcheck disable=SC2120 # offline/kind passes --helm
 testbed_servers() {
     "$REPOSITORY/scripts/prerequisites" --demo >&2 && "$REPOSITORY/scripts/programs" testbed >&2 || exit 1
-    KV_DEMO=1 "$TARGET/debug/testbed" build --print "$@"
+    "$TARGET/debug/testbed" build --print "$@"
 }
 
 # The directory with kubectl and the Kubernetes servers.

@@ -3,7 +3,7 @@
 # repository.
 
 TARGET=${CARGO_TARGET_DIR:-$PWD/target}
-LOGS=$TARGET/logs/${0##*/}
+LOGS=$TARGET/logs/${LOG_NAME:-${0##*/}}
 # A line for each step that has ended: name, exit code, seconds.
 RESULTS=$LOGS/results.tsv
 rm -rf "$LOGS"

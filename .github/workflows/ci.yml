@@ -44,7 +44,7 @@ jobs:
       - uses: ./.github/actions/cargo
       - run: make test
 
-  # The rest of `make test-all`: old versions, the released version, a registry, signatures, seeded bugs.
+  # The rest of `make test-all`: the slow cases, old versions, the released version, a registry, signatures, seeded bugs.
   test-rest:
     runs-on: ubuntu-24.04
     timeout-minutes: 120

@@ -18,15 +18,13 @@ mod users;
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::process::ExitCode;
-use std::sync::Arc;
 
 use helpers::case::check_coverage;
 use helpers::world::World;
-use libtest_mimic::{Arguments, Failed, Trial};
-use testbed::Shared;
+use testbed::runner::{Access, Pool, Runner};
 
-/// Cases mostly wait for processes, so more threads than cores are faster.
-const THREADS: usize = 8;
+/// Cases mostly wait for processes, so more of them than cores are faster.
+const CASES_AT_ONCE: usize = 8;
 
 fn main() -> ExitCode {
     testbed::enter();
@@ -35,8 +33,7 @@ fn main() -> ExitCode {
         eprintln!("the directory for temporary files is chosen already");
         return ExitCode::FAILURE;
     }
-    let mut arguments = Arguments::from_args();
-    arguments.test_threads.get_or_insert(THREADS);
+    let mut runner = Runner::from_args();
     let all = [
         init_http::cases(),
         init_pushes::cases(),
@@ -49,20 +46,12 @@ fn main() -> ExitCode {
         controller_metrics::cases(),
         users::cases(),
     ];
-    let shared = Arc::new(Shared::new(|| Box::pin(World::start())));
+    let pool = Pool::new(1, CASES_AT_ONCE, World::start);
     let mut covered = BTreeSet::new();
-    let mut trials = Vec::new();
     for case in all.into_iter().flatten() {
         covered.extend(case.covers.iter().map(|section| (section.file, section.title)));
-        let shared = shared.clone();
-        trials.push(Trial::test(case.name.clone(), move || to_failed(shared.run(|&world| (case.run)(world), false))));
+        runner.add(&case.name, pool, Access::Shared, case.run);
     }
-    trials.push(Trial::test("no recording is left out", move || to_failed(check_coverage(&covered))));
-    let conclusion = libtest_mimic::run(&arguments, trials);
-    shared.stop(|world| &world.bed);
-    conclusion.exit_code()
-}
-
-fn to_failed(result: anyhow::Result<()>) -> Result<(), Failed> {
-    result.map_err(|error| Failed::from(format!("{error:#}")))
+    runner.add_without_servers("no recording is left out", move || check_coverage(&covered));
+    runner.run()
 }

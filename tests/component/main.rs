@@ -50,21 +50,18 @@ mod vault {
 }
 
 use std::process::ExitCode;
-use std::sync::Arc;
 
 use helpers::controller::with_logs;
 use helpers::suite::{Case, Suite};
-use libtest_mimic::{Arguments, Failed, Trial};
-use testbed::Shared;
+use testbed::runner::{Access, Pool, Runner};
 
 /// Cases mostly wait for timers and servers.
 const CASES_AT_ONCE: usize = 12;
 
 fn main() -> ExitCode {
     testbed::enter();
-    let mut arguments = Arguments::from_args();
-    arguments.test_threads.get_or_insert(CASES_AT_ONCE);
-    let shared = Arc::new(Shared::new(|| Box::pin(Suite::start())));
+    let mut runner = Runner::from_args();
+    let pool = Pool::new(1, CASES_AT_ONCE, Suite::start);
     // Slow cases start first; those that run alone come last.
     let parallel: [&[(&str, &str, Case)]; _] = [
         secrets::ALL,
@@ -99,19 +96,19 @@ fn main() -> ExitCode {
         push::outages::PARALLEL,
         explain::outages::PARALLEL,
     ];
-    let alone =
-        [vault::outages::ALONE, push::outages::ALONE, kubernetes::watch::ALONE, explain::outages::ALONE, proofs::ALONE];
-    let mut trials = Vec::new();
-    for (cases, is_alone) in parallel.into_iter().map(|c| (c, false)).chain(alone.into_iter().map(|c| (c, true))) {
-        for &(module, function, case) in cases {
-            let shared = shared.clone();
+    let alone = [
+        vault::outages::ALONE,
+        push::outages::ALONE,
+        kubernetes::watch::ALONE,
+        explain::outages::ALONE,
+        proofs::ALONE,
+        check::label::ALONE,
+    ];
+    for (cases, access) in [(parallel.concat(), Access::Shared), (alone.concat(), Access::Exclusive)] {
+        for (module, function, case) in cases {
             let name = format!("{}::{function}", module.trim_start_matches("component::").replace("::", "_"));
-            trials.push(Trial::test(name, move || {
-                with_logs(shared.run(case, is_alone)).map_err(|error| Failed::from(format!("{error:#}")))
-            }));
+            runner.add(&name, pool, access, async move |suite| with_logs(case(suite).await));
         }
     }
-    let conclusion = libtest_mimic::run(&arguments, trials);
-    shared.stop(|suite| &suite.bed);
-    conclusion.exit_code()
+    runner.run()
 }

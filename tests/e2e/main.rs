@@ -35,19 +35,10 @@ mod secured;
 mod two_clusters;
 
 use std::process::ExitCode;
-use std::sync::Arc;
-use std::time::Instant;
 
-use helpers::clusters::{Clusters, Named};
-use libtest_mimic::{Arguments, Conclusion, Failed, Trial};
+use helpers::clusters::{Named, Pools};
 use support::installation::cluster::Place;
-
-/// Cases mostly wait: twice as many as cores.
-const PARALLEL: usize = 4;
-/// Real containers take CPU time to start.
-const PARALLEL_KUBELETS: usize = 2;
-/// This many cases take about as long as one that needs a cluster for itself.
-const APART: usize = 6;
+use testbed::runner::{Access, Runner};
 
 fn main() -> ExitCode {
     let place = match Place::chosen() {
@@ -60,42 +51,24 @@ fn main() -> ExitCode {
     if place == Place::Testbed {
         testbed::enter();
     }
-    let mut arguments = Arguments::from_args();
-    let clusters = Arc::new(Clusters::new(place));
-    let (beside, alone_cases) = (beside_each_other(), one_by_one());
-    let known = |name: &&str| beside.iter().chain(&alone_cases).any(|(case, ..)| case == name);
+    let (mut runner, pools) = (Runner::from_args(), Pools::new(place));
+    let (shared, exclusive) = (beside_each_other(), one_by_one());
+    let known = |name: &&str| shared.iter().chain(&exclusive).any(|(case, ..)| case == name);
     assert!(kind::SMOKE.iter().all(known), "kind::SMOKE names a case that does not exist");
-    let run = |arguments: &Arguments, cases| {
-        let trials = trials(&clusters, cases, place);
-        libtest_mimic::run(arguments, trials)
-    };
-    let alone = Arguments { test_threads: Some(1), ..arguments.clone() };
-    arguments.test_threads.get_or_insert(if place == Place::Testbed { PARALLEL } else { PARALLEL_KUBELETS });
-    let conclusions = [run(&arguments, beside), run(&alone, alone_cases)];
-    clusters.stop();
-    if place == Place::Kind && conclusions.iter().all(|done| done.num_passed + done.num_failed == 0) {
-        eprintln!("e2e: no case for this cluster is called {:?}", arguments.filter.unwrap_or_default());
+    for (cases, access) in [(shared, Access::Shared), (exclusive, Access::Exclusive)] {
+        for case in cases.into_iter().filter(|(name, on, _)| place != Place::Kind || kind::is_for_shape(name, *on)) {
+            pools.add(&mut runner, case, access);
+        }
+    }
+    if place == Place::Kind && !runner.has_cases() {
+        eprintln!("e2e: no case for this cluster has such a name");
         return ExitCode::FAILURE;
     }
-    if conclusions.iter().any(Conclusion::has_failed) { ExitCode::FAILURE } else { ExitCode::SUCCESS }
+    runner.run()
 }
 
-fn trials(clusters: &Arc<Clusters>, cases: Vec<Named>, place: Place) -> Vec<Trial> {
-    let cases = cases.into_iter().filter(|(name, on, _)| place != Place::Kind || kind::is_for_shape(name, *on));
-    let trials = cases.map(|(name, on, case)| {
-        let clusters = clusters.clone();
-        Trial::test(name, move || {
-            let begin = Instant::now();
-            let result = clusters.run(on, case);
-            eprintln!("{name}: {:.1} s", begin.elapsed().as_secs_f64());
-            result.map_err(|error| Failed::from(format!("{error:#}")))
-        })
-        .with_ignored_flag(!on.runs_at(place))
-    });
-    trials.collect()
-}
-
-/// Cases that lose a replica measure times, and hundreds of pods would starve other cases, so they run alone.
+/// Cases that lose a replica measure times, and hundreds of pods would starve other cases, so each has its cluster to
+/// itself.
 fn one_by_one() -> Vec<Named> {
     let parts = [
         kind::figures::ALL,
@@ -115,8 +88,7 @@ fn one_by_one() -> Vec<Named> {
     parts.concat()
 }
 
-/// The longest first, in parallel with the short ones. Cases that need a cluster for themselves are spread out:
-/// together they would block all threads while they wait for each other.
+/// The longest first.
 fn beside_each_other() -> Vec<Named> {
     let parts = [
         secrets::database::ALL,
@@ -140,10 +112,8 @@ fn beside_each_other() -> Vec<Named> {
         kind::go_version::ALL,
         kind::external_ca::ALL,
         kind::shapes::ALL,
+        outages::ALL,
+        secured::ALL,
     ];
-    let mut all = parts.concat();
-    for (index, case) in outages::ALL.iter().chain(secured::ALL).enumerate() {
-        all.insert((index * APART).min(all.len()), *case);
-    }
-    all
+    parts.concat()
 }

@@ -10,6 +10,7 @@ use anyhow::{Context as _, Result, ensure};
 use support::installation::cluster::{Cluster, LIMIT, eventually};
 use support::installation::replicas::Replicas;
 use support::installation::setup::Plan;
+use support::pages::block;
 use support::paths::repository;
 use tokio::process::Command;
 
@@ -17,7 +18,7 @@ use crate::helpers::clusters::cases;
 use crate::helpers::plans::{EXTERNAL_CA, EXTERNAL_CA_SCRIPT, configured};
 use crate::helpers::scraper::{Pair, SecretVolume, VaultPki, scrape};
 
-const PAGE: &str = include_str!("../../docs/certificates.md");
+const PAGE: &str = "docs/certificates.md";
 const PRODUCTION: &str = include_str!("../../deploy/production/configmap.yaml");
 const PKI_POLICY: &str = include_str!("../../deploy/vault/pki.hcl");
 
@@ -58,9 +59,9 @@ async fn the_example_with_vault_as_the_ca_works(cluster: Arc<Cluster>) -> Result
     for script in ["setup.sh", "pki.sh --use-existing-mount"] {
         operator.run(&format!(r#"sh "$REPOSITORY"/deploy/vault/{script}"#)).await?;
     }
-    operator.run(last_block("sh")?).await?;
+    operator.run(&block(PAGE, "vault-ca")?).await?;
     let mut plan = Plan { rules: format!("\n{PKI_POLICY}\n"), ..configured(name, PRODUCTION)? };
-    let tls = last_block("yaml")?.replace("FINGERPRINT", operator.read("fingerprint")?.trim());
+    let tls = block(PAGE, "vault-ca-tls")?.replace("FINGERPRINT", operator.read("fingerprint")?.trim());
     plan.vault["tls"] = serde_yaml::from_str(&tls)?;
     let pki = VaultPki { mount: "pki".to_owned() };
     let own = pki.issue(&cluster.vault, "prometheus").await?;
@@ -83,11 +84,6 @@ async fn works(cluster: &Arc<Cluster>, plan: Plan, ca: &str, own: &Pair) -> Resu
         ensure!(scrape(ip, ca, None).await.is_err(), "{pod} serves a client without a certificate");
     }
     Ok(())
-}
-
-fn last_block(language: &str) -> Result<&'static str> {
-    let (_, rest) = PAGE.rsplit_once(&format!("```{language}\n")).context("the page has no such block")?;
-    rest.split("```").next().context("the block is empty")
 }
 
 /// Runs the example's commands as an operator.

@@ -4,13 +4,12 @@
 use std::collections::BTreeMap;
 
 use anyhow::{Context as _, Result, ensure};
-use futures::FutureExt as _;
 use serde_json::{Value, json};
 use support::installation::controller::documents;
 use testbed::{Testbed, poll_until};
 
 use crate::helpers::LIMIT;
-use crate::helpers::clusters::{Case, Clusters, DOCUMENTED, deploy, file, printed};
+use crate::helpers::clusters::{DOCUMENTED, cases, deploy, file, printed};
 
 /// The Prometheus operator's kinds, as far as the manifests use them.
 const KINDS: &str = include_str!("helpers/operator-kinds.yaml");
@@ -18,11 +17,11 @@ const RESTRICTED: &str = "pod-security.kubernetes.io/enforce=restricted";
 /// Namespaces of the profiles, in addition to those that their manifests create.
 const NAMESPACES: [&str; 2] = ["default", "team-a"];
 
-pub(crate) const ALL: &[(&str, Case)] = &[
-    ("every_profile_applies_strictly_and_unchanged_twice", |clusters| twice(clusters).boxed_local()),
-    ("our_pods_pass_the_restricted_profile", |clusters| restricted(clusters).boxed_local()),
-    ("a_field_that_does_not_exist_is_refused", |clusters| strict(clusters).boxed_local()),
-];
+cases! {
+    ApiServer: every_profile_applies_strictly_and_unchanged_twice = twice,
+    ApiServer: our_pods_pass_the_restricted_profile = restricted,
+    ApiServer: a_field_that_does_not_exist_is_refused = strict,
+}
 
 /// Name and manifest of each profile, and of its variants with flags.
 fn manifests() -> Result<Vec<(String, String)>> {
@@ -48,8 +47,7 @@ fn manifests() -> Result<Vec<(String, String)>> {
     all.map(|arguments| Ok((arguments.join(" "), printed(arguments)?))).chain([Ok(by_hand)]).collect()
 }
 
-async fn prepared(clusters: &Clusters) -> Result<&Testbed> {
-    let bed = clusters.start_plane().await?;
+async fn prepare(bed: &Testbed) -> Result<()> {
     let kinds = file(bed, "kinds.yaml", KINDS)?;
     bed.kubectl(&["apply", "--server-side", "-f", &kinds]).await?;
     bed.kubectl(&["wait", "--for=condition=Established", "--timeout=60s", "-f", &kinds]).await?;
@@ -58,11 +56,11 @@ async fn prepared(clusters: &Clusters) -> Result<&Testbed> {
         bed.kubectl(&["apply", "--server-side", "-f", &file(bed, "namespace.json", &made)?]).await?;
         bed.kubectl(&["label", "--overwrite", "namespace", namespace, RESTRICTED]).await?;
     }
-    Ok(bed)
+    Ok(())
 }
 
-async fn twice(clusters: &Clusters) -> Result<()> {
-    let bed = prepared(clusters).await?;
+async fn twice(bed: &Testbed) -> Result<()> {
+    prepare(bed).await?;
     for (name, manifest) in manifests()? {
         let path = file(bed, "profile.yaml", &manifest)?;
         let apply = ["apply", "--server-side", "--validate=strict", "-f", &path];
@@ -110,8 +108,8 @@ async fn clear(bed: &Testbed, path: &str, manifest: &str) -> Result<()> {
 }
 
 /// For a Deployment, Pod Security only warns. So this creates the pod itself.
-async fn restricted(clusters: &Clusters) -> Result<()> {
-    let bed = prepared(clusters).await?;
+async fn restricted(bed: &Testbed) -> Result<()> {
+    prepare(bed).await?;
     let accounts = || bed.kubectl(&["get", "serviceaccount", "default", "-n", "team-a", "-o", "name"]);
     poll_until("service account", LIMIT, || async { Ok(accounts().await.ok()) }).await?;
     for (name, manifest) in manifests()? {
@@ -144,8 +142,8 @@ async fn restricted(clusters: &Clusters) -> Result<()> {
 }
 
 /// Shows that validation is strict: the same objects with a misspelt field are refused.
-async fn strict(clusters: &Clusters) -> Result<()> {
-    let bed = prepared(clusters).await?;
+async fn strict(bed: &Testbed) -> Result<()> {
+    prepare(bed).await?;
     for (arguments, right, wrong) in [
         (&["quick-start"][..], "publishNotReadyAddresses", "publishNotReadyAdresses"),
         (&["monitoring", "--tls-secret=x"], "keySecret", "keySecrets"),

@@ -5,22 +5,21 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context as _, Result, ensure};
 use config::reference::KEYS;
-use futures::FutureExt as _;
 use serde_json::{Value, json};
 use support::installation::controller::documents;
 
-use crate::helpers::clusters::{Case, printed};
+use crate::helpers::clusters::{cases, printed};
 use crate::helpers::helm::{EXTERNAL_CA, MONITORING, PRODUCTION, chart, helm, rendered, stateful_set, template};
 
-pub(crate) const ALL: &[(&str, Case)] = &[
-    ("the_chart_makes_the_printed_objects", |_| async { same_objects() }.boxed_local()),
-    ("bad_values_get_one_clear_line", |_| async { bad_values() }.boxed_local()),
-    ("the_chart_keeps_what_kubernetes_cannot_change", |_| async { unchangeable() }.boxed_local()),
-    ("openshift_chooses_the_group_of_volumes", |_| async { openshift() }.boxed_local()),
-    ("helm_lint_accepts_the_chart", |_| async { lint() }.boxed_local()),
-    ("values_and_schema_have_equal_keys", |_| async { equal_keys() }.boxed_local()),
-    ("the_charts_readme_names_every_value", |_| async { readme() }.boxed_local()),
-];
+cases! {
+    NoServer: the_chart_makes_the_printed_objects = same_objects,
+    NoServer: bad_values_get_one_clear_line = bad_values,
+    NoServer: the_chart_keeps_what_kubernetes_cannot_change = unchangeable,
+    NoServer: openshift_chooses_the_group_of_volumes = openshift,
+    NoServer: helm_lint_accepts_the_chart = lint,
+    NoServer: values_and_schema_have_equal_keys = equal_keys,
+    NoServer: the_charts_readme_names_every_value = readme,
+}
 
 /// Labels that only the chart sets on its objects.
 const LABELS: [&str; 5] = [

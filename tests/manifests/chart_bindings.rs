@@ -4,21 +4,21 @@ use anyhow::{Context as _, Result, ensure};
 use config::BindingFiles;
 use domain::binding::Rules;
 use domain::ids::RoleName;
-use futures::FutureExt as _;
 use serde_json::{Value, json};
+use testbed::Testbed;
 
-use crate::helpers::clusters::{Case, Clusters};
+use crate::helpers::clusters::cases;
 use crate::helpers::helm::{PRODUCTION, chart, done, helm_in, rendered, template};
 
-pub(crate) const ALL: &[(&str, Case)] = &[
-    ("the_chart_mounts_the_bindings", |_| async { bindings() }.boxed_local()),
-    ("only_bindings_that_read_namespaces_get_the_right", |_| async { namespace_rights() }.boxed_local()),
-    ("required_bindings_refuse_all_pods_when_empty", |_| async { required() }.boxed_local()),
-    ("bindings_by_name_merge", |_| async { merged() }.boxed_local()),
-    ("chart_and_controller_reject_the_same_bindings", |_| async { same_verdict() }.boxed_local()),
-    ("an_upgrade_does_not_drop_bindings_unasked", |clusters| last_binding(clusters).boxed_local()),
-    ("the_notes_warn_without_enforced_bindings", |clusters| notes(clusters).boxed_local()),
-];
+cases! {
+    NoServer: the_chart_mounts_the_bindings = bindings,
+    NoServer: only_bindings_that_read_namespaces_get_the_right = namespace_rights,
+    NoServer: required_bindings_refuse_all_pods_when_empty = required,
+    NoServer: bindings_by_name_merge = merged,
+    NoServer: chart_and_controller_reject_the_same_bindings = same_verdict,
+    ApiServer: an_upgrade_does_not_drop_bindings_unasked = last_binding,
+    ApiServer: the_notes_warn_without_enforced_bindings = notes,
+}
 
 const TEAMS: &str = "--values=cases/teams.yaml";
 const ONE_BINDING: &str = "--set=bindings[0].name=a,bindings[0].approles={a},bindings[0].namespaces={a}";
@@ -151,9 +151,8 @@ fn same_verdict() -> Result<()> {
 }
 
 /// An installation whose values are older than `bindingsRequired`.
-async fn last_binding(clusters: &Clusters) -> Result<()> {
+async fn last_binding(bed: &Testbed) -> Result<()> {
     const NAMESPACE: &str = "--namespace=last-binding";
-    let bed = clusters.start_plane().await?;
     let watch = "--set=watchNamespace=last-binding";
     done(bed, &["install", "release", ".", NAMESPACE, "--create-namespace", watch, ONE_BINDING]).await?;
     let upgrade = ["upgrade", "release", ".", NAMESPACE, "--reset-then-reuse-values", "--set-json=bindings=[]"];
@@ -167,8 +166,7 @@ async fn last_binding(clusters: &Clusters) -> Result<()> {
     bed.kubectl(&["delete", "namespace", "last-binding", "--wait=false"]).await.map(drop)
 }
 
-async fn notes(clusters: &Clusters) -> Result<()> {
-    let bed = clusters.start_plane().await?;
+async fn notes(bed: &Testbed) -> Result<()> {
     let install = ["install", "release", ".", "--dry-run=client", PRODUCTION, "--set=watchNamespace=a"];
     for (values, warning) in [
         (&[][..], Some("there are no bindings")),

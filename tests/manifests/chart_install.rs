@@ -2,24 +2,22 @@
 //! `deploy/replicated`.
 
 use anyhow::{Result, bail, ensure};
-use futures::FutureExt as _;
-use testbed::poll_until;
+use testbed::{Testbed, poll_until};
 
 use crate::helpers::LIMIT;
-use crate::helpers::clusters::{Case, Clusters, deploy};
+use crate::helpers::clusters::{cases, deploy};
 use crate::helpers::helm::{done, helm_in};
 
 /// Other cases leave the usual one in the shared control plane.
 const CLASS: &str = "of-the-first";
 
-pub(crate) const ALL: &[(&str, Case)] = &[
-    ("the_chart_takes_over_a_running_stateful_set", |clusters| taken_over(clusters).boxed_local()),
-    ("an_interrupted_upgrade_and_a_reinstall_keep_the_secret", |clusters| interrupted(clusters).boxed_local()),
-    ("a_second_release_names_the_first_and_the_remedy", |clusters| two_releases(clusters).boxed_local()),
-];
+cases! {
+    ApiServer: the_chart_takes_over_a_running_stateful_set = taken_over,
+    ApiServer: an_interrupted_upgrade_and_a_reinstall_keep_the_secret = interrupted,
+    ApiServer: a_second_release_names_the_first_and_the_remedy = two_releases,
+}
 
-async fn taken_over(clusters: &Clusters) -> Result<()> {
-    let bed = clusters.start_plane().await?;
+async fn taken_over(bed: &Testbed) -> Result<()> {
     let folder = deploy().join("replicated").display().to_string();
     bed.kubectl(&["apply", "--server-side", "-k", &folder]).await?;
     let query = ["get", "statefulset", "kubernetes-vault", "-n", "kubernetes-vault", "-o", "jsonpath={.metadata.uid}"];
@@ -36,9 +34,8 @@ async fn taken_over(clusters: &Clusters) -> Result<()> {
     bed.kubectl(&["delete", "-k", &folder, "--ignore-not-found"]).await.map(drop)
 }
 
-async fn interrupted(clusters: &Clusters) -> Result<()> {
+async fn interrupted(bed: &Testbed) -> Result<()> {
     const NAMESPACE: &str = "--namespace=interrupted";
-    let bed = clusters.start_plane().await?;
     bed.kubectl(&["create", "namespace", "interrupted"]).await?;
     bed.kubectl(&["create", "secret", "generic", "kubernetes-vault", NAMESPACE, "--from-literal=token=a"]).await?;
     let secret = ["get", "secret", "kubernetes-vault", NAMESPACE, "-o=json"];
@@ -66,8 +63,7 @@ async fn interrupted(clusters: &Clusters) -> Result<()> {
     bed.kubectl(&["delete", "namespace", "interrupted", "--wait=false"]).await.map(drop)
 }
 
-async fn two_releases(clusters: &Clusters) -> Result<()> {
-    let bed = clusters.start_plane().await?;
+async fn two_releases(bed: &Testbed) -> Result<()> {
     let install = async |name: &str, namespace: &str, values: &str| {
         let namespace = format!("--namespace={namespace}");
         let values = format!("watchNamespace=one,{values}");

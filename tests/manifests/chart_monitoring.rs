@@ -1,30 +1,29 @@
 //! The values of the ServiceMonitor, of its certificate, and of the alerts.
 
 use anyhow::{Context as _, Result, ensure};
-use futures::FutureExt as _;
 use serde_json::{Value, json};
+use testbed::Testbed;
 
 use crate::chart::ensure_refused;
 use crate::chart_values::{configuration, object, objects};
-use crate::helpers::clusters::{Case, Clusters, empty_cluster, file};
+use crate::helpers::clusters::{cases, file};
 use crate::helpers::helm::{MONITORING, PRODUCTION, done};
 use crate::helpers::pages::steps;
 use crate::helpers::shell::Shell;
 
-pub(crate) const ALL: &[(&str, Case)] = &[
-    ("the_service_monitor_takes_scrape_options", |clusters| scrape_options(clusters).boxed_local()),
-    ("alerts_can_be_disabled_labelled_and_linked", |_| async { alerts() }.boxed_local()),
-    ("the_service_monitor_uses_cert_managers_secret", |_| async { scraper_secret() }.boxed_local()),
-    ("vault_signs_what_cert_manager_would_request", |clusters| signed(clusters).boxed_local()),
-    ("bad_monitoring_values_get_one_clear_line", |_| async { bad_values() }.boxed_local()),
-];
+cases! {
+    ApiServer: the_service_monitor_takes_scrape_options = scrape_options,
+    NoServer: alerts_can_be_disabled_labelled_and_linked = alerts,
+    NoServer: the_service_monitor_uses_cert_managers_secret = scraper_secret,
+    Cluster: vault_signs_what_cert_manager_would_request = signed,
+    NoServer: bad_monitoring_values_get_one_clear_line = bad_values,
+}
 
 const CERT_MANAGER: &str = "--set=serviceMonitor.certManager.enabled=true";
 const ISSUER: &str = "--set=serviceMonitor.certManager.issuerRef.name=own";
 
-async fn scrape_options(clusters: &Clusters) -> Result<()> {
+async fn scrape_options(bed: &Testbed) -> Result<()> {
     const NAMESPACE: &str = "--namespace=scraped";
-    let bed = clusters.start_plane().await?;
     let kinds = file(bed, "kinds.yaml", include_str!("helpers/operator-kinds.yaml"))?;
     bed.kubectl(&["apply", "--server-side", "-f", &kinds]).await?;
     bed.kubectl(&["wait", "--for=condition=Established", "--timeout=60s", "-f", &kinds]).await?;
@@ -84,12 +83,11 @@ fn scraper_secret() -> Result<()> {
 }
 
 /// Sends the requests of cert-manager's Vault issuer, with what the Issuer and the Certificate say.
-async fn signed(clusters: &Clusters) -> Result<()> {
-    let bed = empty_cluster(clusters).await?;
+async fn signed(bed: &Testbed) -> Result<()> {
     let shell = Shell::new(bed, true)?;
     shell.one("NAMESPACE=kubernetes-vault; kubectl create namespace $NAMESPACE").await?;
     shell.one("sh deploy/vault/install.sh --apply").await?;
-    shell.all(&steps("docs/certificates.md", "### Renew the certificate of Prometheus")?).await?;
+    shell.all(&steps("docs/certificates.md", "prometheus")?).await?;
     let (addr, ca) = (json!(bed.vault()?.address()), json!(bed.vault()?.ca()));
     let values = format!("--set-json=vault.addr={addr},vault.caCert={ca},injection.enabled=false");
     let all = objects(&["--values=cases/gitops.yaml", "--values=cases/cert-manager.yaml", &values])?;

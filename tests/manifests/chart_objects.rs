@@ -1,22 +1,22 @@
 //! The values that add objects to a release, or change its objects.
 
 use anyhow::{Context as _, Result, ensure};
-use futures::FutureExt as _;
 use serde_json::{Value, json};
+use support::pages::block;
+use testbed::Testbed;
 
 use crate::chart::{SECRET, ensure_refused};
 use crate::chart_values::{object, objects};
-use crate::helpers::clusters::{Case, Clusters, file};
+use crate::helpers::clusters::{cases, file};
 use crate::helpers::helm::{done, helm};
-use crate::helpers::pages::{page, section};
 
-pub(crate) const ALL: &[(&str, Case)] = &[
-    ("annotations_reach_only_their_own_object", |_| async { annotations() }.boxed_local()),
-    ("the_secrets_keys_can_have_other_names", |_| async { secret_keys() }.boxed_local()),
-    ("extra_objects_come_and_go_with_the_release", |clusters| extra_objects(clusters).boxed_local()),
-    ("bad_extra_objects_get_one_clear_line", |_| async { bad_extra_objects() }.boxed_local()),
-    ("extra_network_rules_follow_the_charts_own", |clusters| network_rules(clusters).boxed_local()),
-];
+cases! {
+    NoServer: annotations_reach_only_their_own_object = annotations,
+    NoServer: the_secrets_keys_can_have_other_names = secret_keys,
+    ApiServer: extra_objects_come_and_go_with_the_release = extra_objects,
+    NoServer: bad_extra_objects_get_one_clear_line = bad_extra_objects,
+    ApiServer: extra_network_rules_follow_the_charts_own = network_rules,
+}
 
 fn annotations() -> Result<()> {
     let text = "a: \"b\"\n{{ c }}";
@@ -51,9 +51,8 @@ fn secret_keys() -> Result<()> {
     ensure_refused(&["--set=vault.secretKeys.token=own,vault.token=a"], "under the key own")
 }
 
-async fn extra_objects(clusters: &Clusters) -> Result<()> {
+async fn extra_objects(bed: &Testbed) -> Result<()> {
     const NAMESPACE: &str = "--namespace=extra";
-    let bed = clusters.start_plane().await?;
     let map = |name: &str, value: &str| {
         let metadata = json!({"name": name, "labels": {"extra": "a"}});
         json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": {"a": value}})
@@ -94,11 +93,8 @@ fn bad_extra_objects() -> Result<()> {
     Ok(())
 }
 
-async fn network_rules(clusters: &Clusters) -> Result<()> {
-    let bed = clusters.start_plane().await?;
-    let guide = page("docs/install-helm.md")?;
-    let example = section(&guide, "### Default-deny egress")?.split("```").nth(1).context("no example")?;
-    let example = example.trim_start_matches("yaml");
+async fn network_rules(bed: &Testbed) -> Result<()> {
+    let example = &block("docs/install-helm.md", "egress")?;
     let given: Value = serde_yaml::from_str(example)?;
     let values = format!("--values={}", file(bed, "egress.yaml", example)?);
     let ingress = "--set=networkPolicy.extraIngress[0].ports[0].port=8080";

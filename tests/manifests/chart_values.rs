@@ -1,21 +1,20 @@
 //! Values that operators combine have the effect that they expect, also through GitOps tools.
 
 use anyhow::{Context as _, Result, ensure};
-use futures::FutureExt as _;
 use serde_json::{Value, json};
 
-use crate::helpers::clusters::Case;
+use crate::helpers::clusters::cases;
 use crate::helpers::helm::{EXTERNAL_CA, MONITORING, PRODUCTION, rendered, stateful_set};
 
-pub(crate) const ALL: &[(&str, Case)] = &[
-    ("secured_profiles_accept_calls", |_| async { calls() }.boxed_local()),
-    ("another_mount_replaces_pki_everywhere", |_| async { mount() }.boxed_local()),
-    ("labels_of_the_ca_reach_the_configuration", |_| async { ca_labels() }.boxed_local()),
-    ("a_system_priority_class_is_not_created", |_| async { system_class() }.boxed_local()),
-    ("renamed_replicas_avoid_each_other", |_| async { renamed() }.boxed_local()),
-    ("global_values_apply_to_the_image", |_| async { global() }.boxed_local()),
-    ("the_templates_output_can_be_applied_as_a_whole", |_| async { gitops() }.boxed_local()),
-];
+cases! {
+    NoServer: secured_profiles_accept_calls = calls,
+    NoServer: another_mount_replaces_pki_everywhere = mount,
+    NoServer: labels_of_the_ca_reach_the_configuration = ca_labels,
+    NoServer: a_system_priority_class_is_not_created = system_class,
+    NoServer: renamed_replicas_avoid_each_other = renamed,
+    NoServer: global_values_apply_to_the_image = global,
+    NoServer: the_templates_output_can_be_applied_as_a_whole = gitops,
+}
 
 const WATCH: &str = "--set=watchNamespace=team-a";
 

@@ -1,14 +1,13 @@
 //! The command `manifests` with wrong arguments.
 
 use anyhow::{Result, ensure};
-use futures::FutureExt as _;
 
-use crate::helpers::clusters::{Case, printed, run};
+use crate::helpers::clusters::{cases, printed, run};
 
-pub(crate) const ALL: &[(&str, Case)] = &[
-    ("contradicting_flags_exit_2_with_one_line", |_| async { contradictions() }.boxed_local()),
-    ("files_of_others_are_not_overwritten", |_| async { not_ours() }.boxed_local()),
-];
+cases! {
+    NoServer: contradicting_flags_exit_2_with_one_line = contradictions,
+    NoServer: files_of_others_are_not_overwritten = not_ours,
+}
 
 fn contradictions() -> Result<()> {
     for (arguments, remedy) in [

@@ -1,20 +1,19 @@
 //! The Kustomize component for older clusters makes the same pods as the mutating policy.
 
 use anyhow::{Context as _, Result, ensure};
-use futures::FutureExt as _;
 use serde_json::{Value, json};
 use support::installation::controller::documents;
+use support::pages::block;
 use testbed::Testbed;
 
-use crate::helpers::clusters::{Case, Clusters, deploy};
-use crate::helpers::pages::{page, section};
+use crate::helpers::clusters::{cases, deploy};
 use crate::injection::Release;
 
-pub(crate) const ALL: &[(&str, Case)] = &[
-    ("the_component_makes_the_policys_pods", |clusters| same_pods(clusters).boxed_local()),
-    ("the_component_changes_only_labelled_templates", |clusters| kinds(clusters).boxed_local()),
-    ("the_component_refuses_what_it_cannot_do", |clusters| refusals(clusters).boxed_local()),
-];
+cases! {
+    ApiServer: the_component_makes_the_policys_pods = same_pods,
+    ApiServer: the_component_changes_only_labelled_templates = kinds,
+    ApiServer: the_component_refuses_what_it_cannot_do = refusals,
+}
 
 const LABEL: &str = "pod.boostport.com/vault-approle";
 const FILES: &str = "a=secret/shop/db#a\n# \"$(NAME)\" stays text\nb/=secret/shop/b\n";
@@ -92,11 +91,9 @@ async fn admitted(release: &Release<'_>, workload: &Value) -> Result<Value> {
     Ok(json!([pod["metadata"]["labels"], pod["metadata"]["annotations"], pod["spec"]]))
 }
 
-async fn same_pods(clusters: &Clusters) -> Result<()> {
+async fn same_pods(bed: &Testbed) -> Result<()> {
     const NAMESPACE: &str = "component";
-    let guide = page("docs/install-kustomize.md")?;
-    let example = section(&guide, "## Older clusters")?.split("```").nth(3).context("no example")?;
-    let mut example: Value = serde_yaml::from_str(example.trim_start_matches("yaml"))?;
+    let mut example: Value = serde_yaml::from_str(&block("docs/install-kustomize.md", "component")?)?;
     example["spec"]["template"]["spec"]["automountServiceAccountToken"] = json!(false);
     let mut workloads = vec![example];
     for (index, (options, spec)) in [
@@ -117,7 +114,6 @@ async fn same_pods(clusters: &Clusters) -> Result<()> {
         workloads.push(workload("apps/v1", "Deployment", &format!("case-{index}"), &template(options, spec)));
     }
 
-    let bed = clusters.start_plane().await?;
     let built = build(bed, NAMESPACE, &workloads).await?;
     // Otherwise the policy would complete them.
     let has_init = |one: &Value| one["spec"]["template"]["spec"]["initContainers"][0]["name"] == "vault-init";
@@ -133,8 +129,7 @@ async fn same_pods(clusters: &Clusters) -> Result<()> {
     compared.await.and(release.remove().await)
 }
 
-async fn kinds(clusters: &Clusters) -> Result<()> {
-    let bed = clusters.start_plane().await?;
+async fn kinds(bed: &Testbed) -> Result<()> {
     let all = |template: &Value| {
         let mut all = vec![pod("a", template), workload("batch/v1", "CronJob", "a", template)];
         all.push(workload("batch/v1", "Job", "a", template));
@@ -163,8 +158,7 @@ async fn kinds(clusters: &Clusters) -> Result<()> {
     Ok(())
 }
 
-async fn refusals(clusters: &Clusters) -> Result<()> {
-    let bed = clusters.start_plane().await?;
+async fn refusals(bed: &Testbed) -> Result<()> {
     for (template, words) in [
         (json!({"spec": bare()}), "a pod template lacks the label"),
         (template(&json!({"containers": "app"}), &bare()), "does not support vault-containers"),

@@ -2,7 +2,7 @@
 //! uninstall. Each case starts and ends with an empty cluster and an empty Vault.
 
 use anyhow::{Context as _, Result, ensure};
-use futures::FutureExt as _;
+use domain::kubelets::VARIABLES_SINCE_MINOR;
 use k8s_openapi::api::core::v1::Pod;
 use kube::api::ListParams;
 use kube::{Api, ResourceExt as _};
@@ -10,7 +10,7 @@ use testbed::{Testbed, poll_until};
 
 use crate::documented_pod;
 use crate::helpers::LIMIT;
-use crate::helpers::clusters::{Case, Clusters, IN_VAULT, empty_cluster};
+use crate::helpers::clusters::{IN_VAULT, cases};
 use crate::helpers::pages::{page, printed_commands, steps};
 use crate::helpers::shell::Shell;
 
@@ -27,22 +27,22 @@ const INSTALL: &str = "docs/install.md";
 pub(crate) const KINDS: &str = "all,configmap,secret,serviceaccount,role,rolebinding,networkpolicy,poddisruptionbudget,\
                                 clusterrole,clusterrolebinding,priorityclass";
 
-pub(crate) const ALL: &[(&str, Case)] = &[
-    ("the_readme_installs_and_uninstalls_everything", |clusters| readme(clusters).boxed_local()),
-    ("the_trial_without_the_label_installs_and_uninstalls", |clusters| trial(clusters).boxed_local()),
-    ("printed_commands_replace_quick_start_by_production", |clusters| printed(clusters).boxed_local()),
-    ("uninstall_without_a_token_revokes_no_token", |clusters| no_token(clusters).boxed_local()),
-    ("a_pod_shows_why_its_controller_ended", |clusters| ended(clusters).boxed_local()),
-    ("one_replica_works_without_pods_behind_its_service", |clusters| lone_service(clusters).boxed_local()),
-];
+cases! {
+    Cluster: the_readme_installs_and_uninstalls_everything = readme,
+    Cluster: the_trial_without_the_label_installs_and_uninstalls = trial,
+    Cluster: printed_commands_replace_quick_start_by_production = printed,
+    Cluster: uninstall_without_a_token_revokes_no_token = no_token,
+    Cluster: a_pod_shows_why_its_controller_ended = ended,
+    Cluster: one_replica_works_without_pods_behind_its_service = lone_service,
+}
 
 /// Runs `commands` and then cleans up Vault, in a shell that has the guide's variables. Checks that nothing is left,
 /// and that the reader's token still works.
-pub(crate) async fn uninstall(bed: &Testbed, shell: &Shell<'_>, commands: &[String]) -> Result<()> {
+pub(crate) async fn uninstall(bed: &Testbed, shell: &Shell, commands: &[String]) -> Result<()> {
     let secret = "kubectl -n \"${NAMESPACE:?}\" get secret kubernetes-vault -o jsonpath='{.data.token}' | base64 -d";
     let token = shell.one(secret).await?;
     shell.all(commands).await?;
-    let mut steps = steps(INSTALL, "## Uninstall")?;
+    let mut steps = steps(INSTALL, "uninstall")?;
     let has_pki = bed.vault()?.read("sys/mounts/pki").await.is_ok();
     steps.retain(|step| has_pki || step != "vault secrets disable pki");
     shell.all(&steps).await?;
@@ -56,7 +56,7 @@ pub(crate) async fn uninstall(bed: &Testbed, shell: &Shell<'_>, commands: &[Stri
     Ok(())
 }
 
-async fn nothing_is_left(shell: &Shell<'_>) -> Result<()> {
+async fn nothing_is_left(shell: &Shell) -> Result<()> {
     let left =
         shell.one(&format!("kubectl get -A -o name {KINDS} | grep -E 'kubernetes-vault|sample-app' || true")).await?;
     ensure!(left.is_empty(), "this is left in the cluster:\n{left}");
@@ -64,34 +64,53 @@ async fn nothing_is_left(shell: &Shell<'_>) -> Result<()> {
 }
 
 /// `kind/readme` goes on with the other applications of docs/install.md.
-async fn readme(clusters: &Clusters) -> Result<()> {
-    let bed = empty_cluster(clusters).await?;
+async fn readme(bed: &Testbed) -> Result<()> {
     let shell = Shell::new(bed, false)?;
-    shell.all(&steps("README.md", "### 2. ")?).await?;
-    let printed = shell.all(&steps("README.md", "### 3. ")?).await?;
-    ensure!(printed.contains("The password is swordfish"), "the pod has no password:\n{printed}");
-    let printed = shell.all(&steps("README.md", "### 4. ")?).await?;
+    shell.all(&steps("README.md", "install")?).await?;
+    let printed = shell.all(&steps("README.md", "application")?).await?;
+    let password = format!("The password is {}", as_variable(bed, "swordfish"));
+    ensure!(printed.contains(&password), "the pod has no password:\n{printed}");
+    variable_and_file(bed, &shell).await?;
+    let printed = shell.all(&steps("README.md", "replicas")?).await?;
     ensure!(printed.contains("kubernetes-vault-2"), "status does not show three replicas:\n{printed}");
-    shell.one("kubectl delete pod hello && vault policy delete default.hello").await?;
+    shell.one("kubectl delete pod/hello namespace/shop").await?;
+    shell.one("vault policy delete default.hello && vault policy delete shop.web").await?;
     shell.one("helm uninstall kubernetes-vault -n kubernetes-vault").await?;
-    shell.all(&steps("docs/gitops.md", "## Uninstall")?).await?;
+    shell.all(&steps("docs/gitops.md", "uninstall")?).await?;
     nothing_is_left(&shell).await
 }
 
-async fn trial(clusters: &Clusters) -> Result<()> {
-    let bed = empty_cluster(clusters).await?;
-    let shell = Shell::new(bed, false)?;
-    let printed = shell.all(&steps(INSTALL, "## Before Kubernetes 1.36")?).await?;
-    ensure!(printed.contains(READ), "the sample has read no secret:\n{printed}");
-    documented_pod::run(bed, &shell).await?;
-    let printed = shell.all(&steps("README.md", "### 4. ")?).await?;
-    ensure!(printed.contains("kubernetes-vault-2"), "status does not show three replicas:\n{printed}");
-    shell.all(&steps(HELM, "## 1. ")?).await?;
-    uninstall(bed, &shell, &steps(HELM, "## Uninstall")?).await
+/// Why the docs offer no variables on Kubernetes 1.34: its kubelet keeps the quotes.
+pub(crate) fn as_variable(bed: &Testbed, value: &str) -> String {
+    if bed.control_plane().minor_version() < VARIABLES_SINCE_MINOR { format!("'{value}'") } else { value.to_owned() }
 }
 
-async fn printed(clusters: &Clusters) -> Result<()> {
-    let bed = empty_cluster(clusters).await?;
+/// A Deployment whose file follows its secret. `make versions` relies on this.
+async fn variable_and_file(bed: &Testbed, shell: &Shell) -> Result<()> {
+    shell.all(&steps(INSTALL, "variable-and-file")?).await?;
+    let pod = shell.one("kubectl -n shop get pod -o jsonpath='{.items[0].metadata.name}'").await?;
+    for file in ["first", "second"] {
+        let line = format!("variable: {}, file: {file}\n", as_variable(bed, "first"));
+        poll_until(&line, LIMIT, || async { Ok(bed.logs("shop", &pod, "web")?.contains(&line).then_some(())) }).await?;
+    }
+    let checked = shell.one("kubernetes-vault check --injection -n shop").await?;
+    let is_old = bed.control_plane().minor_version() < VARIABLES_SINCE_MINOR;
+    ensure!(checked.contains("node-1") == is_old, "check must name exactly the old nodes:\n{checked}");
+    Ok(())
+}
+
+async fn trial(bed: &Testbed) -> Result<()> {
+    let shell = Shell::new(bed, false)?;
+    let printed = shell.all(&[steps(INSTALL, "without-label")?, steps(INSTALL, "sample")?].concat()).await?;
+    ensure!(printed.contains(READ), "the sample has read no secret:\n{printed}");
+    documented_pod::run(bed, &shell).await?;
+    let printed = shell.all(&steps("README.md", "replicas")?).await?;
+    ensure!(printed.contains("kubernetes-vault-2"), "status does not show three replicas:\n{printed}");
+    shell.all(&steps(HELM, "variables")?).await?;
+    uninstall(bed, &shell, &[steps(HELM, "remove-release")?, steps(HELM, "remove-rest")?].concat()).await
+}
+
+async fn printed(bed: &Testbed) -> Result<()> {
     let (http, https) = (Shell::new(bed, false)?, Shell::new(bed, true)?);
     let quick_start = printed_commands(&http.one(SETUP).await?);
     http.all(&quick_start).await?;
@@ -111,22 +130,21 @@ async fn printed(clusters: &Clusters) -> Result<()> {
     ensure!(kept.lines().count() == 2 && kept.lines().all(is_secret), "a second run says:\n{kept}");
     https.one("kubectl -n kubernetes-vault delete pod kubernetes-vault-1").await?;
     https.one(WAIT).await.context("a replica of production does not come back beside the quick start")?;
-    https.all(&steps(KUSTOMIZE, "## 1. ")?).await?;
-    uninstall(bed, &https, &steps(KUSTOMIZE, "## Uninstall")?).await
+    https.all(&steps(KUSTOMIZE, "variables")?).await?;
+    uninstall(bed, &https, &steps(KUSTOMIZE, "uninstall")?).await
 }
 
 /// With Kubernetes auth the Secret has no token.
-async fn no_token(clusters: &Clusters) -> Result<()> {
-    let bed = empty_cluster(clusters).await?;
+async fn no_token(bed: &Testbed) -> Result<()> {
     bed.kubectl(&["create", "namespace", "team-a"]).await?;
     // Helm is last, because its guide deletes the namespace.
-    for (guide, heading) in [(KUSTOMIZE, "## Uninstall"), (HELM, "### Remove the rest")] {
+    for (guide, removal) in [(KUSTOMIZE, "uninstall"), (HELM, "remove-rest")] {
         let shell = Shell::new(bed, false)?;
-        shell.all(&steps(guide, "## 1. ")?).await?;
+        shell.all(&steps(guide, "variables")?).await?;
         shell.one("PROFILE=one-namespace NAMESPACE=team-a").await?;
         shell.one("kubectl -n team-a create secret generic kubernetes-vault --from-literal=addr=x").await?;
         let (last, before): (Vec<_>, Vec<_>) =
-            steps(guide, heading)?.into_iter().partition(|step| step.starts_with("vault "));
+            steps(guide, removal)?.into_iter().partition(|step| step.starts_with("vault "));
         shell.all(&before).await?;
         let revoke = last.iter().find(|step| step.contains("revoke")).context("nothing is revoked")?;
         let refused = shell.one(revoke).await.err().with_context(|| format!("{revoke} takes an empty token"))?;
@@ -137,8 +155,7 @@ async fn no_token(clusters: &Clusters) -> Result<()> {
 }
 
 /// The controller exits at each start with a root token, before it writes an Event.
-async fn ended(clusters: &Clusters) -> Result<()> {
-    let bed = empty_cluster(clusters).await?;
+async fn ended(bed: &Testbed) -> Result<()> {
     let shell = Shell::new(bed, false)?;
     let secret = "kubectl -n kubernetes-vault create secret generic kubernetes-vault \
                   --from-literal=addr=\"$VAULT_ADDR\" --from-literal=token=\"$VAULT_TOKEN\"";
@@ -162,8 +179,7 @@ async fn ended(clusters: &Clusters) -> Result<()> {
 }
 
 /// As in the Go version's public chart: one replica whose service selects no pod.
-async fn lone_service(clusters: &Clusters) -> Result<()> {
-    let bed = empty_cluster(clusters).await?;
+async fn lone_service(bed: &Testbed) -> Result<()> {
     let shell = Shell::new(bed, false)?;
     let chart = "kubernetes-vault manifests reference --vault-addr=\"$VAULT_ADDR\" |
         sed 's/replicas: 3/replicas: 1/; /^kind: Service$/,/^---/s/run: kubernetes-vault/run: another/' > chart.yaml";
@@ -172,7 +188,7 @@ async fn lone_service(clusters: &Clusters) -> Result<()> {
     let setup = "sh deploy/vault/setup.sh --apply";
     shell.all(&[setup, chart, secret, "kubectl apply -f chart.yaml"].map(str::to_owned)).await?;
     // The chart's sample expects the controller in another namespace.
-    let mut sample = steps(INSTALL, "### Start the sample application")?;
+    let mut sample = steps(INSTALL, "sample")?;
     sample[0] = "kubernetes-vault manifests sample-app --namespace=default | kubectl apply -f -".to_owned();
     let printed = shell.all(&sample).await;
     shell.one("kubectl delete -f chart.yaml && kubectl delete secret kubernetes-vault").await?;

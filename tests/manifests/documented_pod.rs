@@ -2,30 +2,25 @@
 //! `restricted`.
 
 use anyhow::{Context as _, Result, ensure};
-use futures::FutureExt as _;
+use support::pages::block;
 use testbed::{Testbed, poll_until};
 
 use crate::helpers::LIMIT;
-use crate::helpers::clusters::{Case, file};
-use crate::helpers::pages::{page, section};
+use crate::helpers::clusters::{cases, file};
+use crate::helpers::pages::page;
 use crate::helpers::shell::Shell;
 
-pub(crate) const ALL: &[(&str, Case)] = &[
-    ("all_pages_show_the_same_pod", |_| async { same_pod() }.boxed_local()),
-    ("the_readme_shows_the_pod_that_it_applies", |_| async { readme_pod() }.boxed_local()),
-];
+cases! {
+    NoServer: all_pages_show_the_same_pod = same_pod,
+    NoServer: the_readme_shows_the_pod_that_it_applies = readme_pod,
+}
 
 fn yaml_blocks(text: &str) -> impl Iterator<Item = &str> {
     text.split("```yaml\n").skip(1).filter_map(|rest| rest.split("```").next())
 }
 
-fn written_out_pod() -> Result<String> {
-    let page = page("docs/applications.md")?;
-    yaml_blocks(section(&page, "## The pod")?).next().map(str::to_owned).context("applications.md has no pod")
-}
-
 fn same_pod() -> Result<()> {
-    let pod = written_out_pod()?;
+    let pod = block("docs/applications.md", "pod")?;
     for name in ["README.md", "docs/applications.md", "docs/keep.md"] {
         let is_same = yaml_blocks(&page(name)?).all(|block| !block.contains("initContainers:") || block == pod);
         ensure!(is_same, "{name} shows another pod than \"The pod\" of applications.md");
@@ -44,9 +39,9 @@ fn readme_pod() -> Result<()> {
 }
 
 /// Needs the trial's installation.
-pub(crate) async fn run(bed: &Testbed, shell: &Shell<'_>) -> Result<()> {
+pub(crate) async fn run(bed: &Testbed, shell: &Shell) -> Result<()> {
     const LABEL: &str = "kubectl label --overwrite namespace default pod-security.kubernetes.io/enforce";
-    let pod = written_out_pod()?;
+    let pod = block("docs/applications.md", "pod")?;
     let path = file(bed, "pod.yaml", &pod.replace("registry.example/", "localhost/"))?;
     shell.one(&format!("{LABEL}=restricted")).await?;
     let applied = shell.one(&format!("kubectl apply --validate=strict -f '{path}'")).await;

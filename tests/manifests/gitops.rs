@@ -6,14 +6,14 @@ mod login;
 pub(crate) mod terraform;
 
 use anyhow::{Context as _, Result, ensure};
-use futures::FutureExt as _;
 use serde_json::Value;
+use support::pages::block;
 use testbed::{Testbed, poll_until};
 
-use crate::documented_commands::KINDS;
+use crate::documented_commands::{KINDS, as_variable};
 use crate::helpers::LIMIT;
-use crate::helpers::clusters::{Case, Clusters, IN_VAULT, empty_cluster, file};
-use crate::helpers::pages::{commands, page, replaced, section, steps};
+use crate::helpers::clusters::{IN_VAULT, cases, file};
+use crate::helpers::pages::{replaced, steps};
 use crate::helpers::shell::Shell;
 
 const PAGE: &str = "docs/gitops.md";
@@ -23,48 +23,34 @@ const VALIDATION: &str = "kubernetes-vault-kubernetes-vault-validation";
 const POLICY_KINDS: &str =
     "mutatingadmissionpolicy,mutatingadmissionpolicybinding,validatingadmissionpolicy,validatingadmissionpolicybinding";
 
-pub(crate) const ALL: &[(&str, Case)] = &[
-    ("gitops_guide_installs_serves_and_uninstalls", |clusters| guide(clusters).boxed_local()),
-    ("gitops_login_is_bound_and_follows_the_keys", |clusters| login::bound(clusters).boxed_local()),
-    ("gitops_keys_are_converted_like_openssl_does", |_| async { keys::converted() }.boxed_local()),
-    ("gitops_application_gets_only_its_own_paths", |clusters| applications::added(clusters).boxed_local()),
-    ("gitops_scripts_stop_before_they_change_vault", |clusters| applications::refused(clusters).boxed_local()),
-    ("gitops_terraform_creates_what_the_scripts_do", |clusters| terraform::same(clusters).boxed_local()),
-];
+cases! {
+    Cluster: gitops_guide_installs_serves_and_uninstalls = guide,
+    Cluster: gitops_login_is_bound_and_follows_the_keys = login::bound,
+    NoServer: gitops_keys_are_converted_like_openssl_does = keys::converted,
+    Cluster: gitops_application_gets_only_its_own_paths = applications::added,
+    Cluster: gitops_scripts_stop_before_they_change_vault = applications::refused,
+    Cluster: gitops_terraform_creates_what_the_scripts_do = terraform::same,
+}
 
 /// A shell with the page's variables.
-async fn shell(bed: &Testbed) -> Result<Shell<'_>> {
+async fn shell(bed: &Testbed) -> Result<Shell> {
     let shell = Shell::new(bed, true)?;
-    shell.all(&own_steps("# GitOps")?).await?;
+    shell.all(&steps(PAGE, "variables")?).await?;
     Ok(shell)
 }
 
-/// The commands below a heading, without those of its subsections.
-fn own_steps(heading: &str) -> Result<Vec<String>> {
-    let page = format!("\n{}", page(PAGE)?);
-    Ok(commands(section(&page, heading)?.split("\n##").next().unwrap_or_default()))
-}
-
-/// The first block of YAML below a heading.
-fn yaml(heading: &str) -> Result<String> {
-    let page = page(PAGE)?;
-    let block = section(&page, heading)?.split("```yaml\n").nth(1).and_then(|rest| rest.split("```").next());
-    Ok(block.with_context(|| format!("{heading} has no YAML"))?.to_owned())
-}
-
 /// Runs a command that must fail and say `part`.
-async fn fails(shell: &Shell<'_>, command: &str, part: &str) -> Result<()> {
+async fn fails(shell: &Shell, command: &str, part: &str) -> Result<()> {
     let output = shell.one(&format!("! {command}")).await?;
     ensure!(output.contains(part), "{command} does not say {part:?}:\n{output}");
     Ok(())
 }
 
-async fn guide(clusters: &Clusters) -> Result<()> {
-    let bed = empty_cluster(clusters).await?;
+async fn guide(bed: &Testbed) -> Result<()> {
     let shell = shell(bed).await?;
-    shell.all(&[steps(PAGE, "## 1. ")?, steps(PAGE, "## 2. ")?].concat()).await?;
+    shell.all(&[steps(PAGE, "vault")?, steps(PAGE, "chart")?].concat()).await?;
     write_values(bed, &shell).await?;
-    let mut install = steps(PAGE, "### Without a tool")?;
+    let mut install = steps(PAGE, "install")?;
     if bed.control_plane().minor_version() < 36 {
         install = replaced(install, "/v1/Mutating", "/v1beta1/Mutating")?;
     }
@@ -76,7 +62,7 @@ async fn guide(clusters: &Clusters) -> Result<()> {
     // Also after a failure, because the policies would affect other cases.
     shell.one("kubectl delete --ignore-not-found namespace shop team-a").await?;
     shell.one(&format!("{template} | kubectl delete -f -")).await?;
-    shell.all(&steps(PAGE, "## Uninstall")?).await?;
+    shell.all(&steps(PAGE, "uninstall")?).await?;
     used?;
     let left = format!("kubectl get -A -o name {KINDS},{POLICY_KINDS} | grep kubernetes-vault || true");
     let left = shell.one(&left).await?;
@@ -87,9 +73,9 @@ async fn guide(clusters: &Clusters) -> Result<()> {
     Ok(())
 }
 
-async fn write_values(bed: &Testbed, shell: &Shell<'_>) -> Result<()> {
+async fn write_values(bed: &Testbed, shell: &Shell) -> Result<()> {
     let ca = bed.vault()?.ca().context("Vault serves no TLS")?;
-    let values = yaml("## 2. ")?
+    let values = block(PAGE, "values")?
         .replace("registry.example/", "localhost/")
         .replace("https://vault.example:8200", bed.vault()?.address())
         .replace("-----BEGIN CERTIFICATE-----", &ca.trim().replace('\n', "\n    "));
@@ -98,12 +84,12 @@ async fn write_values(bed: &Testbed, shell: &Shell<'_>) -> Result<()> {
 }
 
 /// The Application and the HelmRelease name the chart, the release and the values of the page's own command.
-async fn tools_render_the_same(shell: &Shell<'_>, template: &str) -> Result<()> {
+async fn tools_render_the_same(shell: &Shell, template: &str) -> Result<()> {
     let expected = shell.one(template).await?;
     let (_, api) = template.split_once("--api-versions").context("no --api-versions")?;
-    let argo: Value = serde_yaml::from_str(&yaml("### Argo CD")?)?;
+    let argo: Value = serde_yaml::from_str(&block(PAGE, "argo-cd")?)?;
     let (source, destination) = (&argo["spec"]["source"], &argo["spec"]["destination"]);
-    let flux = &serde_yaml::from_str::<Value>(&yaml("### Flux")?)?["spec"];
+    let flux = &serde_yaml::from_str::<Value>(&block(PAGE, "flux")?)?["spec"];
     let chart = &flux["chart"]["spec"];
     // Argo CD's files are relative to the chart, and Flux's to the repository. A JSON string is a word of the shell.
     let (dot, argo_name) = (Value::from("."), &argo["metadata"]["name"]);
@@ -119,8 +105,8 @@ async fn tools_render_the_same(shell: &Shell<'_>, template: &str) -> Result<()> 
     Ok(())
 }
 
-async fn use_installation(bed: &Testbed, shell: &Shell<'_>, install: &[String], template: &str) -> Result<()> {
-    shell.all(&steps(PAGE, "### Check it")?).await?;
+async fn use_installation(bed: &Testbed, shell: &Shell, install: &[String], template: &str) -> Result<()> {
+    shell.all(&steps(PAGE, "check")?).await?;
     let logins = bed.vault()?.list("sys/leases/lookup/auth/kubernetes-vault-jwt/login").await?;
     ensure!(logins.len() >= 3, "only {} replicas have logged in with JWT", logins.len());
     let secrets = shell.one("kubectl -n kubernetes-vault get secret -o name").await?;
@@ -149,20 +135,20 @@ async fn use_installation(bed: &Testbed, shell: &Shell<'_>, install: &[String], 
     for annotation in ["\"helm.sh/resource-policy\":\"keep\"", "Prune=false"] {
         ensure!(annotations.matches(annotation).count() == 2, "no {annotation} in {annotations}");
     }
-    shell.all(&steps(PAGE, "### Remove an application")?).await.map(drop)
+    shell.all(&steps(PAGE, "remove-application")?).await.map(drop)
 }
 
-async fn serves_only_its_namespace(bed: &Testbed, shell: &Shell<'_>) -> Result<()> {
-    shell.all(&own_steps("## Add an application")?).await?;
+async fn serves_only_its_namespace(bed: &Testbed, shell: &Shell) -> Result<()> {
+    shell.all(&steps(PAGE, "add-application")?).await?;
     let image = "busybox\n          command: [sh, -c, 'echo $PASSWORD; exec sleep 600']";
-    let deployment = yaml("## Add an application")?
+    let deployment = block(PAGE, "deployment")?
         .replace("registry.example/shop/web", image)
         .replace("      containers:", "      terminationGracePeriodSeconds: 1\n      containers:");
     let path = file(bed, "web.yaml", &deployment)?;
     shell.one(&format!("kubectl apply -f '{path}' && kubectl -n shop rollout status deployment/web")).await?;
     let pod = shell.one("kubectl -n shop get pod -l app=web -o jsonpath='{.items[0].metadata.name}'").await?;
     poll_until("the password in the application's log", LIMIT, || async {
-        Ok((bed.logs("shop", &pod, "web")?.trim() == "correct-horse").then_some(()))
+        Ok((bed.logs("shop", &pod, "web")?.trim() == as_variable(bed, "correct-horse")).then_some(()))
     })
     .await?;
 

@@ -2,7 +2,6 @@
 //! and back.
 
 use anyhow::{Context as _, Result, ensure};
-use futures::FutureExt as _;
 use k8s_openapi::api::core::v1::Pod;
 use kube::api::ListParams;
 use kube::{Api, ResourceExt as _};
@@ -11,7 +10,7 @@ use testbed::{Testbed, poll_until};
 
 use crate::documented_commands::{KUSTOMIZE, PKI, READ, uninstall};
 use crate::helpers::LIMIT;
-use crate::helpers::clusters::{Case, Clusters, empty_cluster};
+use crate::helpers::clusters::cases;
 use crate::helpers::pages::{replaced, steps};
 use crate::helpers::shell::Shell;
 
@@ -25,11 +24,11 @@ const OWN: &str = "-f kubernetes-vault.yaml";
 /// By default Vault locks a role after this many failed logins.
 const LOCKS_A_ROLE: usize = 5;
 
-pub(crate) const ALL: &[(&str, Case)] =
-    &[("install_page_brings_secrets_to_pods_in_each_mode", |clusters| production(clusters).boxed_local())];
+cases! {
+    Cluster: install_page_brings_secrets_to_pods_in_each_mode = production,
+}
 
-async fn production(clusters: &Clusters) -> Result<()> {
-    let bed = empty_cluster(clusters).await?;
+async fn production(bed: &Testbed) -> Result<()> {
     match installed(bed).await {
         Ok(()) => Ok(()),
         Err(error) => Err(error.context(logs(bed).await)),
@@ -53,10 +52,10 @@ async fn installed(bed: &Testbed) -> Result<()> {
     let own = "kubernetes-vault manifests production --bindings";
     shell.one(&format!("{own} --namespace={SYSTEM} --watch-namespace='~^team-' > kubernetes-vault.yaml")).await?;
     let namespace = format!("NAMESPACE={SYSTEM}");
-    shell.all(&replaced(steps(KUSTOMIZE, "## 1. ")?, "NAMESPACE=kubernetes-vault", &namespace)?).await?;
-    shell.all(&steps(KUSTOMIZE, "## 4. ")?).await?;
-    shell.all(&replaced(steps(KUSTOMIZE, "## 5. ")?, PROFILE, OWN)?).await?;
-    let printed = shell.all(&steps(KUSTOMIZE, "## 6. ")?).await?;
+    shell.all(&replaced(steps(KUSTOMIZE, "variables")?, "NAMESPACE=kubernetes-vault", &namespace)?).await?;
+    shell.all(&steps(KUSTOMIZE, "secrets")?).await?;
+    shell.all(&replaced(steps(KUSTOMIZE, "install")?, PROFILE, OWN)?).await?;
+    let printed = shell.all(&steps(KUSTOMIZE, "sample")?).await?;
     ensure!(printed.contains(READ), "the sample has read no secret:\n{printed}");
     apart(bed).await?;
     let sample = format!("kubernetes-vault manifests sample-app --namespace={TEAM}");
@@ -83,7 +82,7 @@ async fn installed(bed: &Testbed) -> Result<()> {
         "no binding allows the service account default in the namespace team-a to have the AppRole sample-app";
     ensure!(words.contains("without a binding: 3") && words.contains(missing), "{checked}");
     shell.one(&format!("kubectl delete namespace {TEAM}")).await?;
-    uninstall(bed, &shell, &replaced(steps(KUSTOMIZE, "## Uninstall")?, PROFILE, OWN)?).await
+    uninstall(bed, &shell, &replaced(steps(KUSTOMIZE, "uninstall")?, PROFILE, OWN)?).await
 }
 
 /// As a pod does with a role_id of another role. Pods with the right role_id must not be locked out.

@@ -1,8 +1,7 @@
 //! The manifests: `deploy/` matches the command's output, a real API server accepts it, the controller has exactly
 //! the permissions that it needs, the documented commands install and remove it, and the Helm chart does the same.
 //!
-//! Cases that only apply objects share a control plane without nodes; installations share a cluster with nodes and a
-//! Vault.
+//! Each case declares which servers it needs: see `helpers/clusters.rs`.
 
 mod apply;
 mod chart;
@@ -28,10 +27,14 @@ mod tree;
 mod upgrade;
 
 use std::process::ExitCode;
-use std::sync::Arc;
 
-use helpers::clusters::{Case, Clusters};
-use libtest_mimic::{Arguments, Failed, Trial};
+use helpers::clusters::{self, Case};
+use testbed::runner::{Access, Pool, Runner};
+
+/// One keeps a core busy with kubectl and Helm.
+const API_SERVERS: usize = 1;
+/// Their cases mostly wait for pods and namespaces. Each takes about 700 MiB.
+const CLUSTERS: usize = 2;
 
 fn main() -> ExitCode {
     // Nothing can be downloaded in the sandbox.
@@ -42,9 +45,10 @@ fn main() -> ExitCode {
         eprintln!("The case of the Terraform modules will fail: {error:#}");
     }
     testbed::enter();
-    let arguments = Arguments::from_args();
-    let clusters = Arc::new(Clusters::default());
-    let parts: [&[(&'static str, Case)]; 21] = [
+    let mut runner = Runner::from_args();
+    let api_servers = Pool::new(API_SERVERS, 1, clusters::start_api_server);
+    let with_nodes = Pool::new(CLUSTERS, 1, clusters::start_cluster);
+    let parts = [
         install::ALL,
         documented_commands::ALL,
         documented_guides::ALL,
@@ -67,11 +71,15 @@ fn main() -> ExitCode {
         injection::ALL,
         upgrade::ALL,
     ];
-    let trials = parts.concat().into_iter().map(|(name, case)| {
-        let clusters = clusters.clone();
-        Trial::test(name, move || clusters.run(case).map_err(|error| Failed::from(format!("{error:#}"))))
-    });
-    let conclusion = libtest_mimic::run(&arguments, trials.collect());
-    clusters.stop();
-    conclusion.exit_code()
+    for (name, case) in parts.concat() {
+        match case {
+            Case::NoServer(case) => runner.add_without_servers(name, case),
+            Case::ApiServer(case) => runner.add(name, api_servers, Access::Exclusive, case),
+            Case::Cluster(case) => runner.add(name, with_nodes, Access::Exclusive, async move |bed| {
+                clusters::empty(bed).await?;
+                case(bed).await
+            }),
+        }
+    }
+    runner.run()
 }

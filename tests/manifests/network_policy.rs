@@ -3,16 +3,16 @@
 use std::collections::BTreeMap;
 
 use anyhow::{Context as _, Result, ensure};
-use futures::FutureExt as _;
 use k8s_openapi::api::networking::v1::{NetworkPolicy, NetworkPolicyIngressRule};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use support::installation::controller::documents;
 
-use crate::helpers::clusters::{Case, deploy, printed};
+use crate::helpers::clusters::{cases, deploy, printed};
 
-pub(crate) const ALL: &[(&str, Case)] =
-    &[("only_the_controller_may_push_and_other_ports_stay_open", |_| async { pushes_only() }.boxed_local())];
+cases! {
+    NoServer: only_the_controller_may_push_and_other_ports_stay_open = pushes_only,
+}
 
 const PUSH: (&str, i32) = ("TCP", 50000);
 

@@ -4,18 +4,17 @@ use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 
 use anyhow::{Result, ensure};
-use futures::FutureExt as _;
 use regex::Regex;
 use support::paths::repository;
 
-use crate::helpers::clusters::Case;
-use crate::helpers::pages::{commands, page};
+use crate::helpers::clusters::cases;
+use crate::helpers::pages::{all_steps, page, printed_commands};
 
-pub(crate) const ALL: &[(&str, Case)] = &[
-    ("no_command_does_harm_when_a_variable_is_empty", |_| async { no_harm() }.boxed_local()),
-    ("helm_commands_keep_the_users_image", |_| async { one_chart() }.boxed_local()),
-    ("the_security_page_names_existing_tests", |_| async { named_tests() }.boxed_local()),
-];
+cases! {
+    NoServer: no_command_does_harm_when_a_variable_is_empty = no_harm,
+    NoServer: helm_commands_keep_the_users_image = one_chart,
+    NoServer: the_security_page_names_existing_tests = named_tests,
+}
 
 /// An empty value here makes vault and kubectl use the reader's own token, server or cluster.
 const FALLS_BACK: &str = r#"\b(VAULT_[A-Z_]+|KUBECONFIG)="?\$[^\n]*\b(vault|kubectl) "#;
@@ -39,7 +38,7 @@ fn one_chart() -> Result<()> {
     for name in ["README.md", "docs/install-helm.md", "docs/operations.md", "docs/upgrading.md"] {
         let text = page(name)?;
         let is_helm = |command: &String| command.starts_with("helm install") || command.starts_with("helm upgrade k");
-        let all: Vec<String> = commands(&text).into_iter().chain(quoted(&text)).filter(is_helm).collect();
+        let all: Vec<String> = all_steps(name)?.into_iter().chain(quoted(&text)).filter(is_helm).collect();
         ensure!(!all.is_empty(), "{name} has no such commands");
         for command in all {
             ensure!(!command.contains("charts/"), "{name} names another chart than `make images` writes: {command}");
@@ -113,13 +112,14 @@ fn no_harm() -> Result<()> {
     let variable = Regex::new(r"([^\\])(\$(\w+|\{[^}]*\}))+")?;
     let mut seen = 0;
     for name in pages {
-        let text = page(&name.display().to_string())?;
+        let path = name.display().to_string();
+        let text = page(&path)?;
         let all = if name.extension().is_some_and(|end| end == "sh") {
             // As the script prints it: with the script's variables filled in and the reader's variables unescaped.
             let filled = variable.replace_all(&text, "${1}x").replace("\\$", "$");
-            commands(&filled.replace("\n  ", "\n    "))
+            printed_commands(&filled)
         } else {
-            commands(&text).into_iter().chain(quoted(&text)).collect()
+            all_steps(&path)?.into_iter().chain(quoted(&text)).collect()
         };
         seen += all.len();
         for command in all {

@@ -4,20 +4,19 @@ use std::collections::BTreeSet;
 
 use anyhow::{Result, ensure};
 use domain::permissions::{ca_uses, uses};
-use futures::FutureExt as _;
 use serde_json::json;
 use testbed::Testbed;
 
-use crate::helpers::clusters::{Case, Clusters, file, printed};
+use crate::helpers::clusters::{cases, file, printed};
 
-pub(crate) const ALL: &[(&str, Case)] =
-    &[("the_account_has_the_permissions_check_asks_for", |clusters| exactly(clusters).boxed_local())];
+cases! {
+    ApiServer: the_account_has_the_permissions_check_asks_for = exactly,
+}
 
 /// A permission as kubectl lists it: resource, name, verb.
 type Permission = (String, String, String);
 
-async fn exactly(clusters: &Clusters) -> Result<()> {
-    let bed = clusters.start_plane().await?;
+async fn exactly(bed: &Testbed) -> Result<()> {
     for namespace in ["team-a", "team-b"] {
         let made = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": namespace}}).to_string();
         bed.kubectl(&["apply", "--server-side", "-f", &file(bed, "namespace.json", &made)?]).await?;

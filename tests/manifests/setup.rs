@@ -3,12 +3,11 @@
 mod pki;
 
 use anyhow::{Context as _, Result, ensure};
-use futures::FutureExt as _;
 use serde_json::{Value, json};
 use testbed::{Testbed, poll_until};
 
 use crate::helpers::LIMIT;
-use crate::helpers::clusters::{Case, Clusters, empty_cluster};
+use crate::helpers::clusters::cases;
 use crate::helpers::pages::printed_commands;
 use crate::helpers::shell::Shell;
 
@@ -35,17 +34,16 @@ const RECORD: &str = "mkdir recorded
     done
     chmod +x recorded/*";
 
-pub(crate) const ALL: &[(&str, Case)] = &[
-    ("setup_keeps_existing_objects_in_vault", |clusters| vault_in_use(clusters).boxed_local()),
-    ("setup_creates_secrets_and_passes_no_token_as_argument", |clusters| apply(clusters).boxed_local()),
-    ("setup_stops_with_one_line_that_names_the_remedy", |clusters| stops(clusters).boxed_local()),
-    ("setup_takes_a_namespace_bao_and_no_sample", |clusters| options(clusters).boxed_local()),
-    ("pki_changes_a_foreign_mount_only_when_told", |clusters| pki::foreign_mount(clusters).boxed_local()),
-];
+cases! {
+    Cluster: setup_keeps_existing_objects_in_vault = vault_in_use,
+    Cluster: setup_creates_secrets_and_passes_no_token_as_argument = apply,
+    Cluster: setup_stops_with_one_line_that_names_the_remedy = stops,
+    Cluster: setup_takes_a_namespace_bao_and_no_sample = options,
+    Cluster: pki_changes_a_foreign_mount_only_when_told = pki::foreign_mount,
+}
 
 /// Existing objects under the names that setup.sh uses.
-async fn vault_in_use(clusters: &Clusters) -> Result<()> {
-    let bed = empty_cluster(clusters).await?;
+async fn vault_in_use(bed: &Testbed) -> Result<()> {
     let vault = bed.vault()?;
     let shell = Shell::new(bed, false)?;
     vault.enable_approle().await?;
@@ -118,8 +116,7 @@ async fn read(bed: &Testbed, paths: &[&str]) -> Result<Vec<Value>> {
 }
 
 /// With a Vault whose certificate is from its own CA, in a file with a relative path.
-async fn apply(clusters: &Clusters) -> Result<()> {
-    let bed = empty_cluster(clusters).await?;
+async fn apply(bed: &Testbed) -> Result<()> {
     let shell = Shell::new(bed, true)?;
     shell.one(RECORD).await?;
     let setup =
@@ -149,8 +146,7 @@ async fn apply(clusters: &Clusters) -> Result<()> {
 }
 
 /// The command `bao` is Vault's own here, which ignores the variables of OpenBao.
-async fn options(clusters: &Clusters) -> Result<()> {
-    let bed = empty_cluster(clusters).await?;
+async fn options(bed: &Testbed) -> Result<()> {
     let (vault, shell) = (bed.vault()?, Shell::new(bed, false)?);
     // An earlier release wrote the same rules with other comments.
     let policy = shell.one("sed 's/^# /# Once: /' deploy/vault/kubernetes-vault.hcl").await?;
@@ -169,8 +165,7 @@ async fn options(clusters: &Clusters) -> Result<()> {
     Ok(())
 }
 
-async fn stops(clusters: &Clusters) -> Result<()> {
-    let bed = clusters.start_cluster().await?;
+async fn stops(bed: &Testbed) -> Result<()> {
     let shell = Shell::new(bed, true)?;
     shell.one(FEW_COMMANDS).await?;
     let run = async |environment: &str, option: &str| {

@@ -5,11 +5,11 @@ use std::path::Path;
 
 use anyhow::{Context as _, Result, ensure};
 use config::Config;
-use futures::FutureExt as _;
 use serde_json::Value;
 use support::installation::controller::documents;
+use testbed::Testbed;
 
-use crate::helpers::clusters::{Case, Clusters, DOCUMENTED, deploy, printed, run};
+use crate::helpers::clusters::{DOCUMENTED, cases, deploy, printed, run};
 use crate::helpers::helm::chart;
 
 /// If set, the tree is written instead of compared.
@@ -36,12 +36,12 @@ const COPIES: [(&str, &str); 5] = [
     ("sample-app/token/deployment.yaml", "examples/sample-app.yaml"),
 ];
 
-pub(crate) const ALL: &[(&str, Case)] = &[
-    ("deploy_is_what_the_command_writes", |_| async { same_tree() }.boxed_local()),
-    ("kustomize_builds_the_printed_objects", |clusters| same_objects(clusters).boxed_local()),
-    ("kustomize_can_move_a_profile", |clusters| moved(clusters).boxed_local()),
-    ("the_documented_overlay_applies_its_changes", |clusters| example_overlay(clusters).boxed_local()),
-];
+cases! {
+    NoServer: deploy_is_what_the_command_writes = same_tree,
+    ApiServer: kustomize_builds_the_printed_objects = same_objects,
+    ApiServer: kustomize_can_move_a_profile = moved,
+    ApiServer: the_documented_overlay_applies_its_changes = example_overlay,
+}
 
 fn same_tree() -> Result<()> {
     let directory = tempfile::tempdir()?;
@@ -101,8 +101,7 @@ fn files(directory: &Path) -> Result<BTreeMap<String, String>> {
     Ok(found)
 }
 
-async fn same_objects(clusters: &Clusters) -> Result<()> {
-    let bed = clusters.start_plane().await?;
+async fn same_objects(bed: &Testbed) -> Result<()> {
     for (directory, arguments) in DOCUMENTED {
         let path = deploy().join(directory).display().to_string();
         let built = sorted(documents(&bed.kubectl(&["kustomize", &path]).await?)?);
@@ -115,12 +114,11 @@ async fn same_objects(clusters: &Clusters) -> Result<()> {
         }
         ensure!(printed.len() == built.len(), "deploy/{directory} makes {} printed are {}", built.len(), printed.len());
     }
-    with_flags(clusters).await
+    with_flags(bed).await
 }
 
 /// The same for the directory of a profile with flags.
-async fn with_flags(clusters: &Clusters) -> Result<()> {
-    let bed = clusters.plane()?;
+async fn with_flags(bed: &Testbed) -> Result<()> {
     let flags = ["--namespace=vault", "--watch-namespace=team-b", "--vault-addr=https://vault.example:8200"];
     for profile in ["production", "external-ca", "replicated"] {
         let arguments = [&[profile][..], &flags].concat();
@@ -135,8 +133,7 @@ async fn with_flags(clusters: &Clusters) -> Result<()> {
 }
 
 /// As Flux's `targetNamespace` does, too.
-async fn moved(clusters: &Clusters) -> Result<()> {
-    let bed = clusters.start_plane().await?;
+async fn moved(bed: &Testbed) -> Result<()> {
     let directory = tempfile::tempdir()?;
     std::os::unix::fs::symlink(deploy(), directory.path().join("deploy"))?;
     let overlay = directory.path().join("overlay");
@@ -163,8 +160,7 @@ async fn moved(clusters: &Clusters) -> Result<()> {
     Ok(())
 }
 
-async fn example_overlay(clusters: &Clusters) -> Result<()> {
-    let bed = clusters.start_plane().await?;
+async fn example_overlay(bed: &Testbed) -> Result<()> {
     let directory = tempfile::tempdir()?;
     let overlay = deploy().join("../examples/overlay");
     let built = documents(&bed.kubectl(&["kustomize", &overlay.display().to_string()]).await?)?;

@@ -6,19 +6,18 @@ use std::collections::BTreeMap;
 use std::process::Command;
 
 use anyhow::{Context as _, Result, ensure};
-use futures::FutureExt as _;
 use serde_json::{Value, json};
 use support::paths::repository;
 use tempfile::TempDir;
 use testbed::Testbed;
 
-use crate::helpers::clusters::{Case, Clusters, deploy, file};
+use crate::helpers::clusters::{cases, deploy, file};
 use crate::helpers::helm::done;
 
-pub(crate) const ALL: &[(&str, Case)] = &[
-    ("the_released_chart_upgrades_and_rolls_back", |clusters| chart(clusters).boxed_local()),
-    ("released_profiles_upgrade_and_roll_back", |clusters| profiles(clusters).boxed_local()),
-];
+cases! {
+    ApiServer: the_released_chart_upgrades_and_rolls_back = chart,
+    ApiServer: released_profiles_upgrade_and_roll_back = profiles,
+}
 
 /// The first release with a chart.
 const RELEASED: &str = "941e476";
@@ -79,11 +78,10 @@ fn ensure_rolled_back(before: &Objects, after: &Objects) -> Result<()> {
     Ok(())
 }
 
-async fn chart(clusters: &Clusters) -> Result<()> {
+async fn chart(bed: &Testbed) -> Result<()> {
     const NAMESPACE: &str = "--namespace=released";
     let Some(released) = released()? else { return Ok(()) };
     let old = released.path().join("charts/kubernetes-vault").display().to_string();
-    let bed = clusters.start_plane().await?;
     let selection = [KINDS, NAMESPACE, "--selector=app.kubernetes.io/instance=released"];
     // Other cases leave a PriorityClass with the usual name in the shared control plane.
     let own = "--set=watchNamespace=released,persistence.enabled=true,priorityClassName=released";
@@ -102,9 +100,8 @@ async fn chart(clusters: &Clusters) -> Result<()> {
     bed.kubectl(&["delete", "namespace", "released", "--wait=false"]).await.map(drop)
 }
 
-async fn profiles(clusters: &Clusters) -> Result<()> {
+async fn profiles(bed: &Testbed) -> Result<()> {
     let Some(released) = released()? else { return Ok(()) };
-    let bed = clusters.start_plane().await?;
     let namespace = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "team-a"}}).to_string();
     bed.kubectl(&["apply", "--server-side", "-f", &file(bed, "namespace.json", &namespace)?]).await?;
     for profile in ["quick-start", "replicated", "production", "external-ca", "one-namespace"] {

@@ -47,8 +47,7 @@ pub(crate) struct Wrapped {
 }
 
 impl World {
-    /// Lives as long as the process, so that tasks can keep references to it.
-    pub(crate) async fn start() -> Result<&'static Self> {
+    pub(crate) async fn start() -> Result<Self> {
         // Pods are simulated or are processes of a case.
         let bed = Testbed::builder().nodes(0).start().await?;
         let vault = bed.vault()?;
@@ -58,8 +57,7 @@ impl World {
         let listener = address.strip_prefix("http://").context("Vault serves TLS itself")?.parse()?;
         let front = front(vault, listener).await?;
         let http = reqwest::Client::builder().no_proxy().build()?;
-        let world = Self { bed, vault: address, front, role_id, token, http, numbers: AtomicU16::new(1) };
-        Ok(Box::leak(Box::new(world)))
+        Ok(Self { bed, vault: address, front, role_id, token, http, numbers: AtomicU16::new(1) })
     }
 
     /// A number that no other case uses.

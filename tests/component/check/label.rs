@@ -1,6 +1,9 @@
 //! `check` and `explain` with the real admission policies, and without them.
 
 use anyhow::{Result, ensure};
+use k8s_openapi::api::core::v1::Node;
+use kube::Api;
+use kube::api::PostParams;
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 use support::simulated_init_container::Reaction;
@@ -17,6 +20,11 @@ cases! { ALL:
     check_tries_both_policies,
     check_and_explain_name_pods_without_the_policy,
     explain_names_what_a_changed_pod_waits_for,
+}
+
+// `check --injection` of other cases would warn about its node.
+cases! { ALONE:
+    check_names_nodes_too_old_for_variables,
 }
 
 const LABEL: &str = "pod.boostport.com/vault-approle";
@@ -99,6 +107,23 @@ async fn check_tries_both_policies(suite: &Suite) -> Result<()> {
     checked.kubeconfig = watcher_kubeconfig(suite, &namespace).await?;
     // Exit code 1: this account may not find peers.
     found(&checked.run().await?, 1, "ok", &["may not create pods", &format!("check --injection -n {namespace}")])
+}
+
+async fn check_names_nodes_too_old_for_variables(suite: &Suite) -> Result<()> {
+    let namespace = namespace(suite, "kubelets").await?;
+    let nodes: Api<Node> = Api::all(suite.bed.client());
+    for (name, version) in [("old", "v1.34.3-eks-113cf36"), ("recent", "v1.35.0")] {
+        let node = json!({"metadata": {"name": name}, "status": {"nodeInfo": {"kubeletVersion": version}}});
+        nodes.create(&PostParams::default(), &serde_json::from_value(node)?).await?;
+    }
+    // Exit code 1: the namespace has no policy.
+    let named = check_alone(suite, &namespace, 1, &["on these nodes: old (v1.34.3-eks-113cf36)\"", "upgrade"]).await;
+    suite.bed.kubectl(&["delete", "node", "old", "recent"]).await?;
+    named?;
+
+    let mut check = program()?;
+    check.args(["check", "--injection", "-o", "json"]).env("KUBECONFIG", watcher_kubeconfig(suite, &namespace).await?);
+    Printed::of(check.output().await?)?.says(1, &["the kubelets were not checked", "forbidden"])
 }
 
 async fn check_and_explain_name_pods_without_the_policy(suite: &Suite) -> Result<()> {

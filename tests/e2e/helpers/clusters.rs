@@ -1,17 +1,21 @@
-//! The clusters that cases share. The first case that needs one starts it.
+//! The clusters that cases need. The first case that needs one starts it.
 
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
-use anyhow::{Result, anyhow};
+use anyhow::Result;
 use futures::future::LocalBoxFuture;
-use parking_lot::Mutex;
 use support::installation::cluster::{Cluster, Place};
-use tokio::runtime::Runtime;
+use testbed::runner::{Access, Pool, Runner};
 
 use crate::kind;
 
 /// The variables that name the controllers of the released commits.
 pub(crate) const RELEASED: [&str; 2] = ["KV_RELEASED_BIN", "KV_PREVIOUS_BIN"];
+
+/// On the shared testbed. Cases mostly wait: twice as many as cores. With more, replicas miss their heartbeats.
+const CASES_AT_ONCE: usize = 4;
+/// Real containers take CPU time to start.
+const CASES_ON_KUBELETS: usize = 2;
 
 pub(crate) type Case = fn(Arc<Cluster>) -> LocalBoxFuture<'static, Result<()>>;
 pub(crate) type Named = (&'static str, On, Case);
@@ -45,7 +49,7 @@ pub(crate) enum On {
     OpenBao,
     /// A testbed, with the released controllers in `KV_RELEASED_BIN` and `KV_PREVIOUS_BIN`.
     Released,
-    /// A testbed whose servers the case may stop, with Vault over TLS. One case at a time.
+    /// A testbed whose servers the case may stop, with Vault over TLS. No other case uses it meanwhile.
     Breakable,
 }
 
@@ -66,50 +70,30 @@ impl On {
     }
 }
 
-pub(crate) struct Clusters {
+type Clusters = &'static Pool<Arc<Cluster>>;
+
+pub(crate) struct Pools {
     place: Place,
-    runtime: OnceLock<Runtime>,
-    shared: OnceLock<Started>,
-    breakable: OnceLock<Started>,
-    one_at_a_time: Mutex<()>,
+    shared: Clusters,
+    breakable: Clusters,
 }
 
-type Started = Result<Arc<Cluster>, String>;
-
-impl Clusters {
+impl Pools {
     pub(crate) fn new(place: Place) -> Self {
-        let (runtime, shared, breakable) = (OnceLock::new(), OnceLock::new(), OnceLock::new());
-        Self { place, runtime, shared, breakable, one_at_a_time: Mutex::new(()) }
+        let testbed = |cases, tls| Pool::new(1, cases, move || async move { Cluster::start(tls).await.map(Arc::new) });
+        let shared = if place == Place::Testbed {
+            testbed(CASES_AT_ONCE, false)
+        } else {
+            Pool::new(1, CASES_ON_KUBELETS, move || async move { Cluster::attach(place).await.map(Arc::new) })
+        };
+        Self { place, shared, breakable: testbed(1, true) }
     }
 
-    /// Runs a case on the cluster that it needs.
-    pub(crate) fn run(&self, on: On, case: Case) -> Result<()> {
-        let breaks = on == On::Breakable;
-        let _alone = breaks.then(|| self.one_at_a_time.lock());
-        let runtime = self.runtime();
-        let slot = if breaks { &self.breakable } else { &self.shared };
-        let started = slot.get_or_init(|| {
-            let cluster = runtime.block_on(async {
-                match self.place {
-                    Place::Testbed => Cluster::start(breaks).await,
-                    place => Cluster::attach(place).await,
-                }
-            });
-            cluster.map(Arc::new).map_err(|error| format!("{error:#}"))
-        });
-        let cluster = started.as_ref().map_err(|error| anyhow!("there is no cluster: {error}"))?.clone();
-        runtime.block_on(case(cluster))
-    }
-
-    pub(crate) fn stop(&self) {
-        for cluster in [&self.shared, &self.breakable].into_iter().filter_map(|slot| slot.get()?.as_ref().ok()) {
-            self.runtime().block_on(cluster.stop());
+    pub(crate) fn add(&self, runner: &mut Runner, (name, on, case): Named, access: Access) {
+        if !on.runs_at(self.place) {
+            return runner.add_ignored(name, &format!("the cluster On::{on:?}"));
         }
-    }
-
-    fn runtime(&self) -> &Runtime {
-        self.runtime.get_or_init(|| {
-            tokio::runtime::Builder::new_multi_thread().enable_all().build().expect("a runtime can be built")
-        })
+        let pool = if on == On::Breakable { self.breakable } else { self.shared };
+        runner.add(name, pool, access, move |cluster| case(cluster.clone()));
     }
 }

@@ -4,6 +4,7 @@ use std::fs;
 use std::path::PathBuf;
 
 use anyhow::{Context as _, Result, ensure};
+use domain::kubelets::VARIABLES_SINCE_MINOR;
 use serde_json::{Value, json};
 use support::installation::cluster::{LIMIT, eventually};
 use support::installation::setup::Setup;
@@ -12,8 +13,6 @@ use support::installation::workload::{INIT, KEEP, Workload};
 pub(crate) const APP: &str = "app";
 /// The volumes for the token, the files and the variables.
 pub(crate) const VOLUMES: [&str; 3] = ["credentials", "secrets", "env"];
-/// The first version of Kubernetes with `fileKeyRef`.
-const FILE_KEY_REF_MINOR: u32 = 34;
 
 pub(crate) struct SecretPod<'a> {
     setup: &'a Setup,
@@ -50,7 +49,7 @@ impl<'a> SecretPod<'a> {
         self
     }
 
-    /// A variable of the application. Before Kubernetes 1.34 it is only in the file.
+    /// A variable of the application. Before Kubernetes 1.35 it is only in the file.
     pub(crate) fn variable(mut self, name: &str, reference: &str) -> Self {
         self.variables += &format!("{APP}/{name}={reference}\n");
         if self.has_file_key_ref() {
@@ -61,7 +60,7 @@ impl<'a> SecretPod<'a> {
     }
 
     pub(crate) fn has_file_key_ref(&self) -> bool {
-        self.setup.cluster.bed().is_ok_and(|bed| bed.control_plane().minor_version() >= FILE_KEY_REF_MINOR)
+        self.setup.cluster.bed().is_ok_and(|bed| bed.control_plane().minor_version() >= VARIABLES_SINCE_MINOR)
     }
 
     /// The application runs this shell script.

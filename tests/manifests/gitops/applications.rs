@@ -6,7 +6,6 @@ use serde_json::{Value, json};
 use testbed::Testbed;
 
 use super::{ADD, INSTALL, fails, shell};
-use crate::helpers::clusters::{Clusters, empty_cluster};
 
 const ROLE_IDS: &str = "kubectl -n team-a get configmap kubernetes-vault-role-ids -o jsonpath='{.data}'";
 /// Arguments of add-application.sh, and a part of its error.
@@ -45,8 +44,7 @@ async fn may(bed: &Testbed, mount: &str, role: &str, role_id: &Value, paths: &[(
     Ok(())
 }
 
-pub(super) async fn added(clusters: &Clusters) -> Result<()> {
-    let bed = empty_cluster(clusters).await?;
+pub(super) async fn added(bed: &Testbed) -> Result<()> {
     let (vault, shell) = (bed.vault()?, shell(bed).await?);
     let role_ids = async || anyhow::Ok(serde_json::from_str::<Value>(&shell.one(ROLE_IDS).await?)?);
     shell.one(&format!("kubectl create namespace team-a && {INSTALL} --apply")).await?;
@@ -90,8 +88,7 @@ pub(super) async fn added(clusters: &Clusters) -> Result<()> {
     may(bed, "approle", "team-a.api", &role_ids().await?["team-a.api"], &paths).await
 }
 
-pub(super) async fn refused(clusters: &Clusters) -> Result<()> {
-    let bed = empty_cluster(clusters).await?;
+pub(super) async fn refused(bed: &Testbed) -> Result<()> {
     let (vault, shell) = (bed.vault()?, shell(bed).await?);
     let objects = async || {
         let mounts = [vault.read("sys/auth").await?["data"].clone(), vault.read("sys/mounts").await?["data"].clone()];

@@ -10,7 +10,6 @@ use tokio_util::task::AbortOnDropHandle;
 
 use super::keys::GENERATE;
 use super::{INSTALL, PAGE, fails, shell};
-use crate::helpers::clusters::{Clusters, empty_cluster};
 use crate::helpers::pages::steps;
 
 const AUDIENCE: &str = "kubernetes-vault-login";
@@ -29,8 +28,7 @@ async fn is_refused(login: impl Future<Output = Result<Value>>, cause: &str) -> 
     Ok(())
 }
 
-pub(super) async fn bound(clusters: &Clusters) -> Result<()> {
-    let bed = empty_cluster(clusters).await?;
+pub(super) async fn bound(bed: &Testbed) -> Result<()> {
     let (vault, shell) = (bed.vault()?, shell(bed).await?);
     let controller = || log_in(bed, "team-a", "kubernetes-vault", AUDIENCE);
     let accounts = "kubectl create namespace team-a && kubectl -n team-a create serviceaccount kubernetes-vault &&
@@ -47,7 +45,7 @@ pub(super) async fn bound(clusters: &Clusters) -> Result<()> {
     shell.one("kubectl get --raw /openid/v1/jwks | jq -s '{keys: map(.keys[])}' jwks - > both && mv both jwks").await?;
     shell.one(&install_published).await?;
     controller().await.context("Vault lacks the new key")?;
-    let output = shell.all(&steps(PAGE, "## Rotate the cluster's keys")?).await?;
+    let output = shell.all(&steps(PAGE, "rotate-keys")?).await?;
     ensure!(!output.contains("Not changed"), "a later run finds differences:\n{output}");
     let keys = &vault.read("auth/kubernetes-vault-jwt/config").await?["data"]["jwt_validation_pubkeys"];
     ensure!(keys.as_array().is_some_and(|keys| keys.len() == 1), "Vault still has the old key: {keys}");

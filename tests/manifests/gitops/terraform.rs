@@ -9,7 +9,7 @@ use support::paths::repository;
 use testbed::Testbed;
 
 use super::{ADD, INSTALL, PAGE, fails, shell};
-use crate::helpers::clusters::{Clusters, empty_cluster, file};
+use crate::helpers::clusters::file;
 use crate::helpers::pages::steps;
 
 const TOFU: &str = "tofu -chdir=\"$REPO/terraform/example\"";
@@ -53,14 +53,13 @@ async fn read_objects(bed: &Testbed) -> Result<Vec<Value>> {
     Ok(objects)
 }
 
-pub(super) async fn same(clusters: &Clusters) -> Result<()> {
-    let bed = empty_cluster(clusters).await?;
+pub(super) async fn same(bed: &Testbed) -> Result<()> {
     let (tools, shell) = (tools()?, shell(bed).await?);
     let mirror = format!("provider_installation {{\n  filesystem_mirror {{ path = \"{tools}/providers\" }}\n}}\n");
     let mirror = file(bed, "tofurc", &mirror)?;
     shell.one(&format!("PATH='{tools}':$PATH TF_CLI_CONFIG_FILE='{mirror}' TF_CLI_ARGS_apply=-auto-approve")).await?;
 
-    shell.all(&steps(PAGE, "## Terraform")?).await?;
+    shell.all(&steps(PAGE, "terraform")?).await?;
     shell.one(&format!("{TOFU} plan -detailed-exitcode")).await.context("the second plan is not empty")?;
     shell.one("kubectl get namespace shop || kubectl create namespace shop").await?;
     let apply = "kubectl apply --dry-run=server -f \"$REPO/shop-role-ids.yaml\" -o jsonpath='{.data}'";

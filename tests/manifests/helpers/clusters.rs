@@ -1,20 +1,38 @@
-//! The clusters that cases share, the command under test, and the files of `deploy/`.
+//! What the cases need: clusters, the command under test, and the files of `deploy/`.
 
 use std::path::PathBuf;
 use std::process::{Command, Output};
-use std::sync::OnceLock;
 
-use anyhow::{Context as _, Result, anyhow, ensure};
+use anyhow::{Context as _, Result, ensure};
 use futures::future::LocalBoxFuture;
-use parking_lot::Mutex;
 use support::paths::repository;
 use support::programs;
 use testbed::{Testbed, VaultOptions};
-use tokio::runtime::Runtime;
 
 use super::shell::Shell;
 
-pub(crate) type Case = for<'a> fn(&'a Clusters) -> LocalBoxFuture<'a, Result<()>>;
+type Run = for<'a> fn(&'a Testbed) -> LocalBoxFuture<'a, Result<()>>;
+
+/// A case, by what it needs. It has its servers to itself, because cases apply objects with the same names.
+#[derive(Clone, Copy)]
+pub(crate) enum Case {
+    NoServer(fn() -> Result<()>),
+    /// A control plane without nodes: it accepts or refuses objects, but runs nothing.
+    ApiServer(Run),
+    /// Nodes and a Vault over https, without any installation.
+    Cluster(Run),
+}
+
+/// The cases of a module: what each needs, its name, and its function.
+macro_rules! cases {
+    ($($needs:ident: $name:ident = $function:path,)*) => {
+        pub(crate) const ALL: &[(&str, crate::helpers::clusters::Case)] =
+            &[$((stringify!($name), cases!(@$needs $function))),*];
+    };
+    (@NoServer $function:path) => { crate::helpers::clusters::Case::NoServer($function) };
+    (@$needs:ident $function:path) => { crate::helpers::clusters::Case::$needs(|bed| Box::pin($function(bed))) };
+}
+pub(crate) use cases;
 
 /// Each replica of `production` needs its own node, and the quick start may be installed as well.
 const NODES: u8 = 4;
@@ -53,73 +71,19 @@ const IN_CLUSTER: &str = "kubectl delete --ignore-not-found namespace kubernetes
     kubernetes-vault manifests production --namespace=vault-system | kubectl delete --ignore-not-found -f - &&
     kubectl -n default delete --ignore-not-found deployment/sample-app secret/sample-app";
 
-#[derive(Default)]
-pub(crate) struct Clusters {
-    runtime: OnceLock<Runtime>,
-    plane: OnceLock<Result<Testbed, String>>,
-    cluster: OnceLock<Result<Testbed, String>>,
-    /// Cases apply objects with the same names.
-    one_at_a_time: Mutex<()>,
+pub(crate) async fn start_api_server() -> Result<Testbed> {
+    Testbed::builder().nodes(0).without_vault().start().await
 }
 
-impl Clusters {
-    pub(crate) fn run(&self, case: Case) -> Result<()> {
-        let _alone = self.one_at_a_time.lock();
-        self.runtime().block_on(case(self))
-    }
-
-    /// A control plane without nodes: it accepts or refuses objects, but runs nothing.
-    pub(crate) fn plane(&self) -> Result<&Testbed> {
-        self.plane.get().map_or_else(
-            || Err(anyhow!("no control plane was started")),
-            |started| started.as_ref().map_err(|error| anyhow!("the control plane did not start: {error}")),
-        )
-    }
-
-    /// Starts it on first use.
-    pub(crate) async fn start_plane(&self) -> Result<&Testbed> {
-        if self.plane.get().is_none() {
-            let started = Testbed::builder().nodes(0).without_vault().start().await;
-            // Cases run one at a time, so it is not set yet.
-            let _ = self.plane.set(started.map_err(|error| format!("{error:#}")));
-        }
-        self.plane()
-    }
-
-    /// A cluster with a node for each replica of `production`, and a Vault over https. Started on first use.
-    pub(crate) async fn start_cluster(&self) -> Result<&Testbed> {
-        if self.cluster.get().is_none() {
-            // Cases run one at a time, so it is not set yet.
-            let _ = self.cluster.set(cluster().await.map_err(|error| format!("{error:#}")));
-        }
-        let started = self.cluster.get().context("no cluster was started")?;
-        started.as_ref().map_err(|error| anyhow!("the cluster did not start: {error}"))
-    }
-
-    pub(crate) fn stop(&self) {
-        for bed in [&self.plane, &self.cluster].into_iter().filter_map(|bed| bed.get()?.as_ref().ok()) {
-            self.runtime().block_on(bed.stop());
-        }
-    }
-
-    fn runtime(&self) -> &Runtime {
-        self.runtime.get_or_init(|| {
-            tokio::runtime::Builder::new_multi_thread().enable_all().build().expect("a runtime can be built")
-        })
-    }
-}
-
-/// The shared cluster in its initial state.
-pub(crate) async fn empty_cluster(clusters: &Clusters) -> Result<&Testbed> {
-    let bed = clusters.start_cluster().await?;
+/// Removes what an earlier case has left.
+pub(crate) async fn empty(bed: &Testbed) -> Result<()> {
     for path in IN_VAULT {
         bed.vault()?.delete(path).await?;
     }
-    Shell::new(bed, false)?.one(IN_CLUSTER).await?;
-    Ok(bed)
+    Shell::new(bed, false)?.one(IN_CLUSTER).await.map(drop)
 }
 
-async fn cluster() -> Result<Testbed> {
+pub(crate) async fn start_cluster() -> Result<Testbed> {
     // The image's entry point reads this file if a pod names no other.
     let controller =
         programs::controller_image(programs::controller()?).args(["--config=/kubernetes-vault/kubernetes-vault.yml"]);

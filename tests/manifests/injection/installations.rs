@@ -2,16 +2,16 @@
 
 use anyhow::{Result, ensure};
 use serde_json::{Value, json};
+use testbed::Testbed;
 
 use super::{Release, container, init_variable, named, names, pod, with_env, with_release};
-use crate::helpers::clusters::{Clusters, file};
+use crate::helpers::clusters::file;
 
 /// Syntax of CEL, YAML and Helm's templates, and characters that need an escape.
 const TEXT: &str = "\"'] + ['\\ \\n {{ .Values }} #: <&>\n\t\u{7f}\u{85}\u{2028}é😀";
 
 /// Also without the validating policy.
-pub(super) async fn settings(clusters: &Clusters) -> Result<()> {
-    let bed = clusters.start_plane().await?;
+pub(super) async fn settings(bed: &Testbed) -> Result<()> {
     let proxy =
         json!({"name": "HTTPS_PROXY", "valueFrom": {"secretKeyRef": {"name": "a", "key": "b", "optional": true}}});
     let values = json!({"global": {"imageRegistry": "mirror.example"}, "fullnameOverride": "other", "injection": {
@@ -55,9 +55,9 @@ async fn with_settings(release: &Release<'_>, proxy: &Value) -> Result<()> {
     Ok(())
 }
 
-pub(super) async fn two(clusters: &Clusters) -> Result<()> {
-    with_release(clusters, "left", &[], async |left| {
-        with_release(clusters, "right", &["--set-string=watchNamespace=right-apps"], async |right| {
+pub(super) async fn two(bed: &Testbed) -> Result<()> {
+    with_release(bed, "left", &[], async |left| {
+        with_release(bed, "right", &["--set-string=watchNamespace=right-apps"], async |right| {
             for release in [left, right] {
                 let env = with_env(&[("A", "vault:secret/a#b"), ("B", "vault::secret/a#b")]);
                 let stored = release.accepted(&pod(&[], env)).await?;
@@ -74,8 +74,8 @@ pub(super) async fn two(clusters: &Clusters) -> Result<()> {
     .await
 }
 
-pub(super) async fn reinstalled(clusters: &Clusters) -> Result<()> {
-    with_release(clusters, "again", &[], async |release| {
+pub(super) async fn reinstalled(bed: &Testbed) -> Result<()> {
+    with_release(bed, "again", &[], async |release| {
         let (bed, labelled) = (release.bed, pod(&[], json!({})));
         let not_active = "MutatingAdmissionPolicy is not active. Install it with injection.enabled=true";
         let uid =

@@ -1,31 +1,32 @@
-//! The admission policies for the label, on a real API server: `v1` on Kubernetes 1.36, and `v1beta1` on 1.34.
+//! The admission policies for the label, on a real API server: `v1` from Kubernetes 1.36, and `v1beta1` before.
 //!
 //! Pods are only tried with dry runs. A validating policy sees all namespaces, so each case removes its policies.
 
 mod installations;
+mod other_policies;
 mod pods;
 mod refusals;
 mod rendering;
 
 use anyhow::{Context as _, Result, bail, ensure};
-use futures::FutureExt as _;
 use serde_json::{Value, json};
 use testbed::{Testbed, poll_until};
 
 use crate::helpers::LIMIT;
-use crate::helpers::clusters::{Case, Clusters};
+use crate::helpers::clusters::cases;
 use crate::helpers::helm::done;
 
-pub(crate) const ALL: &[(&str, Case)] = &[
-    ("injection_completes_labelled_pods", |clusters| pods::completed(clusters).boxed_local()),
-    ("injection_refuses_with_cause_and_remedy", |clusters| refusals::refused(clusters).boxed_local()),
-    ("injection_keeps_settings_as_text", |clusters| installations::settings(clusters).boxed_local()),
-    ("injection_works_beside_another_installation", |clusters| installations::two(clusters).boxed_local()),
-    ("injection_leaves_validation_after_uninstall", |clusters| installations::reinstalled(clusters).boxed_local()),
-    ("injection_is_equal_in_chart_and_command", |_| async { rendering::same_objects() }.boxed_local()),
-    ("injection_chooses_the_clusters_api", |_| async { rendering::versions() }.boxed_local()),
-    ("injection_has_defaults_for_reused_values", |_| async { rendering::defaults() }.boxed_local()),
-];
+cases! {
+    ApiServer: injection_completes_labelled_pods = pods::completed,
+    ApiServer: injection_refuses_with_cause_and_remedy = refusals::refused,
+    ApiServer: injection_keeps_settings_as_text = installations::settings,
+    ApiServer: injection_works_beside_another_installation = installations::two,
+    ApiServer: injection_works_beside_other_policies = other_policies::with_conditions,
+    ApiServer: injection_leaves_validation_after_uninstall = installations::reinstalled,
+    NoServer: injection_is_equal_in_chart_and_command = rendering::same_objects,
+    NoServer: injection_chooses_the_clusters_api = rendering::versions,
+    NoServer: injection_has_defaults_for_reused_values = rendering::defaults,
+}
 
 const PREFIX: &str = "pod.boostport.com/vault-";
 
@@ -107,12 +108,12 @@ impl<'a> Release<'a> {
 
 /// Runs `case` with an installation, which is also removed if the case fails.
 async fn with_release(
-    clusters: &Clusters,
+    bed: &Testbed,
     name: &str,
     values: &[&str],
     case: impl AsyncFnOnce(&Release<'_>) -> Result<()>,
 ) -> Result<()> {
-    let release = Release::install(clusters.start_plane().await?, name, values).await?;
+    let release = Release::install(bed, name, values).await?;
     let result = Box::pin(case(&release)).await;
     result.and(release.remove().await)
 }

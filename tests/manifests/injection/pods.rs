@@ -2,17 +2,17 @@
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
-use testbed::poll_until;
+use testbed::{Testbed, poll_until};
 
 use super::{PREFIX, Release, container, create_namespace, init_variable, named, names, pod, with_env, with_release};
 use crate::helpers::LIMIT;
-use crate::helpers::clusters::{Clusters, file};
+use crate::helpers::clusters::file;
 
 const PASSWORD: (&str, &str) = ("PASSWORD", "vault:secret/shop/db#password");
 const FILES: (&str, &str) = ("secret-files", "a=secret/shop/db#a\n");
 
-pub(super) async fn completed(clusters: &Clusters) -> Result<()> {
-    with_release(clusters, "pods", &["--set=injection.image.tag=test,calls.enabled=true"], async |release| {
+pub(super) async fn completed(bed: &Testbed) -> Result<()> {
+    with_release(bed, "pods", &["--set=injection.image.tag=test,calls.enabled=true"], async |release| {
         token(release).await.context("a token")?;
         roles(release).await.context("names of AppRoles")?;
         variables(release).await.context("variables")?;

@@ -2,9 +2,9 @@
 
 use anyhow::{Result, ensure};
 use serde_json::{Value, json};
+use testbed::Testbed;
 
 use super::{PREFIX, Release, container, create_namespace, dry_run, pod, with_env, with_release};
-use crate::helpers::clusters::Clusters;
 
 /// The API server's words for a sentence of the policy, as opposed to an error of CEL.
 const DENIED: &str = "'refusals-kubernetes-vault-validation' denied request: ";
@@ -13,8 +13,8 @@ const REFERENCE: &str = "vault:secret/a#b";
 
 type Options<'a> = &'a [(&'a str, &'a str)];
 
-pub(super) async fn refused(clusters: &Clusters) -> Result<()> {
-    with_release(clusters, "refusals", &[], async |release| {
+pub(super) async fn refused(bed: &Testbed) -> Result<()> {
+    with_release(bed, "refusals", &[], async |release| {
         for (pod, words) in [labels(), annotations(), references(), collisions()].concat() {
             release.refuses(&pod, &[DENIED, words, "See docs/label.md"]).await?;
         }

@@ -2,20 +2,19 @@
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::json;
+use testbed::Testbed;
 
-use crate::helpers::clusters::{Clusters, empty_cluster};
 use crate::helpers::shell::Shell;
 
 const PKI: &str = "sh deploy/vault/pki.sh";
 
 /// The output of a command that must fail.
-async fn refusal(shell: &Shell<'_>, command: &str) -> Result<String> {
+async fn refusal(shell: &Shell, command: &str) -> Result<String> {
     let error = shell.one(command).await.err().with_context(|| format!("it succeeds: {command}"))?;
     Ok(format!("{error:#}"))
 }
 
-pub(super) async fn foreign_mount(clusters: &Clusters) -> Result<()> {
-    let bed = empty_cluster(clusters).await?;
+pub(super) async fn foreign_mount(bed: &Testbed) -> Result<()> {
     let (vault, shell) = (bed.vault()?, Shell::new(bed, true)?);
     let token_role = json!({"allowed_policies": "kubernetes-vault-pki"});
     vault.write("auth/token/roles/kubernetes-vault", &token_role).await?;

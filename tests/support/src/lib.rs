@@ -20,6 +20,7 @@ pub mod controller;
 pub mod http1;
 pub mod installation;
 pub mod kubeconfig;
+pub mod pages;
 pub mod paths;
 pub mod process;
 pub mod programs;

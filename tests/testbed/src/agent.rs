@@ -63,7 +63,7 @@ pub struct NodeAgent {
 impl NodeAgent {
     /// Registers the node and starts to run its pods.
     pub(crate) async fn start(options: AgentOptions) -> Result<Self> {
-        node::register(&options.client, &options.node, IpAddr::V4(options.node_ip)).await?;
+        node::register(&options.client, &options.node, IpAddr::V4(options.node_ip), options.minor_version).await?;
         let context = Arc::new(Context::new(options));
         let heartbeat = tokio::spawn(node::heartbeat(context.client.clone(), context.node.clone()));
         let pods = tokio::spawn(watch_pods(context.clone()));

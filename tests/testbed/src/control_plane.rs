@@ -201,8 +201,8 @@ impl ControlPlane {
 
     async fn start_others(&self) -> Result<()> {
         let (directory, ip) = (&self.directory, self.ip);
-        let manager = flags::controller_manager(directory, ip);
-        let scheduler = flags::scheduler(directory, ip);
+        let manager = flags::controller_manager(directory, ip, self.minor_version());
+        let scheduler = flags::scheduler(directory, ip, self.minor_version());
         self.others.lock().await.extend([
             Server::spawn("kube-controller-manager", &self.servers.controller_manager, &manager, directory)?,
             Server::spawn("kube-scheduler", &self.servers.scheduler, &scheduler, directory)?,

@@ -51,11 +51,13 @@ pod/* | pods/*) selection=(--field-selector "metadata.name=${target#*/}") ;;
     ;;
 *) selection=(--field-selector "metadata.name=$target") ;;
 esac
+# Like kubectl, it prefers a pod that is not being deleted.
 pods=$("$kubectl" "${namespace[@]}" get pods "${selection[@]}" \
-    -o jsonpath='{range .items[*]}{.metadata.uid} {.spec.containers[0].name}{"\n"}{end}')
+    -o jsonpath='{range .items[*]}{.metadata.uid} {.spec.containers[0].name} {.metadata.deletionTimestamp}{"\n"}{end}' |
+    sort --stable --key=3)
 [[ -n $pods ]] || die "there is no such pod"
 
-while read -r uid first; do
+while read -r uid first _; do
     # One directory for each start of the container.
     start=$(printf '%s\n' /run/testbed/*/nodes/*/kubelet/pods/"$uid/containers/${container:-$first}"/* | sort -V | tail -1)
     [[ -e $start/log ]] || die "the container ${container:-$first} has not started"

@@ -27,9 +27,9 @@ mod known_secrets;
 pub mod network;
 mod pki;
 mod process;
+pub mod runner;
 mod sandbox;
 mod servers;
-mod shared;
 mod testbed;
 mod vault;
 
@@ -42,7 +42,6 @@ pub use process::poll_until;
 pub use rustix::process::Signal;
 pub use sandbox::{ROOT, enter, find_running, host_pid, is_inside, join_command};
 pub use servers::{Servers, helm, locate};
-pub use shared::Shared;
 pub use testbed::{Builder, Testbed};
 pub use vault::{
     ControllerPolicy, KV_MOUNT, ROOT_TOKEN, StatusError, TokenRole, Vault, VaultApi, VaultOptions, controller_rules,

@@ -1,8 +1,7 @@
 //! The command `testbed`: starts a cluster with Vault.
 
 use std::ffi::OsString;
-use std::fs::{self, Permissions};
-use std::os::unix::fs::PermissionsExt as _;
+use std::fs;
 use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
 use std::path::Path;
 use std::process::ExitCode;
@@ -142,12 +141,13 @@ async fn up(cluster: &ClusterArgs) -> Result<ExitCode> {
     let (bed, _) = start(cluster).await?;
     let pid = testbed::host_pid()?;
     let exports = write_environment(&bed)?;
+    let stopped = stop_signal()?;
     println!("{exports}");
     println!("# These variables only work in the private network. To enter it from another terminal, run one of:");
     println!("#   testbed exec --pid {pid} -- bash");
     println!("#   {} bash", testbed::join_command(pid).join(" "));
     println!("# Ctrl-C stops the testbed.");
-    wait_for_signal().await?;
+    stopped.await;
     bed.stop().await;
     Ok(ExitCode::SUCCESS)
 }
@@ -155,6 +155,7 @@ async fn up(cluster: &ClusterArgs) -> Result<ExitCode> {
 async fn run_in_new(cluster: &ClusterArgs, command: &[OsString]) -> Result<ExitCode> {
     let (bed, _) = start(cluster).await?;
     write_environment(&bed)?;
+    let stopped = stop_signal()?;
     let mut child = tokio::process::Command::new("sh")
         .args(["-c", IN_ENVIRONMENT, "sh"])
         .args(command)
@@ -163,8 +164,7 @@ async fn run_in_new(cluster: &ClusterArgs, command: &[OsString]) -> Result<ExitC
         .context("cannot start sh")?;
     let status = tokio::select! {
         status = child.wait() => status?,
-        signal = wait_for_signal() => {
-            signal?;
+        () = stopped => {
             // From a terminal the command gets the signal, too; a second one is harmless.
             if let Some(pid) = child.id().and_then(|pid| rustix::process::Pid::from_raw(pid.cast_signed())) {
                 let _ = rustix::process::kill_process(pid, testbed::Signal::TERM);
@@ -181,11 +181,8 @@ async fn run_in_new(cluster: &ClusterArgs, command: &[OsString]) -> Result<ExitC
 fn write_environment(bed: &Testbed) -> Result<String> {
     let root = Path::new(testbed::ROOT);
     let tools = root.join("bin");
-    let kubectl = tools.join("kubectl");
     fs::create_dir_all(&tools)?;
-    let real = bed.control_plane().kubectl().display();
-    fs::write(&kubectl, format!("#!/usr/bin/env bash\nkubectl='{real}'\n{}", include_str!("kubectl.sh")))?;
-    fs::set_permissions(&kubectl, Permissions::from_mode(0o755))?;
+    bed.write_kubectl(&tools)?;
     let mut variables = bed.variables()?;
     variables.push(("KUBECACHEDIR".to_owned(), bed.directory().join("kubectl").display().to_string()));
     let program = std::env::current_exe()?;
@@ -207,15 +204,17 @@ async fn start(cluster: &ClusterArgs) -> Result<(Testbed, Instant)> {
     Ok((bed, start))
 }
 
-async fn wait_for_signal() -> Result<()> {
+/// Handles the signals from now on, and not only once the future is polled.
+fn stop_signal() -> Result<impl Future<Output = ()>> {
     let (mut interrupt, mut terminate) = (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
     let mut hangup = signal(SignalKind::hangup())?;
-    tokio::select! {
-        _ = interrupt.recv() => {}
-        _ = terminate.recv() => {}
-        _ = hangup.recv() => {}
-    }
-    Ok(())
+    Ok(async move {
+        tokio::select! {
+            _ = interrupt.recv() => {}
+            _ = terminate.recv() => {}
+            _ = hangup.recv() => {}
+        }
+    })
 }
 
 fn exec(pid: Option<u32>, command: &[OsString]) -> Result<ExitCode> {

@@ -1,8 +1,8 @@
 //! Finds the server programs on PATH or in the cache, or downloads or builds them once per machine.
 //!
 //! `servers/versions.tsv` lists the versions and their sources. `KV_KUBERNETES` and `KV_VAULT` select a version
-//! (`1.31`). With `KV_DEMO`, an older version is taken if the default would have to be built, unless
-//! the variable says `default`. `KV_OPENBAO` selects a version of OpenBao, which then replaces Vault.
+//! (`1.31`), or name a directory with the programs of any other version. `KV_OPENBAO` does the same for OpenBao, which
+//! then replaces Vault.
 
 mod cache;
 mod download;
@@ -93,8 +93,8 @@ impl Server {
     fn locate(&self, cache: &Cache) -> Result<PathBuf> {
         let version = env::var(self.variable).unwrap_or_default();
         let wanted = match version.as_str() {
-            "" if env::var_os("KV_DEMO").is_some() => Wanted::Demo,
             "" | "default" => Wanted::Default,
+            directory if directory.contains('/') => return self.in_directory(Path::new(directory)),
             version => Wanted::Version(version),
         };
         let releases = releases(self.name, wanted).with_context(|| self.variable.to_owned())?;
@@ -106,6 +106,20 @@ impl Server {
             return Ok(folder);
         }
         self.get_first(&releases, cache)
+    }
+
+    /// A directory that the user has filled, for a version that the table lacks.
+    fn in_directory(&self, directory: &Path) -> Result<PathBuf> {
+        ensure!(directory.is_absolute(), "{}={} is not an absolute path", self.variable, directory.display());
+        for (program, arguments) in self.programs {
+            ensure!(
+                version_of(&directory.join(program), arguments).is_some(),
+                "{}: {} has no {program} that starts. Put it there, or name a version",
+                self.variable,
+                directory.display()
+            );
+        }
+        Ok(directory.to_owned())
     }
 
     /// The directory in PATH with all programs in a matching version.
@@ -154,7 +168,7 @@ impl Server {
         match &release.source {
             Source::Package(packages) => package::install(packages, programs(), work, &output)?,
             Source::Download { url, checksum } => download::fetch(url, checksum, programs(), work, &output)?,
-            Source::Module(name) => module::build(name, work, &output)?,
+            Source::Module(name) => module::build(name, release.version, work, &output)?,
         }
         self.check(release, &output)?;
         cache.keep(&output, &name).map(Some)

@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::net::Ipv4Addr;
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -216,6 +217,14 @@ impl Testbed {
         Ok(text(&output.stdout))
     }
 
+    /// Writes a `kubectl` into `directory` that also has `logs` and `exec`, which the testbed's nodes do not serve.
+    pub fn write_kubectl(&self, directory: &Path) -> Result<()> {
+        let (path, real) = (directory.join("kubectl"), self.control_plane.kubectl().display());
+        let script = format!("#!/usr/bin/env bash\nkubectl='{real}'\n{}", include_str!("kubectl.sh"));
+        fs::write(&path, script).with_context(|| format!("cannot write {}", path.display()))?;
+        Ok(fs::set_permissions(&path, fs::Permissions::from_mode(0o755))?)
+    }
+
     /// The directory of kubectl, for `PATH`.
     #[must_use]
     pub fn tools(&self) -> &Path {
@@ -261,6 +270,7 @@ impl Testbed {
             client: self.control_plane.client(&kubeconfig).await?,
             node,
             node_ip,
+            minor_version: self.control_plane.minor_version(),
             images: builder.images.clone(),
             directory,
             api_server: (self.control_plane.ip(), API_PORT),

@@ -40,8 +40,8 @@ impl Machine {
 
     /// Returns what a failed `testbed build` prints.
     fn errors(&self, cache: &Path, command: &mut Command) -> Result<String> {
-        command.env_clear().env("PATH", self.0.path().join("bin")).env("KV_CACHE", cache);
-        let output = command.env("KV_DEMO", "1").output()?;
+        command.env("PATH", self.0.path().join("bin")).env("KV_CACHE", cache);
+        let output = command.output()?;
         ensure!(output.status.code() == Some(1), "{output:?}");
         Ok(String::from_utf8(output.stderr)?)
     }
@@ -49,7 +49,7 @@ impl Machine {
 
 fn testbed_build() -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_testbed"));
-    command.arg("build");
+    command.env_clear().arg("build");
     command
 }
 
@@ -61,18 +61,17 @@ fn each_failed_source_is_named_with_its_cause() {
         ("curl", "echo 'curl: (5) Could not resolve proxy: proxy.example' >&2; exit 5"),
     ])
     .unwrap();
-    let errors = machine.errors(&machine.cache(), &mut testbed_build()).unwrap();
-    let expected = [
-        "cannot download https://dl.k8s.io/",
-        "Could not resolve proxy: proxy.example",
-        "micromamba failed: The following argument was not expected: --override-channels",
-        "(found: none): install it from https://go.dev/dl/",
-        "Put its programs on PATH, or remove the cause",
-    ];
-    let mut rest = errors.as_str();
-    for text in expected {
-        let at = rest.find(text).unwrap_or_else(|| panic!("{text:?} is missing or too early: {errors}"));
-        rest = &rest[at..];
+    let package = "micromamba failed: The following argument was not expected: --override-channels";
+    let (download, proxy) = ("cannot download https://dl.k8s.io/", "Could not resolve proxy: proxy.example");
+    let go = "(found: none): install it from https://go.dev/dl/";
+    let remedy = "Put its programs on PATH, or remove the cause";
+    for (version, expected) in [("", [download, proxy, go, remedy]), ("1.34", [package, download, proxy, remedy])] {
+        let errors = machine.errors(&machine.cache(), testbed_build().env("KV_KUBERNETES", version)).unwrap();
+        let mut rest = errors.as_str();
+        for text in expected {
+            let at = rest.find(text).unwrap_or_else(|| panic!("{text:?} is missing or too early: {errors}"));
+            rest = &rest[at..];
+        }
     }
     let left = fs::read_dir(machine.cache().join("servers")).unwrap().map(|entry| entry.unwrap().file_name());
     assert!(left.into_iter().all(|name| name.to_string_lossy().ends_with(".lock")));
@@ -88,6 +87,18 @@ fn a_page_in_place_of_the_release_is_refused() {
 }
 
 #[test]
+fn a_named_directory_must_have_all_programs() {
+    let machine = Machine::new(&[("kube-apiserver", "echo Kubernetes v1.99.0-rc.0")]).unwrap();
+    for (directory, expected) in [
+        (machine.0.path().join("bin"), "bin has no kube-controller-manager that starts"),
+        ("./bin".into(), "KV_KUBERNETES=./bin is not an absolute path"),
+    ] {
+        let errors = machine.errors(&machine.cache(), testbed_build().env("KV_KUBERNETES", directory)).unwrap();
+        assert!(errors.contains(expected), "{errors}");
+    }
+}
+
+#[test]
 fn a_folder_of_another_user_is_named() {
     let errors = Machine::new(&[]).unwrap().errors(Path::new("/proc/cache"), &mut testbed_build()).unwrap();
     assert!(errors.contains("cannot create /proc/cache/servers: set KV_CACHE to a writable directory"), "{errors}");
@@ -99,6 +110,7 @@ fn a_full_disk_is_named_before_anything_is_downloaded() {
     fs::create_dir(machine.cache()).unwrap();
     let mut command = Command::new("/usr/bin/unshare");
     let script = r#"/bin/mount -t tmpfs -o size=1m tmpfs "$KV_CACHE" && exec "$0" build"#;
+    command.env_clear();
     command.args(["--user", "--map-root-user", "--mount", "/bin/sh", "-c", script, env!("CARGO_BIN_EXE_testbed")]);
     let errors = machine.errors(&machine.cache(), &mut command).unwrap();
     assert!(errors.contains("MiB are free in ") && errors.contains("free space, or set KV_CACHE"), "{errors}");

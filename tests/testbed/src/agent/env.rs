@@ -24,6 +24,7 @@ pub(crate) async fn resolve(
     container: &Container,
     fields: &Fields<'_>,
     directory: &Path,
+    minor_version: u32,
 ) -> Result<Vec<(String, String)>> {
     let namespace = fields.pod.metadata.namespace.as_deref().unwrap_or("default");
     let mut values: Vec<(String, String)> = Vec::new();
@@ -51,7 +52,7 @@ pub(crate) async fn resolve(
     };
     for (index, variable) in container.env.iter().flatten().enumerate() {
         let value = match (files.get(&index), &variable.value_from) {
-            (Some(file), _) => file.read(fields.pod, directory)?,
+            (Some(file), _) => file.read(fields.pod, directory, minor_version)?,
             (None, Some(source)) => from_source(client, namespace, source, fields).await?,
             (None, None) => Some(expand(variable.value.as_deref().unwrap_or_default(), |name| lookup(&values, name))),
         };

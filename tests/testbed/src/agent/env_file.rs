@@ -1,7 +1,7 @@
 //! Reads a variable from a file in a volume (`fileKeyRef`).
 //!
-//! Must never happen: a file is accepted that the kubelet of Kubernetes 1.36 refuses or reads differently. This parser
-//! is stricter: it checks the whole file, and refuses what the kubelet would change or skip.
+//! Must never happen: a file is accepted that the kubelet of the node's version refuses or reads differently. The
+//! parsers here are stricter: they refuse what the kubelet would change or skip.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -18,6 +18,8 @@ use super::volumes;
 
 /// The kubelet's buffer for one line, which includes the line break.
 const LINE_BYTES: usize = 64 * 1024;
+/// The kubelet of Kubernetes 1.34 reads `NAME=value`, and knows no quotes.
+const QUOTES_SINCE_MINOR: u32 = 35;
 
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
@@ -48,19 +50,22 @@ pub(super) async fn references(client: &Client, pod: &Pod, container: &str) -> R
 
 impl FileKeyRef {
     /// The value, or none if it is optional and missing. `directory` is the pod's.
-    pub(super) fn read(&self, pod: &Pod, directory: &Path) -> Result<Option<String>> {
+    pub(super) fn read(&self, pod: &Pod, directory: &Path, minor_version: u32) -> Result<Option<String>> {
         let mut all = pod.spec.iter().flat_map(|spec| spec.volumes.iter().flatten());
         let volume = all.find(|volume| volume.name == self.volume_name && volume.empty_dir.is_some());
         let volume = volume.with_context(|| format!("fileKeyRef: there is no emptyDir {:?}", self.volume_name))?;
-        self.read_in(&volumes::folder(directory, volume)?)
+        self.read_in(&volumes::folder(directory, volume)?, minor_version)
     }
 
     /// The errors start with the kubelet's messages.
-    fn read_in(&self, volume: &Path) -> Result<Option<String>> {
+    fn read_in(&self, volume: &Path, minor_version: u32) -> Result<Option<String>> {
         let path = volume.join(&self.path);
         // A missing file is an error even if the variable is optional.
-        let variables = read_inside(volume, &path).and_then(|text| parse(&text));
-        match variables.context("couldn't parse env file")?.remove(&self.key).filter(|value| !value.is_empty()) {
+        let value = read_inside(volume, &path).and_then(|text| match minor_version {
+            QUOTES_SINCE_MINOR.. => Ok(parse(&text)?.remove(&self.key)),
+            _ => find_unquoted(&text, &self.key),
+        });
+        match value.context("couldn't parse env file")?.filter(|value| !value.is_empty()) {
             None if !self.optional => bail!("environment variable key {:?} not found in file {path:?}", self.key),
             value => Ok(value),
         }
@@ -75,17 +80,36 @@ fn read_inside(volume: &Path, path: &Path) -> Result<String> {
     fs::read_to_string(resolved).with_context(cannot_read)
 }
 
-/// Parses lines of the form `NAME='value'`. A value may span lines, and has no escapes. Errors contain no values.
-fn parse(text: &str) -> Result<BTreeMap<String, String>> {
+fn check_lines(text: &str) -> Result<()> {
     ensure!(text.split('\n').all(|line| line.len() < LINE_BYTES), "a line has {LINE_BYTES} bytes or more");
     ensure!(!text.contains("\r\n"), "the kubelet drops a carriage return at the end of a line");
     ensure!(!text.contains('\0'), "a variable cannot contain NUL");
+    Ok(())
+}
+
+/// The rest of the first line of the form `NAME=value`, with any quotes.
+fn find_unquoted(text: &str, key: &str) -> Result<Option<String>> {
+    check_lines(text)?;
+    for line in text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#')) {
+        ensure!(!line.ends_with('\\'), "the kubelet joins a line that ends with a backslash to the next one");
+        let (name, value) = line.split_once('=').filter(|(name, _)| !name.is_empty()).context("a line lacks NAME=")?;
+        if name.trim() == key {
+            return Ok(Some(value.trim().to_owned()));
+        }
+    }
+    Ok(None)
+}
+
+/// Parses lines of the form `NAME='value'`. A value may span lines, and has no escapes. Errors contain no values.
+fn parse(text: &str) -> Result<BTreeMap<String, String>> {
+    check_lines(text)?;
     let mut variables = BTreeMap::new();
     let mut rest = skip_comments(text);
     while !rest.is_empty() {
         let (name, quoted) = rest.split_once("='").context("a line does not start with NAME='")?;
         ensure!(!name.is_empty() && !name.contains(['=', ' ', '\t', '\n']), "a line does not start with NAME='");
         let (value, after) = quoted.split_once('\'').with_context(|| format!("{name} has no closing quote"))?;
+        ensure!(!after.starts_with('#'), "{name} has no space before its comment, which Kubernetes 1.38 refuses");
         let after = after.trim_start_matches([' ', '\t']);
         ensure!(after.is_empty() || after.starts_with(['\n', '#']), "{name} has text after its closing quote");
         // The kubelet takes the first value, and a shell takes the last.
@@ -122,10 +146,19 @@ mod tests {
         let line = |bytes: usize| format!("A='{}'\n", "x".repeat(bytes - "A=''".len()));
         assert!(parse(&line(LINE_BYTES - 1)).is_ok());
         let invalid = ["A=1", "A=\"1\"", "A ='1'", "A= '1'", "='1'", "A\nB='1'", "A='1", "A='1'2'", "A='1' B='2'"];
-        let changed = ["A='1\r\n2'", "A='\0'", "A='1'\nA='2'", &line(LINE_BYTES)];
+        let changed = ["A='1\r\n2'", "A='\0'", "A='1'#2", "A='1'\nA='2'", &line(LINE_BYTES)];
         for text in invalid.into_iter().chain(changed) {
             assert!(parse(text).is_err(), "{text:.20}");
         }
+    }
+
+    #[test]
+    fn kubernetes_1_34_knows_no_quotes() {
+        let find = |key| find_unquoted("# a comment\nA='swordfish'\nB='one\nC=3'\nD='4\n5'\nE='6'\n", key);
+        for (key, value) in [("A", "'swordfish'"), ("B", "'one"), ("C", "3'")] {
+            assert_eq!(find(key).unwrap().as_deref(), Some(value));
+        }
+        assert!(find("E").is_err());
     }
 
     #[test]
@@ -138,7 +171,7 @@ mod tests {
             symlink(target, volume.join(link)).unwrap();
         }
         let read = |path: &str, key: &str, optional| {
-            FileKeyRef { volume_name: "v".into(), path: path.into(), key: key.into(), optional }.read_in(&volume)
+            FileKeyRef { volume_name: "v".into(), path: path.into(), key: key.into(), optional }.read_in(&volume, 37)
         };
         assert_eq!(read("inside", "A", false).unwrap().as_deref(), Some("1"));
         assert_eq!(read("inside", "EMPTY", true).unwrap(), None);

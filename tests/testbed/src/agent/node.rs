@@ -19,7 +19,7 @@ const MAX_PODS: &str = "2000";
 const MANAGER: &str = "testbed-node";
 
 /// Registers a node as ready, or updates an existing one.
-pub(crate) async fn register(client: &Client, name: &str, ip: IpAddr) -> Result<()> {
+pub(crate) async fn register(client: &Client, name: &str, ip: IpAddr, minor_version: u32) -> Result<()> {
     let nodes: Api<Node> = Api::all(client.clone());
     let node: Node = serde_json::from_value(json!({
         "metadata": {"name": name, "labels": {
@@ -43,7 +43,7 @@ pub(crate) async fn register(client: &Client, name: &str, ip: IpAddr) -> Result<
         ],
         "nodeInfo": {
             "architecture": "amd64", "bootID": name, "containerRuntimeVersion": "containerd://testbed",
-            "kernelVersion": "testbed", "kubeProxyVersion": "", "kubeletVersion": "v1.36.3-testbed",
+            "kernelVersion": "testbed", "kubeProxyVersion": "", "kubeletVersion": format!("v1.{minor_version}.0-testbed"),
             "machineID": name, "operatingSystem": "linux", "osImage": "testbed", "systemUUID": name,
         },
     }});

@@ -86,7 +86,7 @@ pub(super) fn api_server(directory: &Path, ip: Ipv4Addr, minor: u32, options: &C
     flags
 }
 
-pub(super) fn controller_manager(directory: &Path, ip: Ipv4Addr) -> Vec<String> {
+pub(super) fn controller_manager(directory: &Path, ip: Ipv4Addr, minor: u32) -> Vec<String> {
     let file = |name: &str| directory.join(name).display().to_string();
     let mut flags = vec![
         format!("--kubeconfig={}", file("system-kube-controller-manager.kubeconfig")),
@@ -98,10 +98,11 @@ pub(super) fn controller_manager(directory: &Path, ip: Ipv4Addr) -> Vec<String> 
         "--profiling=false".into(),
     ];
     flags.extend(CLIENT_RATE.map(str::to_owned));
+    flags.extend(no_insecure_port(minor));
     flags
 }
 
-pub(super) fn scheduler(directory: &Path, ip: Ipv4Addr) -> Vec<String> {
+pub(super) fn scheduler(directory: &Path, ip: Ipv4Addr, minor: u32) -> Vec<String> {
     let mut flags = vec![
         format!("--kubeconfig={}", directory.join("system-kube-scheduler.kubeconfig").display()),
         "--leader-elect=false".into(),
@@ -109,7 +110,13 @@ pub(super) fn scheduler(directory: &Path, ip: Ipv4Addr) -> Vec<String> {
         "--profiling=false".into(),
     ];
     flags.extend(CLIENT_RATE.map(str::to_owned));
+    flags.extend(no_insecure_port(minor));
     flags
+}
+
+/// Up to Kubernetes 1.21 these servers have a second port on all addresses, which another testbed would need too.
+fn no_insecure_port(minor: u32) -> Option<String> {
+    (minor <= 21).then(|| "--port=0".to_owned())
 }
 
 #[cfg(test)]

@@ -8,6 +8,7 @@ use std::process::Command;
 use anyhow::{Context as _, Result, ensure};
 
 use super::progress;
+use super::table::Version;
 
 /// The Go version in the modules' go.mod.
 const GO_AT_LEAST: (u32, u32) = (1, 26);
@@ -16,45 +17,49 @@ const GO_AT_LEAST: (u32, u32) = (1, 26);
 pub(super) struct Module {
     name: &'static str,
     sources: [(&'static str, &'static str); 3],
-    ldflags: &'static str,
+    /// The linker sets these to the version. Without them the API server reports v0.0.0, and clients disable features.
+    version_variables: &'static [&'static str],
     programs: &'static [&'static str],
     /// The build time on two cores without a cache.
     minutes: u8,
 }
 
+/// The files of a directory. A module for another version has `go.VERSION.mod` and `go.VERSION.sum` there.
 macro_rules! sources {
-    ($folder:literal) => {
+    ($folder:literal $(, $version:literal)?) => {
         [
-            ("go.mod", include_str!(concat!("../../../../offline/servers/", $folder, "/go.mod"))),
-            ("go.sum", include_str!(concat!("../../../../offline/servers/", $folder, "/go.sum"))),
+            ("go.mod", include_str!(concat!("../../../../offline/servers/", $folder, "/go", $(".", $version,)? ".mod"))),
+            ("go.sum", include_str!(concat!("../../../../offline/servers/", $folder, "/go", $(".", $version,)? ".sum"))),
             ("main.go", include_str!(concat!("../../../../offline/servers/", $folder, "/main.go"))),
         ]
     };
 }
 
-const MODULES: [Module; 4] = [
-    Module {
-        name: "control-plane",
-        sources: sources!("control-plane"),
-        // Without these flags the API server reports version v0.0.0, and clients disable features.
-        ldflags: "-s -w -X k8s.io/component-base/version.gitVersion=v1.36.3 \
-                  -X k8s.io/client-go/pkg/version.gitVersion=v1.36.3",
-        programs: &["kube-apiserver", "kube-controller-manager", "kube-scheduler", "kubectl"],
-        minutes: 7,
-    },
-    Module { name: "etcd", sources: sources!("etcd"), ldflags: "-s -w", programs: &["etcd"], minutes: 1 },
+const CONTROL_PLANE: Module = Module {
+    name: "control-plane",
+    sources: sources!("control-plane"),
+    version_variables: &["k8s.io/component-base/version.gitVersion", "k8s.io/client-go/pkg/version.gitVersion"],
+    programs: &["kube-apiserver", "kube-controller-manager", "kube-scheduler", "kubectl"],
+    minutes: 7,
+};
+
+const MODULES: [Module; 6] = [
+    CONTROL_PLANE,
+    Module { name: "control-plane-1.36", sources: sources!("control-plane", "1.36"), ..CONTROL_PLANE },
+    Module { name: "control-plane-1.35", sources: sources!("control-plane", "1.35"), ..CONTROL_PLANE },
+    Module { name: "etcd", sources: sources!("etcd"), version_variables: &[], programs: &["etcd"], minutes: 1 },
     Module {
         name: "helm",
         sources: sources!("helm"),
-        ldflags: "-s -w -X helm.sh/helm/v4/internal/version.version=v4.2.0",
+        version_variables: &["helm.sh/helm/v4/internal/version.version"],
         programs: &["helm"],
         minutes: 3,
     },
-    Module { name: "vault", sources: sources!("vault"), ldflags: "-s -w", programs: &["vault"], minutes: 6 },
+    Module { name: "vault", sources: sources!("vault"), version_variables: &[], programs: &["vault"], minutes: 6 },
 ];
 
 /// Builds a module in `work`, and writes its programs to `output`.
-pub(super) fn build(name: &str, work: &Path, output: &Path) -> Result<()> {
+pub(super) fn build(name: &str, version: Version, work: &Path, output: &Path) -> Result<()> {
     let module = MODULES.iter().find(|module| module.name == name).with_context(|| format!("no module {name}"))?;
     check_go()?;
     eprintln!("testbed: building {name} with Go: about {} min on two cores", module.minutes);
@@ -62,9 +67,10 @@ pub(super) fn build(name: &str, work: &Path, output: &Path) -> Result<()> {
         fs::write(work.join(file), text).with_context(|| format!("cannot write {file}"))?;
     }
     let (first, others) = module.programs.split_first().context("a module without a program")?;
+    let versions: String = module.version_variables.iter().map(|name| format!(" -X {name}=v{version}")).collect();
     let mut go = Command::new("go");
     // Without debug info, and with fewer garbage collections, the compiler needs a fifth less time.
-    go.args(["build", "-v", "-trimpath", "-gcflags=all=-dwarf=false", "-ldflags", module.ldflags, "-o"])
+    go.args(["build", "-v", "-trimpath", "-gcflags=all=-dwarf=false", "-ldflags", &format!("-s -w{versions}"), "-o"])
         .arg(output.join(first))
         .arg(".")
         .current_dir(work)

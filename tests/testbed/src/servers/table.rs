@@ -67,10 +67,9 @@ impl std::fmt::Display for Source {
     }
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Usage {
     Default,
-    Demo,
     Tested,
 }
 
@@ -78,8 +77,6 @@ enum Usage {
 #[derive(Clone, Copy)]
 pub(super) enum Wanted<'a> {
     Default,
-    /// The default, or an older version if that saves a build.
-    Demo,
     Version(&'a str),
 }
 
@@ -108,7 +105,6 @@ pub(super) fn releases(server: &str, wanted: Wanted<'_>) -> Result<Vec<Release>>
     let all: Vec<Release> = rows(TABLE)?.into_iter().filter(|release| release.server == server).collect();
     let fits = |release: &&Release| match wanted {
         Wanted::Default => release.usage == Usage::Default,
-        Wanted::Demo => release.usage <= Usage::Demo,
         Wanted::Version(version) => release.version.fits(version),
     };
     let mut releases: Vec<Release> = all.iter().filter(fits).cloned().collect();
@@ -139,9 +135,8 @@ fn row(line: &'static str) -> Result<Release> {
     };
     let usage = match usage {
         "default" => Usage::Default,
-        "demo" => Usage::Demo,
         "tested" => Usage::Tested,
-        _ => bail!("{usage} is not default, demo or tested"),
+        _ => bail!("{usage} is not default or tested"),
     };
     let version = Version::parse(version).context("no version")?;
     Ok(Release { server, version, source, usage })
@@ -157,6 +152,7 @@ mod tests {
         assert_eq!(find("Kubernetes v1.36.3\n").as_deref(), Some("1.36.3"));
         assert_eq!(find("Vault v2.0.1 ('abc'), built 2026-01-01").as_deref(), Some("2.0.1"));
         assert_eq!(find("etcd Version: 3.6.8\nGit SHA: 1.2").as_deref(), Some("3.6.8"));
+        assert_eq!(find("Kubernetes v1.38.0-rc.0").as_deref(), Some("1.38.0"));
         assert_eq!(find("no version"), None);
     }
 
@@ -193,11 +189,9 @@ mod tests {
     }
 
     #[test]
-    fn only_the_demo_takes_an_older_version_to_save_a_build() {
+    fn the_fastest_source_comes_first() {
         let order = |wanted| releases("kubernetes", wanted).unwrap().iter().map(Release::folder).collect::<Vec<_>>();
-        let (download, module) = ("kubernetes-1.36.3-download", "kubernetes-1.36.3-module");
-        assert_eq!(order(Wanted::Default), [download, module]);
-        assert_eq!(order(Wanted::Demo), [download, "kubernetes-1.34.3-package", module]);
+        assert_eq!(order(Wanted::Default), ["kubernetes-1.37.3-download", "kubernetes-1.37.3-module"]);
         assert_eq!(order(Wanted::Version("1.31")), ["kubernetes-1.31.4-package", "kubernetes-1.31.4-download"]);
     }
 

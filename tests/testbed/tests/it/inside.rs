@@ -58,7 +58,9 @@ pub(super) async fn variables_from_files(bed: &Testbed) -> Result<()> {
         eprintln!("LEFT OUT: fileKeyRef, because it needs Kubernetes 1.34");
         return Ok(());
     }
-    let mut writer = shell("writer", "echo \"A='1\n2'\" > /env/file");
+    // The kubelet of 1.34 knows no quotes.
+    let expected = if bed.control_plane().minor_version() == 34 { "<'1>\n" } else { "<1\nC=2>\n" };
+    let mut writer = shell("writer", "echo \"A='1\nC=2'\" > /env/file");
     writer["volumeMounts"] = json!([{"name": "env", "mountPath": "/env"}]);
     let container =
         |name: &str, env: Value| json!({"name": name, "image": "busybox", "command": ["printenv", "B"], "env": env});
@@ -89,7 +91,7 @@ pub(super) async fn variables_from_files(bed: &Testbed) -> Result<()> {
     })
     .await?;
     let log = bed.logs("default", "env-files", "found")?;
-    ensure!(log == "<1\n2>\n", "{log}");
+    ensure!(log == expected, "{log}");
     Ok(())
 }
 

@@ -9,30 +9,22 @@ mod replicas;
 mod servers;
 
 use std::process::ExitCode;
-use std::sync::Arc;
 
-use libtest_mimic::{Arguments, Failed, Trial};
-use testbed::Shared;
+use testbed::runner::{Access, Pool, Runner};
+
+/// Each case starts pods, which takes CPU time.
+const CASES_AT_ONCE: usize = 4;
 
 fn main() -> ExitCode {
     testbed::enter();
-    let arguments = Arguments::from_args();
-    // The first case starts the cluster for all of them.
-    let bed = Arc::new(Shared::new(|| Box::pin(bed::start())));
-    let mut trials = Vec::new();
+    let mut runner = Runner::from_args();
+    let pool = Pool::new(1, CASES_AT_ONCE, bed::start);
     for (name, case) in cleanup::ALL {
-        trials.push(Trial::test(name, move || to_failed(case())));
+        runner.add_without_servers(name, case);
     }
     for (name, case) in cases::ALL {
-        let bed = bed.clone();
-        let alone = name == "the_api_server_can_be_restarted";
-        trials.push(Trial::test(name, move || to_failed(bed.run(case, alone))));
+        let access = if name == "the_api_server_can_be_restarted" { Access::Exclusive } else { Access::Shared };
+        runner.add(name, pool, access, case);
     }
-    let conclusion = libtest_mimic::run(&arguments, trials);
-    bed.stop(|bed| bed);
-    conclusion.exit_code()
-}
-
-fn to_failed(result: anyhow::Result<()>) -> Result<(), Failed> {
-    result.map_err(|error| Failed::from(format!("{error:#}")))
+    runner.run()
 }

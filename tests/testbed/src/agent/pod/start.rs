@@ -124,7 +124,8 @@ impl PodTask {
         let (ips, host_ip) = (self.ip_texts(), self.context.node_ip.to_string());
         let fields = Fields { pod: &self.pod, pod_ips: &ips, host_ip: &host_ip };
         let mut variables = self.context.cluster_variables();
-        variables.extend(resolve(&self.context.client, container, &fields, &self.directory).await?);
+        let (client, minor_version) = (&self.context.client, self.context.minor_version);
+        variables.extend(resolve(client, container, &fields, &self.directory, minor_version).await?);
         let pod = PodSettings {
             hostname: &self.hostname,
             network: self.network.as_ref().map(|network| network.namespace.as_str()),
