@@ -15,11 +15,10 @@ pub(super) async fn alone(namespace: Option<&str>) -> Checked {
     let findings = match client::connect_from_anywhere().await {
         Ok((kube, _)) => {
             let namespace = namespace.unwrap_or(kube.default_namespace());
-            let (lacks_api, dry_runs, kubelets) =
-                tokio::join!(label::lacks_api(&kube), label::dry_runs(&kube, namespace), check_kubelets(&kube));
+            let (lacks_api, dry_runs) = tokio::join!(label::lacks_api(&kube), label::dry_runs(&kube, namespace));
             let mut findings =
                 Policies { audience: None, lacks_api, dry_runs, pods: LabelledPods::default() }.findings();
-            findings.push(kubelets);
+            findings.push(check_kubelets(&kube).await);
             findings
         }
         Err(error) => vec![client_finding(&error)],
