@@ -45,7 +45,7 @@ fn main() -> ExitCode {
     }
     match released("KV_PREVIOUS_BIN") {
         Some(old) => {
-            runner.add("installations", plain, access, async move |cluster| installations::run(cluster, &old).await)
+            runner.add("installations", plain, access, async move |cluster| installations::run(cluster, &old).await);
         }
         None => runner.add_ignored("installations", "KV_PREVIOUS_BIN=$(scripts/released 941e476)"),
     }
