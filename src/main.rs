@@ -115,14 +115,16 @@ fn run_until_signal(config: Config, warnings: &[Diagnostic]) -> ExitCode {
         result
     });
     runtime.shutdown_timeout(RUNTIME_SHUTDOWN_TIMEOUT);
-    match result {
-        Ok(()) => ExitCode::SUCCESS,
+    let code = match result {
+        Ok(()) => 0,
         Err(error) => {
             let code = if error.is_misconfiguration() { cli::EXIT_USAGE } else { cli::EXIT_FAILURE };
             tracing::error!("{:#}", anyhow::Error::from(error));
-            ExitCode::from(code)
+            code
         }
-    }
+    };
+    // After a failure, or a signal during startup, the storage may still be open. That loses nothing: it survives a kill.
+    heap::exit_without_destructors(code)
 }
 
 async fn stop_on_signal(stop: CancellationToken) {

@@ -1,13 +1,11 @@
-//! One heap for all threads of the controller.
-//!
-//! glibc gives threads that allocate at once heaps of their own, up to eight for each core, and a burst leaves free room
-//! in every one of them that no other can use: with a few threads it is a fifth of what 5,000 pending pods cost, and
-//! there may be more of them the more cores a node has. There is an environment variable for it, which would have to be
-//! set by everybody who starts the controller, and no safe call. So this is the only package of the project that may
-//! use `unsafe`, and this is all that it does.
+//! How the controller's memory is set up and given back. Both calls of glibc have no safe wrapper, so this is the only
+//! package of the project that may use `unsafe`.
 
-/// Has all threads share one heap. To be called first in `main`: heaps that exist stay. Returns whether it was done;
-/// elsewhere than with glibc there is nothing to do.
+/// Makes all threads share one heap. Call it first in `main`, because existing heaps stay. Returns whether it worked.
+///
+/// glibc gives threads their own heaps, up to eight for each core. A burst leaves free room in each that the others
+/// cannot use: a fifth of what 5,000 pending pods cost. An environment variable does the same, but every user would
+/// have to set it.
 pub fn share() -> bool {
     #[cfg(target_env = "gnu")]
     {
@@ -18,10 +16,42 @@ pub fn share() -> bool {
     true
 }
 
-#[cfg(test)]
+/// Exits, and leaves all memory to the kernel. Buffered output is not flushed.
+///
+/// A normal exit destroys the static objects of RocksDB. A thread that still opens, uses or closes the storage would
+/// then abort the process, and the exit code would be lost.
+pub fn exit_without_destructors(code: u8) -> ! {
+    #[cfg(target_env = "gnu")]
+    {
+        // SAFETY: _exit(2) takes a number, and runs no code of this process.
+        unsafe { libc::_exit(code.into()) }
+    }
+    #[cfg(not(target_env = "gnu"))]
+    std::process::exit(code.into())
+}
+
+#[cfg(all(test, target_env = "gnu"))]
 mod tests {
+    use std::process::Command;
+
     #[test]
-    fn glibc_takes_it() {
+    fn glibc_shares_the_heap() {
         assert!(super::share());
+    }
+
+    #[test]
+    fn no_destructor_runs_at_the_exit() {
+        extern "C" fn destructor() {
+            std::process::abort();
+        }
+        const IS_CHILD: &str = "KV_EXITING_CHILD";
+        if std::env::var_os(IS_CHILD).is_some() {
+            // SAFETY: the function lives as long as the process. C++ registers its destructors in the same list.
+            assert_eq!(unsafe { libc::atexit(destructor) }, 0);
+            super::exit_without_destructors(7);
+        }
+        let mut child = Command::new(std::env::current_exe().unwrap());
+        child.arg("no_destructor_runs_at_the_exit").env(IS_CHILD, "1");
+        assert_eq!(child.output().unwrap().status.code(), Some(7));
     }
 }
