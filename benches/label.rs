@@ -63,7 +63,7 @@ pub(crate) async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Re
 
 /// Only the policies: no controller takes part in the creation of a pod.
 async fn install_policies(rig: &Rig) -> Result<()> {
-    let version = if rig.bed.control_plane().minor_version() >= 36 { "v1" } else { "v1beta1" };
+    let version = rig.bed.control_plane().mutating_policy_version();
     let mut manifests = Command::new(&rig.controller);
     manifests.args(["manifests", "quick-start", "--watch-namespace", NAMESPACE]);
     let output = manifests.args(["--injection", "--injection-api-version", version]).output().await?;

@@ -50,10 +50,8 @@ async fn guide(bed: &Testbed) -> Result<()> {
     let shell = shell(bed).await?;
     shell.all(&[steps(PAGE, "vault")?, steps(PAGE, "chart")?].concat()).await?;
     write_values(bed, &shell).await?;
-    let mut install = steps(PAGE, "install")?;
-    if bed.control_plane().minor_version() < 36 {
-        install = replaced(install, "/v1/Mutating", "/v1beta1/Mutating")?;
-    }
+    let policy = format!("/{}/Mutating", bed.control_plane().mutating_policy_version());
+    let install = replaced(steps(PAGE, "install")?, "/v1/Mutating", &policy)?;
     let template = install.last().and_then(|command| command.split(" | ").next()).context("no helm template")?;
     tools_render_the_same(&shell, template).await?;
 

@@ -36,7 +36,7 @@ fn has_mutating_policies(suite: &Suite) -> bool {
 
 /// Installs the policy of this `kind` and its binding, for a controller in `namespace`.
 async fn install(suite: &Suite, namespace: &str, kind: &str) -> Result<()> {
-    let version = if suite.bed.control_plane().minor_version() >= 36 { "v1" } else { "v1beta1" };
+    let version = suite.bed.control_plane().mutating_policy_version();
     let mut manifests = program()?;
     manifests.args(["manifests", "quick-start", "-n", namespace, "--watch-namespace", namespace]);
     let output = manifests.args(["--injection", "--injection-api-version", version]).output().await?;

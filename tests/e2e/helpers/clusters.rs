@@ -12,7 +12,7 @@ use crate::kind;
 /// The variables that name the controllers of the released commits.
 pub(crate) const RELEASED: [&str; 2] = ["KV_RELEASED_BIN", "KV_PREVIOUS_BIN"];
 
-/// On the shared testbed. Cases mostly wait: twice as many as cores. With more, replicas miss their heartbeats.
+/// On the shared testbed. Cases mostly wait: twice as many as cores. With many more, cases miss their time limits.
 const CASES_AT_ONCE: usize = 4;
 /// Real containers take CPU time to start.
 const CASES_ON_KUBELETS: usize = 2;

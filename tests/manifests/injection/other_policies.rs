@@ -13,7 +13,7 @@ const OTHERS: [&str; 2] = ["a-other", "z-other"];
 const REFERENCE: &str = "vault:secret/a#b";
 
 pub(super) async fn with_conditions(bed: &Testbed) -> Result<()> {
-    let version = if bed.control_plane().minor_version() >= 36 { "v1" } else { "v1beta1" };
+    let version = bed.control_plane().mutating_policy_version();
     let items = OTHERS.map(|name| policy(version, name)).concat();
     let path = file(bed, "others.json", &json!({"apiVersion": "v1", "kind": "List", "items": items}).to_string())?;
     bed.kubectl(&["create", "-f", &path]).await?;

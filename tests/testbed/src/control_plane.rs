@@ -91,6 +91,12 @@ impl ControlPlane {
         self.servers.kubernetes_minor
     }
 
+    /// The version of the API in which this server has MutatingAdmissionPolicy.
+    #[must_use]
+    pub fn mutating_policy_version(&self) -> &'static str {
+        if self.minor_version() >= 36 { "v1" } else { "v1beta1" }
+    }
+
     /// The audit log, with a JSON object for each request, if [`ControlPlaneOptions::audit`] is set.
     #[must_use]
     pub fn audit_log(&self) -> PathBuf {

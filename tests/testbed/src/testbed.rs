@@ -225,12 +225,6 @@ impl Testbed {
         Ok(fs::set_permissions(&path, fs::Permissions::from_mode(0o755))?)
     }
 
-    /// The directory of kubectl, for `PATH`.
-    #[must_use]
-    pub fn tools(&self) -> &Path {
-        self.control_plane.kubectl().parent().unwrap_or(Path::new("/"))
-    }
-
     /// `KUBECONFIG`, `VAULT_ADDR`, `VAULT_TOKEN` and, with TLS, `VAULT_CACERT`.
     pub fn variables(&self) -> Result<Vec<(String, String)>> {
         let mut variables = vec![("KUBECONFIG".to_owned(), self.kubeconfig().display().to_string())];

@@ -12,6 +12,8 @@ use anyhow::{Context as _, Result, ensure};
 use testbed::Signal;
 
 const LIMIT: Duration = Duration::from_secs(20);
+/// The kernel sends no event when a namespace is empty.
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// init, the program, etcd, the Kubernetes servers and Vault.
 const PROCESSES: usize = 7;
 
@@ -107,7 +109,7 @@ impl Inside {
                 return Ok(());
             }
             ensure!(Instant::now() < deadline, "still there: {left:?}, unshare: {unshare}");
-            std::thread::yield_now();
+            std::thread::sleep(POLL_INTERVAL);
         }
     }
 }
