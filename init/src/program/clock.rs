@@ -8,6 +8,9 @@ use rustix::time::{ClockId, clock_gettime};
 /// NTP corrects smaller errors slowly, without a jump.
 const JUMP_MIN: Duration = Duration::from_secs(2);
 
+/// Stands for a time without a limit, such as the lease of a token that never expires.
+pub(crate) const FOREVER: Duration = Duration::from_secs(u32::MAX as u64);
+
 pub(crate) fn now() -> Timestamp {
     Timestamp::now()
 }

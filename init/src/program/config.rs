@@ -151,6 +151,11 @@ impl Config {
         self.secrets.as_ref().is_some_and(|plan| plan.discard_token)
     }
 
+    /// Zero if the pod has no secrets.
+    pub(crate) fn refresh_interval(&self) -> Duration {
+        self.secrets.as_ref().map(|plan| plan.refresh_interval).unwrap_or_default()
+    }
+
     /// What VAULT_CACERT contains now.
     pub(crate) fn vault_cas(&self) -> Option<Vec<u8>> {
         self.ca_file.as_ref().map(CaFile::current)

@@ -136,6 +136,10 @@ impl Failure {
         Self { cause, what: what.into(), attempt: None }
     }
 
+    pub(crate) fn panicked() -> Self {
+        Self::new(Cause::Internal, "A request has panicked.")
+    }
+
     /// Without the attempt, the controller would read the exit code as a refused push.
     pub(crate) fn after(self, attempt: Option<String>) -> Self {
         Self { attempt, ..self }

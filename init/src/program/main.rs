@@ -4,6 +4,7 @@
 
 mod clock;
 mod config;
+mod context;
 mod entropy;
 mod exit;
 mod files;
@@ -26,12 +27,13 @@ use tokio::time::Instant;
 use zeroizing_alloc::ZeroAlloc;
 
 use crate::config::{Config, Mode};
+use crate::context::Context;
 use crate::exit::{Cause, Failure};
 use crate::files::directory::Directory;
 use crate::files::token_file;
 use crate::receive::push_handler::PushHandler;
 use crate::receive::{cert, listener};
-use crate::secrets::Volumes;
+use crate::secrets::{Delivery, Volumes};
 
 /// Our own types zero their secrets, but the buffers of hyper and rustls hold them too, and `keep` runs for months.
 #[global_allocator]
@@ -97,34 +99,39 @@ fn start(keeps: bool) -> Result<(), Failure> {
         let sigterm = signal(SignalKind::terminate())
             .map_err(|e| Failure::new(Cause::Internal, format!("Cannot listen for signals: {e}.")))?;
         let directory = Directory::open(&config.credentials_path)?;
-        let handler = Arc::new(PushHandler::new(config, directory, keeps));
-        if keeps { keep_token(handler, sigterm).await } else { initialize(handler, sigterm, started).await }
+        let context = Arc::new(Context { config, directory });
+        if keeps { keep_token(context, sigterm).await } else { initialize(context, sigterm, started).await }
     })
 }
 
-async fn keep_token(handler: Arc<PushHandler>, sigterm: Signal) -> Result<(), Failure> {
-    if handler.config().mode != Mode::Token {
+async fn keep_token(context: Arc<Context>, sigterm: Signal) -> Result<(), Failure> {
+    if context.config.mode != Mode::Token {
         return Err(Failure::new(Cause::Configuration, "`keep` needs a token, so RETRIEVE_TOKEN cannot be false."));
     }
-    if handler.config().discards_token() {
+    if context.config.discards_token() {
         return Err(Failure::new(Cause::Configuration, "`keep` needs a token, so DISCARD_TOKEN cannot be true."));
     }
-    keep::run(handler, sigterm).await
+    keep::run(context, sigterm).await
 }
 
-async fn initialize(handler: Arc<PushHandler>, mut sigterm: Signal, started: Instant) -> Result<(), Failure> {
-    let config = handler.config();
+async fn initialize(context: Arc<Context>, mut sigterm: Signal, started: Instant) -> Result<(), Failure> {
+    let config = &context.config;
     // A TIMEOUT beyond the range of the clock means no deadline.
     let deadline = started.checked_add(Duration::try_from(config.timeout).unwrap_or(Duration::ZERO));
     // Before it listens, so that a missing volume costs no secret_id.
-    let volumes = config.secrets.clone().map(|plan| Volumes::open(plan, handler.directory())).transpose()?;
+    let volumes = config.secrets.clone().map(|plan| Volumes::open(plan, &context.directory)).transpose()?;
+    let handler = Arc::new(PushHandler::for_init_container(Arc::clone(&context)));
     let pushed = wait_for_push(Arc::clone(&handler), &mut sigterm, deadline).await;
     let (Some(volumes), Some(session)) = (volumes, handler.take_session()) else { return pushed };
     // The port is closed by now: the controller serves an init container again if it still listens after 30 s.
-    match pushed {
-        Ok(()) => secrets::deliver(&handler, &volumes, session, deadline, &mut sigterm, keep::hand_over).await,
-        Err(failure) => Err(secrets::abandon(&handler, &volumes, session, failure).await),
-    }
+    let mut delivery = Delivery::new(&context, &volumes, session, deadline);
+    let result = async {
+        pushed?;
+        let reads = delivery.write_secrets(&mut sigterm).await?;
+        if config.discards_token() { Ok(()) } else { keep::hand_over(&context, reads) }
+    };
+    let result = result.await;
+    delivery.finish(result).await
 }
 
 async fn wait_for_push(
@@ -132,7 +139,7 @@ async fn wait_for_push(
     sigterm: &mut Signal,
     deadline: Option<Instant>,
 ) -> Result<(), Failure> {
-    let config = handler.config();
+    let config = &handler.context.config;
     let timeout = config.timeout;
     let listener = match listener::listen() {
         Err(failure) if config.call_after.is_some() => {

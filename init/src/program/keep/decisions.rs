@@ -128,10 +128,9 @@ impl Machine {
         now: Time,
         seed: u64,
     ) -> Self {
-        let restored = saved.iter().filter(|record| !seeded_bug!(ForgetsAtRestart) || Some(record.id) == current);
         Self {
             settings,
-            tokens: restored.map(|record| Token::new(*record, !sources.is_empty(), now)).collect(),
+            tokens: saved.iter().map(|record| Token::new(*record, !sources.is_empty(), now)).collect(),
             current,
             saved,
             secrets: Schedule::new(sources, settings.refresh_interval, settings.can_call, now, seed),
@@ -265,7 +264,7 @@ impl Machine {
         }
         self.current = None;
         self.calls.reset_back_off();
-        self.actions.extend((!seeded_bug!(LeavesDeadToken)).then_some(Action::Remove(id, loss)));
+        self.actions.push(Action::Remove(id, loss));
         // The first such token may have been revoked before its first renewal.
         if loss == Loss::Unusable && std::mem::replace(&mut self.was_unusable, true) {
             self.pause_calls(now);
@@ -273,18 +272,14 @@ impl Machine {
     }
 
     fn pause_calls(&mut self, now: Time) {
-        if !seeded_bug!(CallsWithoutPause) {
-            self.calls_paused_until = now + UNUSABLE_PAUSE;
-        }
+        self.calls_paused_until = now + UNUSABLE_PAUSE;
         self.actions.push(Action::Log(Notice::CallsPaused));
     }
 
     fn revoke_if_stopping(&mut self, record: Record, now: Time) {
         let Some(stop) = self.stop.as_mut().filter(|_| self.settings.revokes) else { return };
         // Vault does not store batch tokens, so it cannot revoke them.
-        if (record.is_batch && !seeded_bug!(RevokesBatchTokens))
-            || (seeded_bug!(RevokesOnlyCurrent) && self.current != Some(record.id))
-        {
+        if record.is_batch {
             return;
         }
         stop.revocations += 1;
@@ -316,8 +311,8 @@ impl Machine {
         let token = &self.tokens[index];
         let is_latest_replaced = self.tokens[index + 1..].iter().all(|later| Some(later.id()) == self.current);
         Some(token.id()) == self.current
-            || (token.record.is_first && !seeded_bug!(DropsFirstToken))
-            || (is_latest_replaced && !seeded_bug!(DropsReplacedToken))
+            || token.record.is_first
+            || is_latest_replaced
             || self.secrets.depends_on(token.id())
     }
 
@@ -332,7 +327,7 @@ impl Machine {
 
     fn request_at(&self, index: usize) -> Option<Time> {
         let token = &self.tokens[index];
-        let is_owner = self.secrets.depends_on(token.id()) && !seeded_bug!(NoOwnerChecks);
+        let is_owner = self.secrets.depends_on(token.id());
         token.request_at(self.current == Some(token.id()) || is_owner).filter(|_| self.is_renewed(index))
     }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use tokio::signal::unix::Signal;
 use tokio::sync::watch;
-use tokio::task::{JoinError, JoinSet};
+use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
 use super::decisions::{Action, Event, Exit, Loss, Machine, Notice, Settings, UNUSABLE_PAUSE};
@@ -14,8 +14,9 @@ use super::requests::{self, TokenRequest};
 use super::schedule::SecretAction;
 use super::secret_driver::SecretDriver;
 use super::token::{Answer, Request, TokenId};
-use super::volume::Volume;
+use super::token_store::TokenStore;
 use crate::clock::Clocks;
+use crate::context::Context;
 use crate::exit::{Cause, Failure};
 use crate::files::token_file;
 use crate::receive::push_handler::PushHandler;
@@ -27,9 +28,10 @@ const SLEEP_MAX: Duration = Duration::from_secs(2);
 type End = ControlFlow<Result<(), Failure>>;
 
 struct Driver {
+    context: Arc<Context>,
     handler: Arc<PushHandler>,
     machine: Machine,
-    volume: Volume,
+    tokens: TokenStore,
     secrets: Option<SecretDriver>,
     requests: JoinSet<Result<Event, Failure>>,
     stop: watch::Sender<bool>,
@@ -37,28 +39,37 @@ struct Driver {
 }
 
 /// Runs until SIGTERM, or until there is no token and no way to get one.
-pub(crate) async fn run(handler: Arc<PushHandler>, mut sigterm: Signal) -> Result<(), Failure> {
-    let config = handler.config();
+pub(crate) async fn run(context: Arc<Context>, mut sigterm: Signal) -> Result<(), Failure> {
+    let config = &context.config;
     let settings = Settings {
         can_call: config.identity_volume.is_some(),
         revokes: config.revoke_token,
         check_interval: config.check_interval,
-        refresh_interval: config.secrets.as_ref().map(|plan| plan.refresh_interval).unwrap_or_default(),
+        refresh_interval: config.refresh_interval(),
     };
     if !settings.can_call {
         log::debug("There is no volume at IDENTITY_PATH: the token is renewed, but cannot be replaced.");
     }
     let now = Clocks::read();
-    let (mut volume, saved) = Volume::open(Arc::clone(&handler), now)?;
-    let current = volume.id_in_file();
+    let (mut tokens, saved) = TokenStore::open(Arc::clone(&context), now)?;
+    let current = tokens.id_in_file();
     // Before the secrets, because the init container's token owns their leases.
-    let mut event = volume.new_token(now.boot).map_or(Event::Tick, Event::NewToken);
-    let secrets = config.secrets.clone().map(|plan| SecretDriver::open(&handler, plan, &volume, now)).transpose()?;
+    let mut event = tokens.new_token(now.boot).map_or(Event::Tick, Event::NewToken);
+    let secrets = config.secrets.clone().map(|plan| SecretDriver::open(&context, plan, &tokens, now)).transpose()?;
     let (secrets, sources) = secrets.unzip();
     let seed = entropy::random().unwrap_or(0);
     let machine = Machine::new(settings, saved, current, sources.unwrap_or_default(), now.boot, seed);
-    let mut driver =
-        Driver { handler, machine, volume, secrets, requests: JoinSet::new(), stop: watch::Sender::new(false), now };
+    let handler = Arc::new(PushHandler::for_keep(Arc::clone(&context)));
+    let mut driver = Driver {
+        context,
+        handler,
+        machine,
+        tokens,
+        secrets,
+        requests: JoinSet::new(),
+        stop: watch::Sender::new(false),
+        now,
+    };
     loop {
         if let ControlFlow::Break(result) = driver.handle(event) {
             return result;
@@ -81,9 +92,9 @@ impl Driver {
                     self.stop.send_replace(true);
                     return Ok(Event::Stop);
                 }
-                Some(ended) = self.requests.join_next() => return ended.map_err(panicked)?,
+                Some(ended) = self.requests.join_next() => return ended.map_err(|_| Failure::panicked())?,
                 Some(ended) = async { self.secrets.as_mut()?.next_event().await } => {
-                    return ended.map(Event::Secret).map_err(panicked);
+                    return ended.map(Event::Secret).map_err(|_| Failure::panicked());
                 }
                 () = sleep(wait.min(SLEEP_MAX)) => {}
             }
@@ -95,7 +106,7 @@ impl Driver {
         if let Event::Answered(_, Answer::Renewed { .. } | Answer::Valid(_)) = event {
             self.copy_vault_cas();
         }
-        for event in self.volume.new_token(now.boot).map(Event::NewToken).into_iter().chain([event]) {
+        for event in self.tokens.new_token(now.boot).map(Event::NewToken).into_iter().chain([event]) {
             for action in self.machine.step(event, now.boot) {
                 self.perform(action, now)?;
             }
@@ -117,14 +128,14 @@ impl Driver {
             Action::Call(limit) => {
                 self.requests.spawn(requests::call(Arc::clone(&self.handler), limit, self.stop.subscribe()));
             }
-            Action::Remove(id, loss) => match self.volume.remove(id) {
+            Action::Remove(id, loss) => match self.tokens.remove(id) {
                 Ok(true) => log_removal(loss),
                 Ok(false) => {}
                 // `ready` would pass with the dead token, but a container that has exited is not ready.
                 Err(failure) => return End::Break(Err(failure)),
             },
             Action::Save(records) => {
-                if let Err(failure) = self.volume.save(&records, now) {
+                if let Err(failure) = self.tokens.save(&records, now) {
                     log::error(&format!("{} If `keep` restarts, replaced tokens will expire.", failure.what));
                 }
             }
@@ -132,8 +143,8 @@ impl Driver {
             Action::Log(notice) => log_notice(notice),
             Action::Exit(Exit::Stopped) => return End::Break(Ok(())),
             Action::Exit(Exit::NoToken) => {
-                let path = self.handler.config().credentials_path.join(token_file::NAME);
-                let why = self.volume.read_file().err().map_or_else(|| "it has expired".to_owned(), |e| e.to_string());
+                let path = self.context.config.credentials_path.join(token_file::NAME);
+                let why = self.tokens.read_file().err().map_or_else(|| "it has expired".to_owned(), |e| e.to_string());
                 return End::Break(Err(Failure::new(Cause::NoToken, format!("Cannot use {}: {why}.", path.display()))));
             }
         }
@@ -147,7 +158,7 @@ impl Driver {
             SecretAction::Renew(source, lease, token, limit) => {
                 secrets.renew(source, lease, self.request(token, limit));
             }
-            SecretAction::Save(records) => secrets.save(records, &self.handler, &self.volume, now),
+            SecretAction::Save(records) => secrets.save(records, &self.context, &self.tokens, now),
             SecretAction::Log(source, notice) => secrets.log(source, notice),
         }
         self.secrets = Some(secrets);
@@ -163,9 +174,9 @@ impl Driver {
 
     fn request(&self, id: TokenId, limit: Duration) -> TokenRequest {
         TokenRequest {
-            handler: Arc::clone(&self.handler),
-            vault_addr: self.volume.vault_addr().to_owned(),
-            token: self.volume.secret(id).expect("the machine uses only tokens that it has not dropped").clone(),
+            context: Arc::clone(&self.context),
+            vault_addr: self.tokens.vault_addr().to_owned(),
+            token: self.tokens.secret(id).expect("the machine uses only tokens that it has not dropped").clone(),
             name: if self.machine.current() == Some(id) { "the token" } else { "a replaced token" },
             deadline: Instant::now() + limit,
         }
@@ -173,20 +184,16 @@ impl Driver {
 
     /// The application verifies Vault with `ca.crt`, so it must follow a VAULT_CACERT that has just worked.
     fn copy_vault_cas(&self) {
-        let config = self.handler.config();
+        let config = &self.context.config;
         if let Some(pem) = config.vault_cas()
             && token_file::read_cas(&config.credentials_path).as_ref() != Some(&pem)
         {
-            match self.handler.directory().write(token_file::CA, &pem) {
+            match self.context.directory.write(token_file::CA, &pem) {
                 Ok(()) => log::debug("Copied VAULT_CACERT to ca.crt."),
                 Err(failure) => log::error(&failure.what),
             }
         }
     }
-}
-
-fn panicked(_: JoinError) -> Failure {
-    Failure::new(Cause::Internal, "A request has panicked.")
 }
 
 fn log_removal(loss: Loss) {

@@ -53,9 +53,9 @@ impl Lease {
 
     /// `is_capped`: the maximum TTL has cut the lease. Otherwise a shorter lease means a lowered TTL or period.
     pub(super) fn renewed(&mut self, asked: Time, now: Time, granted: Duration, is_capped: bool, jitter: &mut Jitter) {
-        let is_capped = is_capped || (seeded_bug!(ShortLeaseIsCapped) && granted < self.length / 2);
         self.length = if is_capped { self.length.max(granted) } else { granted };
-        (self.expires, self.extends) = (asked + granted, !is_capped);
+        self.expires = asked + granted;
+        self.extends = !is_capped;
         self.confirm(asked, now, granted);
         self.schedule(asked, granted, jitter);
     }

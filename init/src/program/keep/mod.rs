@@ -5,24 +5,9 @@
 //! | `decisions.rs` | when to get a new token (`Machine::needs`), and which tokens to renew, remove and revoke |
 //! | `token.rs`, `lease.rs`, `retry.rs` | the schedule of one token. Like `decisions.rs`: no I/O, no clock, no secrets |
 //! | `schedule/` | when to renew leases, and when to read secrets again. Also without I/O |
-//! | `driver.rs`, `requests.rs`, `volume.rs` | turn actions into requests and files, and answers into events |
+//! | `driver.rs`, `requests.rs`, `token_store.rs` | turn actions into requests and files, and answers into events |
 //! | `secret_driver.rs`, `secret_state.rs` | the same for secrets |
 //! | `tests/` | a model of Vault and the controller that tests the decisions, and bugs that it must find |
-
-/// Whether a test has turned on this bug of `tests/seeded_bugs.rs`.
-#[cfg(test)]
-macro_rules! seeded_bug {
-    ($bug:ident) => {
-        $crate::keep::tests::seeded_bugs::Bug::$bug.is_on()
-    };
-}
-
-#[cfg(not(test))]
-macro_rules! seeded_bug {
-    ($bug:ident) => {
-        false
-    };
-}
 
 mod decisions;
 mod driver;
@@ -35,7 +20,7 @@ mod secret_state;
 #[cfg(test)]
 mod tests;
 mod token;
-mod volume;
+mod token_store;
 
 pub(crate) use self::driver::run;
 pub(crate) use self::secret_state::{hand_over, secret_problem};

@@ -9,12 +9,13 @@ use tokio::time::{Instant, timeout};
 
 use super::decisions::Event;
 use super::token::Answer;
+use crate::context::Context;
 use crate::exit::{Cause, Failure};
 use crate::files::token_file;
 use crate::net::endpoint::Endpoint;
 use crate::receive::call;
 use crate::receive::push_handler::PushHandler;
-use crate::vault::{Secret, Vault, VaultError, seconds};
+use crate::vault::{LeaseRequest, Secret, Vault, VaultError, seconds};
 use crate::{log, receive};
 
 /// Vault's errors for a token that no longer exists. OpenBao and older versions only say "permission denied".
@@ -28,7 +29,7 @@ static AVOID_LOOKUP: AtomicBool = AtomicBool::new(false);
 
 /// One request with one token.
 pub(super) struct TokenRequest {
-    pub(super) handler: Arc<PushHandler>,
+    pub(super) context: Arc<Context>,
     pub(super) vault_addr: String,
     pub(super) token: Secret,
     /// For the log: "the token" or "a replaced token".
@@ -102,6 +103,10 @@ impl TokenRequest {
         false
     }
 
+    pub(super) fn about_lease<'a>(&'a self, namespace: &'a str, id: &'a str) -> LeaseRequest<'a> {
+        LeaseRequest { token: &self.token.0, namespace, id, deadline: self.deadline }
+    }
+
     fn failed(&self, verb: &str, error: &VaultError) -> Answer {
         let remedy = error.remedy().unwrap_or_default();
         log::error(format!("Cannot {verb} {}: {}. {remedy}", self.name, error.text()).trim_end());
@@ -110,7 +115,7 @@ impl TokenRequest {
 
     /// A new client for each request: the files may have changed, and no connection should stay open for hours.
     pub(super) fn vault(&self) -> Result<Vault, VaultError> {
-        let config = self.handler.config();
+        let config = &self.context.config;
         let permanent = |why: String| VaultError::Permanent(why.into());
         let endpoint = Endpoint::parse(&self.vault_addr).map_err(|why| permanent(why.to_string()))?;
         let options = token_file::read_options(&config.credentials_path).map_err(|e| permanent(e.to_string()))?;
@@ -137,7 +142,7 @@ pub(super) async fn call(
     mut stop: watch::Receiver<bool>,
 ) -> Result<Event, Failure> {
     let ended = |retry_after| Ok(Event::CallEnded { retry_after });
-    let Some(identity) = &handler.config().identity_volume else { return ended(Duration::ZERO) };
+    let Some(identity) = &handler.context.config.identity_volume else { return ended(Duration::ZERO) };
     let connected = tokio::select! {
         connected = timeout(limit, Box::pin(call::controller(identity))) => connected,
         _ = stop.wait_for(|stop| *stop) => return ended(Duration::ZERO),

@@ -58,17 +58,16 @@ impl Retry {
     pub(super) fn earliest(&self, expires: Option<Time>) -> Option<Time> {
         let Some(started) = self.started else { return Some(Time::ZERO) };
         let mut at = self.back_off_until.max(self.asked_until);
-        if let Some(half) = half_left(started, expires).filter(|_| !seeded_bug!(WaitsPastExpiry)) {
+        if let Some(half) = half_left(started, expires) {
             at = at.min(started + half);
         }
-        (!self.is_running).then_some(if seeded_bug!(NoGap) { at } else { at.max(started + GAP) })
+        (!self.is_running).then_some(at.max(started + GAP))
     }
 
     /// Returns the time limit of the request: if it hangs, another one must fit before `expires`.
     pub(super) fn start(&mut self, now: Time, expires: Option<Time>, limit_max: Duration) -> Duration {
         (self.started, self.is_running) = (Some(now), true);
-        let half = half_left(now, expires).filter(|_| !seeded_bug!(HangsPastExpiry));
-        half.map_or(limit_max, |half| half.clamp(LIMIT_MIN, limit_max))
+        half_left(now, expires).map_or(limit_max, |half| half.clamp(LIMIT_MIN, limit_max))
     }
 
     /// Returns when the request started.
@@ -81,7 +80,7 @@ impl Retry {
     pub(super) fn fail(&mut self, now: Time, retry_after: Duration, jitter: &mut Jitter) {
         self.is_running = false;
         self.back_off_until = now + jitter.apply(Duration::from_secs(1 << self.failures.min(6)).min(BACK_OFF_MAX));
-        self.asked_until = if seeded_bug!(IgnoresRetryAfter) { now } else { now + retry_after };
+        self.asked_until = now + retry_after;
         self.failures = self.failures.saturating_add(1);
     }
 

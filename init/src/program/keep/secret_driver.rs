@@ -8,12 +8,12 @@ use super::requests::{TokenRequest, classify};
 use super::schedule::{CALL_INTERVAL, LeaseId, Outcome, SecretEvent, SecretNotice, SourceId, SourceRecord, TTL_MIN};
 use super::secret_state::{LeaseIds, State};
 use super::token::Answer;
-use super::volume::Volume;
+use super::token_store::TokenStore;
 use crate::clock::Clocks;
+use crate::context::Context;
 use crate::exit::{Cause, Failure};
 use crate::files::SECRET_STATE;
 use crate::log;
-use crate::receive::push_handler::PushHandler;
 use crate::secrets::{self, Lifetime, Mounts, Plan, Volumes};
 use crate::vault::VaultError;
 
@@ -46,15 +46,15 @@ pub(super) struct SecretDriver {
 }
 
 impl SecretDriver {
-    /// Returns a record for each source too. `volume` must know the token in the file.
+    /// Returns a record for each source too. `tokens` must know the token in the file.
     pub(super) fn open(
-        handler: &PushHandler,
+        context: &Context,
         plan: Arc<Plan>,
-        volume: &Volume,
+        tokens: &TokenStore,
         now: Clocks,
     ) -> Result<(Self, Vec<SourceRecord>), Failure> {
-        handler.directory().check_replaceable(SECRET_STATE)?;
-        let volumes = Volumes::open(Arc::clone(&plan), handler.directory())?;
+        context.directory.check_replaceable(SECRET_STATE)?;
+        let volumes = Volumes::open(Arc::clone(&plan), &context.directory)?;
         if let Some(source) = volumes.missing().first() {
             let what = format!(
                 "The init container has not delivered {}. It needs the same SECRET_FILES, SECRET_ENV and mounts as `keep`.",
@@ -62,7 +62,7 @@ impl SecretDriver {
             );
             return Err(Failure::new(Cause::Configuration, what));
         }
-        let state = State::read(&handler.config().credentials_path, now).unwrap_or_else(|e| {
+        let state = State::read(&context.config.credentials_path, now).unwrap_or_else(|e| {
             log::error(&format!("Cannot use {SECRET_STATE}: {e}. Reading all secrets again."));
             State::default()
         });
@@ -71,7 +71,7 @@ impl SecretDriver {
             let mut record = saved.map_or(SourceRecord::UNKNOWN, |(_, record)| record.clone());
             for lease in record.leases_mut() {
                 let token = state.owners.iter().find(|(id, _)| Some(*id) == lease.owner);
-                lease.owner = token.and_then(|(_, token)| volume.id_of(token));
+                lease.owner = token.and_then(|(_, token)| tokens.id_of(token));
             }
             record
         });
@@ -109,18 +109,18 @@ impl SecretDriver {
         }));
     }
 
-    pub(super) fn save(&mut self, records: Vec<SourceRecord>, handler: &PushHandler, volume: &Volume, now: Clocks) {
+    pub(super) fn save(&mut self, records: Vec<SourceRecord>, context: &Context, tokens: &TokenStore, now: Clocks) {
         self.leases.retain(&records);
         let mut owners: Vec<_> =
             records.iter().flat_map(SourceRecord::leases).filter_map(|lease| lease.owner).collect();
         owners.sort_unstable();
         owners.dedup();
         let state = State {
-            owners: owners.into_iter().filter_map(|id| Some((id, volume.secret(id)?.clone()))).collect(),
+            owners: owners.into_iter().filter_map(|id| Some((id, tokens.secret(id)?.clone()))).collect(),
             sources: self.shared.plan.sources.iter().map(ToString::to_string).zip(records).collect(),
             leases: self.leases.clone(),
         };
-        if let Err(failure) = state.write(handler.directory(), now) {
+        if let Err(failure) = state.write(&context.directory, now) {
             log::error(&format!("{} `ready` does not learn of renewals, and may fail.", failure.what));
         }
     }
@@ -168,9 +168,9 @@ impl Shared {
     }
 
     async fn renew(&self, id: SourceId, lease_id: &str, request: &TokenRequest) -> Answer {
-        let (source, token) = (&self.plan.sources[id], &request.token.0);
-        let renewed =
-            async { request.vault()?.renew_lease(token, source.namespace(), lease_id, request.deadline).await };
+        let source = &self.plan.sources[id];
+        let lease = request.about_lease(source.namespace(), lease_id);
+        let renewed = async { request.vault()?.renew_lease(&lease).await };
         let error = match renewed.await {
             Ok(granted) => {
                 log::debug(&format!("Renewed the lease of {source} for {} s.", granted.as_secs()));

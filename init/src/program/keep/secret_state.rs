@@ -10,22 +10,18 @@ use serde::{Deserialize, Serialize};
 use zeroize::Zeroizing;
 
 use super::Time;
-use super::schedule::{LeaseId, SourceRecord, Validity};
+use super::schedule::{LeaseId, SourceRecord};
 use super::token::TokenId;
-use super::volume::FOREVER;
-use crate::clock::Clocks;
+use crate::clock::{Clocks, FOREVER};
+use crate::context::Context;
 use crate::exit::{Cause, Failure};
 use crate::files::directory::{Directory, read_file};
 use crate::files::{SECRET_STATE, token_file};
-use crate::receive::push_handler::PushHandler;
-use crate::secrets::{Lifetime, Plan};
+use crate::secrets::{Lifetime, Read};
 use crate::vault::Secret;
 
 /// Five leases for each of the most references, with a wide margin.
 const BYTES_MAX: usize = 4 << 20;
-
-/// The most that a record or a lease takes in the file, besides its name or ID.
-const RECORD_BYTES_MAX: usize = 256;
 
 /// No time that we write is later, and sums of such times do not overflow.
 const TIME_MAX: Duration = FOREVER.saturating_mul(8);
@@ -57,19 +53,19 @@ impl LeaseIds {
     }
 
     /// Keeps the `lease_id`, and returns what the machine may know.
-    pub(super) fn register(&mut self, lifetime: Lifetime) -> Validity {
+    pub(super) fn register(&mut self, lifetime: Lifetime) -> Lifetime<LeaseId> {
         match lifetime {
-            Lifetime::Pinned => Validity::Pinned,
-            Lifetime::Static => Validity::Static,
-            Lifetime::Rotates(left) => Validity::Rotates(left.min(FOREVER)),
-            Lifetime::Certificate(life) => Validity::Certificate(life.min(FOREVER)),
+            Lifetime::Pinned => Lifetime::Pinned,
+            Lifetime::Static => Lifetime::Static,
+            Lifetime::Rotates(left) => Lifetime::Rotates(left.min(FOREVER)),
+            Lifetime::Certificate(life) => Lifetime::Certificate(life.min(FOREVER)),
             Lifetime::Lease { id: text, length, is_renewable } => {
                 let id = LeaseId(self.next);
                 self.next = self.next.wrapping_add(1);
                 self.ids.push((id, text));
                 // A lease without a TTL never expires, but still ends with its token.
                 let length = if length.is_zero() { FOREVER } else { length.min(FOREVER) };
-                Validity::Lease { id, length, is_renewable: is_renewable && length != FOREVER }
+                Lifetime::Lease { id, length, is_renewable: is_renewable && length != FOREVER }
             }
         }
     }
@@ -96,13 +92,7 @@ impl State {
     pub(super) fn write(mut self, directory: &Directory, now: Clocks) -> Result<(), Failure> {
         // Zero means "at once" on both clocks.
         self.convert_times(|time| if time.is_zero() { time } else { (time + now.wall).saturating_sub(now.boot) });
-        // Allocated once: a buffer that grows leaves copies of the tokens in memory.
-        let names = self.sources.iter().map(|(name, _)| name.len());
-        let ids = self.leases.ids.iter().map(|(_, id)| id.len());
-        let tokens = self.owners.iter().map(|(_, token)| token.0.len());
-        let bytes: usize = names.chain(ids).chain(tokens).map(|length| 2 * length + RECORD_BYTES_MAX).sum();
-        let mut content = Zeroizing::new(Vec::with_capacity(bytes));
-        serde_json::to_writer(&mut *content, &self).expect("strings and numbers can be encoded");
+        let content = Zeroizing::new(serde_json::to_vec(&self).expect("strings and numbers can be encoded"));
         directory.write_private(SECRET_STATE, &content)
     }
 
@@ -114,16 +104,17 @@ impl State {
     }
 }
 
-/// Leaves the state for `keep`. `reads`: for each source of `plan`, the answer and the time of the request.
-pub(crate) fn hand_over(handler: &PushHandler, plan: &Plan, reads: Vec<(Lifetime, Clocks)>) -> Result<(), Failure> {
-    let (now, owner) = (Clocks::read(), TokenId(0));
-    let token = token_file::read(&handler.config().credentials_path)
+/// Leaves the state for `keep`.
+pub(crate) fn hand_over(context: &Context, reads: Vec<Read>) -> Result<(), Failure> {
+    let now = Clocks::read();
+    let owner = TokenId(0);
+    let token = token_file::read(&context.config.credentials_path)
         .map_err(|e| Failure::new(Cause::Directory, format!("Cannot read {}: {e}.", token_file::NAME)))?;
-    let (_, token_expires) = super::volume::lease_of(&token, now.boot);
+    let (_, token_expires) = super::token_store::lease_of(&token, now.boot);
     let mut state = State::default();
-    for (source, (lifetime, asked)) in plan.sources.iter().zip(reads) {
-        let validity = state.leases.register(lifetime);
-        let mut record = SourceRecord::new(validity, asked.boot, owner, plan.refresh_interval);
+    for Read { source, lifetime, asked } in reads {
+        let lifetime = state.leases.register(lifetime);
+        let mut record = SourceRecord::new(lifetime, asked.boot, owner, context.config.refresh_interval());
         if let Some(lease) = record.current {
             record.valid_until = Some(lease.expires.min(token_expires));
         }
@@ -132,7 +123,7 @@ pub(crate) fn hand_over(handler: &PushHandler, plan: &Plan, reads: Vec<(Lifetime
     if !state.leases.ids.is_empty() {
         state.owners.push((owner, token.client_token));
     }
-    state.write(handler.directory(), now)
+    state.write(&context.directory, now)
 }
 
 /// For `ready`: why the secrets in the files cannot be used.

@@ -120,7 +120,7 @@ impl Token {
     /// `has_secrets`: leases may depend on the token, so it is renewed as early as they are.
     pub(super) fn new(record: Record, has_secrets: bool, now: Time) -> Self {
         let mut lease = Lease::new(record.length, record.expires, record.is_renewable, now);
-        lease.renews_early = has_secrets && !seeded_bug!(RenewsOwnerLate);
+        lease.renews_early = has_secrets;
         Self {
             record,
             lease,
@@ -158,12 +158,9 @@ impl Token {
 
     /// From when the token needs a call: for its replacement, or for a new address or CA of Vault.
     pub(super) fn needs_call_from(&self, is_current: bool, may_help: bool) -> Option<Time> {
-        let is_failing = self.retry.is_failing() && !seeded_bug!(NoCallAfterError);
-        let is_new_error = is_failing && ((may_help && !self.was_called_for) || seeded_bug!(CallsForSameError));
+        let is_failing = self.retry.is_failing();
+        let is_new_error = is_failing && may_help && !self.was_called_for;
         if is_new_error && self.is_untrusted {
-            return Some(Time::ZERO);
-        }
-        if is_current && !self.lease.extends && seeded_bug!(ReplacesAtOnce) {
             return Some(Time::ZERO);
         }
         let needs_call =
@@ -173,7 +170,7 @@ impl Token {
 
     /// When to send the next request. `is_checked`: a revocation must be noticed between renewals.
     pub(super) fn request_at(&self, is_checked: bool) -> Option<Time> {
-        let check_at = (self.is_in_doubt || (is_checked && !seeded_bug!(NoChecks))).then_some(self.check_at);
+        let check_at = (self.is_in_doubt || is_checked).then_some(self.check_at);
         let due = self.lease.renew_at.into_iter().chain(check_at).min()?;
         Some(due.max(self.retry.earliest(Some(self.lease.expires))?))
     }
@@ -230,7 +227,6 @@ impl Token {
                 None
             }
             (Answer::Unknown, _) => Some(Finding::Revoked),
-            (Answer::Rejected, _) if seeded_bug!(NeedsInvalidToken) => None,
             (Answer::Rejected, _) => Some(if self.has_worked { Finding::Revoked } else { Finding::Unusable }),
             (_, Request::Renew) => {
                 self.lease.refused(asked, jitter);

@@ -97,12 +97,12 @@ pub(crate) async fn serve(
         Cause::Timeout,
         format!(
             "Failed to create vault auth token because we timed out after {} before receiving the secret_id. Exiting.",
-            duration::format(handler.config().timeout)
+            duration::format(handler.context.config.timeout)
         ),
     );
     let (state, mut inbox) = State::new(handler);
     let mut calls = JoinSet::new();
-    if let Some(after) = state.handler.config().call_after {
+    if let Some(after) = state.handler.context.config.call_after {
         calls.spawn(run_calls(Arc::clone(&state), if listener.is_some() { after } else { Duration::ZERO }));
     }
     let mut wake = deadline;
@@ -113,7 +113,7 @@ pub(crate) async fn serve(
             biased;
             Some(event) = inbox.recv() => match event {
                 Event::Ended(result) => {
-                    if result.is_ok() && state.handler.config().secrets.is_none() {
+                    if result.is_ok() && state.handler.context.config.secrets.is_none() {
                         log::debug("Successfully created the credentials. Exiting.");
                     }
                     ended = Some(result);
@@ -230,7 +230,7 @@ impl State {
 
     /// If there is one, each connection is with an authenticated controller.
     fn identity(&self) -> Option<&IdentityVolume> {
-        self.handler.config().identity_volume.as_ref()
+        self.handler.context.config.identity_volume.as_ref()
     }
 
     fn slot(&self) -> MutexGuard<'_, PushSlot> {
@@ -305,7 +305,7 @@ impl State {
         last: &AtomicBool,
     ) -> Response<Full<Bytes>> {
         // Checked before the state: a sender that looks for another pod must not learn about this one.
-        if let Some(mismatch) = self.handler.config().identity.mismatch(&push) {
+        if let Some(mismatch) = self.handler.context.config.identity.mismatch(&push) {
             log::debug_limited(&format!("Push from {peer} is meant for another pod: {mismatch}."));
             return response(answer::NOT_THIS_POD, format!("{mismatch}."));
         }

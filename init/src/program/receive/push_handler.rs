@@ -4,7 +4,7 @@
 //! dropped, and an issued token is revoked.
 
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 
 use jiff::Timestamp;
 use tokio::time::Instant;
@@ -14,9 +14,9 @@ use wire::limits::{LOOKUP_MAX, WORK_MAX};
 use wire::{Push, PushOptions, duration, words};
 
 use super::push_slot::PushResult;
-use crate::config::{Config, Mode};
+use crate::config::Mode;
+use crate::context::Context;
 use crate::exit::{Cause, Failure};
-use crate::files::directory::Directory;
 use crate::files::token_file;
 use crate::net::endpoint::Endpoint;
 use crate::vault::creation_path;
@@ -57,8 +57,7 @@ pub(crate) struct Session {
 }
 
 pub(crate) struct PushHandler {
-    config: Config,
-    directory: Directory,
+    pub(crate) context: Arc<Context>,
     /// This process is `keep`.
     keeps: bool,
     /// Vault has refused a login without saying which id is wrong.
@@ -74,16 +73,12 @@ enum PushError {
 }
 
 impl PushHandler {
-    pub(crate) fn new(config: Config, directory: Directory, keeps: bool) -> Self {
-        Self { config, directory, keeps, refused_before: AtomicBool::new(false), session: Mutex::default() }
+    pub(crate) fn for_init_container(context: Arc<Context>) -> Self {
+        Self { context, keeps: false, refused_before: AtomicBool::new(false), session: Mutex::default() }
     }
 
-    pub(crate) fn config(&self) -> &Config {
-        &self.config
-    }
-
-    pub(crate) fn directory(&self) -> &Directory {
-        &self.directory
+    pub(crate) fn for_keep(context: Arc<Context>) -> Self {
+        Self { keeps: true, ..Self::for_init_container(context) }
     }
 
     /// `None` if no push was accepted, or if this process has no secrets to read.
@@ -118,18 +113,18 @@ impl PushHandler {
 
     async fn process(&self, push: &Push, wanted: PushOptions, started: Instant) -> Result<(), PushError> {
         // Checked before unwrapping, so that the push stays usable.
-        self.directory.check()?;
+        self.context.directory.check()?;
         // Vault checks the expiry, because this node's clock may be wrong.
         if push.ttl_secs <= 0 {
             let text = format!("its TTL is {} seconds", push.ttl_secs);
             return Err(PushError::Token(TokenFault::Expired, text, None));
         }
-        let address = self.config.vault_addr.as_ref().map_or(push.vault_addr.as_str(), |a| a.text.as_str());
-        let own_cas = self.config.vault_cas();
+        let address = self.context.config.vault_addr.as_ref().map_or(push.vault_addr.as_str(), |a| a.text.as_str());
+        let own_cas = self.context.config.vault_cas();
         let bundle = own_cas.as_deref().or(push.vault_cas.as_deref());
-        if self.config.mode == Mode::WrappedSecretId {
+        if self.context.config.mode == Mode::WrappedSecretId {
             let content = gojson::object(&[
-                ("roleId", Value::String(&self.config.role_id)),
+                ("roleId", Value::String(&self.context.config.role_id)),
                 ("wrappedSecretId", Value::String(&push.token)),
                 ("vaultAddr", Value::String(address)),
                 ("ttl", Value::Number(push.ttl_secs)),
@@ -137,15 +132,18 @@ impl PushHandler {
             return Ok(self.write(bundle, "vault-wrapped-secret-id", &content)?);
         }
         let unavailable = |why| PushError::Unavailable(why, None, None);
-        let (endpoint, server_name) =
-            self.config.vault_endpoint(push).map_err(|why| unavailable(format!("vaultAddr cannot be used: {why}")))?;
+        let (endpoint, server_name) = self
+            .context
+            .config
+            .vault_endpoint(push)
+            .map_err(|why| unavailable(format!("vaultAddr cannot be used: {why}")))?;
         let options = VaultOptions { namespace: self.namespace(push).map(str::to_owned), server_name };
-        let mut vault = Vault::new(&self.config, endpoint, bundle, &options, push.vault_index.as_deref())
+        let mut vault = Vault::new(&self.context.config, endpoint, bundle, &options, push.vault_index.as_deref())
             .map_err(|why| unavailable(why.to_string()))?;
         let (mount, secret_id) = self.unwrap(&mut vault, push, started).await?;
-        if self.config.mode == Mode::SecretId {
+        if self.context.config.mode == Mode::SecretId {
             let content = gojson::object(&[
-                ("roleId", Value::String(&self.config.role_id)),
+                ("roleId", Value::String(&self.context.config.role_id)),
                 ("secretId", Value::String(&secret_id.secret_id.0)),
                 ("accessor", Value::String(&secret_id.secret_id_accessor)),
                 ("vaultAddr", Value::String(address)),
@@ -161,7 +159,7 @@ impl PushHandler {
             discard(&mut vault, &login, started).await;
             return Err(PushError::Fatal(failure));
         }
-        if self.config.secrets.is_some() && !self.keeps {
+        if self.context.config.secrets.is_some() && !self.keeps {
             let session = Session { vault, login, attempt: push.attempt.clone() };
             *self.session.lock().unwrap_or_else(PoisonError::into_inner) = Some(session);
         }
@@ -171,9 +169,9 @@ impl PushHandler {
     /// Writes the CA bundle first, so that it exists when the credentials appear.
     fn write(&self, bundle: Option<&[u8]>, name: &str, content: &[u8]) -> Result<(), Failure> {
         if let Some(pem) = bundle {
-            self.directory.write(token_file::CA, pem)?;
+            self.context.directory.write(token_file::CA, pem)?;
         }
-        self.directory.write(name, content)
+        self.context.directory.write(name, content)
     }
 
     fn write_token(
@@ -183,20 +181,20 @@ impl PushHandler {
         address: &str,
         options: &VaultOptions,
     ) -> Result<(), Failure> {
-        if self.config.discards_token() {
+        if self.context.config.discards_token() {
             return Ok(());
         }
         match bundle {
-            Some(pem) => self.directory.write(token_file::CA, pem)?,
+            Some(pem) => self.context.directory.write(token_file::CA, pem)?,
             // Vault now has a public certificate, which the bundle of an earlier push would reject.
-            None if self.keeps => self.directory.remove(token_file::CA)?,
+            None if self.keeps => self.context.directory.remove(token_file::CA)?,
             None => {}
         }
-        token_file::write(&self.directory, login, address, options, self.config.bare_token)
+        token_file::write(&self.context.directory, login, address, options, self.context.config.bare_token)
     }
 
     fn namespace<'a>(&'a self, push: &'a Push) -> Option<&'a str> {
-        self.config.vault_namespace.as_deref().or(push.namespace.as_deref())
+        self.context.config.vault_namespace.as_deref().or(push.namespace.as_deref())
     }
 
     /// Unwraps the secret_id, and returns it with its AppRole mount.
@@ -222,7 +220,7 @@ impl PushHandler {
     /// Explains why the wrapping token could not be looked up or unwrapped. `time`: Vault's clock.
     fn token_error(&self, failed: CallError, push: &Push, time: Option<Timestamp>) -> PushError {
         let error = token_error(failed, push, time);
-        let (PushError::Token(TokenFault::Used, text, _), Some(own)) = (&error, &self.config.vault_addr) else {
+        let (PushError::Token(TokenFault::Used, text, _), Some(own)) = (&error, &self.context.config.vault_addr) else {
             return error;
         };
         let pushed = Endpoint::parse(&push.vault_addr).ok().filter(|pushed| !pushed.same_server(&own.endpoint));
@@ -242,7 +240,7 @@ impl PushHandler {
         secret_id: &SecretId,
         started: Instant,
     ) -> Result<Login, PushError> {
-        let role_id = &self.config.role_id;
+        let role_id = &self.context.config.role_id;
         let failed = match vault.login(mount, role_id, &secret_id.secret_id.0, started + WORK_MAX).await {
             Ok(login) => {
                 self.refused_before.store(false, Ordering::Relaxed);

@@ -9,69 +9,78 @@ use jiff::SignedDuration;
 use tokio::signal::unix::Signal;
 use tokio::time::Instant;
 
-use super::reader::{Answer, Reader};
+use super::reader::{Fetched, Reader};
 use super::revoke::revoke;
-use super::{Lifetime, Plan, ReadError, Volumes};
-use crate::clock::Clocks;
+use super::{Lifetime, Plan, ReadError, Source, Volumes};
+use crate::clock::{Clocks, FOREVER};
+use crate::context::Context;
 use crate::exit::{Cause, Failure};
 use crate::files::{SECRET_STATE, token_file};
-use crate::receive::push_handler::{PushHandler, Session};
+use crate::receive::push_handler::Session;
 use crate::vault::{Login, seconds};
 use crate::{clock, log};
 
 /// A push may arrive just before TIMEOUT. A working Vault still gets this long.
 const READ_MIN: Duration = Duration::from_secs(2);
 
-/// Stands for a TIMEOUT beyond the range of the clock.
-const READ_MAX: Duration = Duration::from_secs(u32::MAX as u64);
-
-/// Stores the state for `keep`. For each source, it gets the lifetime and the time of the request.
-type HandOver = fn(&PushHandler, &Plan, Vec<(Lifetime, Clocks)>) -> Result<(), Failure>;
-
-pub(crate) async fn deliver(
-    handler: &PushHandler,
-    volumes: &Volumes,
-    session: Session,
-    deadline: Option<Instant>,
-    sigterm: &mut Signal,
-    hand_over: HandOver,
-) -> Result<(), Failure> {
-    let (Session { vault, login, attempt }, plan) = (session, &volumes.plan);
-    let deadline = deadline.unwrap_or_else(|| Instant::now() + READ_MAX).max(Instant::now() + READ_MIN);
-    let mut reader = Reader::new(Arc::clone(plan), vault, login.client_token.clone(), deadline);
-    let delivery = async {
-        check_uses(plan, &login)?;
-        let answers = reader.read_all().await?;
-        write_files(volumes, answers)?;
-        if plan.discard_token {
-            return Ok(());
-        }
-        hand_over(handler, plan, answers.iter().map(|answer| (answer.lifetime.clone(), answer.asked)).collect())
-    };
-    let result = tokio::select! {
-        result = delivery => result,
-        _ = sigterm.recv() => Err(Failure::new(Cause::Terminated, "Terminated while reading the secrets.")),
-    };
-    if result.is_err() {
-        remove_files(handler, volumes);
-    }
-    let (answers, mut vault) = reader.finish().await;
-    if result.is_ok() {
-        log_expiries(plan, &answers, &login);
-    } else {
-        log_lost_certificates(plan, &answers);
-    }
-    if result.is_err() || plan.discard_token {
-        revoke(&mut vault, &login, plan, &answers).await;
-    }
-    result.map_err(|failure| failure.after(attempt))
+/// What `keep` must know about the read of a source.
+pub(crate) struct Read<'a> {
+    pub(crate) source: &'a Source,
+    pub(crate) lifetime: Lifetime,
+    /// Just before the request.
+    pub(crate) asked: Clocks,
 }
 
-/// For SIGTERM between the login and the first read.
-pub(crate) async fn abandon(handler: &PushHandler, volumes: &Volumes, mut session: Session, why: Failure) -> Failure {
-    remove_files(handler, volumes);
-    revoke(&mut session.vault, &session.login, &volumes.plan, &[]).await;
-    why.after(session.attempt)
+/// Must end with [`Delivery::finish`].
+pub(crate) struct Delivery<'a> {
+    context: &'a Context,
+    volumes: &'a Volumes,
+    login: Login,
+    attempt: Option<String>,
+    reader: Reader,
+}
+
+impl<'a> Delivery<'a> {
+    pub(crate) fn new(context: &'a Context, volumes: &'a Volumes, session: Session, deadline: Option<Instant>) -> Self {
+        let Session { vault, login, attempt } = session;
+        let deadline = deadline.unwrap_or_else(|| Instant::now() + FOREVER).max(Instant::now() + READ_MIN);
+        let reader = Reader::new(Arc::clone(&volumes.plan), vault, login.client_token.clone(), deadline);
+        Self { context, volumes, login, attempt, reader }
+    }
+
+    pub(crate) async fn write_secrets(&mut self, sigterm: &mut Signal) -> Result<Vec<Read<'a>>, Failure> {
+        let plan = &self.volumes.plan;
+        check_uses(plan, &self.login)?;
+        let answers = tokio::select! {
+            answers = self.reader.read_all() => answers?,
+            _ = sigterm.recv() => return Err(Failure::new(Cause::Terminated, "Terminated while reading the secrets.")),
+        };
+        write_files(self.volumes, answers)?;
+        let read = |answer: &Fetched| Read {
+            source: &plan.sources[answer.source],
+            lifetime: answer.lifetime.clone(),
+            asked: answer.asked,
+        };
+        Ok(answers.iter().map(read).collect())
+    }
+
+    /// After a failure, removes the files and revokes the token.
+    pub(crate) async fn finish(self, result: Result<(), Failure>) -> Result<(), Failure> {
+        let plan = &self.volumes.plan;
+        if result.is_err() {
+            remove_files(self.context, self.volumes);
+        }
+        let (answers, mut vault) = self.reader.finish().await;
+        if result.is_ok() {
+            log_expiries(plan, &answers, &self.login);
+        } else {
+            log_lost_certificates(plan, &answers);
+        }
+        if result.is_err() || plan.discard_token {
+            revoke(&mut vault, &self.login, plan, &answers).await;
+        }
+        result.map_err(|failure| failure.after(self.attempt))
+    }
 }
 
 /// Vault revokes a token after its last use, and its leases with it.
@@ -88,7 +97,7 @@ fn check_uses(plan: &Plan, login: &Login) -> Result<(), Failure> {
     Err(Failure::new(Cause::Secret, what))
 }
 
-fn write_files(volumes: &Volumes, answers: &[Answer]) -> Result<(), Failure> {
+fn write_files(volumes: &Volumes, answers: &[Fetched]) -> Result<(), Failure> {
     let plan = &volumes.plan;
     if let Some(leased) = answers.iter().find(|answer| matches!(answer.lifetime, Lifetime::Lease { .. }))
         && plan.discard_token
@@ -103,8 +112,8 @@ fn write_files(volumes: &Volumes, answers: &[Answer]) -> Result<(), Failure> {
     Ok(())
 }
 
-fn remove_files(handler: &PushHandler, volumes: &Volumes) {
-    let credentials = token_file::NAMES.into_iter().chain([SECRET_STATE]).map(|name| handler.directory().remove(name));
+fn remove_files(context: &Context, volumes: &Volumes) {
+    let credentials = token_file::NAMES.into_iter().chain([SECRET_STATE]).map(|name| context.directory.remove(name));
     for failure in credentials.chain([volumes.clear()]).filter_map(Result::err) {
         log::error(&failure.what);
     }
@@ -112,7 +121,7 @@ fn remove_files(handler: &PushHandler, volumes: &Volumes) {
 }
 
 /// Without `keep`, only these lines tell when the secrets stop working.
-fn log_expiries(plan: &Plan, answers: &[Answer], login: &Login) {
+fn log_expiries(plan: &Plan, answers: &[Fetched], login: &Login) {
     let token_lease = seconds(login.lease_duration);
     for answer in answers {
         let source = &plan.sources[answer.source];
@@ -135,7 +144,7 @@ fn log_expiries(plan: &Plan, answers: &[Answer], login: &Login) {
     }
 }
 
-fn log_lost_certificates(plan: &Plan, answers: &[Answer]) {
+fn log_lost_certificates(plan: &Plan, answers: &[Fetched]) {
     for answer in answers.iter().filter(|answer| matches!(answer.lifetime, Lifetime::Certificate(_))) {
         let source = &plan.sources[answer.source];
         log::error(&format!("The certificate of {source} has no lease, and is not revoked. Its key is discarded."));

@@ -4,14 +4,14 @@ use serde_json::Value;
 
 use super::plan::Target;
 use super::plan::tests::plan;
-use super::reference::{self, encode};
+use super::reference::{self, Reference, encode};
 use super::{Values, env_file};
 
 #[test]
 fn reference() {
     fuzzing::text(&["secret/a%20b/c?version=3&namespace=t/u#k%23", "pki/issue/a?ttl=1h&common_name=*.a#key"], |text| {
-        let (source, _) = reference::parse(text).ok()?;
-        assert_eq!(reference::parse(&source.to_string()), Ok((source.clone(), None)));
+        let source = reference::parse(text).ok()?.source;
+        assert_eq!(reference::parse(&source.to_string()), Ok(Reference { source: source.clone(), key: None }));
         let url = format!("/v1/{}{}{}", source.namespace(), encode(&source.path), source.query());
         let url: hyper::Uri = url.parse().unwrap();
         assert!(url.path().split('/').skip(1).all(|segment| !matches!(segment, "" | "." | "..")));

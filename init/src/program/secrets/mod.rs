@@ -5,9 +5,9 @@
 //! | file | job |
 //! |---|---|
 //! | `plan.rs`, `reference.rs` | parse SECRET_FILES and SECRET_ENV |
-//! | `mounts.rs`, `read.rs`, `read_error.rs` | read one source, or say why that failed |
+//! | `mounts.rs`, `request.rs`, `read.rs`, `read_error.rs` | read one source, or say why that failed |
 //! | `reader.rs` | reads all sources side by side, with retries |
-//! | `json.rs`, `values.rs` | the values in an answer |
+//! | `json.rs`, `values.rs`, `lifetime.rs` | the values in an answer, and how long they are good |
 //! | `render.rs`, `env_file.rs` | the content of the files. No I/O |
 //! | `volumes.rs`, `generations.rs`, `nofollow.rs` | write the files, so that they change together |
 //! | `deliver.rs`, `revoke.rs` | the init container's steps after the login, and after a failure |
@@ -18,6 +18,7 @@ mod env_file;
 mod fuzz;
 mod generations;
 mod json;
+mod lifetime;
 mod mounts;
 mod nofollow;
 mod plan;
@@ -26,14 +27,16 @@ mod read_error;
 mod reader;
 mod reference;
 mod render;
+mod request;
 mod revoke;
 mod values;
 mod volumes;
 
-pub(crate) use self::deliver::{abandon, deliver};
+pub(crate) use self::deliver::{Delivery, Read};
+pub(crate) use self::lifetime::Lifetime;
 pub(crate) use self::mounts::Mounts;
 pub(crate) use self::plan::Plan;
-pub(crate) use self::read::{Lifetime, read};
+pub(crate) use self::read::read;
 pub(crate) use self::read_error::ReadError;
 pub(crate) use self::reference::Source;
 pub(crate) use self::values::Values;

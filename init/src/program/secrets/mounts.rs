@@ -88,7 +88,7 @@ mod tests {
     use super::*;
 
     fn mount(reference: &str, data: &str) -> Result<(String, Engine), &'static str> {
-        let source = super::super::reference::parse(reference).unwrap().0;
+        let source = super::super::reference::parse(reference).unwrap().source;
         parse(format!(r#"{{"data":{{{data}}}}}"#).as_bytes(), &source).map(|mount| (mount.path, mount.engine))
     }
 

@@ -6,7 +6,7 @@ use std::fmt;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use super::reference::{self, ReferenceError, Source};
+use super::reference::{self, Reference, ReferenceError, Source};
 use crate::exit::Failure;
 use crate::variables::{flag, interval, invalid};
 
@@ -140,7 +140,7 @@ impl Plan {
         let pair = first.split_once('=').filter(|(_, reference)| !reference.is_empty());
         let (name, reference) = pair.ok_or(LineError::NoReference)?;
         let target = target(name)?;
-        let (source, key) = reference::parse(reference)?;
+        let Reference { source, key } = reference::parse(reference)?;
         let index = self.sources.iter().position(|other| *other == source).unwrap_or(self.sources.len());
         let entry = Entry::new(target, index, key, words)?;
         match self.entries.iter().find(|other| other.target.overlaps(&entry.target)) {

@@ -1,8 +1,8 @@
 //! Says why a source cannot be read, and what to do. The first sentence is the cause: `explain` relies on that.
 
 use super::json::Object;
-use super::read::Request;
 use super::reference::Source;
+use super::request::SecretRequest;
 use crate::vault::{FailedRead, PREFLIGHT_DENIED, VaultError};
 
 pub(crate) struct ReadError {
@@ -34,7 +34,7 @@ impl ReadError {
         Self { vault: Some(error), is_token_refused, ..Self::new(source, &why) }
     }
 
-    pub(super) fn of_secret(source: &Source, request: &Request, failed: FailedRead) -> Self {
+    pub(super) fn of_secret(source: &Source, request: &SecretRequest, failed: FailedRead) -> Self {
         if let Some(why) = failed.not_found.as_ref().and_then(|body| not_found(body, request)) {
             return Self::new(source, &why);
         }
@@ -54,7 +54,7 @@ impl ReadError {
 }
 
 /// Explains the body of a 404. `None`: it is not from Vault, or Vault gives its own reason.
-fn not_found(body: &[u8], request: &Request) -> Option<String> {
+fn not_found(body: &[u8], request: &SecretRequest) -> Option<String> {
     let answer = Object::parse(str::from_utf8(body).ok()?)?;
     let Some(metadata) = answer.object("data").and_then(|data| data.object("metadata")) else {
         let why =

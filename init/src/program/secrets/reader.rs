@@ -24,7 +24,7 @@ const TRY_MAX: Duration = Duration::from_secs(30);
 /// How long running requests get after a failure. Vault revokes only finished leases with their token.
 const FINISH_MAX: Duration = Duration::from_secs(3);
 
-pub(super) struct Answer {
+pub(super) struct Fetched {
     /// An index into [`Plan::sources`].
     pub(super) source: usize,
     pub(super) values: Values,
@@ -48,8 +48,8 @@ pub(super) struct Reader {
     /// It has no connection, and is only copied.
     template: Vault,
     idle: Vec<Vault>,
-    running: JoinSet<(Vault, Result<Answer, ReadError>)>,
-    answers: Vec<Answer>,
+    running: JoinSet<(Vault, Result<Fetched, ReadError>)>,
+    answers: Vec<Fetched>,
 }
 
 impl Reader {
@@ -67,7 +67,7 @@ impl Reader {
 
     /// Returns the answers in the order of the sources, or the first failure. If it is cancelled, [`Reader::finish`]
     /// still has all answers.
-    pub(super) async fn read_all(&mut self) -> Result<&[Answer], Failure> {
+    pub(super) async fn read_all(&mut self) -> Result<&[Fetched], Failure> {
         let (mut waiting, mut bytes) = (0..self.shared.plan.sources.len(), 0);
         loop {
             for source in waiting.by_ref().take(CONNECTIONS_MAX - self.running.len()) {
@@ -91,7 +91,7 @@ impl Reader {
     }
 
     /// Starts no further try, and waits for the running ones. Returns all answers, and a client for more requests.
-    pub(super) async fn finish(mut self) -> (Vec<Answer>, Vault) {
+    pub(super) async fn finish(mut self) -> (Vec<Fetched>, Vault) {
         self.shared.stop.send_replace(true);
         let _ = timeout(FINISH_MAX, async { while self.next().await.is_some() {} }).await;
         let vault = self.vault();
@@ -99,9 +99,9 @@ impl Reader {
     }
 
     /// Waits for one request, and stores its answer. `None`: no request runs.
-    async fn next(&mut self) -> Option<Result<&Answer, Failure>> {
+    async fn next(&mut self) -> Option<Result<&Fetched, Failure>> {
         let Ok((vault, answer)) = self.running.join_next().await? else {
-            return Some(Err(Failure::new(Cause::Internal, "A request has panicked.")));
+            return Some(Err(Failure::panicked()));
         };
         self.idle.push(vault);
         match answer {
@@ -117,13 +117,13 @@ impl Reader {
 }
 
 impl Shared {
-    async fn read_with_retries(&self, vault: &mut Vault, index: usize) -> Result<Answer, ReadError> {
+    async fn read_with_retries(&self, vault: &mut Vault, index: usize) -> Result<Fetched, ReadError> {
         let source: &Source = &self.plan.sources[index];
         let (mut stop, mut earlier, mut tries) = (self.stop.subscribe(), None, 0);
         loop {
             let (asked, limit) = (Clocks::read(), self.deadline.min(Instant::now() + TRY_MAX));
             let error = match (read(vault, &self.token.0, source, &self.mounts, limit).await, earlier) {
-                (Ok((values, lifetime)), _) => return Ok(Answer { source: index, values, lifetime, asked }),
+                (Ok((values, lifetime)), _) => return Ok(Fetched { source: index, values, lifetime, asked }),
                 // The earlier error says more than a timeout.
                 (Err(ReadError { vault: Some(VaultError::Timeout(_)), .. }), Some(earlier)) => earlier,
                 (Err(error), _) => error,

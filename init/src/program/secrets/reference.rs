@@ -28,6 +28,13 @@ pub(crate) struct Source {
     namespace: String,
 }
 
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct Reference {
+    pub(super) source: Source,
+    /// `None`: the whole secret.
+    pub(super) key: Option<String>,
+}
+
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum ReferenceError {
     #[error("a % must start the encoding of UTF-8 text. Write %25 for the character itself")]
@@ -50,8 +57,7 @@ pub(super) enum ReferenceError {
     EmptyKey,
 }
 
-/// Returns the source and the key.
-pub(super) fn parse(text: &str) -> Result<(Source, Option<String>), ReferenceError> {
+pub(super) fn parse(text: &str) -> Result<Reference, ReferenceError> {
     let (text, key) = text.split_once('#').map_or((text, None), |(text, key)| (text, Some(key)));
     if key == Some("") {
         return Err(ReferenceError::EmptyKey);
@@ -74,7 +80,7 @@ pub(super) fn parse(text: &str) -> Result<(Source, Option<String>), ReferenceErr
         check_path(name, "namespace")?;
         namespace = format!("{}/", encode(name));
     }
-    Ok((Source { path, parameters, namespace }, key.map(decode).transpose()?))
+    Ok(Reference { source: Source { path, parameters, namespace }, key: key.map(decode).transpose()? })
 }
 
 fn parameters(query: &str) -> Result<Vec<(String, String)>, ReferenceError> {
@@ -143,14 +149,14 @@ mod tests {
 
     #[test]
     fn each_part_is_percent_decoded() {
-        let (source, key) = parse("secret/a%20b%23?x=1%262+&namespace=t%C3%A9am/#k%3F#").unwrap();
+        let Reference { source, key } = parse("secret/a%20b%23?x=1%262+&namespace=t%C3%A9am/#k%3F#").unwrap();
         assert_eq!((source.path.as_str(), key.as_deref()), ("secret/a b#", Some("k?#")));
         assert_eq!((source.query().as_str(), source.namespace()), ("?x=1%262%2B", "t%C3%A9am/"));
     }
 
     #[test]
     fn notation_does_not_change_the_source() {
-        let source = |text| parse(text).unwrap().0;
+        let source = |text| parse(text).unwrap().source;
         assert_eq!(source("pki/issue/a?ttl=1h&common_name=x#a"), source("pki/issue/%61?common_name=x&ttl=1h#b"));
         assert_ne!(source("secret/a"), source("secret/a?namespace=team"));
     }

@@ -141,15 +141,11 @@ impl Output {
 
 /// Skips white space, because `base64` breaks its lines. The decoder's error would quote a byte of the value.
 fn decode(key: &str, value: &[u8]) -> Result<Content, String> {
-    let mut digits = Zeroizing::new(Vec::with_capacity(value.len()));
-    digits.extend(value.iter().filter(|byte| !byte.is_ascii_whitespace()));
-    let mut content = Zeroizing::new(vec![0; base64::decoded_len_estimate(digits.len())]);
-    let length = BASE64.decode_slice(digits.as_slice(), &mut content).map_err(|_| {
+    let digits: Content = value.iter().copied().filter(|byte| !byte.is_ascii_whitespace()).collect::<Vec<_>>().into();
+    BASE64.decode(digits.as_slice()).map(Zeroizing::new).map_err(|_| {
         let of_key = if key.is_empty() { String::new() } else { format!(" of the key {key}") };
         format!("the value{of_key} is not base64. Encode it, or remove decode=base64")
-    })?;
-    content.truncate(length);
-    Ok(content)
+    })
 }
 
 #[cfg(test)]

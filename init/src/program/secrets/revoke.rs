@@ -4,15 +4,15 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::reader::Answer;
+use super::reader::Fetched;
 use super::{Lifetime, Plan};
 use crate::log;
-use crate::vault::{Login, Vault, VaultError};
+use crate::vault::{LeaseRequest, Login, Vault, VaultError};
 
 /// For the token, and again for all leases. The kubelet sends SIGKILL 30 s after SIGTERM.
 const REVOKE_MAX: Duration = Duration::from_secs(3);
 
-pub(super) async fn revoke(vault: &mut Vault, login: &Login, plan: &Plan, answers: &[Answer]) {
+pub(super) async fn revoke(vault: &mut Vault, login: &Login, plan: &Plan, answers: &[Fetched]) {
     let token = &login.client_token.0;
     // Vault revokes the leases of a token with it.
     let Err(failed) = vault.revoke_self(token, Instant::now() + REVOKE_MAX).await else {
@@ -25,7 +25,8 @@ pub(super) async fn revoke(vault: &mut Vault, login: &Login, plan: &Plan, answer
     let deadline = Instant::now() + REVOKE_MAX;
     for answer in answers {
         let Lifetime::Lease { id, length, .. } = &answer.lifetime else { continue };
-        match vault.revoke_lease(token, plan.sources[answer.source].namespace(), id, deadline).await {
+        let namespace = plan.sources[answer.source].namespace();
+        match vault.revoke_lease(&LeaseRequest { token, namespace, id, deadline }).await {
             Ok(()) => log::debug(&format!("Revoked the lease {id}.")),
             Err(error) => log::error(&format!(
                 "Cannot revoke the lease {id}, so it stays valid for up to {} s: {}.{}",

@@ -1,11 +1,10 @@
 //! Fuzz targets for Vault's responses.
 
 use hyper::StatusCode;
-use hyper::header::{DATE, HeaderMap, HeaderName, HeaderValue, LOCATION};
-use jiff::fmt::rfc2822;
+use hyper::header::{HeaderMap, HeaderName, HeaderValue, LOCATION};
 use percent_encoding::percent_decode_str;
 
-use super::response::{WORDS_CHARS_MAX, classify, date, same_server_path};
+use super::response::{WORDS_CHARS_MAX, classify, same_server_path};
 use super::{VaultError, creation_path};
 use crate::net::endpoint::Endpoint;
 use crate::net::http_client::Reply;
@@ -40,16 +39,6 @@ fn redirect() {
         assert!(path.starts_with('/'), "{path} would change the host in a URL for a proxy");
         assert!(target == path || target.to_ascii_lowercase().replace('[', "").starts_with("https://vault"));
         Some(())
-    });
-}
-
-#[test]
-fn date_header() {
-    fuzzing::text(&["Wed, 23 Dec 2026 03:10:02 GMT", "Thu, 29 Feb 2024 23:59:59 GMT"], |text| {
-        let parsed = date(&header(DATE, text)?)?;
-        let reference = rfc2822::DateTimeParser::new().relaxed_weekday(true).parse_timestamp(text).ok()?;
-        // HTTP has no other time zone.
-        (text.split(' ').nth(5) == Some("GMT")).then(|| assert_eq!(parsed, reference))
     });
 }
 

@@ -1,4 +1,4 @@
-//! The renewal of the lease of dynamic credentials.
+//! The requests about the lease of dynamic credentials. Each one tries once.
 
 use std::time::Duration;
 
@@ -6,8 +6,17 @@ use hyper::Method;
 use serde::Deserialize;
 use tokio::time::Instant;
 use wire::gojson::{self, Value};
+use zeroize::Zeroizing;
 
 use super::{Call, Vault, VaultError, parse, seconds};
+
+pub(crate) struct LeaseRequest<'a> {
+    pub(crate) token: &'a str,
+    /// Empty, or with a trailing slash.
+    pub(crate) namespace: &'a str,
+    pub(crate) id: &'a str,
+    pub(crate) deadline: Instant,
+}
 
 #[derive(Deserialize)]
 struct Renewed {
@@ -15,23 +24,31 @@ struct Renewed {
 }
 
 impl Vault {
-    /// Tries once, and returns the new TTL. `namespace` is empty, or ends with a slash.
-    pub(crate) async fn renew_lease(
+    /// Returns the new TTL.
+    pub(crate) async fn renew_lease(&mut self, lease: &LeaseRequest<'_>) -> Result<Duration, VaultError> {
+        let body = self.ask_about_lease("renew", lease).await?;
+        let renewed: Renewed = parse(&body, "renewal").map_err(|failed| failed.error)?;
+        Ok(seconds(renewed.lease_duration))
+    }
+
+    /// The policy `default` does not allow this request.
+    pub(crate) async fn revoke_lease(&mut self, lease: &LeaseRequest<'_>) -> Result<(), VaultError> {
+        self.ask_about_lease("revoke", lease).await.map(drop)
+    }
+
+    async fn ask_about_lease(
         &mut self,
-        token: &str,
-        namespace: &str,
-        id: &str,
-        deadline: Instant,
-    ) -> Result<Duration, VaultError> {
+        verb: &str,
+        lease: &LeaseRequest<'_>,
+    ) -> Result<Zeroizing<Vec<u8>>, VaultError> {
         let call = Call {
             method: Method::PUT,
-            path: &format!("{namespace}sys/leases/renew"),
-            token: Some(token),
-            body: gojson::object(&[("lease_id", Value::String(id))]),
-            secrets: &[token, id],
+            path: &format!("{}sys/leases/{verb}", lease.namespace),
+            token: Some(lease.token),
+            body: gojson::object(&[("lease_id", Value::String(lease.id))]),
+            secrets: &[lease.token, lease.id],
             try_max: None,
         };
-        let renewed = self.once(&call, deadline).await.and_then(|body| parse::<Renewed>(&body, "renewal"));
-        Ok(seconds(renewed.map_err(|failed| failed.error)?.lease_duration))
+        self.once(&call, lease.deadline).await.map_err(|failed| failed.error)
     }
 }

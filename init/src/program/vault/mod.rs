@@ -22,6 +22,7 @@ use wire::gojson::{self, Value};
 use wire::words;
 use zeroize::Zeroizing;
 
+pub(crate) use self::lease::LeaseRequest;
 pub(crate) use self::response::{CallError, VaultError, wait_before_retry};
 use self::response::{classify, date, same_server_path, unexpected};
 pub(crate) use self::secrets::FailedRead;

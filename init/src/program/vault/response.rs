@@ -7,6 +7,7 @@ use std::time::Duration;
 use hyper::StatusCode;
 use hyper::header::{DATE, HeaderMap, LOCATION, RETRY_AFTER};
 use jiff::Timestamp;
+use jiff::fmt::rfc2822::DateTimeParser;
 use serde::Deserialize;
 use wire::words;
 
@@ -165,11 +166,7 @@ pub(super) fn unexpected(what: &str) -> Problem {
 
 /// Vault's time when it answered, from the `Date` header: `Wed, 23 Dec 2026 03:10:02 GMT`.
 pub(super) fn date(headers: &HeaderMap) -> Option<Timestamp> {
-    const MONTHS: &str = "JanFebMarAprMayJunJulAugSepOctNovDec";
-    let mut parts = headers.get(DATE)?.to_str().ok()?.split(' ').skip(1);
-    let (day, month, year, time) = (parts.next()?, parts.next()?, parts.next()?, parts.next()?);
-    let month = MONTHS.find(month)? / 3 + 1;
-    format!("{year}-{month:02}-{day}T{time}Z").parse().ok()
+    DateTimeParser::new().relaxed_weekday(true).parse_timestamp(headers.get(DATE)?.as_bytes()).ok()
 }
 
 /// Vault's errors as one short line, without the secrets.

@@ -2,7 +2,6 @@
 
 use hyper::{Method, StatusCode};
 use tokio::time::Instant;
-use wire::gojson::{self, Value};
 use zeroize::Zeroizing;
 
 use super::response::classify;
@@ -39,24 +38,5 @@ impl Vault {
         }
         let error = classify(&reply, self.client.endpoint(), call.secrets).error;
         Err(FailedRead { error, not_found: (reply.status == StatusCode::NOT_FOUND).then_some(reply.body) })
-    }
-
-    /// `namespace`: empty, or with a trailing slash. The policy `default` does not allow this request.
-    pub(crate) async fn revoke_lease(
-        &mut self,
-        token: &str,
-        namespace: &str,
-        id: &str,
-        deadline: Instant,
-    ) -> Result<(), VaultError> {
-        let call = Call {
-            method: Method::PUT,
-            path: &format!("{namespace}sys/leases/revoke"),
-            token: Some(token),
-            body: gojson::object(&[("lease_id", Value::String(id))]),
-            secrets: &[token],
-            try_max: None,
-        };
-        self.once(&call, deadline).await.map(drop).map_err(|failed| failed.error)
     }
 }

@@ -5,13 +5,13 @@
 //! are replaced then. So an outage of half of the TTL, at any moment, leaves a sixth for a call and a read.
 
 mod secret_lease;
-mod source;
+mod source_schedule;
 
 use std::time::Duration;
 
 pub(super) use self::secret_lease::LeaseId;
-use self::source::Source;
-pub(super) use self::source::{Outcome, SourceRecord, Validity};
+use self::source_schedule::SourceSchedule;
+pub(super) use self::source_schedule::{Outcome, SourceRecord};
 use super::Time;
 use super::retry::Jitter;
 use super::token::{Answer, TokenId, Tokens};
@@ -58,7 +58,7 @@ pub(super) enum SecretNotice {
 }
 
 pub(super) struct Schedule {
-    sources: Vec<Source>,
+    sources: Vec<SourceSchedule>,
     saved: Vec<SourceRecord>,
     refresh_interval: Duration,
     can_call: bool,
@@ -79,7 +79,7 @@ impl Schedule {
         seed: u64,
     ) -> Self {
         let mut jitter = Jitter(!seed);
-        let sources = saved.iter().map(|record| Source::new(record, now, &mut jitter)).collect();
+        let sources = saved.iter().map(|record| SourceSchedule::new(record, now, &mut jitter)).collect();
         Self { sources, saved, refresh_interval, can_call, called: None, notices: Vec::new(), jitter }
     }
 
@@ -89,8 +89,8 @@ impl Schedule {
 
     /// Whether a lease would end with this token.
     pub(super) fn depends_on(&self, token: TokenId) -> bool {
-        let mut leases = self.sources.iter().flat_map(Source::leases);
-        leases.any(|lease| lease.record.owner == Some(token)) && !seeded_bug!(DropsOwner)
+        let mut leases = self.sources.iter().flat_map(SourceSchedule::leases);
+        leases.any(|lease| lease.owner == Some(token))
     }
 
     /// Returns whether the tokens need a check: a revocation or a new address of Vault may be the cause of an error.
@@ -102,7 +102,7 @@ impl Schedule {
                 answer
             }
             SecretEvent::Renewed(id, lease, answer) => {
-                let lease = self.sources[id].leases_mut().find(|other| other.record.id == lease);
+                let lease = self.sources[id].leases_mut().find(|other| other.id == lease);
                 lease.into_iter().for_each(|lease| lease.answered(answer, now, &mut self.jitter));
                 answer
             }
@@ -112,7 +112,7 @@ impl Schedule {
 
     pub(super) fn retry_after_call(&mut self, now: Time) {
         self.called = Some(now);
-        self.sources.iter_mut().for_each(Source::retry_after_call);
+        self.sources.iter_mut().for_each(SourceSchedule::retry_after_call);
     }
 
     pub(super) fn clock_jumped(&mut self, now: Time) {
@@ -126,7 +126,7 @@ impl Schedule {
 
     pub(super) fn wake_at(&self, tokens: Tokens, now: Time) -> Option<Time> {
         let has_room = self.reads() < READS_MAX;
-        let of_source = |source: &Source| {
+        let of_source = |source: &SourceSchedule| {
             let renewals = source.leases().filter_map(|lease| Some(lease.renewal()?.0));
             let read = source.next_read(tokens, now).filter(|_| has_room || source.expires());
             renewals.chain(read).chain(source.next_expiry(tokens)).min()
@@ -147,7 +147,7 @@ impl Schedule {
             actions.extend(notices.map(|notice| SecretAction::Log(id, notice)));
             for lease in self.sources[id].leases_mut() {
                 if let Some((_, token)) = lease.renewal().filter(|(at, _)| *at <= now) {
-                    actions.push(SecretAction::Renew(id, lease.record.id, token, lease.start_renewal(now)));
+                    actions.push(SecretAction::Renew(id, lease.id, token, lease.start_renewal(now)));
                 }
             }
         }

@@ -26,8 +26,10 @@ pub(in crate::keep) struct LeaseRecord {
 }
 
 pub(super) struct SecretLease {
-    /// `lease` has the current length and expiry.
-    pub(super) record: LeaseRecord,
+    pub(super) id: LeaseId,
+    /// As in [`LeaseRecord`].
+    pub(super) owner: Option<TokenId>,
+    is_renewable: bool,
     pub(super) lease: Lease,
     pub(super) retry: Retry,
 }
@@ -35,9 +37,10 @@ pub(super) struct SecretLease {
 impl SecretLease {
     /// A lease from the state file. It is renewed at once, which shows what is left.
     pub(super) fn restored(record: LeaseRecord, now: Time) -> Self {
-        let mut lease = Lease::new(record.length, record.expires, record.is_renewable, now);
-        lease.renews_early = !seeded_bug!(RenewsLeaseLate);
-        Self { record, lease, retry: Retry::default() }
+        let LeaseRecord { id, owner, length, expires, is_renewable } = record;
+        let mut lease = Lease::new(length, expires, is_renewable, now);
+        lease.renews_early = true;
+        Self { id, owner, is_renewable, lease, retry: Retry::default() }
     }
 
     pub(super) fn fetched(record: LeaseRecord, asked: Time, now: Time, jitter: &mut Jitter) -> Self {
@@ -49,32 +52,32 @@ impl SecretLease {
     }
 
     pub(super) fn record(&self) -> LeaseRecord {
-        LeaseRecord { length: self.lease.length, expires: self.lease.expires, ..self.record }
+        let Self { id, owner, is_renewable, .. } = *self;
+        LeaseRecord { id, owner, length: self.lease.length, expires: self.lease.expires, is_renewable }
     }
 
-    fn owner<'a>(&self, tokens: Tokens<'a>) -> Option<&'a Lease> {
-        Some(&tokens.get(self.record.owner?)?.lease)
+    fn owner_lease<'a>(&self, tokens: Tokens<'a>) -> Option<&'a Lease> {
+        Some(&tokens.get(self.owner?)?.lease)
     }
 
     /// The credentials work at least until then.
     pub(super) fn valid_until(&self, tokens: Tokens) -> Time {
-        self.owner(tokens).map_or(Time::ZERO, |owner| owner.expires.min(self.lease.expires))
+        self.owner_lease(tokens).map_or(Time::ZERO, |owner| owner.expires.min(self.lease.expires))
     }
 
     /// From then on, the credentials certainly do not work.
     pub(super) fn end(&self, tokens: Tokens) -> Time {
-        self.owner(tokens).map_or(Time::ZERO, |owner| owner.end().min(self.lease.end()))
+        self.owner_lease(tokens).map_or(Time::ZERO, |owner| owner.end().min(self.lease.end()))
     }
 
     /// The TTL of the lease or of its owner, whichever is shorter.
     pub(super) fn ttl(&self, tokens: Tokens) -> Duration {
-        self.owner(tokens).map_or(self.lease.length, |owner| owner.length.min(self.lease.length))
+        self.owner_lease(tokens).map_or(self.lease.length, |owner| owner.length.min(self.lease.length))
     }
 
     /// From then on, credentials like these would have less than their reserve before `limit` expires.
     fn reserve_from(&self, limit: &Lease, owner: &Lease) -> Time {
-        let thirds = if seeded_bug!(ReplacesLeaseLate) { 1 } else { 2 };
-        limit.expires.saturating_sub(self.lease.length.min(owner.length) * thirds / 3)
+        limit.expires.saturating_sub(self.lease.length.min(owner.length) * 2 / 3)
     }
 
     /// From then on, credentials from this token would be due at once. If a lease and its token have the same maximum
@@ -85,14 +88,14 @@ impl SecretLease {
 
     /// When new credentials are due. `None`: renewals extend both the lease and its owner.
     pub(super) fn replace_at(&self, tokens: Tokens) -> Option<Time> {
-        let Some(owner) = self.owner(tokens) else { return Some(Time::ZERO) };
-        let limits = [Some(&self.lease), (!seeded_bug!(IgnoresOwnerExpiry)).then_some(owner)];
-        limits.into_iter().flatten().filter(|limit| !limit.extends).map(|limit| self.reserve_from(limit, owner)).min()
+        let Some(owner) = self.owner_lease(tokens) else { return Some(Time::ZERO) };
+        let limits = [&self.lease, owner];
+        limits.into_iter().filter(|limit| !limit.extends).map(|limit| self.reserve_from(limit, owner)).min()
     }
 
     /// Whether the first try of a request is under way that may show a later expiry, as after a restart.
     pub(super) fn awaits_answer(&self, tokens: Tokens) -> bool {
-        match self.record.owner.and_then(|id| tokens.get(id)) {
+        match self.owner.and_then(|id| tokens.get(id)) {
             Some(owner) if owner.lease.expires < self.lease.expires => owner.is_first_try(),
             Some(_) => self.retry.is_first_try(),
             None => false,
@@ -101,7 +104,7 @@ impl SecretLease {
 
     /// When to renew the lease, and with which token.
     pub(super) fn renewal(&self) -> Option<(Time, TokenId)> {
-        Some((self.lease.renew_at?.max(self.retry.earliest(Some(self.lease.expires))?), self.record.owner?))
+        Some((self.lease.renew_at?.max(self.retry.earliest(Some(self.lease.expires))?), self.owner?))
     }
 
     /// Returns the time limit of the request.
@@ -126,9 +129,9 @@ impl SecretLease {
 
     /// Gives the lease up if it has ended, unless a renewal under way may still save it. Returns whether it is held.
     pub(super) fn settle(&mut self, tokens: Tokens, now: Time) -> bool {
-        if self.owner(tokens).is_none() || (self.lease.end() <= now && !self.retry.is_running()) {
-            self.record.owner = None;
+        if self.owner_lease(tokens).is_none() || (self.lease.end() <= now && !self.retry.is_running()) {
+            self.owner = None;
         }
-        self.record.owner.is_some()
+        self.owner.is_some()
     }
 }

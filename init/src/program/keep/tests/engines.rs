@@ -6,8 +6,9 @@ use super::scenario::{Kind, secs};
 use super::secret_scenario::{Secret, SecretFault};
 use super::servers::{Route, Servers};
 use crate::keep::Time;
-use crate::keep::schedule::{LeaseId, SourceId, Validity};
+use crate::keep::schedule::{LeaseId, SourceId};
 use crate::keep::token::{Answer, TokenId};
+use crate::secrets::Lifetime;
 
 const SERVER_ERROR: Answer = Answer::Failed { retry_after: Duration::ZERO };
 
@@ -87,7 +88,7 @@ impl Engines {
         token: TokenId,
         route: Route,
         now: Time,
-    ) -> Result<(Value, Validity), Answer> {
+    ) -> Result<(Value, Lifetime<LeaseId>), Answer> {
         match (Self::refusal(servers, token, route, now), self.fault, servers.scenario.secrets[source]) {
             (Some(refusal), ..) => Err(refusal),
             (_, Some(SecretFault::Deleted), _) => Err(Answer::Refused),
@@ -102,16 +103,16 @@ impl Engines {
         source: SourceId,
         owner: TokenId,
         now: Time,
-    ) -> (Value, Validity) {
+    ) -> (Value, Lifetime<LeaseId>) {
         match servers.scenario.secrets[source] {
-            Secret::Kv => (Value::Version(self.puts.len()), Validity::Static),
-            Secret::Pinned => (Value::Pinned, Validity::Pinned),
+            Secret::Kv => (Value::Version(self.puts.len()), Lifetime::Static),
+            Secret::Pinned => (Value::Pinned, Lifetime::Pinned),
             Secret::StaticRole { period } => {
                 let rotates = period * (now.as_secs() / period.as_secs() + 1) as u32;
-                (Value::Password { rotates }, Validity::Rotates(whole_seconds(now, rotates)))
+                (Value::Password { rotates }, Lifetime::Rotates(whole_seconds(now, rotates)))
             }
             Secret::Certificate { life } => {
-                (Value::Certificate { issued: now, expires: now + life }, Validity::Certificate(life))
+                (Value::Certificate { issued: now, expires: now + life }, Lifetime::Certificate(life))
             }
             Secret::Lease { ttl, max_ttl, is_renewable } => {
                 let (id, expires, max_expires) = (LeaseId(self.leases.len() as u32), now + ttl, now + max_ttl);
@@ -124,7 +125,7 @@ impl Engines {
                     max_expires,
                     is_revoked: false,
                 });
-                (Value::Lease(id), Validity::Lease { id, length: ttl, is_renewable })
+                (Value::Lease(id), Lifetime::Lease { id, length: ttl, is_renewable })
             }
         }
     }

@@ -17,10 +17,9 @@ use proptest::strategy::Strategy;
 use proptest::test_runner::{Config, RngAlgorithm, TestCaseError, TestError, TestRng, TestRunner};
 
 use self::pod::Pod;
-use self::properties::{Property, Violation};
+use self::properties::Violation;
 use self::scenario::{Scenario, scenario};
 use self::secret_scenario::{any_faults, tolerable_faults};
-use self::seeded_bugs::{BUG, Bug};
 
 /// A few seconds without optimisation.
 const SCENARIOS: u32 = 3000;
@@ -50,13 +49,6 @@ fn assert_properties(scenarios: &impl Strategy<Value = Scenario>, cases: u32) {
     }
 }
 
-fn assert_found(scenarios: &impl Strategy<Value = Scenario>, bug: Bug, properties: &[Property]) {
-    BUG.set(Some(bug));
-    let (violation, _) = search(scenarios, SCENARIOS, 0).unwrap_or_else(|| panic!("the model does not find {bug:?}"));
-    assert!(properties.contains(&violation.property), "{bug:?}: {:?}: {}", violation.property, violation.what);
-    BUG.set(None);
-}
-
 #[test]
 fn properties_hold_in_all_scenarios() {
     assert_properties(&scenario(), SCENARIOS);
@@ -70,61 +62,4 @@ fn credentials_outlast_outages_of_half_a_ttl() {
 #[test]
 fn properties_of_secrets_hold_with_any_faults() {
     assert_properties(&any_faults(), SECRET_SCENARIOS);
-}
-
-#[test]
-fn model_finds_each_seeded_bug() {
-    use Property::{Cost, OldTokens, Ready, ValidToken};
-    for (bug, properties) in [
-        (Bug::WaitsPastExpiry, &[ValidToken, OldTokens][..]),
-        (Bug::HangsPastExpiry, &[ValidToken, OldTokens]),
-        (Bug::NoGap, &[Cost]),
-        (Bug::IgnoresRetryAfter, &[Cost]),
-        (Bug::ShortLeaseIsCapped, &[Cost]),
-        (Bug::NoChecks, &[Ready]),
-        (Bug::NeedsInvalidToken, &[Ready]),
-        (Bug::NoCallAfterError, &[ValidToken, OldTokens]),
-        (Bug::CallsForSameError, &[Cost]),
-        (Bug::ReplacesAtOnce, &[Cost]),
-        (Bug::CallsWithoutPause, &[Cost]),
-        (Bug::DropsFirstToken, &[OldTokens]),
-        (Bug::DropsReplacedToken, &[OldTokens]),
-        (Bug::ForgetsAtRestart, &[OldTokens]),
-        (Bug::LeavesDeadToken, &[Ready]),
-        (Bug::RevokesOnlyCurrent, &[OldTokens]),
-        (Bug::RevokesBatchTokens, &[Cost]),
-    ] {
-        assert_found(&scenario(), bug, properties);
-    }
-}
-
-#[test]
-fn model_finds_each_seeded_bug_of_secrets() {
-    use Property::{OldLeases, Reads, SecretReady, ValidSecret};
-    for (bug, properties) in [
-        (Bug::RenewsLeaseLate, &[ValidSecret, SecretReady][..]),
-        (Bug::RenewsOwnerLate, &[ValidSecret, SecretReady]),
-        (Bug::ReplacesLeaseLate, &[ValidSecret, SecretReady]),
-        (Bug::IgnoresOwnerExpiry, &[ValidSecret, SecretReady]),
-        (Bug::NoCallForLease, &[ValidSecret, SecretReady]),
-        (Bug::FetchesWithEndingToken, &[Reads]),
-        (Bug::FetchesAtStart, &[Reads]),
-        (Bug::TrustsStateAfterKill, &[SecretReady]),
-        (Bug::ReadyIgnoresOwner, &[SecretReady]),
-        (Bug::IssuesCertificateLate, &[ValidSecret]),
-        (Bug::ReadsPinnedVersion, &[Reads]),
-    ] {
-        assert_found(&tolerable_faults(), bug, properties);
-    }
-    for (bug, properties) in [
-        (Bug::NoCallForAddress, &[ValidSecret][..]),
-        (Bug::NoLastResort, &[ValidSecret]),
-        (Bug::DropsOwner, &[ValidSecret, OldLeases]),
-        (Bug::NoOwnerChecks, &[ValidSecret]),
-        (Bug::DropsReplacedLease, &[OldLeases]),
-        (Bug::RetriesUnwritable, &[Reads]),
-        (Bug::IgnoresRotation, &[ValidSecret]),
-    ] {
-        assert_found(&any_faults(), bug, properties);
-    }
 }

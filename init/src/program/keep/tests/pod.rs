@@ -86,8 +86,8 @@ impl Pod {
         self.observer.first = Some(id);
         let interval = self.servers.scenario.settings.refresh_interval;
         let reads = (0..self.servers.scenario.secrets.len()).map(|source| {
-            let (value, validity) = self.engines.create(&self.servers, source, id, self.now);
-            (value, SourceRecord::new(validity, self.now, id, interval))
+            let (value, lifetime) = self.engines.create(&self.servers, source, id, self.now);
+            (value, SourceRecord::new(lifetime, self.now, id, interval))
         });
         (self.values, self.saved_sources) = reads.unzip();
         self.secret_observer.init_container_ran(&self.values, self.now);
@@ -225,13 +225,13 @@ impl Pod {
     fn finish_read(&mut self, source: SourceId, token: TokenId, route: Route) -> Checked {
         let outcome = match self.engines.read(&self.servers, source, token, route, self.now) {
             Err(answer) => Outcome::Failed(answer),
-            Ok((_, validity)) if self.engines.fault == Some(SecretFault::VolumeFull) => Outcome::Unwritable(validity),
-            Ok((value, validity)) => {
+            Ok((_, lifetime)) if self.engines.fault == Some(SecretFault::VolumeFull) => Outcome::Unwritable(lifetime),
+            Ok((value, lifetime)) => {
                 self.values[source] = value;
                 if std::mem::take(&mut self.kill_after_write) && self.observer.stopped.is_none() {
                     return self.inject(Fault::Restart(0));
                 }
-                Outcome::Delivered(validity)
+                Outcome::Delivered(lifetime)
             }
         };
         self.step(Event::Secret(SecretEvent::Read(source, outcome)))

@@ -6,8 +6,9 @@ use super::pod::Pod;
 use super::scenario::{Fault, Health, Kind, Scenario, When, secs};
 use super::secret_scenario::{Secret, SecretFault};
 use crate::keep::decisions::{Action, Event, Machine};
-use crate::keep::schedule::{LeaseId, Outcome, SecretAction, SecretEvent, SecretNotice, SourceRecord, Validity};
+use crate::keep::schedule::{LeaseId, Outcome, SecretAction, SecretEvent, SecretNotice, SourceRecord};
 use crate::keep::token::{Record, TokenId};
+use crate::secrets::Lifetime;
 
 const fn lease(ttl: u64, max_ttl: u64) -> Secret {
     Secret::Lease { ttl: secs(ttl), max_ttl: secs(max_ttl), is_renewable: true }
@@ -95,7 +96,7 @@ fn certificate_does_not_wait_for_other_reads() {
     let certificate = SourceRecord { valid_until: Some(secs(100)), ..SourceRecord::UNKNOWN };
     let mut machine = machine([vec![SourceRecord::UNKNOWN; 9], vec![certificate]].concat());
     assert_eq!(reads(&machine.step(Event::Tick, secs(0))), [9, 0, 1, 2, 3]);
-    let done = Event::Secret(SecretEvent::Read(1, Outcome::Delivered(Validity::Static)));
+    let done = Event::Secret(SecretEvent::Read(1, Outcome::Delivered(Lifetime::Static)));
     assert_eq!(reads(&machine.step(done, secs(1))), [4]);
 }
 
@@ -105,7 +106,7 @@ fn slow_reads_starve_no_source() {
     let mut started = reads(&machine.step(Event::Tick, secs(1)));
     for index in 0..6 {
         // Each answer comes after the interval, so its source is due again at once.
-        let done = Event::Secret(SecretEvent::Read(started[index], Outcome::Delivered(Validity::Static)));
+        let done = Event::Secret(SecretEvent::Read(started[index], Outcome::Delivered(Lifetime::Static)));
         started.extend(reads(&machine.step(done, secs(400 * (index as u64 + 1)))));
     }
     assert_eq!(started, [0, 1, 2, 3, 4, 5, 6, 7, 8, 0]);
@@ -117,7 +118,7 @@ fn overdue_rotation_is_read_less_and_less_often() {
     let (mut now, mut count) = (secs(0), 0);
     while now < secs(120) {
         assert_eq!(reads(&machine.step(Event::Tick, now)), [0]);
-        machine.step(Event::Secret(SecretEvent::Read(0, Outcome::Delivered(Validity::Rotates(secs(0))))), now);
+        machine.step(Event::Secret(SecretEvent::Read(0, Outcome::Delivered(Lifetime::Rotates(secs(0))))), now);
         (now, count) = (machine.wake_at().unwrap(), count + 1);
     }
     assert!((7..=8).contains(&count), "{count}");
@@ -125,8 +126,8 @@ fn overdue_rotation_is_read_less_and_less_often() {
 
 #[test]
 fn jump_of_the_wall_clock_issues_a_certificate() {
-    let record = |validity| SourceRecord::new(validity, secs(0), TokenId(0), secs(300));
-    let mut machine = machine(vec![record(Validity::Pinned), record(Validity::Certificate(secs(600)))]);
+    let record = |lifetime| SourceRecord::new(lifetime, secs(0), TokenId(0), secs(300));
+    let mut machine = machine(vec![record(Lifetime::Pinned), record(Lifetime::Certificate(secs(600)))]);
     assert!(reads(&machine.step(Event::Tick, secs(10))).is_empty());
     assert_eq!(reads(&machine.step(Event::ClockJumped, secs(10))), [1]);
 }

@@ -9,8 +9,9 @@ use super::scenario::{Fault, Health, Kind, secs};
 use super::secret_scenario::{Secret, SecretFault, TOLERABLE_TTL};
 use crate::keep::Time;
 use crate::keep::decisions::{Action, Event};
-use crate::keep::schedule::{LeaseId, Outcome, SecretAction, SecretEvent, SecretNotice, SourceId, Validity};
+use crate::keep::schedule::{LeaseId, Outcome, SecretAction, SecretEvent, SecretNotice, SourceId};
 use crate::keep::token::{Answer, TokenId};
+use crate::secrets::Lifetime;
 
 type Checked = Result<(), Violation>;
 
@@ -68,7 +69,7 @@ impl SecretObserver {
             _ => reads.decided = reads.started.unwrap_or_default(),
         }
         match outcome {
-            Outcome::Delivered(Validity::Lease { id, .. }) => {
+            Outcome::Delivered(Lifetime::Lease { id, .. }) => {
                 reads.leases.push(id);
                 reads.was_interrupted = false;
             }

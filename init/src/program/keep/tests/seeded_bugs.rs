@@ -1,76 +1,64 @@
-//! Deliberate bugs, with which the model proves that it finds them.
+//! The model must find each bug of `seeded-bugs.txt`.
+//!
+//! `scripts/seeded-keep-bugs` patches a copy of the source, so that each bug can be turned on, and runs the search there.
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Bug {
-    /// The back-off ignores the expiry.
-    WaitsPastExpiry,
-    /// The time limit of a request ignores the expiry.
-    HangsPastExpiry,
-    /// Requests have no minimum interval.
-    NoGap,
-    IgnoresRetryAfter,
-    /// A lowered period is taken for the maximum TTL.
-    ShortLeaseIsCapped,
-    /// A revoked token is noticed only at its next renewal.
-    NoChecks,
-    /// Only the words "invalid token" count as a revocation.
-    NeedsInvalidToken,
-    /// A failed renewal never leads to a call.
-    NoCallAfterError,
-    /// An error that a call has not fixed leads to further calls.
-    CallsForSameError,
-    /// A token that cannot be renewed is replaced at once.
-    ReplacesAtOnce,
-    /// Unusable tokens are replaced without end.
-    CallsWithoutPause,
-    DropsFirstToken,
-    DropsReplacedToken,
-    /// A restart forgets the replaced tokens.
-    ForgetsAtRestart,
-    /// An expired or revoked token stays in the file.
-    LeavesDeadToken,
-    RevokesOnlyCurrent,
-    RevokesBatchTokens,
-    /// A lease is renewed after half of its TTL.
-    RenewsLeaseLate,
-    /// The same for the token that owns it.
-    RenewsOwnerLate,
-    /// Credentials are replaced in their last third.
-    ReplacesLeaseLate,
-    IgnoresOwnerExpiry,
-    /// Only the token's own schedule leads to a call.
-    NoCallForLease,
-    /// A lease that cannot reach Vault leads to no call.
-    NoCallForAddress,
-    /// Credentials are fetched with a token that is about to expire.
-    FetchesWithEndingToken,
-    /// Credentials whose renewals fail are never replaced.
-    NoLastResort,
-    /// `keep` does not take the leases over.
-    FetchesAtStart,
-    /// The state does not say that the files may have newer credentials.
-    TrustsStateAfterKill,
-    /// A token is not renewed for the sake of its leases.
-    DropsOwner,
-    /// Only the token in the file is checked.
-    NoOwnerChecks,
-    DropsReplacedLease,
-    /// Credentials that cannot be written are fetched again and again.
-    RetriesUnwritable,
-    ReadyIgnoresOwner,
-    IssuesCertificateLate,
-    ReadsPinnedVersion,
-    /// A static role is read like KV.
-    IgnoresRotation,
+use std::cell::Cell;
+
+use proptest::strategy::Strategy as _;
+
+use super::scenario::scenario;
+use super::secret_scenario::{any_faults, tolerable_faults};
+use super::{SCENARIOS, search};
+
+struct Bug {
+    name: &'static str,
+    file: &'static str,
+    scenarios: &'static str,
+    /// One of them must be violated.
+    properties: Vec<&'static str>,
+    right_expression: &'static str,
 }
 
 thread_local! {
-    /// The bug that is on in this thread.
-    pub(super) static BUG: std::cell::Cell<Option<Bug>> = const { std::cell::Cell::new(None) };
+    /// The patched source reads it.
+    pub(crate) static ACTIVE_BUG: Cell<&'static str> = const { Cell::new("") };
 }
 
-impl Bug {
-    pub(crate) fn is_on(self) -> bool {
-        BUG.get() == Some(self)
+fn bugs() -> impl Iterator<Item = Bug> {
+    include_str!("seeded-bugs.txt").split("\n\n").skip(1).map(|entry| {
+        let mut lines = entry.lines().filter(|line| !line.starts_with('#'));
+        let mut words = lines.next().unwrap().split(' ');
+        Bug {
+            name: words.next().unwrap(),
+            file: words.next().unwrap(),
+            scenarios: words.next().unwrap(),
+            properties: words.collect(),
+            right_expression: lines.next().unwrap().strip_prefix("- ").unwrap(),
+        }
+    })
+}
+
+#[test]
+fn each_patch_applies() {
+    for Bug { name, file, right_expression, .. } in bugs() {
+        let source = std::fs::read_to_string(format!("src/program/keep/{file}")).unwrap();
+        assert_eq!(source.matches(right_expression).count(), 1, "adapt {name} in seeded-bugs.txt to {file}");
+    }
+}
+
+#[test]
+#[ignore = "needs the patches: scripts/seeded-keep-bugs"]
+fn model_finds_each_bug() {
+    for Bug { name, scenarios, properties, .. } in bugs() {
+        let scenarios = match scenarios {
+            "tokens" => scenario().boxed(),
+            "tolerable-faults" => tolerable_faults().boxed(),
+            "any-faults" => any_faults().boxed(),
+            other => panic!("{name} has unknown scenarios: {other}"),
+        };
+        ACTIVE_BUG.set(name);
+        let (violation, _) = search(&scenarios, SCENARIOS, 0).unwrap_or_else(|| panic!("{name} is not found"));
+        let property = format!("{:?}", violation.property);
+        assert!(properties.contains(&property.as_str()), "{name}: {property}: {}", violation.what);
     }
 }

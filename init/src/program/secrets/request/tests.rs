@@ -1,11 +1,13 @@
+use std::time::Duration;
+
 use super::*;
 use crate::secrets::reference;
 
 /// The mount is the first part of the path.
-fn request(reference: &str, engine: Engine) -> Result<Request, &'static str> {
-    let source = reference::parse(reference).unwrap().0;
+fn request(reference: &str, engine: Engine) -> Result<SecretRequest, &'static str> {
+    let source = reference::parse(reference).unwrap().source;
     let path = source.path.split_inclusive('/').next().unwrap().to_owned();
-    Request::new(&source, &Mount { namespace: String::new(), path, engine })
+    SecretRequest::new(&source, &Mount { namespace: String::new(), path, engine })
 }
 
 #[test]

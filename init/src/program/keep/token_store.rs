@@ -11,21 +11,18 @@ use zeroize::Zeroizing;
 
 use super::Time;
 use super::token::{Record, TokenId};
-use crate::clock::Clocks;
+use crate::clock::{Clocks, FOREVER};
+use crate::context::Context;
 use crate::exit::Failure;
 use crate::files::directory::read_file;
 use crate::files::token_file::{self, TokenFile};
 use crate::log;
-use crate::receive::push_handler::PushHandler;
 use crate::vault::Secret;
 
 const STATE: &str = ".keep-state";
 
 /// Eight tokens of some hundred bytes, with a wide margin.
 const STATE_BYTES_MAX: usize = 64 << 10;
-
-/// The lease of a token that never expires.
-pub(super) const FOREVER: Duration = Duration::from_secs(u32::MAX as u64);
 
 /// In current versions of Vault, and in older ones and OpenBao.
 const BATCH_PREFIXES: [&str; 2] = ["hvb.", "b."];
@@ -38,21 +35,21 @@ struct State {
     tokens: Vec<(Secret, Record)>,
 }
 
-pub(super) struct Volume {
-    handler: Arc<PushHandler>,
+pub(super) struct TokenStore {
+    context: Arc<Context>,
     /// From the latest login. It applies to all tokens.
     vault_addr: String,
     secrets: Vec<(TokenId, Secret)>,
     next_id: u32,
 }
 
-impl Volume {
+impl TokenStore {
     /// Returns the tokens of the last start too. Fails if `keep` could not replace the files later.
-    pub(super) fn open(handler: Arc<PushHandler>, now: Clocks) -> Result<(Self, Vec<Record>), Failure> {
+    pub(super) fn open(context: Arc<Context>, now: Clocks) -> Result<(Self, Vec<Record>), Failure> {
         for name in token_file::NAMES.into_iter().chain([STATE]) {
-            handler.directory().check_replaceable(name)?;
+            context.directory.check_replaceable(name)?;
         }
-        let path = handler.config().credentials_path.join(STATE);
+        let path = context.config.credentials_path.join(STATE);
         let state = read_file(&path, STATE_BYTES_MAX).and_then(|content| {
             let is_sane = |(_, record): &(Secret, Record)| record.length <= FOREVER && record.expires <= 2 * FOREVER;
             // The parser's error may quote the content.
@@ -68,14 +65,14 @@ impl Volume {
             }
             State::default()
         });
-        let mut volume = Self { handler, vault_addr: state.vault_addr, secrets: Vec::new(), next_id: 0 };
+        let mut store = Self { context, vault_addr: state.vault_addr, secrets: Vec::new(), next_id: 0 };
         let records = state.tokens.into_iter().map(|(secret, record)| {
             let expires = (record.expires + now.boot).saturating_sub(now.wall);
             // The wall clock may have been set back since.
-            Record { id: volume.add(secret), expires: expires.min(now.boot + record.length), ..record }
+            Record { id: store.add(secret), expires: expires.min(now.boot + record.length), ..record }
         });
         let records = records.collect();
-        Ok((volume, records))
+        Ok((store, records))
     }
 
     pub(super) fn vault_addr(&self) -> &str {
@@ -87,7 +84,7 @@ impl Volume {
     }
 
     pub(super) fn read_file(&self) -> io::Result<TokenFile> {
-        token_file::read(&self.handler.config().credentials_path)
+        token_file::read(&self.context.config.credentials_path)
     }
 
     /// Which known token is in the file.
@@ -118,7 +115,7 @@ impl Volume {
     pub(super) fn remove(&self, id: TokenId) -> Result<bool, Failure> {
         let is_in_file = self.id_in_file() == Some(id);
         if is_in_file {
-            token_file::remove(self.handler.directory(), self.handler.config().bare_token)?;
+            token_file::remove(&self.context.directory, self.context.config.bare_token)?;
         }
         Ok(is_in_file)
     }
@@ -126,18 +123,15 @@ impl Volume {
     pub(super) fn save(&mut self, records: &[Record], now: Clocks) -> Result<(), Failure> {
         self.secrets.retain(|(id, _)| records.iter().any(|record| record.id == *id));
         if records.is_empty() {
-            return self.handler.directory().remove(STATE);
+            return self.context.directory.remove(STATE);
         }
         let tokens = records.iter().filter_map(|record| {
             let expires = (record.expires + now.wall).saturating_sub(now.boot);
             Some((self.secret(record.id)?.clone(), Record { expires, ..*record }))
         });
         let state = State { vault_addr: self.vault_addr.clone(), tokens: tokens.collect() };
-        // Allocated once: a buffer that grows leaves copies of the tokens in memory.
-        let bytes = self.secrets.iter().map(|(_, secret)| secret.0.len() + 256).sum::<usize>() + state.vault_addr.len();
-        let mut content = Zeroizing::new(Vec::with_capacity(bytes + 64));
-        serde_json::to_writer(&mut *content, &state).expect("strings and numbers can be encoded");
-        self.handler.directory().write_private(STATE, &content)
+        let content = Zeroizing::new(serde_json::to_vec(&state).expect("strings and numbers can be encoded"));
+        self.context.directory.write_private(STATE, &content)
     }
 
     pub(super) fn id_of(&self, token: &Secret) -> Option<TokenId> {

@@ -9,6 +9,7 @@ use crate::keep::Time;
 use crate::keep::lease::ROUNDING;
 use crate::keep::retry::{Jitter, Retry};
 use crate::keep::token::{Answer, Token, TokenId, Tokens};
+use crate::secrets::Lifetime;
 
 /// For one read. A database must create a user, or Vault an RSA key, and a request that is given up still does that.
 const READ_MAX: Duration = Duration::from_secs(30);
@@ -26,28 +27,12 @@ const LAST_RESORT_PART: u32 = 15;
 /// Credentials that cannot be written stay valid, so the next ones wait for this part of their life.
 const UNWRITABLE_PART: u32 = 12;
 
-/// How long the values of a read are good.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::keep) enum Validity {
-    /// A version of a KV secret, which never changes.
-    Pinned,
-    Static,
-    /// The password of a static role, with the time until its rotation.
-    Rotates(Duration),
-    Certificate(Duration),
-    Lease {
-        id: LeaseId,
-        length: Duration,
-        is_renewable: bool,
-    },
-}
-
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::keep) enum Outcome {
     /// The files have the values now.
-    Delivered(Validity),
+    Delivered(Lifetime<LeaseId>),
     /// The files still have the last values.
-    Unwritable(Validity),
+    Unwritable(Lifetime<LeaseId>),
     Failed(Answer),
 }
 
@@ -79,26 +64,27 @@ impl SourceRecord {
     }
 
     /// After a read that `token` started at `asked`. `interval` includes the jitter.
-    pub(in crate::keep) fn new(validity: Validity, asked: Time, token: TokenId, interval: Duration) -> Self {
-        let (wait, life, current) = match validity {
-            Validity::Pinned if !seeded_bug!(ReadsPinnedVersion) => (None, None, None),
-            Validity::Rotates(left) if !seeded_bug!(IgnoresRotation) => {
-                (Some(interval.min(left + ROTATION_WAIT)), None, None)
+    pub(in crate::keep) fn new(lifetime: Lifetime<LeaseId>, asked: Time, token: TokenId, interval: Duration) -> Self {
+        let mut record = Self { read_at: None, ..Self::UNKNOWN };
+        match lifetime {
+            Lifetime::Pinned => {}
+            Lifetime::Static => record.read_at = Some(asked + interval),
+            Lifetime::Rotates(left) => record.read_at = Some(asked + interval.min(left + ROTATION_WAIT)),
+            Lifetime::Certificate(life) => {
+                record.read_at = Some(asked + life * 2 / 3);
+                record.valid_until = Some(asked + life);
             }
-            Validity::Pinned | Validity::Static | Validity::Rotates(_) => (Some(interval), None, None),
-            Validity::Certificate(life) if seeded_bug!(IssuesCertificateLate) => (Some(life), Some(life), None),
-            Validity::Certificate(life) => (Some(life * 2 / 3), Some(life), None),
-            Validity::Lease { id, length, is_renewable } => {
-                let lease = LeaseRecord { id, owner: Some(token), length, expires: asked + length, is_renewable };
-                (None, Some(length), Some(lease))
+            Lifetime::Lease { id, length, is_renewable } => {
+                let expires = asked + length;
+                record.valid_until = Some(expires);
+                record.current = Some(LeaseRecord { id, owner: Some(token), length, expires, is_renewable });
             }
-        };
-        let [read_at, valid_until] = [wait, life].map(|time| Some(asked + time?));
-        Self { read_at, valid_until, current, replaced: Vec::new() }
+        }
+        record
     }
 }
 
-pub(super) struct Source {
+pub(super) struct SourceSchedule {
     read_at: Option<Time>,
     certificate_expires: Option<Time>,
     pub(super) current: Option<SecretLease>,
@@ -110,15 +96,14 @@ pub(super) struct Source {
     has_expired: bool,
 }
 
-impl Source {
+impl SourceSchedule {
     pub(super) fn new(record: &SourceRecord, now: Time, jitter: &mut Jitter) -> Self {
         let restore = |lease: &LeaseRecord| SecretLease::restored(*lease, now);
-        let is_forgotten = seeded_bug!(FetchesAtStart) && record.current.is_some();
         // Pods that started together must not read together. A read before a rotation only leads to another one.
         let is_static = record.valid_until.is_none();
         let read_at = record.read_at.map(|at| if is_static && now < at { now + jitter.apply(at - now) } else { at });
         Self {
-            read_at: if is_forgotten { Some(now) } else { read_at },
+            read_at,
             certificate_expires: record.valid_until.filter(|_| record.current.is_none()),
             current: record.current.as_ref().map(restore),
             replaced: record.replaced.iter().map(restore).collect(),
@@ -131,11 +116,10 @@ impl Source {
 
     pub(super) fn record(&self, tokens: Tokens) -> SourceRecord {
         // If `keep` is killed now, the files may have credentials whose lease the next start does not know.
-        let is_replacing = self.current.is_some() && self.is_reading() && !seeded_bug!(TrustsStateAfterKill);
-        let own_expiry = self.current.as_ref().filter(|_| seeded_bug!(ReadyIgnoresOwner));
+        let is_replacing = self.current.is_some() && self.is_reading();
         SourceRecord {
             read_at: if is_replacing { Some(Time::ZERO) } else { self.read_at },
-            valid_until: own_expiry.map(|current| current.lease.expires).or(self.valid_until(tokens)),
+            valid_until: self.valid_until(tokens),
             current: self.current.as_ref().map(SecretLease::record),
             replaced: self.replaced.iter().map(SecretLease::record).collect(),
         }
@@ -174,11 +158,12 @@ impl Source {
     /// Gives up the leases that have ended. Returns whether the values in the files have just expired.
     pub(super) fn settle(&mut self, tokens: Tokens, now: Time) -> bool {
         self.replaced.retain_mut(|lease| lease.settle(tokens, now));
-        let has_expired = match &mut self.current {
+        let was_expired = self.has_expired;
+        self.has_expired = match &mut self.current {
             Some(current) => !current.settle(tokens, now) || current.end(tokens) <= now,
             None => self.certificate_expires.is_some_and(|at| at <= now),
         };
-        !std::mem::replace(&mut self.has_expired, has_expired) && has_expired
+        self.has_expired && !was_expired
     }
 
     fn due_at(&self, tokens: Tokens) -> Option<Time> {
@@ -192,11 +177,11 @@ impl Source {
         let due = self.due_at(tokens).map(|at| at.max(earliest));
         let Some(current) = &self.current else { return due };
         // Credentials from a token that is itself about to expire would be due at once.
-        let regular = due.filter(|at| *at < current.may_own_until(token) || seeded_bug!(FetchesWithEndingToken));
+        let regular = due.filter(|at| *at < current.may_own_until(token));
         let valid_until = current.valid_until(tokens);
         let last_resort = valid_until.saturating_sub(current.ttl(tokens) / LAST_RESORT_PART).max(earliest);
         let helps = token.expires > valid_until.max(last_resort) + ROUNDING && !current.awaits_answer(tokens);
-        regular.into_iter().chain((helps && !seeded_bug!(NoLastResort)).then_some(last_resort)).min()
+        regular.into_iter().chain(helps.then_some(last_resort)).min()
     }
 
     /// From when new credentials are due, and there is no token, or it expires too soon to own them.
@@ -204,7 +189,7 @@ impl Source {
         let due = self.due_at(tokens)?;
         let Some(token) = tokens.current().map(|token| &token.lease) else { return Some(due) };
         let current = self.current.as_ref()?;
-        (!token.extends && !seeded_bug!(NoCallForLease)).then(|| due.max(current.may_own_until(token)))
+        (!token.extends).then(|| due.max(current.may_own_until(token)))
     }
 
     /// From when the source needs a call, and the expiry that the call must prevent.
@@ -215,7 +200,7 @@ impl Source {
             None => valid_until.saturating_sub(self.read_at?) / 2,
         };
         // Vault may have moved, and the token's own expiry may be much later.
-        let needs_address = tokens.current().is_some_and(Token::has_new_error) && !seeded_bug!(NoCallForAddress);
+        let needs_address = tokens.current().is_some_and(Token::has_new_error);
         let for_address = needs_address.then(|| valid_until.saturating_sub(lead));
         Some((for_address.into_iter().chain(self.needs_token_from(tokens)).min()?, Some(valid_until)))
     }
@@ -230,12 +215,10 @@ impl Source {
         let Some(token) = self.reading_with.take() else { return };
         let interval = jitter.apply(interval);
         match outcome {
-            Outcome::Delivered(validity) => self.delivered(validity, token, now, interval, jitter),
-            Outcome::Unwritable(Validity::Lease { length: life, .. } | Validity::Certificate(life)) => {
+            Outcome::Delivered(lifetime) => self.delivered(lifetime, token, now, interval, jitter),
+            Outcome::Unwritable(Lifetime::Lease { length: life, .. } | Lifetime::Certificate(life)) => {
                 self.retry.fail(now, Duration::ZERO, jitter);
-                if !seeded_bug!(RetriesUnwritable) {
-                    self.paused_until = now + life / UNWRITABLE_PART;
-                }
+                self.paused_until = now + life / UNWRITABLE_PART;
             }
             // A deleted or denied secret must not cost more requests than a readable one.
             Outcome::Unwritable(_) | Outcome::Failed(Answer::Refused | Answer::Forbidden) if !self.expires() => {
@@ -246,20 +229,27 @@ impl Source {
         }
     }
 
-    fn delivered(&mut self, validity: Validity, token: TokenId, now: Time, interval: Duration, jitter: &mut Jitter) {
+    fn delivered(
+        &mut self,
+        lifetime: Lifetime<LeaseId>,
+        token: TokenId,
+        now: Time,
+        interval: Duration,
+        jitter: &mut Jitter,
+    ) {
         let asked = self.retry.started();
         // An overdue rotation may never happen, and a CA that expires gives certificates no time.
-        if matches!(validity, Validity::Rotates(Duration::ZERO) | Validity::Certificate(Duration::ZERO)) {
+        if matches!(lifetime, Lifetime::Rotates(Duration::ZERO) | Lifetime::Certificate(Duration::ZERO)) {
             self.retry.fail(now, Duration::ZERO, jitter);
         } else {
             self.retry.succeed();
         }
-        let record = SourceRecord::new(validity, asked, token, interval);
+        let record = SourceRecord::new(lifetime, asked, token, interval);
         self.read_at = record.read_at;
         self.certificate_expires = record.valid_until.filter(|_| record.current.is_none());
         let new = record.current.map(|lease| SecretLease::fetched(lease, asked, now, jitter));
         let old = std::mem::replace(&mut self.current, new);
-        self.replaced.extend(old.filter(|_| !seeded_bug!(DropsReplacedLease)));
+        self.replaced.extend(old);
         if self.replaced.len() > REPLACED_MAX {
             self.replaced.remove(1);
         }
