@@ -109,6 +109,7 @@ impl Inside {
                 return Ok(());
             }
             ensure!(Instant::now() < deadline, "still there: {left:?}, unshare: {unshare}");
+            #[expect(clippy::disallowed_methods, reason = "this test has no runtime")]
             std::thread::sleep(POLL_INTERVAL);
         }
     }
