@@ -89,7 +89,8 @@ impl Cause {
                 "Look at the pod's Events (kubectl describe pod); likely causes: no kubernetes-vault controller is \
                  running or leading, its watchNamespace does not cover this namespace, the annotations \
                  pod.boostport.com/vault-approle or pod.boostport.com/vault-init-container are missing, misspelt \
-                 or name another container, a NetworkPolicy blocks port 50000."
+                 or name another container, a NetworkPolicy blocks port 50000. A copy by `kubectl debug --copy-to` needs \
+                 --keep-annotations."
             }
             Self::Directory => {
                 "Mount a volume that this container can write to at CREDENTIALS_PATH, which must not be a symbolic link."

@@ -34,6 +34,11 @@ pub(crate) fn debug(message: &str) {
     }
 }
 
+/// Something has worked, but perhaps not as the operator expects.
+pub(crate) fn warning(message: &str) {
+    write("warning", message);
+}
+
 /// An error that an operator has to look at; the process continues.
 pub(crate) fn error(message: &str) {
     write("error", message);

@@ -67,7 +67,7 @@ sandboxed_test!(timeout_message_gives_advice, async {
     assert!(started.elapsed() >= std::time::Duration::from_millis(1100));
     let message = std::fs::read_to_string("/dev/termination-log").unwrap();
     assert!(message.starts_with("timeout: "), "{message}");
-    for cause in ["running or leading", "watchNamespace", "annotations"] {
+    for cause in ["running or leading", "watchNamespace", "annotations", "--keep-annotations"] {
         assert!(message.contains(cause), "{cause} is not in: {message}");
     }
 });

@@ -211,11 +211,48 @@ sandboxed_test!(ready_fails_once_a_lease_has_expired, async {
 });
 
 sandboxed_test!(ready_needs_no_keep_to_notice_an_expiry, async {
-    let (pod, credentials) = Pod::start(&[("SECRET_FILES", "a=pki/issue/app#certificate")], |path, _| {
-        (path == "pki/issue/app").then(|| unleased(r#""certificate":"CANARY","expiration":1"#))
+    let (pod, credentials) = Pod::start(&[("SECRET_FILES", "a=pki/issue/app#certificate")], |_, _| None).await;
+    let path = credentials.path().join(STATE);
+    let mut state: serde_json::Value = serde_json::from_slice(&std::fs::read(&path).unwrap()).unwrap();
+    state["sources"][0][1]["validUntil"]["secs"] = 1.into();
+    std::fs::remove_file(&path).unwrap();
+    std::fs::write(&path, state.to_string()).unwrap();
+    assert_eq!(pod.ready(credentials).await.code, Some(8));
+});
+
+sandboxed_test!(revoked_lease_is_noticed_within_the_refresh_interval, async {
+    let (pod, credentials) =
+        Pod::start(&[("SECRET_FILES", USER), ("SECRET_REFRESH_INTERVAL", "1s")], |path, n| match (path, n) {
+            (CREDS, _) => Some(creds(n, 86_400)),
+            (RENEW_LEASE, _) => Some(renewed(86_400)),
+            ("sys/leases/lookup", 0) => Some(errors(400, "invalid lease")),
+            ("sys/leases/lookup", 1) => Some(unleased(r#""expire_time":"2026-01-01T00:00:00Z","ttl":0"#)),
+            ("sys/leases/lookup", _) => Some(unleased(r#""expire_time":"2036-01-01T00:00:00Z","ttl":86000"#)),
+            _ => None,
+        })
+        .await;
+    let mut keep = pod.keep(credentials);
+    for _ in ["deleted", "its user is not deleted yet"] {
+        keep.wait_for_log("Updated the files").await;
+    }
+    assert_eq!(pod.file("user"), "CANARY-2");
+});
+
+sandboxed_test!(cached_renewals_count_from_their_age, async {
+    let (pod, credentials) = Pod::start(&[("SECRET_FILES", USER)], |path, n| {
+        let cached = |body: &str| Some(Answer::WithHeaders(200, &[("age", "3000")], body.to_owned()));
+        match path {
+            CREDS => Some(creds(n, 3600)),
+            RENEW_LEASE => cached(r#"{"lease_duration":3600}"#),
+            RENEW => cached(r#"{"auth":{"lease_duration":21600}}"#),
+            _ => None,
+        }
     })
     .await;
-    assert_eq!(pod.ready(credentials).await.code, Some(8));
+    let mut keep = pod.keep(credentials);
+    keep.wait_for_log("Updated the files").await;
+    let log = keep.stop().await.log;
+    assert!(log.contains("db/creds/app for 600 s") && log.contains("the token for 18600 s"), "{log}");
 });
 
 sandboxed_test!(denied_renewal_names_the_rule_of_its_namespace, async {

@@ -20,7 +20,13 @@ sandboxed_test!(refusal_names_the_reference_and_the_remedy, async {
             "kv/data/html" => Answer::Json(200, "<html>CANARY".into()),
             "kv/data/huge" => kv(&"x".repeat(2 << 20)),
             "db/creds/typo" => errors(400, "unknown role: typo"),
-            "pki/sign/app" => errors(405, "unsupported operation"),
+            "db/creds/other" => errors(500, r#"1 error occurred:\n\t* \"other\" is not an allowed role"#),
+            "db/rotate-role/app" => errors(405, "unsupported operation"),
+            "pki/issue/expired" => Answer::Json(200, r#"{"data":{"certificate":"CANARY","expiration":1}}"#.into()),
+            "pki/issue/typo" => {
+                let warning = "Endpoint ignored these unrecognized parameters: [alt_name]";
+                Answer::Json(200, format!(r#"{{"data":{{"expiration":9000000000}},"warnings":["{warning}"]}}"#))
+            }
             _ => engines(path),
         }
     })
@@ -37,7 +43,13 @@ sandboxed_test!(refusal_names_the_reference_and_the_remedy, async {
         ("kv/huge", "longer than 2 MiB"),
         ("old/a?version=2", "has no versions"),
         ("db/creds/typo", "unknown role: typo. Correct the reference"),
-        ("pki/sign/app", "must support `vault read`"),
+        ("db/creds/other", "is not an allowed role. Correct the reference"),
+        ("db/rotate-role/app", "must support `vault read`"),
+        ("pki/sign/app", "needs a POST"),
+        ("pki/issue/expired", "the new certificate has already expired"),
+        ("pki/issue/typo?alt_name=a", "[alt_name]). Correct it"),
+        ("teams/shop/kv/db", "or teams/shop/kv/data/db. With the label, the option --read of add-application.sh"),
+        ("v1/kv/a", "Remove v1/"),
     ];
     for (count, (source, message)) in cases.into_iter().enumerate() {
         let volumes = SecretVolumes::new();
@@ -47,6 +59,30 @@ sandboxed_test!(refusal_names_the_reference_and_the_remedy, async {
         assert!(!end.log.contains("Trying again"), "{}", end.log);
         assert_eq!(vault.tokens_at(REVOKE), vec![CLIENT_TOKEN; count + 1]);
     }
+});
+
+sandboxed_test!(first_error_and_warnings_are_logged_at_every_level, async {
+    let vault = FakeVault::start(|path, n| match (path, n) {
+        ("old/a", 0) => errors(500, "connection refused"),
+        ("old/a", _) => Answer::Json(200, r#"{"data":{"k":"CANARY"},"warnings":["TTL is capped"]}"#.into()),
+        _ => engines(path),
+    })
+    .await;
+    let end = SecretVolumes::new().deliver(&vault, "a=old/a#k").await;
+    assert_eq!(end.code, Some(0), "{}", end.log);
+    for line in [r#"level=error msg="Cannot read old/a"#, r#"level=warning msg="Vault warns about old/a: TTL is"#] {
+        assert!(end.log.contains(line), "{}", end.log);
+    }
+});
+
+sandboxed_test!(read_outlasts_an_election, async {
+    let vault = FakeVault::start(|path, n| match (path, n) {
+        ("kv/data/a", 0) => Answer::Redirect(307, "https://vault-0.invalid:8200/v1/kv/data/a".to_owned()),
+        _ => engines(path),
+    })
+    .await;
+    let end = SecretVolumes::new().deliver(&vault, "a=kv/a#k").await;
+    assert!(end.code == Some(0) && end.log.contains("elects a new active node"), "{}", end.log);
 });
 
 sandboxed_test!(refused_variable_leaves_no_file, async {

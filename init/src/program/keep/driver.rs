@@ -158,6 +158,9 @@ impl Driver {
             SecretAction::Renew(source, lease, token, limit) => {
                 secrets.renew(source, lease, self.request(token, limit));
             }
+            SecretAction::Check(source, lease, token, limit) => {
+                secrets.check(source, lease, self.request(token, limit));
+            }
             SecretAction::Save(records) => secrets.save(records, &self.context, &self.tokens, now),
             SecretAction::Log(source, notice) => secrets.log(source, notice),
         }

@@ -24,8 +24,20 @@ const TOKEN_IS_UNKNOWN: [&str; 2] = ["invalid token", "bad token"];
 /// Vault answers 500 with this error, although it works.
 const PAST_MAX_TTL: [&str; 1] = ["past the max TTL"];
 
-/// A lookup would cost the token one of its `token_num_uses`, or is denied. All tokens of a pod have the same AppRole.
+/// The AppRole has `token_num_uses`, and a lookup would cost one. All tokens of a pod have the same AppRole.
+static HAS_LIMITED_USES: AtomicBool = AtomicBool::new(false);
+
+/// A lookup of the token would cost a use or is denied, and no proxy has closed the other way to check it.
 static AVOID_LOOKUP: AtomicBool = AtomicBool::new(false);
+
+pub(super) fn has_limited_uses() -> bool {
+    HAS_LIMITED_USES.load(Ordering::Relaxed)
+}
+
+fn note_uses(are_limited: bool) {
+    HAS_LIMITED_USES.fetch_or(are_limited, Ordering::Relaxed);
+    AVOID_LOOKUP.fetch_or(are_limited, Ordering::Relaxed);
+}
 
 /// One request with one token.
 pub(super) struct TokenRequest {
@@ -42,7 +54,7 @@ impl TokenRequest {
         let renewed = async { self.vault()?.renew_self(&self.token.0, self.deadline).await };
         match renewed.await {
             Ok(renewal) => {
-                AVOID_LOOKUP.fetch_or(renewal.has_limited_uses, Ordering::Relaxed);
+                note_uses(renewal.has_limited_uses);
                 let cap = if renewal.is_capped { " It has reached its maximum TTL." } else { "" };
                 log::debug(&format!("Renewed {} for {} s.{cap}", self.name, renewal.lease.as_secs()));
                 Answer::Renewed { granted: renewal.lease, is_capped: renewal.is_capped }
@@ -61,7 +73,7 @@ impl TokenRequest {
         if !AVOID_LOOKUP.load(Ordering::Relaxed) {
             match vault.lookup_self(&self.token.0, self.deadline).await {
                 Ok(found) => {
-                    AVOID_LOOKUP.fetch_or(found.num_uses != 0, Ordering::Relaxed);
+                    note_uses(found.num_uses != 0);
                     return Ok(Answer::Valid((found.ttl > 0).then(|| seconds(found.ttl))));
                 }
                 Err(error) if classify(&error) == Answer::Forbidden => undecided = Answer::Forbidden,

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use tokio::task::{JoinError, JoinSet};
 
-use super::requests::{TokenRequest, classify};
+use super::requests::{TokenRequest, classify, has_limited_uses};
 use super::schedule::{CALL_INTERVAL, LeaseId, Outcome, SecretEvent, SecretNotice, SourceId, SourceRecord, TTL_MIN};
 use super::secret_state::{LeaseIds, State};
 use super::token::Answer;
@@ -102,11 +102,23 @@ impl SecretDriver {
     }
 
     pub(super) fn renew(&mut self, source: SourceId, lease: LeaseId, request: TokenRequest) {
-        let id = self.leases.get(lease).expect("the machine uses only leases that it has not dropped").to_owned();
+        let id = self.lease_id(lease);
         let shared = Arc::clone(&self.shared);
         self.requests.spawn(Box::pin(async move {
             Completed::Other(SecretEvent::Renewed(source, lease, shared.renew(source, &id, &request).await))
         }));
+    }
+
+    pub(super) fn check(&mut self, source: SourceId, lease: LeaseId, request: TokenRequest) {
+        let id = self.lease_id(lease);
+        let shared = Arc::clone(&self.shared);
+        self.requests.spawn(Box::pin(async move {
+            Completed::Other(SecretEvent::Checked(source, lease, shared.check(source, &id, &request).await))
+        }));
+    }
+
+    fn lease_id(&self, lease: LeaseId) -> String {
+        self.leases.get(lease).expect("the machine uses only leases that it has not dropped").to_owned()
     }
 
     pub(super) fn save(&mut self, records: Vec<SourceRecord>, context: &Context, tokens: &TokenStore, now: Clocks) {
@@ -181,6 +193,23 @@ impl Shared {
         let permission = format!("The token needs the permission `update` on {}sys/leases/renew.", source.namespace());
         let answer = failed(&format!("renew the lease of {source}"), &error, &permission);
         if error.contains(&LEASE_IS_UNKNOWN) { Answer::Unknown } else { answer }
+    }
+
+    async fn check(&self, id: SourceId, lease_id: &str, request: &TokenRequest) -> Answer {
+        if has_limited_uses() {
+            return Answer::Valid(None);
+        }
+        let source = &self.plan.sources[id];
+        let lease = request.about_lease(source.namespace(), lease_id);
+        let checked = async { request.vault()?.check_lease(&lease).await };
+        match checked.await {
+            Ok(true) => Answer::Valid(None),
+            Ok(false) => Answer::Unknown,
+            Err(error) if error.contains(&LEASE_IS_UNKNOWN) => Answer::Unknown,
+            // A renewal follows, and logs its own error.
+            Err(error) if classify(&error) == Answer::Forbidden => Answer::Forbidden,
+            Err(error) => failed(&format!("check the lease of {source}"), &error, ""),
+        }
     }
 }
 

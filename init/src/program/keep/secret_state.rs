@@ -58,6 +58,8 @@ impl LeaseIds {
             Lifetime::Pinned => Lifetime::Pinned,
             Lifetime::Static => Lifetime::Static,
             Lifetime::Rotates(left) => Lifetime::Rotates(left.min(FOREVER)),
+            Lifetime::Scheduled(rotation) => Lifetime::Scheduled(rotation),
+            Lifetime::Token(life) => Lifetime::Token(life.min(FOREVER)),
             Lifetime::Certificate(life) => Lifetime::Certificate(life.min(FOREVER)),
             Lifetime::Lease { id: text, length, is_renewable } => {
                 let id = LeaseId(self.next);
@@ -98,7 +100,9 @@ impl State {
 
     fn convert_times(&mut self, convert: impl Fn(Time) -> Time) {
         for (_, record) in &mut self.sources {
-            (record.read_at, record.valid_until) = (record.read_at.map(&convert), record.valid_until.map(&convert));
+            for time in [&mut record.read_at, &mut record.valid_until, &mut record.rotation_due] {
+                *time = time.map(&convert);
+            }
             record.leases_mut().for_each(|lease| lease.expires = convert(lease.expires));
         }
     }

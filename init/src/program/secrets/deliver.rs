@@ -128,6 +128,8 @@ fn log_expiries(plan: &Plan, answers: &[Fetched], login: &Login) {
         let (event, after) = match answer.lifetime {
             Lifetime::Pinned | Lifetime::Static => continue,
             Lifetime::Rotates(after) => (format!("Vault rotates {source}"), after),
+            Lifetime::Scheduled(rotation) => (format!("Vault rotates {source}"), rotation.left),
+            Lifetime::Token(after) => (format!("The token from {source} expires"), after),
             Lifetime::Certificate(after) => (format!("The certificate of {source} expires"), after),
             // A token with a lease of zero never expires.
             Lifetime::Lease { length, .. } if !token_lease.is_zero() && token_lease < length => {

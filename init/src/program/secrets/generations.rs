@@ -1,24 +1,24 @@
-//! A directory whose files change together, as in a mounted Secret.
+//! A volume whose files change together, as in a mounted Secret.
 //!
 //! Each set of files is a directory, a *generation*. The symbolic link `..data` points to the current one, and is
-//! replaced in one step. Each name at the top is a symbolic link to `..data/NAME`.
+//! replaced in one step. Each file at the top is a symbolic link to `..data/NAME`.
 //!
 //! A memory volume is sticky and writable by all. There `fs.protected_symlinks` lets only its owner follow a link at the
-//! end of a path, and the application may be another user. So a file at the top is a hard link, which is replaced just
-//! before `..data`. A directory at the top is real, and the symbolic links are inside it.
+//! end of a path, and the application may be another user. So a file at the top is a hard link there.
+//!
+//! A directory is real and stays, so that a watch on it lasts. Its files are hard links, which work in a `subPath` mount.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 
-use rustix::fd::BorrowedFd;
-use rustix::fs::{AtFlags, Mode, fstat, linkat, readlinkat, renameat, statat, symlinkat, unlinkat};
+use rustix::fd::{AsFd as _, BorrowedFd};
+use rustix::fs::{Mode, fstat};
 use zeroize::Zeroizing;
 
+use super::links::{DATA, Links, TEMPORARY, is_same_file};
 use super::{TOTAL_BYTES_MAX, nofollow};
 
-const DATA: &str = "..data";
 const GENERATION: &str = "..generation-";
-const TEMPORARY: &str = "..new";
 
 pub(super) struct File {
     pub(super) mode: u32,
@@ -31,7 +31,7 @@ pub(super) type Tree = BTreeMap<String, File>;
 #[derive(Clone, Copy)]
 pub(super) struct Generations<'a>(pub(super) BorrowedFd<'a>);
 
-impl Generations<'_> {
+impl<'a> Generations<'a> {
     /// The current files. Their modes are not read.
     pub(super) fn read(self) -> io::Result<Tree> {
         let (mut tree, mut left) = (Tree::new(), TOTAL_BYTES_MAX);
@@ -44,31 +44,80 @@ impl Generations<'_> {
         Ok(tree)
     }
 
-    /// Writes a generation that no name points to yet, and returns it. `tree` is not empty.
-    pub(super) fn prepare(self, tree: &Tree) -> io::Result<String> {
+    /// Writes a generation that no name points to yet, and returns it. `tree` is not empty. A file that is the same in
+    /// `current` stays the same file, with its modification time.
+    pub(super) fn prepare(self, tree: &Tree, current: &Tree) -> io::Result<String> {
         let random = crate::entropy::random().ok_or_else(|| io::Error::other("cannot get random bytes"))?;
         let generation = format!("{GENERATION}{random:016x}");
+        let previous = self.current()?;
         for (path, file) in tree {
-            nofollow::create(self.0, &format!("{generation}/{path}"), file.mode, &file.content)?;
+            let new = format!("{generation}/{path}");
+            match &previous {
+                Some(previous) if current.get(path).is_some_and(|old| old.content == file.content) => {
+                    nofollow::link(self.0, &format!("{previous}/{path}"), &new)?;
+                }
+                _ => nofollow::create(self.0, &new, file.mode, &file.content)?,
+            }
         }
         Ok(generation)
     }
 
     /// Makes a generation the current one, and removes all others. It changes nothing that is already right.
     pub(super) fn activate(self, generation: &str) -> io::Result<()> {
-        let (names, is_sticky) = (self.names(generation)?, self.is_sticky()?);
+        self.remove_links_to_directories()?;
+        let paths = self.paths(generation)?;
         let others: Vec<_> = self.all()?.into_iter().filter(|other| other != generation).collect();
         for other in &others {
-            self.names(other)?.difference(&names).try_for_each(|name| nofollow::remove(self.0, name))?;
+            self.paths(other)?.difference(&paths).try_for_each(|path| nofollow::remove(self.0, path))?;
         }
-        let is_hard = |name: &&String| is_sticky && !name.contains('/');
+        let mut directories = by_directory(&paths);
+        let top = directories.remove("").unwrap_or_default();
         // First, because an application that watches `..data` reads these files as soon as it changes.
-        names.iter().filter(is_hard).try_for_each(|name| self.hard_link(generation, name))?;
-        self.symlink(DATA, generation)?;
-        for name in names.iter().filter(|name| !is_hard(name)) {
-            self.symlink(name, &format!("{}{DATA}/{name}", "../".repeat(name.matches('/').count())))?;
+        for (path, names) in directories {
+            let source = nofollow::directory(self.0, &format!("{generation}/{path}"), false)?;
+            let directory = nofollow::directory(self.0, path, true)?;
+            Links { volume: self.0, directory: directory.as_fd() }.replace_together(source.as_fd(), &names)?;
         }
+        self.activate_top(generation, &top)?;
         others.iter().try_for_each(|other| nofollow::remove_all(self.0, other))
+    }
+
+    fn activate_top(self, generation: &str, names: &[&str]) -> io::Result<()> {
+        let links = self.top();
+        let source = nofollow::directory(self.0, generation, false)?;
+        let previous = self.current()?.map(|name| nofollow::directory(self.0, &name, false)).transpose()?;
+        let is_sticky = self.is_sticky()?;
+        if is_sticky {
+            names.iter().try_for_each(|name| links.hard_link(source.as_fd(), name))?;
+        }
+        if !links.points_to(DATA, generation) {
+            links.symlink(DATA, generation)?;
+        }
+        if is_sticky {
+            return Ok(());
+        }
+        for name in names {
+            let target = format!("{DATA}/{name}");
+            // An equal link replaces that of a changed file, because a watcher may wait for its name.
+            let is_unchanged = previous.as_ref().is_some_and(|old| is_same_file(old.as_fd(), source.as_fd(), name));
+            if !is_unchanged || !links.points_to(name, &target) {
+                links.symlink(name, &target)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// In a volume on disk, commit 43b6d7f made each directory at the top a symbolic link.
+    fn remove_links_to_directories(self) -> io::Result<()> {
+        let Some(generation) = self.current()? else { return Ok(()) };
+        for path in self.paths(&generation)? {
+            if let Some((name, _)) = path.split_once('/')
+                && self.top().points_to(name, &format!("{DATA}/{name}"))
+            {
+                nofollow::remove(self.0, name)?;
+            }
+        }
+        Ok(())
     }
 
     /// After an error or SIGKILL: makes all names agree with `..data`, and removes unfinished generations.
@@ -78,9 +127,16 @@ impl Generations<'_> {
 
     /// Removes all that this module has written.
     pub(super) fn clear(self) -> io::Result<()> {
+        self.remove_links_to_directories()?;
         for generation in self.all()? {
-            for name in self.names(&generation)? {
-                match nofollow::remove(self.0, &name) {
+            let paths = self.paths(&generation)?;
+            for path in by_directory(&paths).into_keys().filter(|path| !path.is_empty()) {
+                if let Ok(directory) = nofollow::directory(self.0, path, false) {
+                    Links { volume: self.0, directory: directory.as_fd() }.remove_temporary_names()?;
+                }
+            }
+            for path in &paths {
+                match nofollow::remove(self.0, path) {
                     // The directory of another program, which is why the name could not be created.
                     Err(e) if e.kind() == io::ErrorKind::IsADirectory => {}
                     result => result?,
@@ -96,50 +152,32 @@ impl Generations<'_> {
     }
 
     fn current(self) -> io::Result<Option<String>> {
-        let target = readlinkat(self.0, DATA, Vec::new()).unwrap_or_default();
-        Ok(self.all()?.into_iter().find(|generation| generation.as_bytes() == target.as_bytes()))
+        Ok(self.all()?.into_iter().find(|generation| self.top().points_to(DATA, generation)))
     }
 
-    fn paths(self, generation: &str) -> io::Result<Vec<String>> {
+    fn paths(self, generation: &str) -> io::Result<BTreeSet<String>> {
         let mut paths = Vec::new();
         nofollow::walk(self.0, generation.to_owned(), &mut paths)?;
         Ok(paths.iter().filter_map(|path| Some(path.split_once('/')?.1.to_owned())).collect())
     }
 
-    /// The links that lead into a generation.
-    fn names(self, generation: &str) -> io::Result<BTreeSet<String>> {
-        let (mut names, is_sticky) = (BTreeSet::new(), self.is_sticky()?);
-        for mut path in self.paths(generation)? {
-            path.truncate(path.find('/').filter(|_| !is_sticky).unwrap_or(path.len()));
-            names.insert(path);
-        }
-        Ok(names)
+    fn top(self) -> Links<'a> {
+        Links { volume: self.0, directory: self.0 }
     }
 
     fn is_sticky(self) -> io::Result<bool> {
         Ok(Mode::from_raw_mode(fstat(self.0)?.st_mode).contains(Mode::SVTX | Mode::WOTH))
     }
+}
 
-    fn hard_link(self, generation: &str, name: &str) -> io::Result<()> {
-        let (directory, _) = nofollow::parent(self.0, &format!("{generation}/"), false)?;
-        let inode = statat(&directory, name, AtFlags::SYMLINK_NOFOLLOW)?.st_ino;
-        if statat(self.0, name, AtFlags::SYMLINK_NOFOLLOW).is_ok_and(|link| link.st_ino == inode) {
-            return Ok(());
-        }
-        let _ = unlinkat(self.0, TEMPORARY, AtFlags::empty());
-        linkat(&directory, name, self.0, TEMPORARY, AtFlags::empty())?;
-        Ok(renameat(self.0, TEMPORARY, self.0, name)?)
+/// The names of the files in each directory. The top has an empty path.
+fn by_directory(paths: &BTreeSet<String>) -> BTreeMap<&str, Vec<&str>> {
+    let mut directories: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+    for path in paths {
+        let (directory, name) = path.rsplit_once('/').unwrap_or(("", path));
+        directories.entry(directory).or_default().push(name);
     }
-
-    fn symlink(self, path: &str, target: &str) -> io::Result<()> {
-        let (parent, name) = nofollow::parent(self.0, path, true)?;
-        if readlinkat(&parent, name, Vec::new()).is_ok_and(|link| link.as_bytes() == target.as_bytes()) {
-            return Ok(());
-        }
-        let _ = unlinkat(self.0, TEMPORARY, AtFlags::empty());
-        symlinkat(target, self.0, TEMPORARY)?;
-        Ok(renameat(self.0, TEMPORARY, &parent, name)?)
-    }
+    directories
 }
 
 #[cfg(test)]

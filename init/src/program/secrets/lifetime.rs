@@ -11,8 +11,23 @@ pub(crate) enum Lifetime<Id = String> {
     Static,
     /// The password of a static role, which Vault changes after this time.
     Rotates(Duration),
+    /// The password of a static role with a `rotation_schedule`.
+    Scheduled(ScheduledRotation),
+    /// A token without a lease, such as an identity token, which expires after this time.
+    Token(Duration),
     /// A certificate without a lease, which expires after this time.
     Certificate(Duration),
     /// The lease ends with its token at the latest.
     Lease { id: Id, length: Duration, is_renewable: bool },
+}
+
+/// Vault counts down to the next scheduled time as soon as one has come, and rotates only some seconds later.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct ScheduledRotation {
+    /// Until the next scheduled time.
+    pub(crate) left: Duration,
+    /// Since the last rotation.
+    pub(crate) age: Duration,
+    /// A minute has just begun, as each scheduled time does, and Vault has not rotated in it.
+    pub(crate) may_be_due: bool,
 }

@@ -9,7 +9,7 @@
 //! | `reader.rs` | reads all sources side by side, with retries |
 //! | `json.rs`, `values.rs`, `lifetime.rs` | the values in an answer, and how long they are good |
 //! | `render.rs`, `env_file.rs` | the content of the files. No I/O |
-//! | `volumes.rs`, `generations.rs`, `nofollow.rs` | write the files, so that they change together |
+//! | `volumes.rs`, `generations.rs`, `links.rs`, `nofollow.rs` | write the files, so that they change together |
 //! | `deliver.rs`, `revoke.rs` | the init container's steps after the login, and after a failure |
 
 mod deliver;
@@ -19,6 +19,7 @@ mod fuzz;
 mod generations;
 mod json;
 mod lifetime;
+mod links;
 mod mounts;
 mod nofollow;
 mod plan;
@@ -34,6 +35,8 @@ mod volumes;
 
 pub(crate) use self::deliver::{Delivery, Read};
 pub(crate) use self::lifetime::Lifetime;
+#[cfg(test)]
+pub(crate) use self::lifetime::ScheduledRotation;
 pub(crate) use self::mounts::Mounts;
 pub(crate) use self::plan::Plan;
 pub(crate) use self::read::read;

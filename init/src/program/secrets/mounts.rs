@@ -23,6 +23,8 @@ pub(super) struct Mount {
     pub(super) namespace: String,
     /// The start of the source's path, with a trailing slash.
     pub(super) path: String,
+    /// The type of the secrets engine.
+    pub(super) kind: String,
     pub(super) engine: Engine,
 }
 
@@ -80,7 +82,12 @@ fn parse(body: &[u8], source: &Source) -> Result<Mount, &'static str> {
         "pki" => Engine::Pki,
         _ => Engine::Other,
     };
-    Ok(Mount { namespace: source.namespace().to_owned(), path: source.path[..start + path.len()].to_owned(), engine })
+    Ok(Mount {
+        namespace: source.namespace().to_owned(),
+        path: source.path[..start + path.len()].to_owned(),
+        kind,
+        engine,
+    })
 }
 
 #[cfg(test)]

@@ -6,7 +6,7 @@ use std::fs::File;
 use std::io::{self, Read as _, Write as _};
 
 use rustix::fd::{AsFd as _, BorrowedFd, OwnedFd};
-use rustix::fs::{AtFlags, Dir, Mode, OFlags, fchmod, fstat, mkdirat, openat, unlinkat};
+use rustix::fs::{AtFlags, Dir, Mode, OFlags, fchmod, fstat, linkat, mkdirat, openat, unlinkat};
 use rustix::io::Errno;
 use zeroize::Zeroizing;
 
@@ -35,6 +35,18 @@ pub(super) fn parent<'a>(root: BorrowedFd<'_>, path: &'a str, create: bool) -> i
         }
     }
     Ok((parent, name))
+}
+
+/// Opens a directory. An empty `path` is `root`.
+pub(super) fn directory(root: BorrowedFd<'_>, path: &str, create: bool) -> io::Result<OwnedFd> {
+    Ok(parent(root, &format!("{path}/"), create)?.0)
+}
+
+/// Gives a file a second name, and creates the directories of that name.
+pub(super) fn link(root: BorrowedFd<'_>, existing: &str, new: &str) -> io::Result<()> {
+    let (from, existing) = parent(root, existing, false)?;
+    let (to, new) = parent(root, new, true)?;
+    Ok(linkat(from, existing, to, new, AtFlags::empty())?)
 }
 
 fn ignore(expected: Errno) -> impl Fn(Errno) -> Result<bool, Errno> {

@@ -135,12 +135,13 @@ impl Plan {
     }
 
     fn add(&mut self, line: &str, target: TargetParser) -> Result<(), LineError> {
+        let line = without_quotes(line);
         let mut words = line.split_whitespace().take_while(|word| !word.starts_with('#'));
         let Some(first) = words.next() else { return Ok(()) };
         let pair = first.split_once('=').filter(|(_, reference)| !reference.is_empty());
         let (name, reference) = pair.ok_or(LineError::NoReference)?;
         let target = target(name)?;
-        let Reference { source, key } = reference::parse(reference)?;
+        let Reference { source, key } = reference::parse(reference.strip_prefix("vault:").unwrap_or(reference))?;
         let index = self.sources.iter().position(|other| *other == source).unwrap_or(self.sources.len());
         let entry = Entry::new(target, index, key, words)?;
         match self.entries.iter().find(|other| other.target.overlaps(&entry.target)) {
@@ -166,7 +167,7 @@ impl Entry {
     ) -> Result<Self, LineError> {
         let (mut is_json, mut is_base64, mut mode) = (false, false, None);
         for option in options {
-            match option.split_once('=') {
+            match option.to_ascii_lowercase().split_once('=') {
                 Some(("decode", "base64")) if !is_base64 => is_base64 = true,
                 _ if target.is_variable() => return Err(LineError::Option),
                 Some(("format", "json")) if !is_json => is_json = true,
@@ -188,6 +189,16 @@ impl Entry {
         }
         Ok(Self { target, source, key, is_base64, mode: mode.unwrap_or(MODE) })
     }
+}
+
+/// Removes the quotes of `NAME="REFERENCE OPTION"`, which a shell or an env file would need.
+fn without_quotes(line: &str) -> String {
+    let unquoted = line.split_once('=').and_then(|(name, rest)| {
+        let quote = rest.chars().next().filter(|first| matches!(first, '"' | '\''))?;
+        let (inside, after) = rest[1..].split_once(quote)?;
+        Some(format!("{name}={inside}{after}"))
+    });
+    unquoted.unwrap_or_else(|| line.to_owned())
 }
 
 fn file(name: &str) -> Result<Target, LineError> {

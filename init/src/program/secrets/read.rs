@@ -9,10 +9,10 @@ use super::lifetime::Lifetime;
 use super::mounts::Mounts;
 use super::read_error::ReadError;
 use super::reference::{Source, encode};
-use super::request::SecretRequest;
+use super::request::{AnswerTime, SecretRequest};
 use super::values::Values;
-use crate::clock;
 use crate::vault::{Vault, VaultError};
+use crate::{clock, log};
 
 pub(crate) async fn read(
     vault: &mut Vault,
@@ -22,7 +22,7 @@ pub(crate) async fn read(
     deadline: Instant,
 ) -> Result<(Values, Lifetime), ReadError> {
     let mount = mounts.find(vault, token, source, deadline).await?;
-    let request = SecretRequest::new(source, &mount).map_err(|why| ReadError::new(source, why))?;
+    let request = SecretRequest::new(source, &mount).map_err(|why| ReadError::new(source, &why.to_string()))?;
     let path = format!("{}{}", source.namespace(), encode(&request.path));
     let answer = if request.issues {
         let fields: Vec<_> = source.parameters.iter().map(|(name, value)| (&**name, Value::String(value))).collect();
@@ -31,9 +31,14 @@ pub(crate) async fn read(
         vault.read(Method::GET, &(path + &source.query()), Zeroizing::default(), token, deadline).await
     };
     match answer {
-        Ok(body) => request
-            .interpret(&body, vault.time.unwrap_or_else(clock::now))
-            .ok_or_else(|| ReadError::new(source, "the answer contains no secret. Check the path with `vault read`")),
+        Ok(body) => {
+            let time = AnswerTime { now: vault.time.unwrap_or_else(clock::now), age: vault.age };
+            let answer = request.interpret(&body, time).map_err(|why| ReadError::new(source, &why.to_string()))?;
+            for warning in &answer.warnings {
+                log::warning(&format!("Vault warns about {source}: {warning}"));
+            }
+            Ok((answer.values, answer.lifetime))
+        }
         Err(failed) => {
             if matches!(failed.error, VaultError::Refused { .. } | VaultError::Permanent(_)) {
                 mounts.forget(&mount).await;

@@ -5,6 +5,13 @@ use super::reference::Source;
 use super::request::SecretRequest;
 use crate::vault::{FailedRead, PREFLIGHT_DENIED, VaultError};
 
+/// Vault answers 500 for these causes, although only an operator can fix them: a role outside of `allowed_roles`, a
+/// missing connection, and SQL that is wrong or not permitted.
+const MISCONFIGURED: [&str; 3] = ["is not an allowed role", "failed to find entry for connection", "SQLSTATE 42"];
+
+/// How many other places of `data/` an error names.
+const LONGER_MOUNTS_MAX: usize = 3;
+
 pub(crate) struct ReadError {
     /// Whole sentences.
     pub(crate) text: String,
@@ -27,6 +34,8 @@ impl ReadError {
             other(&error, "Check the path, and let pods reach sys/internal/ui/mounts")
         } else if is_token_refused && source.namespace().is_empty() {
             token_refused(&error)
+        } else if source.path.starts_with("v1/") {
+            "permission denied, or there is no mount v1/. Remove v1/, which belongs only in a URL".to_owned()
         } else {
             let namespace = if source.namespace().is_empty() { "" } else { " or namespace" };
             format!("permission denied, or there is no such mount{namespace}. {}", guess_rule(source))
@@ -38,18 +47,29 @@ impl ReadError {
         if let Some(why) = failed.not_found.as_ref().and_then(|body| not_found(body, request)) {
             return Self::new(source, &why);
         }
-        let why = match &failed.error {
+        let error = match failed.error {
+            VaultError::Unavailable { status, words: Some(words), .. }
+                if MISCONFIGURED.iter().any(|cause| words.contains(cause)) =>
+            {
+                VaultError::Refused { status, words }
+            }
+            error => error,
+        };
+        let why = match &error {
             error if error.contains(&["invalid token"]) => token_refused(error),
             VaultError::Refused { status: 403, .. } => {
                 let rule = rule(source, &request.path, request.issues);
-                format!("permission denied. Add this rule to a policy of the AppRole: {rule}")
+                format!(
+                    "permission denied. Add this rule to a policy of the AppRole: {rule}. {}",
+                    script_remedy(request.issues)
+                )
             }
             VaultError::Refused { status: 405, .. } => {
-                other(&failed.error, "The path must support `vault read`, or be issue/ROLE on a PKI mount")
+                other(&error, "The path must support `vault read`, or be issue/ROLE on a PKI mount")
             }
             error => other(error, "Correct the reference, or the role in Vault"),
         };
-        Self { vault: Some(failed.error), ..Self::new(source, &why) }
+        Self { vault: Some(error), ..Self::new(source, &why) }
     }
 }
 
@@ -84,13 +104,27 @@ fn other(error: &VaultError, remedy: &str) -> String {
 
 /// Vault does not name the engine to a token that has no permission on the mount.
 fn guess_rule(source: &Source) -> String {
-    let (mount, name) = source.path.split_once('/').unwrap_or_default();
     let plain = rule(source, &source.path, source.path.contains("/issue/"));
     let start = "Check the path, and add this rule to a policy of the AppRole";
     if ["/data/", "/issue/", "creds/"].iter().any(|part| source.path.contains(part)) {
         return format!("{start}: {plain}");
     }
-    format!("{start}: {} for KV version 2, otherwise {plain}", rule(source, &format!("{mount}/data/{name}"), false))
+    let with_data = |(end, _): (usize, &str)| format!("{}/data{}", &source.path[..end], &source.path[end..]);
+    let mut kv2_paths = source.path.match_indices('/').map(with_data);
+    let kv2 = rule(source, &kv2_paths.next().unwrap_or_default(), false);
+    let longer: Vec<_> = kv2_paths.take(LONGER_MOUNTS_MAX).collect();
+    let longer = match longer.as_slice() {
+        [] => String::new(),
+        paths => format!(" If the path of the mount is longer, data/ follows it: {}.", paths.join(" or ")),
+    };
+    format!("{start}: {kv2} for KV version 2, otherwise {plain}.{longer} {}", script_remedy(false))
+}
+
+fn script_remedy(issues: bool) -> String {
+    format!(
+        "With the label, the option {} of add-application.sh adds the rule",
+        if issues { "--issue" } else { "--read" }
+    )
 }
 
 fn rule(source: &Source, path: &str, issues: bool) -> String {

@@ -21,6 +21,10 @@ const CONNECTIONS_MAX: usize = 4;
 /// The limit for one try. A cloud provider may need many seconds to create credentials.
 const TRY_MAX: Duration = Duration::from_secs(30);
 
+/// Vault's integrated storage elects a new active node within about 10 s.
+const ELECTION_MAX: Duration = Duration::from_secs(30);
+const ELECTION_WAIT: Duration = Duration::from_secs(1);
+
 /// How long running requests get after a failure. Vault revokes only finished leases with their token.
 const FINISH_MAX: Duration = Duration::from_secs(3);
 
@@ -129,7 +133,9 @@ impl Shared {
                 (Err(error), _) => error,
             };
             let Some(wait) = self.wait_before_retry(&error, tries) else { return Err(error) };
-            log::debug(&format!("{} Trying again in {wait:?}.", error.text));
+            // With LOG_LEVEL=error, the log would otherwise be empty until TIMEOUT.
+            let log = if tries == 0 && !error.is_token_refused { log::error } else { log::debug };
+            log(&format!("{} Trying again in {wait:?}.", error.text));
             if timeout(wait, stop.wait_for(|stop| *stop)).await.is_ok() {
                 return Err(error);
             }
@@ -142,6 +148,10 @@ impl Shared {
         if error.is_token_refused {
             return (self.started.elapsed() < UNKNOWN_FOR && UNKNOWN_WAIT < left).then_some(UNKNOWN_WAIT);
         }
-        wait_before_retry(error.vault.as_ref()?, tries, entropy::random().unwrap_or(0), left)
+        let error = error.vault.as_ref()?;
+        if error.is_redirect_of_a_standby() {
+            return (self.started.elapsed() < ELECTION_MAX && ELECTION_WAIT < left).then_some(ELECTION_WAIT);
+        }
+        wait_before_retry(error, tries, entropy::random().unwrap_or(0), left)
     }
 }

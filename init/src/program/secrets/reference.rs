@@ -39,8 +39,10 @@ pub(super) struct Reference {
 pub(super) enum ReferenceError {
     #[error("a % must start the encoding of UTF-8 text. Write %25 for the character itself")]
     Encoding,
-    #[error("the reference must start with a path in Vault. Remove `vault:` or Vault's address")]
+    #[error("the reference must start with a path in Vault. Remove Vault's address, or a second `vault:`")]
     Scheme,
+    #[error("the path starts with /. Remove it")]
+    LeadingSlash,
     #[error("the path has no /. Write the mount and the secret, such as secret/shop/db")]
     NoMount,
     #[error("the {0} has a control character, or an empty part, `.` or `..` between slashes. Remove it")]
@@ -66,6 +68,9 @@ pub(super) fn parse(text: &str) -> Result<Reference, ReferenceError> {
     let path = decode(path)?;
     if path.starts_with("vault:") || path.contains("://") {
         return Err(ReferenceError::Scheme);
+    }
+    if path.starts_with('/') {
+        return Err(ReferenceError::LeadingSlash);
     }
     if !path.contains('/') {
         return Err(ReferenceError::NoMount);
@@ -171,7 +176,7 @@ mod tests {
             ("https://vault/v1/secret/a", E::Scheme),
             ("secret/100%", E::Encoding),
             ("secret/%ff", E::Encoding),
-            ("/secret/a", E::Segment("path")),
+            ("/secret/a", E::LeadingSlash),
             ("secret/a/", E::Segment("path")),
             ("secret//a", E::Segment("path")),
             ("secret/../sys/seal", E::Segment("path")),

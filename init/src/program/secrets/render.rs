@@ -9,6 +9,7 @@ use zeroize::Zeroizing;
 use super::generations::{File, Tree};
 use super::plan::{Entry, MODE, Plan, Target, is_file_name};
 use super::reference::encode;
+use super::values::COUNTDOWN;
 use super::{FILES_MAX, TOTAL_BYTES_MAX, Values, env_file};
 use crate::exit::{Cause, Failure};
 
@@ -43,8 +44,9 @@ struct Output {
 pub(super) fn render(plan: &Plan, answers: &[(usize, &Values)], current: &Trees) -> Result<Trees, Failure> {
     let mut output = Output::default();
     for entry in &plan.entries {
-        let added = match answers.iter().find(|(source, _)| *source == entry.source) {
-            Some((_, values)) => select(entry, values).and_then(|parts| output.add(entry, parts, entry.is_base64)),
+        let values = answers.iter().find(|(source, _)| *source == entry.source).map(|(_, values)| *values);
+        let added = match values.filter(|values| !only_counted_down(entry, values, current)) {
+            Some(values) => select(entry, values).and_then(|parts| output.add(entry, parts, entry.is_base64)),
             None => match current.parts(entry) {
                 Some(parts) => output.add(entry, parts, false),
                 None => Err("it was removed from the volume. Restart the container".to_owned()),
@@ -64,10 +66,31 @@ pub(super) fn render(plan: &Plan, answers: &[(usize, &Values)], current: &Trees)
     Ok(Trees { files: output.files, env })
 }
 
+/// Whether the files have the whole secret, with an older countdown.
+fn only_counted_down(entry: &Entry, values: &Values, current: &Trees) -> bool {
+    let Some(parts) = current.parts(entry).filter(|_| values.counts_down && entry.key.is_none()) else { return false };
+    let new = without_countdown(values.parts());
+    match (&entry.target, parts.as_slice()) {
+        (Target::File(_), [(_, json)]) => {
+            let old = str::from_utf8(json).ok().and_then(Values::parse);
+            old.is_some_and(|old| without_countdown(old.parts()) == new)
+        }
+        _ => without_countdown(parts) == new,
+    }
+}
+
+fn without_countdown(mut parts: Parts<'_>) -> Parts<'_> {
+    parts.retain(|(key, _)| *key != COUNTDOWN);
+    parts
+}
+
 fn select<'a>(entry: &Entry, values: &'a Values) -> Result<Parts<'a>, String> {
     match (&entry.target, &entry.key) {
         (_, Some(key)) => match values.keys.get(key) {
             Some(value) => Ok(vec![("", value.as_bytes())]),
+            None if key.contains('#') => {
+                Err("the secret has no such key. For a version, write PATH?version=3#KEY".to_owned())
+            }
             None => Err(format!("the secret has no such key. Use one of its keys: {}", key_names(values))),
         },
         (Target::Directory(_), None) if values.keys.is_empty() => Err("the secret has no keys. Add one".to_owned()),
@@ -76,7 +99,7 @@ fn select<'a>(entry: &Entry, values: &'a Values) -> Result<Parts<'a>, String> {
                 "the key {:?} is not a valid file name. Rename it, write each key with NAME=PATH#KEY, or use format=json",
                 shorten(key)
             )),
-            None => Ok(values.keys.iter().map(|(key, value)| (key.as_str(), value.as_bytes())).collect()),
+            None => Ok(values.parts()),
         },
         (_, None) => Ok(vec![("", values.json.as_bytes())]),
     }

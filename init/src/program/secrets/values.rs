@@ -6,11 +6,19 @@ use zeroize::Zeroizing;
 
 use super::json::{self, Object};
 
+/// The seconds until the rotation of a static role.
+pub(super) const COUNTDOWN: &str = "ttl";
+
+const CERTIFICATE_START: &str = "-----BEGIN CERTIFICATE-----";
+const CERTIFICATE_END: &str = "-----END CERTIFICATE-----";
+
 pub(crate) struct Values {
     /// The whole secret, as Vault sent it.
     pub(super) json: Zeroizing<String>,
     /// The content of a string, or the JSON of any other value.
     pub(super) keys: BTreeMap<String, Zeroizing<String>>,
+    /// The key [`COUNTDOWN`] changes with each read, also if the credential does not.
+    pub(super) counts_down: bool,
 }
 
 impl Values {
@@ -20,7 +28,11 @@ impl Values {
         for (key, value) in Object::parse(text)?.0 {
             keys.insert(key, if value.starts_with('"') { json::string(value)? } else { value.to_owned().into() });
         }
-        Some(Self { json: text.to_owned().into(), keys })
+        Some(Self { json: text.to_owned().into(), keys, counts_down: false })
+    }
+
+    pub(super) fn parts(&self) -> Vec<(&str, &[u8])> {
+        self.keys.iter().map(|(key, value)| (key.as_str(), value.as_bytes())).collect()
     }
 
     /// For an issued certificate. TLS servers read a chain as PEM and not as a JSON list, and most of them expect it in
@@ -31,13 +43,20 @@ impl Values {
         let chain: Vec<&str> = issuers.iter().flat_map(|pem| [pem.trim_end(), "\n"]).collect();
         let chain = chain.concat();
         if let Some(certificate) = self.keys.get("certificate") {
-            // With format=pem_bundle, the certificate contains the private key.
-            let full_chain = Zeroizing::new([certificate.trim_end(), "\n", &chain].concat());
+            let full_chain = Zeroizing::new([first_certificate(certificate).trim_end(), "\n", &chain].concat());
             self.keys.insert("full_chain".to_owned(), full_chain);
         }
         if !chain.is_empty() {
             self.keys.insert("ca_chain".to_owned(), chain.into());
         }
+    }
+}
+
+/// With format=pem_bundle, Vault's `certificate` also has the private key and the issuers.
+fn first_certificate(pem: &str) -> &str {
+    match (pem.find(CERTIFICATE_START), pem.find(CERTIFICATE_END)) {
+        (Some(start), Some(end)) if start < end => &pem[start..end + CERTIFICATE_END.len()],
+        _ => pem,
     }
 }
 
@@ -70,6 +89,16 @@ mod tests {
         for text in ["", "null", "[]", r#"{"a":1"#, r#"{"a":1,}"#, r#"{"a":"\ud83d"}"#, r#"{"a":"\ude00\ud83d"}"#] {
             assert!(Values::parse(text).is_none(), "{text}");
         }
+    }
+
+    #[test]
+    fn full_chain_of_a_bundle_has_no_key() {
+        let [leaf, issuer] = ["LEAF", "ISSUER"].map(|name| format!("{CERTIFICATE_START}\n{name}\n{CERTIFICATE_END}"));
+        let bundle = format!("-----BEGIN EC PRIVATE KEY-----\nKEY\n-----END EC PRIVATE KEY-----\n{leaf}\n{issuer}");
+        let text = serde_json::json!({"certificate": bundle, "ca_chain": [issuer]}).to_string();
+        let mut values = Values::parse(&text).unwrap();
+        values.add_chains();
+        assert_eq!(*values.keys["full_chain"], format!("{leaf}\n{issuer}\n"));
     }
 
     #[test]

@@ -18,6 +18,12 @@ pub(crate) struct Volumes {
     env: Option<Directory>,
 }
 
+struct Update<'a> {
+    directory: &'a Directory,
+    current: &'a Tree,
+    new: &'a Tree,
+}
+
 impl Volumes {
     /// Keeps the current files, and repairs them if a process was killed while it wrote.
     pub(crate) fn open(plan: Arc<Plan>, credentials: &Directory) -> Result<Self, Failure> {
@@ -40,12 +46,15 @@ impl Volumes {
     }
 
     /// Writes these sources, and takes all others from the current files. Returns whether a file has changed.
-    pub(crate) fn update(&self, answers: &[(usize, &Values)]) -> Result<bool, Failure> {
+    pub(crate) fn update<'a>(&'a self, answers: &[(usize, &Values)]) -> Result<bool, Failure> {
         let current = self.read()?;
         let new = render(&self.plan, answers, &current)?;
         let both = [(&self.files, &current.files, &new.files), (&self.env, &current.env, &new.env)];
         let changed = both.into_iter().filter(|(_, current, new)| !contents(current).eq(contents(new)));
-        let changed: Vec<_> = changed.filter_map(|(directory, _, new)| Some((directory.as_ref()?, new))).collect();
+        let update = |(directory, current, new): (&'a Option<Directory>, _, _)| {
+            Some(Update { directory: directory.as_ref()?, current, new })
+        };
+        let changed: Vec<_> = changed.filter_map(update).collect();
         if let Err(failure) = write(&changed) {
             if let Err(second) = self.for_each(Generations::repair) {
                 log::error(&second.what);
@@ -91,10 +100,10 @@ fn contents(tree: &Tree) -> impl Iterator<Item = (&String, &[u8])> {
 }
 
 /// Prepares all volumes before it changes one, because only preparing needs space.
-fn write(changed: &[(&Directory, &Tree)]) -> Result<(), Failure> {
+fn write(changed: &[Update]) -> Result<(), Failure> {
     let mut prepared = Vec::new();
-    for (directory, tree) in changed {
-        prepared.push((directory, apply(directory, |generations| generations.prepare(tree))?));
+    for Update { directory, current, new } in changed {
+        prepared.push((directory, apply(directory, |generations| generations.prepare(new, current))?));
     }
     prepared.iter().try_for_each(|(directory, new)| apply(directory, |generations| generations.activate(new)))
 }

@@ -4,11 +4,12 @@ use std::time::Duration;
 
 use hyper::Method;
 use serde::Deserialize;
+use serde::de::IgnoredAny;
 use tokio::time::Instant;
 use wire::gojson::{self, Value};
 use zeroize::Zeroizing;
 
-use super::{Call, Vault, VaultError, parse, seconds};
+use super::{Call, Data, Vault, VaultError, parse, seconds};
 
 pub(crate) struct LeaseRequest<'a> {
     pub(crate) token: &'a str,
@@ -23,12 +24,26 @@ struct Renewed {
     lease_duration: i64,
 }
 
+#[derive(Deserialize)]
+struct Found {
+    ttl: i64,
+    /// `None`: the lease never expires.
+    expire_time: Option<IgnoredAny>,
+}
+
 impl Vault {
     /// Returns the new TTL.
     pub(crate) async fn renew_lease(&mut self, lease: &LeaseRequest<'_>) -> Result<Duration, VaultError> {
         let body = self.ask_about_lease("renew", lease).await?;
         let renewed: Renewed = parse(&body, "renewal").map_err(|failed| failed.error)?;
-        Ok(seconds(renewed.lease_duration))
+        Ok(seconds(renewed.lease_duration).saturating_sub(self.age))
+    }
+
+    /// Returns whether the lease is valid. A revoked lease stays, with no time left, until the database has deleted its user.
+    pub(crate) async fn check_lease(&mut self, lease: &LeaseRequest<'_>) -> Result<bool, VaultError> {
+        let body = self.ask_about_lease("lookup", lease).await?;
+        let found: Data<Found> = parse(&body, "lookup").map_err(|failed| failed.error)?;
+        Ok(found.data.ttl > 0 || found.data.expire_time.is_none())
     }
 
     /// The policy `default` does not allow this request.

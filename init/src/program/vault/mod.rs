@@ -24,7 +24,7 @@ use zeroize::Zeroizing;
 
 pub(crate) use self::lease::LeaseRequest;
 pub(crate) use self::response::{CallError, VaultError, wait_before_retry};
-use self::response::{classify, date, same_server_path, unexpected};
+use self::response::{age, classify, date, same_server_path, unexpected};
 pub(crate) use self::secrets::FailedRead;
 pub(crate) use self::token::{PREFLIGHT_DENIED, seconds};
 use crate::config::Config;
@@ -54,6 +54,11 @@ pub(crate) const UNKNOWN_WAIT: Duration = Duration::from_millis(250);
 
 /// The writes that a node must have replicated before it answers.
 const X_VAULT_INDEX: HeaderName = HeaderName::from_static("x-vault-index");
+
+const X_REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id");
+
+/// A value of 1 MiB fits, also as base64. That is the limit of a Kubernetes Secret, and of Vault's integrated storage.
+const SECRET_BYTES_MAX: usize = 2 << 20;
 
 /// How many redirects to the same server are followed. A standby behind a load balancer redirects to its own address.
 const REDIRECTS_MAX: usize = 2;
@@ -127,6 +132,8 @@ pub(crate) struct Vault {
     index: Option<HeaderValue>,
     /// The time in Vault's last answer.
     pub(crate) time: Option<Timestamp>,
+    /// How long the last answer has been in a cache, such as that of Vault Proxy. Its TTLs count from before that.
+    pub(crate) age: Duration,
 }
 
 struct Call<'a> {
@@ -166,6 +173,7 @@ impl Vault {
             namespace,
             index,
             time: None,
+            age: Duration::ZERO,
         })
     }
 
@@ -253,7 +261,7 @@ impl Vault {
     }
 
     async fn once(&mut self, call: &Call<'_>, deadline: Instant) -> Result<Zeroizing<Vec<u8>>, CallError> {
-        let reply = self.send(call, None, deadline).await?;
+        let reply = self.send(call, false, deadline).await?;
         if reply.status.is_success() {
             Ok(reply.body)
         } else {
@@ -261,28 +269,28 @@ impl Vault {
         }
     }
 
-    /// Returns the first answer that is not a redirect. `answer_max`: see [`RequestParts`].
-    async fn send(
-        &mut self,
-        call: &Call<'_>,
-        answer_max: Option<usize>,
-        deadline: Instant,
-    ) -> Result<Reply, CallError> {
+    /// Returns the first answer that is not a redirect.
+    async fn send(&mut self, call: &Call<'_>, reads_secret: bool, deadline: Instant) -> Result<Reply, CallError> {
         let seen = |error| CallError { error, lost: false };
+        let answer_max = reads_secret.then_some(SECRET_BYTES_MAX);
         let mut path = format!("{}/v1/{}", self.client.endpoint().base, call.path);
         for _ in 0..=REDIRECTS_MAX {
-            let headers = self.headers(call.token).map_err(seen)?;
+            let mut headers = self.headers(call.token).map_err(seen)?;
+            if reads_secret {
+                // The cache of Vault Proxy answers an equal request with the credentials that are to be replaced.
+                headers.insert(X_REQUEST_ID, crate::entropy::random().unwrap_or(0).into());
+            }
             let ask =
                 RequestParts { method: call.method.clone(), path: &path, headers, body: call.body.clone(), answer_max };
             let reply = self.client.send(ask, deadline).await.map_err(|error| self.no_answer(error))?;
             self.time = date(&reply.headers);
+            self.age = age(&reply.headers);
             self.index = reply.headers.get(X_VAULT_INDEX).cloned().or(self.index.take());
             if !reply.status.is_redirection() {
                 return Ok(reply);
             }
             let own = self.client.endpoint();
-            path = same_server_path(&reply, own)
-                .map_err(|why| seen(VaultError::Permanent(format!("{own} {why}").into())))?;
+            path = same_server_path(&reply, own).map_err(|why| seen(why.into_error(own)))?;
         }
         Err(seen(VaultError::Permanent(format!("{} redirects in a loop", self.client.endpoint()).into())))
     }

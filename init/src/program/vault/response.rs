@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use hyper::StatusCode;
-use hyper::header::{DATE, HeaderMap, LOCATION, RETRY_AFTER};
+use hyper::header::{AGE, DATE, HeaderMap, LOCATION, RETRY_AFTER};
 use jiff::Timestamp;
 use jiff::fmt::rfc2822::DateTimeParser;
 use serde::Deserialize;
@@ -26,6 +26,9 @@ pub(super) const WORDS_CHARS_MAX: usize = 300;
 
 /// Vault's errors for an unknown wrapping token, in old and new versions.
 const UNKNOWN_TOKEN: [&str; 2] = ["wrapping token is not valid or does not exist", "bad token"];
+
+const STANDBY_REMEDY: &str = "A standby does that while Vault elects a new active node. If it lasts, use the address of \
+                              the active node, or let standbys forward requests.";
 
 const PROXY_REMEDY: &str =
     "Check whether Vault is running, and what is between this pod and Vault: a proxy, a load balancer or an ingress.";
@@ -88,6 +91,10 @@ impl VaultError {
             return false;
         };
         words.iter().any(|words| text.contains(words))
+    }
+
+    pub(crate) fn is_redirect_of_a_standby(&self) -> bool {
+        self.remedy() == Some(STANDBY_REMEDY)
     }
 
     pub(crate) fn is_unknown_token(&self) -> bool {
@@ -169,6 +176,10 @@ pub(super) fn date(headers: &HeaderMap) -> Option<Timestamp> {
     DateTimeParser::new().relaxed_weekday(true).parse_timestamp(headers.get(DATE)?.as_bytes()).ok()
 }
 
+pub(super) fn age(headers: &HeaderMap) -> Duration {
+    Duration::from_secs(headers.get(AGE).and_then(|value| value.to_str().ok()?.parse().ok()).unwrap_or(0))
+}
+
 /// Vault's errors as one short line, without the secrets.
 fn one_line(errors: &[String], secrets: &[&str]) -> String {
     let mut text = errors.join("; ");
@@ -188,10 +199,15 @@ pub(super) enum RedirectError {
     Status(u16),
     #[error("redirects to an invalid address: {0}")]
     Invalid(#[from] EndpointError),
-    #[error(
-        "redirects to {0}; the token is not sent to another host. Use the address of the active Vault node, or let standbys forward requests"
-    )]
+    #[error("redirects to {0}; the token is not sent to another host")]
     AnotherHost(String),
+}
+
+impl RedirectError {
+    pub(super) fn into_error(self, own: &Endpoint) -> VaultError {
+        let remedy = matches!(self, Self::AnotherHost(_)).then_some(STANDBY_REMEDY);
+        VaultError::Permanent(Problem { text: format!("{own} {self}"), remedy })
+    }
 }
 
 /// The path of a redirect, if it stays on the same server and keeps the method.

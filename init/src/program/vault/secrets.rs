@@ -7,9 +7,6 @@ use zeroize::Zeroizing;
 use super::response::classify;
 use super::{Call, Vault, VaultError};
 
-/// A value of 1 MiB fits, also as base64. That is the limit of a Kubernetes Secret, and of Vault's integrated storage.
-const SECRET_BYTES_MAX: usize = 2 << 20;
-
 pub(crate) struct FailedRead {
     pub(crate) error: VaultError,
     /// The body of a 404. KV says there whether a version is deleted or destroyed.
@@ -19,7 +16,7 @@ pub(crate) struct FailedRead {
 impl Vault {
     /// A client with the same settings, and a connection of its own.
     pub(crate) fn another(&self) -> Self {
-        Self { client: self.client.another(), namespace: self.namespace.clone(), index: self.index.clone(), time: None }
+        Self { client: self.client.another(), namespace: self.namespace.clone(), index: self.index.clone(), ..*self }
     }
 
     pub(crate) async fn read(
@@ -31,7 +28,7 @@ impl Vault {
         deadline: Instant,
     ) -> Result<Zeroizing<Vec<u8>>, FailedRead> {
         let call = Call { method, path, token: Some(token), body, secrets: &[token], try_max: None };
-        let reply = self.send(&call, Some(SECRET_BYTES_MAX), deadline).await;
+        let reply = self.send(&call, true, deadline).await;
         let reply = reply.map_err(|failed| FailedRead { error: failed.error, not_found: None })?;
         if reply.status.is_success() {
             return Ok(reply.body);

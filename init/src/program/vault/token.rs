@@ -58,8 +58,9 @@ impl Vault {
         let body = self.ask_once(Method::PUT, "auth/token/renew-self", token, deadline).await?;
         let Renewed { auth, warnings } = parse(&body, "renewal").map_err(|failed| failed.error)?;
         Ok(Renewal {
-            lease: seconds(auth.lease_duration),
-            is_capped: warnings.iter().flatten().any(|warning| warning.contains(TTL_IS_CAPPED)),
+            lease: seconds(auth.lease_duration).saturating_sub(self.age),
+            // A cache repeats its answer, so later renewals extend nothing either.
+            is_capped: !self.age.is_zero() || warnings.iter().flatten().any(|warning| warning.contains(TTL_IS_CAPPED)),
             has_limited_uses: auth.num_uses != 0,
         })
     }

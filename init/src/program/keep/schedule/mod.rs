@@ -33,6 +33,7 @@ pub(super) enum SecretEvent {
     Read(SourceId, Outcome),
     /// [`Answer::Unknown`]: the lease or its token does not exist.
     Renewed(SourceId, LeaseId, Answer),
+    Checked(SourceId, LeaseId, Answer),
 }
 
 /// Each `Duration` is a time limit.
@@ -41,6 +42,8 @@ pub(super) enum SecretAction {
     /// Read the source, and update its files.
     Read(SourceId, TokenId, Duration),
     Renew(SourceId, LeaseId, TokenId, Duration),
+    /// Ask whether the lease was revoked.
+    Check(SourceId, LeaseId, TokenId, Duration),
     /// Store one record for each source, and forget all other leases.
     Save(Vec<SourceRecord>),
     Log(SourceId, SecretNotice),
@@ -61,6 +64,8 @@ pub(super) struct Schedule {
     sources: Vec<SourceSchedule>,
     saved: Vec<SourceRecord>,
     refresh_interval: Duration,
+    /// For the leases in the files: the refresh interval, with this pod's jitter.
+    check_interval: Duration,
     can_call: bool,
     /// When the last call brought a token.
     called: Option<Time>,
@@ -80,7 +85,8 @@ impl Schedule {
     ) -> Self {
         let mut jitter = Jitter(!seed);
         let sources = saved.iter().map(|record| SourceSchedule::new(record, now, &mut jitter)).collect();
-        Self { sources, saved, refresh_interval, can_call, called: None, notices: Vec::new(), jitter }
+        let check_interval = jitter.apply(refresh_interval);
+        Self { sources, saved, refresh_interval, check_interval, can_call, called: None, notices: Vec::new(), jitter }
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -97,17 +103,22 @@ impl Schedule {
     pub(super) fn apply(&mut self, event: SecretEvent, now: Time) -> bool {
         let answer = match event {
             SecretEvent::Read(id, outcome) => {
-                self.sources[id].read(outcome, now, self.refresh_interval, &mut self.jitter);
+                self.sources[id].on_read_finished(outcome, now, self.refresh_interval, &mut self.jitter);
                 let Outcome::Failed(answer) = outcome else { return false };
                 answer
             }
             SecretEvent::Renewed(id, lease, answer) => {
                 let lease = self.sources[id].leases_mut().find(|other| other.id == lease);
-                lease.into_iter().for_each(|lease| lease.answered(answer, now, &mut self.jitter));
+                lease.into_iter().for_each(|lease| lease.on_renewed(answer, now, &mut self.jitter));
+                answer
+            }
+            SecretEvent::Checked(id, lease, answer) => {
+                let lease = self.sources[id].leases_mut().find(|other| other.id == lease);
+                lease.into_iter().for_each(|lease| lease.on_checked(answer, now));
                 answer
             }
         };
-        !matches!(answer, Answer::Renewed { .. } | Answer::Refused)
+        !matches!(answer, Answer::Renewed { .. } | Answer::Valid(_) | Answer::Refused)
     }
 
     pub(super) fn retry_after_call(&mut self, now: Time) {
@@ -129,7 +140,8 @@ impl Schedule {
         let of_source = |source: &SourceSchedule| {
             let renewals = source.leases().filter_map(|lease| Some(lease.renewal()?.0));
             let read = source.next_read(tokens, now).filter(|_| has_room || source.expires());
-            renewals.chain(read).chain(source.next_expiry(tokens)).min()
+            let check = source.current.as_ref().and_then(|lease| Some(lease.next_check(self.check_interval)?.0));
+            renewals.chain(check).chain(read).chain(source.next_expiry(tokens)).min()
         };
         self.sources.iter().filter_map(of_source).min()
     }
@@ -149,6 +161,11 @@ impl Schedule {
                 if let Some((_, token)) = lease.renewal().filter(|(at, _)| *at <= now) {
                     actions.push(SecretAction::Renew(id, lease.id, token, lease.start_renewal(now)));
                 }
+            }
+            if let Some(lease) = &mut self.sources[id].current
+                && let Some((_, token)) = lease.next_check(self.check_interval).filter(|(at, _)| *at <= now)
+            {
+                actions.push(SecretAction::Check(id, lease.id, token, lease.start_check(now)));
             }
         }
         if let Some(token) = tokens.current.filter(|_| !is_stopping) {

@@ -32,6 +32,9 @@ pub(super) struct SecretLease {
     is_renewable: bool,
     pub(super) lease: Lease,
     pub(super) retry: Retry,
+    /// When a request about the lease last started, or `keep` did.
+    checked: Time,
+    is_checking: bool,
 }
 
 impl SecretLease {
@@ -40,7 +43,7 @@ impl SecretLease {
         let LeaseRecord { id, owner, length, expires, is_renewable } = record;
         let mut lease = Lease::new(length, expires, is_renewable, now);
         lease.renews_early = true;
-        Self { id, owner, is_renewable, lease, retry: Retry::default() }
+        Self { id, owner, is_renewable, lease, retry: Retry::default(), checked: now, is_checking: false }
     }
 
     pub(super) fn fetched(record: LeaseRecord, asked: Time, now: Time, jitter: &mut Jitter) -> Self {
@@ -109,10 +112,34 @@ impl SecretLease {
 
     /// Returns the time limit of the request.
     pub(super) fn start_renewal(&mut self, now: Time) -> Duration {
+        self.checked = now;
         self.retry.start(now, Some(self.lease.expires), REQUEST_MAX)
     }
 
-    pub(super) fn answered(&mut self, answer: Answer, now: Time, jitter: &mut Jitter) {
+    /// When to ask whether the lease was revoked, and with which token. A renewal shows that too, but may be days away.
+    pub(super) fn next_check(&self, interval: Duration) -> Option<(Time, TokenId)> {
+        let owner = self.owner.filter(|_| !self.is_checking)?;
+        Some((self.checked + interval, owner))
+    }
+
+    /// Returns the time limit of the request.
+    pub(super) fn start_check(&mut self, now: Time) -> Duration {
+        self.checked = now;
+        self.is_checking = true;
+        REQUEST_MAX
+    }
+
+    pub(super) fn on_checked(&mut self, answer: Answer, now: Time) {
+        self.is_checking = false;
+        match answer {
+            Answer::Unknown => self.lease.revoked(now),
+            // A policy may allow renewals and no lookups.
+            Answer::Forbidden | Answer::Refused => self.lease.renew_now(now),
+            _ => {}
+        }
+    }
+
+    pub(super) fn on_renewed(&mut self, answer: Answer, now: Time, jitter: &mut Jitter) {
         if let Some(retry_after) = answer.retry_after() {
             return self.retry.fail(now, retry_after, jitter);
         }

@@ -20,6 +20,9 @@ const REPLACED_MAX: usize = 4;
 /// Vault rounds the time until a static role's rotation down.
 const ROTATION_WAIT: Duration = Duration::from_secs(1);
 
+/// A secret that arrives with no more time left than this is of no use.
+const USEFUL_MIN: Duration = Duration::from_secs(1);
+
 /// With this part of the TTL left, credentials are replaced whatever the cause. It comes after the retry that follows
 /// an outage of half of the TTL, so such an outage costs no new credentials.
 const LAST_RESORT_PART: u32 = 15;
@@ -48,12 +51,15 @@ pub(in crate::keep) struct SourceRecord {
     pub(in crate::keep) current: Option<LeaseRecord>,
     /// The oldest first.
     pub(in crate::keep) replaced: Vec<LeaseRecord>,
+    /// The first scheduled rotation that has not been seen yet. Commit 43b6d7f ignores it, and does not write it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(in crate::keep) rotation_due: Option<Time>,
 }
 
 impl SourceRecord {
     /// The state file does not have the source.
     pub(in crate::keep) const UNKNOWN: Self =
-        Self { read_at: Some(Time::ZERO), valid_until: None, current: None, replaced: Vec::new() };
+        Self { read_at: Some(Time::ZERO), valid_until: None, current: None, replaced: Vec::new(), rotation_due: None };
 
     pub(in crate::keep) fn leases(&self) -> impl Iterator<Item = &LeaseRecord> {
         self.replaced.iter().chain(&self.current)
@@ -70,6 +76,15 @@ impl SourceRecord {
             Lifetime::Pinned => {}
             Lifetime::Static => record.read_at = Some(asked + interval),
             Lifetime::Rotates(left) => record.read_at = Some(asked + interval.min(left + ROTATION_WAIT)),
+            Lifetime::Scheduled(rotation) => {
+                let left = if rotation.may_be_due { Duration::ZERO } else { rotation.left };
+                record.read_at = Some(asked + interval.min(ROTATION_WAIT + left));
+                record.rotation_due = Some(asked + rotation.left);
+            }
+            Lifetime::Token(life) => {
+                record.read_at = Some(asked + interval.min(life - life / 3));
+                record.valid_until = Some(asked + life);
+            }
             Lifetime::Certificate(life) => {
                 record.read_at = Some(asked + life * 2 / 3);
                 record.valid_until = Some(asked + life);
@@ -86,7 +101,9 @@ impl SourceRecord {
 
 pub(super) struct SourceSchedule {
     read_at: Option<Time>,
-    certificate_expires: Option<Time>,
+    /// The expiry of a certificate or a token.
+    unleased_expires: Option<Time>,
+    rotation_due: Option<Time>,
     pub(super) current: Option<SecretLease>,
     replaced: Vec<SecretLease>,
     retry: Retry,
@@ -104,7 +121,8 @@ impl SourceSchedule {
         let read_at = record.read_at.map(|at| if is_static && now < at { now + jitter.apply(at - now) } else { at });
         Self {
             read_at,
-            certificate_expires: record.valid_until.filter(|_| record.current.is_none()),
+            unleased_expires: record.valid_until.filter(|_| record.current.is_none()),
+            rotation_due: record.rotation_due,
             current: record.current.as_ref().map(restore),
             replaced: record.replaced.iter().map(restore).collect(),
             retry: Retry::default(),
@@ -122,6 +140,7 @@ impl SourceSchedule {
             valid_until: self.valid_until(tokens),
             current: self.current.as_ref().map(SecretLease::record),
             replaced: self.replaced.iter().map(SecretLease::record).collect(),
+            rotation_due: self.rotation_due,
         }
     }
 
@@ -134,7 +153,7 @@ impl SourceSchedule {
     }
 
     pub(super) fn expires(&self) -> bool {
-        self.current.is_some() || self.certificate_expires.is_some()
+        self.current.is_some() || self.unleased_expires.is_some()
     }
 
     pub(super) fn leases(&self) -> impl Iterator<Item = &SecretLease> {
@@ -146,12 +165,12 @@ impl SourceSchedule {
     }
 
     fn valid_until(&self, tokens: Tokens) -> Option<Time> {
-        self.current.as_ref().map(|current| current.valid_until(tokens)).or(self.certificate_expires)
+        self.current.as_ref().map(|current| current.valid_until(tokens)).or(self.unleased_expires)
     }
 
     /// When the values in the files expire, unless they already have.
     pub(super) fn next_expiry(&self, tokens: Tokens) -> Option<Time> {
-        let end = self.current.as_ref().map(|current| current.end(tokens)).or(self.certificate_expires);
+        let end = self.current.as_ref().map(|current| current.end(tokens)).or(self.unleased_expires);
         end.filter(|_| !self.has_expired)
     }
 
@@ -161,7 +180,7 @@ impl SourceSchedule {
         let was_expired = self.has_expired;
         self.has_expired = match &mut self.current {
             Some(current) => !current.settle(tokens, now) || current.end(tokens) <= now,
-            None => self.certificate_expires.is_some_and(|at| at <= now),
+            None => self.unleased_expires.is_some_and(|at| at <= now),
         };
         self.has_expired && !was_expired
     }
@@ -211,7 +230,7 @@ impl SourceSchedule {
         self.retry.start(now, self.valid_until(tokens), READ_MAX)
     }
 
-    pub(super) fn read(&mut self, outcome: Outcome, now: Time, interval: Duration, jitter: &mut Jitter) {
+    pub(super) fn on_read_finished(&mut self, outcome: Outcome, now: Time, interval: Duration, jitter: &mut Jitter) {
         let Some(token) = self.reading_with.take() else { return };
         let interval = jitter.apply(interval);
         match outcome {
@@ -238,20 +257,39 @@ impl SourceSchedule {
         jitter: &mut Jitter,
     ) {
         let asked = self.retry.started();
-        // An overdue rotation may never happen, and a CA that expires gives certificates no time.
-        if matches!(lifetime, Lifetime::Rotates(Duration::ZERO) | Lifetime::Certificate(Duration::ZERO)) {
+        let record = SourceRecord::new(lifetime, asked, token, interval);
+        if self.is_rotation_overdue(lifetime, now) {
+            // It may never happen.
             self.retry.fail(now, Duration::ZERO, jitter);
+            self.read_at = Some(now);
+            return;
+        }
+        if record.valid_until.is_some_and(|until| until <= now + USEFUL_MIN) {
+            // The next answer will hardly be better. The expiry must not shorten the back-off.
+            self.retry.fail(now, Duration::ZERO, jitter);
+            self.paused_until = self.retry.earliest(None).unwrap_or(now);
         } else {
             self.retry.succeed();
         }
-        let record = SourceRecord::new(lifetime, asked, token, interval);
         self.read_at = record.read_at;
-        self.certificate_expires = record.valid_until.filter(|_| record.current.is_none());
+        self.rotation_due = record.rotation_due;
+        self.unleased_expires = record.valid_until.filter(|_| record.current.is_none());
         let new = record.current.map(|lease| SecretLease::fetched(lease, asked, now, jitter));
         let old = std::mem::replace(&mut self.current, new);
         self.replaced.extend(old);
         if self.replaced.len() > REPLACED_MAX {
             self.replaced.remove(1);
+        }
+    }
+
+    fn is_rotation_overdue(&self, lifetime: Lifetime<LeaseId>, now: Time) -> bool {
+        match lifetime {
+            Lifetime::Rotates(remaining) => remaining.is_zero(),
+            Lifetime::Scheduled(rotation) => {
+                let has_come = |due: &Time| *due <= now + ROUNDING;
+                self.rotation_due.filter(has_come).is_some_and(|due| now + ROUNDING < due + rotation.age)
+            }
+            _ => false,
         }
     }
 

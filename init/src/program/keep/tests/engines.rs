@@ -8,7 +8,7 @@ use super::servers::{Route, Servers};
 use crate::keep::Time;
 use crate::keep::schedule::{LeaseId, SourceId};
 use crate::keep::token::{Answer, TokenId};
-use crate::secrets::Lifetime;
+use crate::secrets::{Lifetime, ScheduledRotation};
 
 const SERVER_ERROR: Answer = Answer::Failed { retry_after: Duration::ZERO };
 
@@ -19,6 +19,10 @@ pub(super) enum Value {
     Version(usize),
     Password {
         rotates: Time,
+    },
+    Token {
+        issued: Time,
+        expires: Time,
     },
     Certificate {
         issued: Time,
@@ -58,7 +62,9 @@ impl Engines {
         match value {
             Value::Pinned => Time::MAX,
             Value::Version(next) => self.puts.get(next).copied().unwrap_or(Time::MAX),
-            Value::Password { rotates: end } | Value::Certificate { expires: end, .. } => end,
+            Value::Password { rotates: end }
+            | Value::Token { expires: end, .. }
+            | Value::Certificate { expires: end, .. } => end,
             Value::Lease(id) => self.lease(id).expires.min(servers.token(self.lease(id).owner).expires),
         }
     }
@@ -111,6 +117,16 @@ impl Engines {
                 let rotates = period * (now.as_secs() / period.as_secs() + 1) as u32;
                 (Value::Password { rotates }, Lifetime::Rotates(whole_seconds(now, rotates)))
             }
+            Secret::ScheduledRole { period, delay } => {
+                let next_after = |time: Time| period * (time.as_secs() / period.as_secs() + 1) as u32;
+                let rotates = next_after(now - delay) + delay;
+                let age = whole_seconds(rotates - period, now);
+                let second = now.as_secs() % 60;
+                let may_be_due = second < 10 && age > secs(second);
+                let rotation = ScheduledRotation { left: whole_seconds(now, next_after(now)), age, may_be_due };
+                (Value::Password { rotates }, Lifetime::Scheduled(rotation))
+            }
+            Secret::Token { life } => (Value::Token { issued: now, expires: now + life }, Lifetime::Token(life)),
             Secret::Certificate { life } => {
                 (Value::Certificate { issued: now, expires: now + life }, Lifetime::Certificate(life))
             }
@@ -127,6 +143,15 @@ impl Engines {
                 });
                 (Value::Lease(id), Lifetime::Lease { id, length: ttl, is_renewable })
             }
+        }
+    }
+
+    pub(super) fn check(&self, servers: &Servers, id: LeaseId, token: TokenId, route: Route, now: Time) -> Answer {
+        match Self::refusal(servers, token, route, now) {
+            Some(refusal) => refusal,
+            None if !servers.has_permission => Answer::Forbidden,
+            None if self.end(servers, Value::Lease(id)) <= now => Answer::Unknown,
+            None => Answer::Valid(None),
         }
     }
 

@@ -23,6 +23,7 @@ enum Pending {
     Revoke(TokenId),
     Read(SourceId, TokenId, Route),
     RenewLease(SourceId, LeaseId, TokenId, Route),
+    CheckLease(SourceId, LeaseId, TokenId, Route),
     /// The request hangs until its time limit.
     Timeout(Event),
 }
@@ -214,6 +215,10 @@ impl Pod {
                 let answer = self.engines.renew(&self.servers, lease, token, route, self.now);
                 Event::Secret(SecretEvent::Renewed(source, lease, answer))
             }
+            Pending::CheckLease(source, lease, token, route) => {
+                let answer = self.engines.check(&self.servers, lease, token, route, self.now);
+                Event::Secret(SecretEvent::Checked(source, lease, answer))
+            }
             Pending::Call => match self.servers.call(self.now) {
                 Ok(id) => return self.receive_push(id),
                 Err(retry_after) => Event::CallEnded { retry_after },
@@ -282,6 +287,10 @@ impl Pod {
             Action::Secret(SecretAction::Renew(source, lease, token, limit)) => {
                 let timeout = Event::Secret(SecretEvent::Renewed(source, lease, no_answer));
                 (limit, self.servers.hangs(route), Pending::RenewLease(source, lease, token, route), timeout)
+            }
+            Action::Secret(SecretAction::Check(source, lease, token, limit)) => {
+                let timeout = Event::Secret(SecretEvent::Checked(source, lease, no_answer));
+                (limit, self.servers.hangs(route), Pending::CheckLease(source, lease, token, route), timeout)
             }
             Action::Secret(SecretAction::Save(records)) => return self.saved_sources = records,
             Action::Remove(id, _) => return self.file = self.file.filter(|in_file| *in_file != id),

@@ -8,7 +8,7 @@ use super::secret_scenario::{Secret, SecretFault};
 use crate::keep::decisions::{Action, Event, Machine};
 use crate::keep::schedule::{LeaseId, Outcome, SecretAction, SecretEvent, SecretNotice, SourceRecord};
 use crate::keep::token::{Record, TokenId};
-use crate::secrets::Lifetime;
+use crate::secrets::{Lifetime, ScheduledRotation};
 
 const fn lease(ttl: u64, max_ttl: u64) -> Secret {
     Secret::Lease { ttl: secs(ttl), max_ttl: secs(max_ttl), is_renewable: true }
@@ -122,6 +122,34 @@ fn overdue_rotation_is_read_less_and_less_often() {
         (now, count) = (machine.wake_at().unwrap(), count + 1);
     }
     assert!((7..=8).contains(&count), "{count}");
+}
+
+#[test]
+fn useless_answer_never_causes_a_fast_loop() {
+    let lease = |length| Lifetime::Lease { id: LeaseId(0), length, is_renewable: false };
+    for life in [secs(0), secs(1)] {
+        for useless in [Lifetime::Certificate(life), Lifetime::Token(life), lease(life)] {
+            let mut machine = machine(vec![SourceRecord::UNKNOWN]);
+            let mut now = secs(0);
+            let mut count = 0;
+            while now < secs(120) {
+                if !reads(&machine.step(Event::Tick, now)).is_empty() {
+                    machine.step(Event::Secret(SecretEvent::Read(0, Outcome::Delivered(useless))), now);
+                    count += 1;
+                }
+                now = machine.wake_at().unwrap();
+            }
+            assert!((7..=8).contains(&count), "{useless:?}: {count}");
+        }
+    }
+}
+
+#[test]
+fn pod_that_starts_before_a_late_rotation_follows_it() {
+    let rotation = ScheduledRotation { left: secs(3600), age: secs(3600), may_be_due: true };
+    let record = SourceRecord::new(Lifetime::Scheduled(rotation), secs(0), TokenId(0), secs(300));
+    let mut machine = machine(vec![record]);
+    assert_eq!(reads(&machine.step(Event::Tick, secs(1))), [0]);
 }
 
 #[test]

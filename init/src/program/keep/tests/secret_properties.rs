@@ -159,7 +159,7 @@ impl Pod {
     fn check_replacement(&self, source: SourceId, end: Time, until: Time) -> Checked {
         let (ttl, life) = match self.values[source] {
             Value::Lease(id) if !self.was_revoked(id) => (self.ttl_of(id), self.engines.lease(id).ttl),
-            Value::Certificate { issued, expires } => {
+            Value::Certificate { issued, expires } | Value::Token { issued, expires } => {
                 (expires.saturating_sub(issued) / 2, expires.saturating_sub(issued))
             }
             _ => return Ok(()),
@@ -179,13 +179,18 @@ impl Pod {
         let (scenario, reads) = (&self.servers.scenario, &self.secret_observer.sources[source]);
         let (interval, is_quiet) = (scenario.settings.refresh_interval, since + scenario.ttl + BACK_OFF < end);
         let wait = match self.values[source] {
-            // Only a renewal shows that a lease was revoked, and only a check that its token was.
+            Value::Lease(id) if self.engines.lease(id).is_revoked && self.servers.has_permission => interval + BACK_OFF,
+            // Only a check shows that its token was revoked.
             Value::Lease(id) if self.was_revoked(id) => {
                 let lease = self.engines.lease(id);
                 let is_noticed = scenario.has_preflight && self.observer.asked_until(lease.owner) < end;
                 if lease.is_revoked || !is_noticed { lease.ttl } else { scenario.settings.check_interval + BACK_OFF }
             }
-            Value::Password { .. } if is_quiet => ROUNDING,
+            // The back-off is no longer than the time that Vault is late.
+            Value::Password { .. } if is_quiet => match scenario.secrets[source] {
+                Secret::ScheduledRole { delay, .. } => ROUNDING + delay,
+                _ => ROUNDING,
+            },
             Value::Password { .. } | Value::Version(_) => interval + BACK_OFF,
             _ => BACK_OFF,
         };
@@ -236,7 +241,7 @@ impl Pod {
         let has_reason = match self.values[source] {
             Value::Pinned => false,
             Value::Version(_) => reads.decided + scenario.settings.refresh_interval * 9 / 10 <= self.now,
-            Value::Password { .. } => true,
+            Value::Password { .. } | Value::Token { .. } => true,
             Value::Certificate { issued, expires } => {
                 issued + expires.saturating_sub(issued) * 2 / 3 <= self.now + ROUNDING
                     || reads.interruptions > 0
@@ -274,7 +279,7 @@ impl Pod {
                 Value::Lease(id) if !self.was_revoked(id) => {
                     (self.end_of(*value), record.current.is_some_and(|lease| lease.id == id))
                 }
-                Value::Certificate { expires, .. } => (expires, true),
+                Value::Certificate { expires, .. } | Value::Token { expires, .. } => (expires, true),
                 _ => continue,
             };
             let holds = match record.valid_until {

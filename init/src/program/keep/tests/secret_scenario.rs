@@ -6,7 +6,7 @@ use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::sample::select;
 
-use super::scenario::{Fault, Health, Kind, Scenario, When, health, scenario, secs};
+use super::scenario::{Fault, Health, Kind, Scenario, TTL_MIN, When, health, scenario, secs};
 use crate::keep::decisions::Settings;
 
 /// The conditions of docs/keep.md: the shortest TTL, and what the maximum TTL of a token adds to two thirds of its TTL.
@@ -19,6 +19,15 @@ pub(super) enum Secret {
     Pinned,
     StaticRole {
         period: Duration,
+    },
+    /// Vault rotates `delay` after each scheduled time.
+    ScheduledRole {
+        period: Duration,
+        delay: Duration,
+    },
+    /// An identity token.
+    Token {
+        life: Duration,
     },
     Certificate {
         life: Duration,
@@ -60,7 +69,10 @@ fn secrets(ttl: Duration) -> impl Strategy<Value = Vec<Secret>> {
     });
     let others =
         [Secret::Kv, Secret::Pinned, Secret::StaticRole { period: ttl }, Secret::Certificate { life: ttl * 2 }];
-    let other = prop_oneof![1 => lease.clone(), 4 => select(others.to_vec())];
+    let period = secs(ttl.as_secs().next_multiple_of(60));
+    let scheduled =
+        select(&[0, 3, 5, 25][..]).prop_map(move |delay| Secret::ScheduledRole { period, delay: secs(delay) });
+    let other = prop_oneof![1 => lease.clone(), 4 => select(others.to_vec()), 1 => scheduled, 1 => Just(Secret::Token { life: ttl * 2 })];
     (lease, vec(other, 0..3)).prop_map(|(lease, others)| [vec![lease], others].concat())
 }
 
@@ -74,11 +86,11 @@ pub(super) fn any_faults() -> impl Strategy<Value = Scenario> {
         prop_oneof![3 => select(faults).prop_map(Fault::Secret), 1 => Just(Fault::Heal), 2 => Just(Fault::NewCa)];
     let faults = vec((0..9_usize, 0..100_u32, fault), 0..6);
     let with_secrets = scenario().prop_flat_map(|scenario| (secrets(scenario.ttl), Just(scenario)));
-    (with_secrets, faults).prop_map(|((secrets, mut scenario), faults)| {
+    (with_secrets, faults, select(&[1, 1, 10][..])).prop_map(|((secrets, mut scenario), faults, reads_per_ttl)| {
         for (index, after, fault) in faults {
             scenario.faults.insert(index.min(scenario.faults.len()), (When::After(after), fault));
         }
-        scenario.settings.refresh_interval = scenario.ttl;
+        scenario.settings.refresh_interval = (scenario.ttl / reads_per_ttl).max(TTL_MIN);
         Scenario { secrets, ..scenario }
     })
 }

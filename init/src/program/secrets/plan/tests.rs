@@ -42,6 +42,29 @@ fn pasted_text_gives_the_same_plan() {
 }
 
 #[test]
+fn lines_work_as_people_type_them() {
+    for (typed, plain) in [
+        ("a=vault:kv/a#x", "a=kv/a#x"),
+        (r#"a="kv/a#x mode=0440""#, "a=kv/a#x mode=0440"),
+        (r#"a='vault:kv/a#x' mode=0440 # "one""#, "a=kv/a#x mode=0440"),
+        ("a=kv/a format=JSON", "a=kv/a format=json"),
+        ("a=kv/a#x Decode=Base64", "a=kv/a#x decode=base64"),
+    ] {
+        let [typed, plain] = [typed, plain].map(|line| plan(line, "").unwrap());
+        assert_eq!((typed.sources, typed.entries), (plain.sources, plain.entries));
+    }
+    assert_eq!(plan(r#"a=kv/a#"x""#, "").unwrap().entries[0].key.as_deref(), Some(r#""x""#));
+}
+
+#[test]
+fn lines_agree_with_the_table_of_references() {
+    let table = include_str!("../../../../../tests/fixtures/references.tsv");
+    for row in table.lines().filter(|line| !line.starts_with('#')).map(|line| line.split('\t').collect::<Vec<_>>()) {
+        assert_eq!(plan(&format!("a={}", row[2]), "").is_ok(), row[1] == "accepts", "{row:?}");
+    }
+}
+
+#[test]
 fn error_names_the_line_and_the_remedy() {
     assert_eq!(
         error("\na=kv/a#x\n  b=kv/b #y", ""),

@@ -36,10 +36,25 @@ fn other_sources_come_from_the_current_files() {
 }
 
 #[test]
+fn countdown_alone_changes_no_file() {
+    let files = "json=db/a format=json\ndir/=db/a";
+    let current = rendered(files, "", &[r#"{"password":"one","ttl":60}"#]).unwrap();
+    let changes = |json, counts_down| {
+        let values = Values { counts_down, ..Values::parse(json).unwrap() };
+        let new = render(&plan(files, "").unwrap(), &[(0, &values)], &current).ok().unwrap();
+        new.files.iter().filter(|(path, file)| current.files[*path].content != file.content).count()
+    };
+    assert_eq!(changes(r#"{"password":"one","ttl":59}"#, true), 0);
+    assert_eq!(changes(r#"{"password":"two","ttl":59}"#, true), 3);
+    assert_eq!(changes(r#"{"password":"one","ttl":59}"#, false), 2, "in KV, `ttl` is data");
+}
+
+#[test]
 fn error_names_the_reference_and_no_value() {
     let secret = r#"{"../x":"CANARY","a b":"CANARY'"}"#;
     for (files, env, expected) in [
         ("a=kv/a#k", "", "the file a from kv/a#k: the secret has no such key. Use one of its keys: ../x, a%20b."),
+        ("a=kv/a#k#3", "", "For a version, write PATH?version=3#KEY"),
         ("a/=kv/a", "", r#"the directory a/ from kv/a: the key "../x" is not a valid file name"#),
         ("a=kv/a#a%20b decode=base64", "", "the file a from kv/a#a%20b: the value is not base64"),
         ("", "app/A=kv/a#a%20b", "the variable app/A from kv/a#a%20b: the value contains a single quote"),
