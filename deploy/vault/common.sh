@@ -1,4 +1,4 @@
-# shellcheck shell=sh disable=SC2154
+# shellcheck shell=sh disable=SC2154,SC2034
 # Shared functions of the scripts in this directory, which set $here to it.
 #
 # These functions only add to Vault. Existing objects may belong to another application, so they are not changed.
@@ -28,7 +28,7 @@ run() {
   case "$1: $error" in
     kubectl:*"already exists"*) return 0 ;;
     kubectl:*) stop "\`$*\` failed: $cause. Check the cluster in your kubeconfig, and your permissions there." ;;
-    *"No value found"* | *"check-and-set parameter did not match"*) return 0 ;;
+    *"No value found"* | *"check-and-set parameter did not match"* | *"invalid accessor"*) return 0 ;;
     *"Vault is sealed"*) stop "Vault at $VAULT_ADDR is sealed. Unseal it: $vault operator unseal" ;;
     *x509:* | *"CA File"* | *"CA cert"*)
       stop "Vault's certificate is not trusted ($cause). Set ${prefix}_CACERT to a file with the CA that signed it." ;;
@@ -46,8 +46,20 @@ and a ${prefix}_NAMESPACE that exists ($VAULT_NAMESPACE)}." ;;
 dry_run=
 change() {
   if [ -z "$dry_run" ]; then run "$@" && return; fi
-  echo "Would run: $*" >&2
-  case $* in *" -") sed 's/^./    &/' >&2 ;; esac
+  case $* in
+    *" -") printf "Would run: %s <<'EOF'\n%s\nEOF\n" "$(quoted "$@")" "$(sed 's/^./    &/')" >&2 ;;
+    *) printf 'Would run: %s\n' "$(quoted "$@")" >&2 ;;
+  esac
+}
+
+# quoted WORD...: prints the words so that a shell reads the same ones.
+quoted() {
+  separator=
+  for word; do
+    case $word in '' | *[!A-Za-z0-9_./:=,@+-]*) word="'$(printf '%s\n' "$word" | sed "s/'/'\\\\''/g")'" ;; esac
+    printf '%s%s' "$separator" "$word"
+    separator=' '
+  done
 }
 
 # mount_of auth|secrets PATH: prints the JSON of a mount, or nothing if it does not exist.
@@ -61,6 +73,9 @@ rules_of() {
   printf '%s\n' "$1" | sed '/^ *#/d; /^ *$/d'
 }
 
+# Set if an existing policy or role differs in who may log in, or in what a token may do.
+permissions_differ=
+
 # write_policy NAME POLICY COMMAND: adds a policy. COMMAND would replace an existing one.
 write_policy() {
   policy=$(run "$vault" read -field=policy "sys/policies/acl/$1")
@@ -68,6 +83,7 @@ write_policy() {
     printf '%s\n' "$2" | change "$vault" policy write "$1" -
   elif [ "$(rules_of "$policy")" != "$(rules_of "$2")" ]; then
     left_alone "the policy $1, which has other rules" "$3"
+    permissions_differ=yes
   fi
 }
 
@@ -83,12 +99,25 @@ write_role() {
   if [ -z "$role" ]; then change "$vault" write "$@" && return; fi
   # Vault prints "key   [a b]" for key=a,b.
   role=$(echo "$role" | sed 's/  */=/; s/[][]//g; y/ /,/')
-  write="$vault write $*"
+  write="$vault write $(quoted "$@")"
   path=$1
   shift
+  missing=
   for setting; do
-    echo "$role" | grep -qxF "$setting" || { left_alone "$path, which exists without $setting" "$write" && return; }
+    ! echo "$role" | grep -qxF "$setting" || continue
+    case $setting in
+      *ttl=* | *period=* | *num_uses=*) missing=${missing:-$setting} ;;
+      *) missing=$setting && permissions_differ=yes && break ;;
+    esac
   done
+  [ -z "$missing" ] || left_alone "$path, which exists without $missing" "$write"
+}
+
+# stop_if_permissions_differ WHAT
+stop_if_permissions_differ() {
+  [ -z "$permissions_differ" ] ||
+    stop "$1 is not ready: what was not changed decides who may log in, or what a token may do. Check the variables \
+of this script. If they are right, run the commands above, and then this script again."
 }
 
 # has_ca MOUNT
@@ -129,16 +158,22 @@ check_path() {
   esac
 }
 
-# read_installation: sets the names that install.sh and add-application.sh share.
+# read_installation: sets the names that install.sh and the scripts for applications share.
 read_installation() {
   installation=${INSTALLATION:-kubernetes-vault}
   check_name INSTALLATION "$installation"
   kv=${KV_MOUNT:-secret}
   kv=${kv%/}
   check_path KV_MOUNT "$kv"
+  service=${SERVICE:-kubernetes-vault}
+  check_name SERVICE "$service"
+  [ "$service" = kubernetes-vault ] || variables="${variables}SERVICE=$service "
   [ "$installation" = kubernetes-vault ] || variables="${variables}INSTALLATION=$installation "
   [ "$kv" = secret ] || variables="${variables}KV_MOUNT=$kv "
 }
+
+# The description of the mounts of install.sh. deploy/terraform sets the same one.
+description="Created for kubernetes-vault"
 
 needs_kubectl() {
   command -v kubectl > /dev/null || stop "the kubectl command is missing. Install it: https://kubernetes.io/docs/tasks/tools"

@@ -44,8 +44,6 @@ here=$(dirname "$0")
 . "$here/common.sh"
 [ -n "$apply" ] || dry_run=yes
 read_installation
-service=${SERVICE:-kubernetes-vault}
-check_name SERVICE "$service"
 jwt=$installation-jwt
 pki=$installation-pki
 
@@ -67,8 +65,7 @@ case $jwks_url in
 esac
 
 # own_mount auth|secrets PATH: prints the mount if it exists. The controller can use every AppRole and CA of its mounts,
-# so they must not belong to another application. deploy/terraform sets the same description.
-description="Created for kubernetes-vault"
+# so they must not belong to another application.
 own_mount() {
   found=$(mount_of "$1" "$2") || exit
   case $found in
@@ -109,11 +106,37 @@ write_policy "$installation-controller" "$content" \
 #  bound_audiences  only the token that cases/gitops.yaml mounts for Vault, and no token that it sends elsewhere
 #  token_max_ttl    it logs in again by itself, so a stolen token can expire soon
 [ -n "$jwt_mount" ] || change "$vault" auth enable -path="$jwt" -description="$description" jwt
-change "$vault" write "auth/$jwt/config" "$key_source"
+# Vault replaces the whole configuration, so an operator's other settings are written again.
+set -- "$key_source"
+for field in bound_issuer jwt_supported_algs default_role ${jwks_url:+jwks_ca_pem}; do
+  value=$([ -z "$config" ] || run "$vault" read -field="$field" "auth/$jwt/config")
+  [ "$field" != jwt_supported_algs ] || value=$(echo "$value" | sed 's/[][]//g; y/ /,/')
+  [ -z "$value" ] || set -- "$@" "$field=$value"
+done
+change "$vault" write "auth/$jwt/config" "$@"
 write_role "auth/$jwt/role/kubernetes-vault" role_type=jwt user_claim=sub \
   bound_subject="system:serviceaccount:$namespace:$service" bound_audiences=kubernetes-vault-login \
   token_policies="$installation-controller" token_ttl=1h token_max_ttl=1h
 
+# Prints the roles of Vault's Kubernetes auth that accept a token with any audience. What it may not read is left out.
+roles_without_audience() {
+  for mount in $("$vault" auth list | awk '$2 == "kubernetes" { print $1 }'); do
+    for name in $("$vault" list "auth/${mount}role" 2> /dev/null | sed 1,2d); do
+      role=$("$vault" read -format=json "auth/${mount}role/$name" 2> /dev/null) || continue
+      case $role in *'"audience": "'[!\"]*) ;; *) echo "  auth/${mount}role/$name" ;; esac
+    done
+  done
+}
+roles=$(roles_without_audience)
+[ -z "$roles" ] || cat >&2 <<EOF
+
+WARNING: these roles have no audience, so they accept the token that a pod shows to the controller. The controller could
+log in as that pod. Set \`audience\` on each role that pods of this cluster use (docs/security.md):
+
+$roles
+EOF
+
+stop_if_permissions_differ Vault
 if [ -z "$apply" ]; then
   printf '\nNothing was changed. To change Vault, run this again with --apply.\n'
   exit 0

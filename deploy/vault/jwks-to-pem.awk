@@ -6,6 +6,9 @@
 
 BEGIN {
   BASE64 = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/"
+  # The powers of two. BusyBox may be built without the operator for them.
+  POWER[0] = 1
+  for (k = 1; k <= 6; k++) POWER[k] = 2 * POWER[k - 1]
   # The algorithm identifiers of RFC 3279 and RFC 5480, in DER. Kubernetes signs with no others.
   RSA = "06092a864886f70d0101010500"
   EC = "06072a8648ce3d0201"
@@ -68,8 +71,8 @@ function decode(text,    i, bits, size, hex) {
     bits = bits * 64 + index(BASE64, substr(text, i, 1)) - 1
     if ((size += 6) < 8) continue
     size -= 8
-    hex = hex sprintf("%02x", int(bits / 2 ^ size))
-    bits %= 2 ^ size
+    hex = hex sprintf("%02x", int(bits / POWER[size]))
+    bits %= POWER[size]
   }
   return hex
 }
@@ -79,10 +82,10 @@ function pem(hex,    i, bits, size, text, lines) {
     bits = bits * 16 + index("0123456789abcdef", substr(hex, i, 1)) - 1
     if ((size += 4) < 6) continue
     size -= 6
-    text = text substr(BASE64, int(bits / 2 ^ size) + 1, 1)
-    bits %= 2 ^ size
+    text = text substr(BASE64, int(bits / POWER[size]) + 1, 1)
+    bits %= POWER[size]
   }
-  if (size) text = text substr(BASE64, bits * 2 ^ (6 - size) + 1, 1) (size == 2 ? "==" : "=")
+  if (size) text = text substr(BASE64, bits * POWER[6 - size] + 1, 1) (size == 2 ? "==" : "=")
   for (i = 1; i <= length(text); i += 64) lines = lines substr(text, i, 64) "\n"
   return "-----BEGIN PUBLIC KEY-----\n" lines "-----END PUBLIC KEY-----\n"
 }

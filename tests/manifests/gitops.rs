@@ -2,6 +2,7 @@
 
 mod applications;
 mod keys;
+mod lifecycle;
 mod login;
 pub(crate) mod terraform;
 
@@ -29,6 +30,9 @@ cases! {
     NoServer: gitops_keys_are_converted_like_openssl_does = keys::converted,
     Cluster: gitops_application_gets_only_its_own_paths = applications::added,
     Cluster: gitops_scripts_stop_before_they_change_vault = applications::refused,
+    Cluster: gitops_application_is_restored_and_removed = lifecycle::restored_and_removed,
+    Cluster: gitops_scripts_are_ready_only_if_checked = lifecycle::checked,
+    Cluster: gitops_no_namespace_reaches_other_secrets = lifecycle::reserved_names,
     Cluster: gitops_terraform_creates_what_the_scripts_do = terraform::same,
 }
 
@@ -59,7 +63,7 @@ async fn guide(bed: &Testbed) -> Result<()> {
     let used = use_installation(bed, &shell, &install, template).await;
     // Also after a failure, because the policies would affect other cases.
     shell.one("kubectl delete --ignore-not-found namespace shop team-a").await?;
-    shell.one(&format!("{template} | kubectl delete -f -")).await?;
+    shell.all(&replaced(steps(PAGE, "remove-release")?, "/v1/Mutating", &policy)?).await?;
     shell.all(&steps(PAGE, "uninstall")?).await?;
     used?;
     let left = format!("kubectl get -A -o name {KINDS},{POLICY_KINDS} | grep kubernetes-vault || true");
@@ -133,11 +137,12 @@ async fn use_installation(bed: &Testbed, shell: &Shell, install: &[String], temp
     for annotation in ["\"helm.sh/resource-policy\":\"keep\"", "Prune=false"] {
         ensure!(annotations.matches(annotation).count() == 2, "no {annotation} in {annotations}");
     }
-    shell.all(&steps(PAGE, "remove-application")?).await.map(drop)
+    shell.all(&[steps(PAGE, "restore")?, steps(PAGE, "remove-application")?].concat()).await.map(drop)
 }
 
 async fn serves_only_its_namespace(bed: &Testbed, shell: &Shell) -> Result<()> {
-    shell.all(&steps(PAGE, "add-application")?).await?;
+    let output = shell.all(&steps(PAGE, "add-application")?).await?;
+    ensure!(output.contains("The application is ready"), "{output}");
     let image = "busybox\n          command: [sh, -c, 'echo $PASSWORD; exec sleep 600']";
     let deployment = block(PAGE, "deployment")?
         .replace("registry.example/shop/web", image)

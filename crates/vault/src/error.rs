@@ -100,12 +100,27 @@ impl FatalError {
             }
             Self::Login { mount, role, cause } => Problem::new(
                 format!("Vault refuses the login at auth/{mount}/login with role {role:?}: {cause}"),
-                "check the role's bound service account names and namespaces, and its audience",
+                login_remedy(mount, cause),
             ),
             Self::SecondFactor { mount } => {
                 Problem::new(format!("login at auth/{mount}: {}", wire::words::MFA), wire::words::mfa_remedy(mount))
             }
         }
+    }
+}
+
+fn login_remedy(mount: &str, cause: &str) -> String {
+    if !cause.contains("signature") {
+        return "check the role's bound service account names and namespaces, and its audience".to_owned();
+    }
+    let lacks_keys = "Vault lacks the keys with which this cluster signs service account tokens";
+    // install.sh names its mount INSTALLATION-jwt.
+    match mount.strip_suffix("-jwt") {
+        Some(installation) => format!(
+            "{lacks_keys}. If the cluster was built again, run INSTALLATION={installation} sh deploy/vault/install.sh \
+             --apply --replace-keys"
+        ),
+        None => format!("{lacks_keys}. Update them in auth/{mount}/config"),
     }
 }
 
@@ -146,6 +161,14 @@ impl SetupError {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn unknown_signing_key_is_not_blamed_on_the_role() {
+        let cause = "error validating token: error verifying token signature: no known key successfully validated it";
+        assert!(login_remedy("staging-jwt", cause).contains("INSTALLATION=staging sh deploy/vault/install.sh"));
+        assert!(login_remedy("kubernetes", cause).contains("auth/kubernetes/config"));
+        assert!(login_remedy("staging-jwt", "invalid subject (sub) claim").contains("the role's"));
+    }
 
     #[test]
     fn all_token_errors_are_listed_with_remedies() {

@@ -2,7 +2,8 @@
 # the settings.
 
 terraform {
-  required_version = ">= 1.3"
+  # As version 5 of the provider requires.
+  required_version = ">= 1.11"
   required_providers {
     vault = { source = "hashicorp/vault", version = ">= 5.0" }
   }
@@ -27,6 +28,21 @@ resource "vault_policy" "application" {
   # All installations in a Vault share the names of policies.
   name   = var.installation == "kubernetes-vault" ? local.approle : "${var.installation}_${local.approle}"
   policy = join("", formatlist(local.rule, local.read, "read"), formatlist(local.rule, var.issue, "update"))
+
+  lifecycle {
+    precondition {
+      condition = var.kv_version == 2 || !anytrue(flatten([
+        for path in local.read : [for name in ["data", "metadata", "subkeys"] : startswith(path, "${local.kv}${name}/")]
+      ]))
+      error_message = "In KV version 1, no namespace or path may be data, metadata or subkeys. After an upgrade to version 2, it would reach the secrets of other namespaces."
+    }
+    precondition {
+      condition = var.namespace != "data" || !anytrue([
+        for path in var.read : startswith(path, "${local.kv}data/") && !startswith(path, "${local.kv}data/data/")
+      ])
+      error_message = "In the namespace data, a path that starts with MOUNT/data/ is ambiguous. For the secrets of this namespace, write MOUNT/data/data/NAME. For those of another one, leave out data/."
+    }
+  }
 }
 
 resource "vault_approle_auth_backend_role" "application" {

@@ -2,7 +2,8 @@
 # comments explain the settings, but no KV store.
 
 terraform {
-  required_version = ">= 1.3"
+  # As version 5 of the provider requires.
+  required_version = ">= 1.11"
   required_providers {
     vault = { source = "hashicorp/vault", version = ">= 5.0" }
   }
@@ -31,6 +32,11 @@ resource "vault_generic_endpoint" "approle_settings" {
     audit_non_hmac_request_keys = ["metadata"]
     user_lockout_config         = { lockout_disable = true }
   })
+
+  # It is never read, so a new mount with the same path would keep the lockout.
+  lifecycle {
+    replace_triggered_by = [vault_auth_backend.approle]
+  }
 }
 
 # The certificates of the replicas, of the metrics endpoint and of Prometheus.

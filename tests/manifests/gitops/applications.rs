@@ -68,11 +68,19 @@ pub(super) async fn added(bed: &Testbed) -> Result<()> {
 
     let more =
         format!("{ADD} --read database/creds/api --apply team-a --issue pki/issue/api api --read 'secret/all/*'");
-    fails(&shell, &more, "exists with other rules").await?;
-    shell.one(&format!("{more} --replace")).await?;
+    shell.one(&format!("{ADD} --apply --read 'secret/old/*' team-a api && {more}")).await?;
+    may(bed, "kubernetes-vault", "team-a.api", &first["team-a.api"], &[("secret/data/old/a", "read")]).await?;
+    let output = shell.one(&format!("{more} --replace")).await?;
+    ensure!(output.contains("- read secret/data/old/*"), "--replace does not name what it removes:\n{output}");
     let output = shell.one(&more).await?;
     ensure!(!output.contains("Not changed") && role_ids().await? == first, "a later run changes something:\n{output}");
-    let paths = [own[0], ("database/creds/api", "read"), ("pki/issue/api", "update"), ("secret/data/all/a", "read")];
+    let paths = [
+        own[0],
+        ("secret/data/old/a", "deny"),
+        ("database/creds/api", "read"),
+        ("pki/issue/api", "update"),
+        ("secret/data/all/a", "read"),
+    ];
     may(bed, "kubernetes-vault", "team-a.api", &first["team-a.api"], &paths).await?;
     ensure!(vault.read("sys/policies/acl/kubernetes-vault-controller").await?["data"] == controller);
 
@@ -97,7 +105,7 @@ pub(super) async fn refused(bed: &Testbed) -> Result<()> {
     shell.one("kubectl create namespace team-a").await?;
     let before = objects().await?;
     let plan = shell.one(INSTALL).await?;
-    ensure!(plan.contains("Would run: vault policy write kubernetes-vault-controller -\n"), "{plan}");
+    ensure!(plan.contains("Would run: vault policy write kubernetes-vault-controller - <<'EOF'\n"), "{plan}");
     fails(&shell, &format!("{ADD} --apply team-a web"), "Create it: sh deploy/vault/install.sh --apply").await?;
     fails(&shell, &format!("{INSTALL} --apply --jwks-url"), "--jwks-url needs an https:// URL").await?;
     fails(&shell, &format!("INSTALLATION='a\"' {INSTALL} --apply"), "INSTALLATION must be a Kubernetes name").await?;

@@ -66,6 +66,8 @@ pub(super) async fn same(bed: &Testbed) -> Result<()> {
     let role_ids: Value = serde_json::from_str(&shell.one(apply).await?)?;
     let role = bed.vault()?.read("auth/kubernetes-vault/role/shop.orders/role-id").await?;
     ensure!(role_ids["shop.orders"] == role["data"]["role_id"], "the ConfigMap has {role_ids}");
+    // The mount's settings must follow it.
+    shell.one(&format!("{TOFU} apply -replace=module.installation.vault_auth_backend.approle && {TOFU} apply")).await?;
     let from_modules = read_objects(bed).await?;
     shell.one(&format!("{TOFU} destroy -auto-approve")).await?;
 
@@ -87,6 +89,10 @@ pub(super) async fn same(bed: &Testbed) -> Result<()> {
     let module = "tofu -chdir=\"$REPO/terraform/application\"";
     let errors = shell.one(&format!("{module} init && ! {module} plan {INVALID}")).await?;
     ensure!(errors.matches("Invalid value for variable").count() == 7, "{errors}");
+    for variables in ["-var kv_version=1", r#"-var 'read=["secret/data/*"]'"#] {
+        let plan = format!("{module} plan -var namespace=data -var name=a {variables}");
+        fails(&shell, &plan, "precondition failed").await?;
+    }
     shell.one(": > \"$REPO/terraform/example/cluster-keys.pem\"").await?;
     fails(&shell, &format!("{TOFU} plan"), "Set either public_keys").await
 }
