@@ -97,6 +97,13 @@ release: ## images, SBOM, manifests and checksums into dist/, from a clean tree
 nix: ## without internet: builds the images twice with Nix, and compares them (ARGS=--everything for all of it)
 	@offline/test-nix $(ARGS)
 
+.PHONY: generate
+generate: export KV_WRITE_DOCS := 1
+generate: ready ## writes the files that .gitattributes marks as generated
+	@scripts/cargo test --workspace --lib tests::page
+	@scripts/suite monitoring
+	@scripts/suite manifests deploy_is_what
+
 .PHONY: fmt
 fmt: ## formats the code
 	@cargo fmt --all

@@ -14,7 +14,7 @@ use crate::helpers::helm::chart;
 
 /// If set, the tree is written instead of compared.
 const UPDATE: &str = "KV_WRITE_DOCS";
-const HOW: &str = "update it with\n\n    KV_WRITE_DOCS=1 scripts/suite manifests deploy\n";
+const HOW: &str = "update it with\n\n    make generate\n";
 /// Maintained by hand: Vault's scripts and policies, the Terraform module, the Kustomize components, the applications'
 /// NetworkPolicy, and the sources of the dashboard and the alerts.
 const BY_HAND: [&str; 7] = [

@@ -78,7 +78,7 @@ fn the_metrics_documentation_matches_the_code() {
     }
     assert!(
         read(FILE) == rendered,
-        "{FILE} does not match the code; update it with\n\n    {UPDATE}=1 scripts/suite monitoring\n"
+        "{FILE} does not match the code; update it with\n\n    make generate\n"
     );
 }
 

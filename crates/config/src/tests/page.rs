@@ -9,7 +9,7 @@ use super::*;
 use crate::reference::{Change, Fallback, KEYS, Key, Kind};
 use domain::limits::Limits;
 
-const COMMAND: &str = "KV_WRITE_DOCS=1 scripts/cargo test -p kubernetes-vault-config --lib tests::page";
+const COMMAND: &str = "make generate";
 
 const HEAD: &str = r#"# Configuration
 
