@@ -87,7 +87,10 @@ fn list(objects: &[Value]) -> String {
 
 /// The pod of a workload as the API server would store it, without what differs each time.
 async fn admitted(release: &Release<'_>, workload: &Value) -> Result<Value> {
-    let pod = release.accepted(&pod("a", &workload["spec"]["template"])).await?;
+    let mut pod = release.accepted(&pod("a", &workload["spec"]["template"])).await?;
+    // Kustomize cannot merge this list, so the guide asks for it.
+    let annotations = pod["metadata"]["annotations"].as_object_mut().context("no annotations")?;
+    annotations.remove("backup.velero.io/backup-volumes-excludes");
     Ok(json!([pod["metadata"]["labels"], pod["metadata"]["annotations"], pod["spec"]]))
 }
 

@@ -73,7 +73,8 @@ async fn readme(bed: &Testbed) -> Result<()> {
     variable_and_file(bed, &shell).await?;
     let printed = shell.all(&steps("README.md", "replicas")?).await?;
     ensure!(printed.contains("kubernetes-vault-2"), "status does not show three replicas:\n{printed}");
-    shell.one("kubectl delete pod/hello namespace/shop").await?;
+    shell.one("kubectl apply -f $CHART/examples/hello.yaml").await.context("the example is applied again")?;
+    shell.one("kubectl delete --cascade=foreground job/hello namespace/shop").await?;
     shell.one("vault policy delete default.hello && vault policy delete shop.web").await?;
     shell.one("helm uninstall kubernetes-vault -n kubernetes-vault").await?;
     shell.all(&steps("docs/gitops.md", "uninstall")?).await?;

@@ -110,6 +110,10 @@ pub fn decide(
     if !is_caller || is_deleted || pod.phase.is_final() {
         return Err(CallError::Gone);
     }
+    if pod.ips.is_empty() {
+        // An init container may call before the kubelet has reported it.
+        return Err(CallError::Unavailable("the pod's status has no address yet".to_owned().into()));
+    }
     // So a stolen token is not enough.
     if !pod.ips.contains(&from) {
         return Err(CallError::Address(other_address(pod, from)));

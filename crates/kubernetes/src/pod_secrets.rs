@@ -87,6 +87,15 @@ mod tests {
     }
 
     #[test]
+    fn values_agree_with_the_table_of_references() {
+        let table = include_str!("../../../tests/fixtures/references.tsv");
+        for row in table.lines().filter(|line| !line.starts_with('#')).map(|line| line.split('\t').collect::<Vec<_>>())
+        {
+            assert_eq!(is_reference(row[2]), row[0] != "text", "{row:?}");
+        }
+    }
+
+    #[test]
     fn an_escaped_value_is_not_a_reference() {
         assert_eq!(unreplaced(&pod(&Value::Null, "app", &Value::Null)), ["app/A"]);
     }

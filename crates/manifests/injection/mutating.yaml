@@ -48,6 +48,7 @@ variables:
   - name: ownInitContainers
     expression: object.spec.?initContainers.orValue([])
   # `prefixed` has the variables that start with "vault:". A pod has few, so the longer patterns cost little.
+  # `user` is -1 if the image decides.
   - name: containers
     expression: |-
       (variables.ownInitContainers + object.spec.containers).transformList(i, c, {
@@ -57,7 +58,8 @@ variables:
           : '/spec/containers/' + string(i - size(variables.ownInitContainers))),
         'env': dyn(c.?env.orValue([])),
         'prefixed': dyn(c.?env.orValue([]).filter(e, has(e.value) && e.value.matches(r'(?i)^\s*vault:'))),
-        'mounts': dyn(c.?volumeMounts.orValue([]))
+        'mounts': dyn(c.?volumeMounts.orValue([])),
+        'user': dyn(c.?securityContext.?runAsUser.or(object.spec.?securityContext.?runAsUser).orValue(-1))
       })
   # For each container, all that resembles a reference, so that a malformed one does not become a password: it has "#",
   # or it has "/" and is not an address. validating.yaml has the same rule.
@@ -85,18 +87,28 @@ variables:
 
   - name: volumeNames
     expression: "['vault-credentials', 'vault-identity', 'vault-secrets', 'vault-env']"
+  # A workload may define these, because Kubernetes refuses a pod template that mounts a volume that it lacks.
+  - name: placeholders
+    expression: |-
+      variables.ownVolumes.transformMapEntry(i, v, v.name in ['vault-credentials', 'vault-secrets'] && has(v.emptyDir),
+        {string(v.name): i})
+  # For each container, a set. A search in the list of all variables for each reference would exceed CEL's budget.
+  - name: referenceNames
+    expression: |-
+      variables.references.map(references, [references.map(e, e.name)].map(names,
+        names.transformMapEntry(j, name, names.indexOf(name) == j, {string(name): true}))[0])
   # The variables that change, by their path. Each stays in its place, because $(NAME) only refers to earlier ones.
   - name: newEnv
     expression: |-
-      variables.containers.transformMapEntry(i, c, size(c.prefixed) > 0,
-        [c.env.map(e, e.name)].map(names, variables.references[i].transformMapEntry(j, e, {
-          string(c.path) + '/env/' + string(names.indexOf(e.name)): dyn({
+      variables.containers.transformMapEntry(i, c, size(variables.references[i]) > 0,
+        c.env.transformMapEntry(j, e, e.name in variables.referenceNames[i], {
+          string(c.path) + '/env/' + string(j): dyn({
             'name': dyn(e.name),
             'valueFrom': dyn({'fileKeyRef': {
               'volumeName': 'vault-env', 'path': string(c.name) + '.env', 'key': string(e.name)
             }})
           })
-        }))[0])
+        }))
   - name: unescapedValues
     expression: |-
       variables.containers.transformMapEntry(i, c, c.prefixed.exists(e, e.value.matches('^[^:]*::')),
@@ -142,8 +154,13 @@ variables:
         references.map(e, variables.containers[i].name + '/' + e.name + '=' + e.value.substring(size('vault:')))
           .join('\n')
       ).join('\n').replace('$', '%24')
-  # The kubelet expands nothing in the value of a fieldRef. With hostNetwork, another pod may have port 50000: the init
-  # container then calls the controller, if it can resolve its name.
+  # A NetworkPolicy of the application may block the push. With hostNetwork, another pod may have port 50000, and the
+  # controller's name resolves only with this dnsPolicy.
+  - name: callsForPush
+    expression: |-
+      variables.calls && !variables.env.exists(e, e.name == 'CALL_AFTER') &&
+        (!object.spec.?hostNetwork.orValue(false) || object.spec.dnsPolicy == 'ClusterFirstWithHostNet')
+  # The kubelet expands nothing in the value of a fieldRef.
   - name: podEnv
     expression: |-
       [{'name': dyn('VAULT_ROLE_ID'), 'valueFrom': dyn({
@@ -158,17 +175,51 @@ variables:
         ['UNWRAP_SECRET', variables.credentials == 'wrapped-secret-id' ? 'false' : ''],
         ['DISCARD_TOKEN', variables.discardToken ? 'true' : ''],
         ['SECRET_REFRESH_INTERVAL', string(variables.options[?'refresh-interval'].orValue(''))],
-        ['CALL_AFTER', variables.calls && object.spec.?hostNetwork.orValue(false) &&
-          object.spec.dnsPolicy == 'ClusterFirstWithHostNet' ? '10s' : '']
+        ['CALL_AFTER', variables.callsForPush ? '2s' : '']
       ].filter(pair, pair[1] != '').map(pair, {'name': dyn(pair[0]), 'value': dyn(pair[1])})
+  - name: podLevel
+    expression: |-
+      {
+        'requests': dyn(object.spec.?resources.?requests.orValue({})),
+        'limits': dyn(object.spec.?resources.?limits.orValue({}))
+      }
+  # A pod with pod-level resources shares them with our containers. Their own would not fit, or exceed the pod's requests.
   - name: podResources
     expression: |-
       ['requests', 'limits'].transformMapEntry(i, part, {
         part: ['cpu', 'memory', 'ephemeral-storage'].transformMapEntry(j, name,
+          name in variables.options || !(name in variables.podLevel.requests || name in variables.podLevel.limits),
           {?name: variables.options[?name].optMap(value, dyn(value)).or(dyn(variables.resources)[?part][?name])})
       })
+  # The users of the containers that get the files.
+  - name: readers
+    expression: |-
+      variables.containers.filter(c, size(variables.selectedNames) == 0 || c.name in variables.selectedNames ||
+        c.mounts.exists(m, m.name == 'vault-secrets')).map(c, c.user)
+  - name: hasOneReader
+    expression: |-
+      size(variables.readers) > 0 && variables.readers.all(user, user >= 0 && user == variables.readers[0])
+  # Only its owner can read a file.
+  - name: hasPrivateFile
+    expression: |-
+      variables.options[?'secret-files'].orValue('').matches(r'(?im)^\s*[^\s#]\S*([ \t]+[^\s#]+)*[ \t]+mode=0*[4-7][0-3][0-3]\b')
+  # Only its owner and its group can, and the containers have no common group.
+  - name: hasGroupFile
+    expression: |-
+      variables.options[?'secret-files'].orValue('').matches(r'(?im)^\s*[^\s#]\S*([ \t]+[^\s#]+)*[ \t]+mode=0*[4-7][4-7][0-3]\b') &&
+        !object.spec.?securityContext.?fsGroup.hasValue() && !object.spec.?securityContext.?runAsGroup.hasValue()
   - name: user
-    expression: variables.options[?'run-as-user'].optMap(user, dyn(int(user)))
+    expression: |-
+      variables.options[?'run-as-user'].optMap(user, dyn(int(user))).or(
+        (variables.hasPrivateFile || variables.hasGroupFile) && variables.hasOneReader
+          ? optional.of(dyn(variables.readers[0])) : optional.none())
+  # Velero may back up each emptyDir of a pod. A pod can still ask for that in backup-volumes.
+  - name: backupExcludes
+    expression: |-
+      [['backup-volumes-excludes', 'backup-volumes'].map(name,
+        object.metadata.?annotations[?('backup.velero.io/' + name)].orValue('').split(',').filter(own, own != ''))
+      ].map(lists, (lists[0] + variables.volumes.filter(v, has(v.emptyDir)).map(v, string(v.name))
+        .filter(name, !(name in lists[0]) && !(name in lists[1]))).join(','))[0]
   # It declares no port, because with hostNetwork that would become a host port.
   - name: container
     expression: |-
@@ -245,6 +296,14 @@ variables:
         !variables.discardToken || variables.credentials == 'none' ? '' :
           'vault-discard-token is for a pod that has secrets and does not see the token: remove that annotation, or ' +
           'add a secret and remove vault-credentials',
+        object.spec.?os.?name.orValue('') != 'windows' &&
+            object.spec.?nodeSelector[?'kubernetes.io/os'].orValue('') != 'windows' ? '' :
+          'The init container of kubernetes-vault needs Linux: remove the label from this Windows pod',
+        !variables.hasPrivateFile || 'run-as-user' in variables.options || variables.hasOneReader ||
+            size(variables.readers) == 0 || variables.readers.exists(user,
+              user <= 0 || user == object.spec.?securityContext.?runAsUser.orValue(65532)) ? '' :
+          'Only its owner can read a file with such a mode, and the containers have different users: name the owner ' +
+          'in vault-run-as-user, or its container in vault-containers',
         variables.keep || !('refresh-interval' in variables.options) ? '' :
           'vault-refresh-interval has no effect without vault-keep: "true": add that annotation, or remove this one'
       ].filter(error, error != '') +
@@ -256,7 +315,7 @@ variables:
       variables.containers.filter(c, c.name in ['vault-init', 'vault-keep']).map(c,
         'kubernetes-vault needs the container name ' + c.name + ': rename your container. If it is the init ' +
         'container of kubernetes-vault, name it in the annotation pod.boostport.com/vault-init-container') +
-      variables.ownVolumes.filter(v, v.name in variables.volumeNames)
+      variables.ownVolumes.filter(v, v.name in variables.volumeNames && !(v.name in variables.placeholders))
         .map(v, 'kubernetes-vault needs the volume name ' + v.name + ': rename your volume') +
       variables.containers.filter(c, c.mounts.exists(m, m.name in ['vault-identity', 'vault-env'])).map(c,
         'The container ' + c.name + ' mounts vault-identity or vault-env, which only kubernetes-vault may read: ' +
@@ -275,10 +334,10 @@ variables:
       variables.references.map(references, size(references)).sum() > 256
         ? ['The pod has more than 256 references: use vault-secret-files, with a directory for a whole secret']
         : variables.containers.transformList(i, c, size(variables.references[i]) > 0,
-          [c.env.map(e, e.name)].map(names, variables.references[i].map(e, [e.name, dyn(
+          [c.env.map(e, e.name in variables.referenceNames[i], e.name)].map(names, variables.references[i].map(e, [e.name, dyn(
             !e.name.matches(r'^[A-Za-z_][\w.-]*$')
               ? 'needs another name: use letters, digits, "_", "." and "-", and start with a letter or "_"'
-            : names.indexOf(e.name) != names.lastIndexOf(e.name)
+            : size(names) > size(variables.referenceNames[i]) && names.indexOf(e.name) != names.lastIndexOf(e.name)
               ? 'is defined more than once: keep one definition'
             : has(e.valueFrom)
               ? 'has both value and valueFrom: remove one'
@@ -288,6 +347,12 @@ variables:
                 r'^vault:[^\pZ\pC#?/]+/[^\pZ\pC#?]+(\?[^\pZ\pC#]+)?#[^\pZ\pC#]+([ \t]+decode=base64)?[ \t]*$')
               ? 'is not a valid reference: write vault:PATH#KEY, such as vault:secret/shop/db#password. For text ' +
                 'that starts with "vault:", write "vault::"'
+            : e.value.matches(r'^vault:(sys|auth)/')
+              ? 'names sys/ or auth/, which contain no secrets: use the path of a secrets engine'
+            : e.value.matches(r'^vault:([^#?]*/)?\.{0,2}[/?#]')
+              ? 'has an empty part, "." or ".." in its path: remove it'
+            : e.value.matches(r'^[^#]*[?&]version=') && !e.value.matches(r'^[^#]*[?&]version=0*[1-9][0-9]*[&#]')
+              ? 'has a version that is not a number from 1: remove it to get the latest version'
             : '')]).filter(pair, pair[1] != '')
             .map(pair, 'The variable ' + pair[0] + ' of the container ' + c.name + ' ' + pair[1]).join('. '))[0]
         ).filter(error, error != '')
@@ -326,7 +391,11 @@ mutations:
           variables.volumeNames.map(name, !variables.ownVolumes.exists(v, v.name == name),
             JSONPatch{op: 'add', path: '/spec/volumes/-', value: {'name': name}}) :
 
-          variables.volumes.map(volume, JSONPatch{op: 'add', path: '/spec/volumes/-', value: volume}) +
+          variables.volumes.map(volume, volume.name in variables.placeholders
+            ? JSONPatch{op: 'replace', path: '/spec/volumes/' + string(variables.placeholders[volume.name]), value: volume}
+            : JSONPatch{op: 'add', path: '/spec/volumes/-', value: volume}) +
+          (variables.backupExcludes == '' ? [] : [JSONPatch{op: 'add',
+            path: '/metadata/annotations/backup.velero.io~1backup-volumes-excludes', value: variables.backupExcludes}]) +
           variables.newEnv.transformList(path, e, JSONPatch{op: 'replace', path: path, value: e}) +
           variables.unescapedValues.transformList(path, text, JSONPatch{op: 'replace', path: path, value: text}) +
 

@@ -2,6 +2,7 @@
 //!
 //! Pods are only tried with dry runs. A validating policy sees all namespaces, so each case removes its policies.
 
+mod charts;
 mod installations;
 mod other_policies;
 mod pods;
@@ -18,6 +19,7 @@ use crate::helpers::helm::done;
 
 cases! {
     ApiServer: injection_completes_labelled_pods = pods::completed,
+    ApiServer: injection_completes_the_pods_of_charts = charts::completed,
     ApiServer: injection_refuses_with_cause_and_remedy = refusals::refused,
     ApiServer: injection_keeps_settings_as_text = installations::settings,
     ApiServer: injection_works_beside_another_installation = installations::two,
@@ -57,8 +59,16 @@ impl<'a> Release<'a> {
         Ok(Self { bed, name, namespace })
     }
 
-    /// The pod as the API server would store it.
+    /// The pod as the API server would store it. It must also be valid as the template of a Deployment.
     pub(crate) async fn accepted(&self, pod: &Value) -> Result<Value> {
+        let template = json!({"metadata": pod["metadata"], "spec": pod["spec"]});
+        let mut deployment = json!({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "web"},
+            "spec": {"selector": {"matchLabels": {"app": "web"}}, "template": template}});
+        deployment["spec"]["template"]["metadata"]["labels"]["app"] = json!("web");
+        let path = format!("/apis/apps/v1/namespaces/{}/deployments?dryRun=All", self.namespace);
+        if let Err(message) = post(self.bed, &path, &deployment).await? {
+            bail!("{pod} is refused as a Deployment: {message}");
+        }
         match dry_run(self.bed, &self.namespace, pod).await? {
             Ok(stored) => Ok(stored),
             Err(message) => bail!("{pod} is refused: {message}"),
@@ -121,7 +131,7 @@ async fn with_release(
 /// Creates it, unless it exists, with the service account that a pod needs.
 async fn create_namespace(bed: &Testbed, name: &str) -> Result<()> {
     for (path, name) in [("namespaces".to_owned(), name), (format!("namespaces/{name}/serviceaccounts"), "default")] {
-        if let Err(message) = post(bed, &path, &json!({"metadata": {"name": name}})).await? {
+        if let Err(message) = post(bed, &format!("/api/v1/{path}"), &json!({"metadata": {"name": name}})).await? {
             ensure!(message.contains("already exists"), "{message}");
         }
     }
@@ -129,12 +139,12 @@ async fn create_namespace(bed: &Testbed, name: &str) -> Result<()> {
 }
 
 async fn dry_run(bed: &Testbed, namespace: &str, pod: &Value) -> Result<Result<Value, String>> {
-    post(bed, &format!("namespaces/{namespace}/pods?dryRun=All&fieldValidation=Strict"), pod).await
+    post(bed, &format!("/api/v1/namespaces/{namespace}/pods?dryRun=All&fieldValidation=Strict"), pod).await
 }
 
 /// The stored object, or the API server's message. As JSON, because the type `Pod` has no `fileKeyRef`.
 async fn post(bed: &Testbed, path: &str, object: &Value) -> Result<Result<Value, String>> {
-    let request = http::Request::post(format!("/api/v1/{path}")).header("content-type", "application/json");
+    let request = http::Request::post(path).header("content-type", "application/json");
     match bed.client().request(request.body(serde_json::to_vec(object)?)?).await {
         Ok(stored) => Ok(Ok(stored)),
         Err(kube::Error::Api(status)) => Ok(Err(status.message.clone())),

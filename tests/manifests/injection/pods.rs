@@ -32,7 +32,7 @@ pub(super) async fn completed(bed: &Testbed) -> Result<()> {
 async fn token(release: &Release<'_>) -> Result<()> {
     let mut plain = pod(&[], json!({}));
     let stored = release.accepted(&plain).await?;
-    let annotations = json!({format!("{PREFIX}approle"): "shop.db", format!("{PREFIX}init-container"): "vault-init"});
+    let annotations = json!({format!("{PREFIX}approle"): "shop.db", format!("{PREFIX}init-container"): "vault-init", "backup.velero.io/backup-volumes-excludes": "vault-credentials"});
     ensure!(stored["metadata"]["annotations"] == annotations, "{stored}");
     plain["metadata"]["labels"] = json!({});
     let mut expected = release.accepted(&plain).await?["spec"].take();
@@ -118,7 +118,7 @@ async fn files(release: &Release<'_>) -> Result<()> {
     let spec = json!({
         "initContainers": [container("setup", &[])],
         "containers": [app, moved, container("other", &[])],
-        "volumes": [{"name": "data", "configMap": {"name": "data", "defaultMode": 0o400}}],
+        "volumes": [{"name": "data", "configMap": {"name": "data", "defaultMode": 0o400}}, {"name": "vault-secrets", "emptyDir": {}}],
     });
     let options = [("secret-files", lines), ("containers", "app, moved,setup"), ("credentials", "token")];
     let stored = release.accepted(&pod(&options, spec.clone())).await?;
@@ -150,7 +150,8 @@ async fn options(release: &Release<'_>) -> Result<()> {
     ] {
         let stored = release.accepted(&pod(options, json!({}))).await?;
         let env = stored["spec"]["initContainers"][0]["env"].as_array().context("no variables")?;
-        let values: Value = env.iter().filter_map(|e| Some((e["name"].as_str()?, e["value"].as_str()?))).collect();
+        let of_options = env.iter().filter(|e| e["name"] != "CALL_AFTER");
+        let values: Value = of_options.filter_map(|e| Some((e["name"].as_str()?, e["value"].as_str()?))).collect();
         ensure!(values == expected, "{options:?}: {values}");
     }
 
@@ -186,7 +187,7 @@ async fn users(release: &Release<'_>) -> Result<()> {
 }
 
 async fn host_network(release: &Release<'_>) -> Result<()> {
-    for (dns, call_after) in [("ClusterFirstWithHostNet", json!("10s")), ("ClusterFirst", Value::Null)] {
+    for (dns, call_after) in [("ClusterFirstWithHostNet", json!("2s")), ("ClusterFirst", Value::Null)] {
         let stored = release.accepted(&pod(&[], json!({"hostNetwork": true, "dnsPolicy": dns}))).await?;
         ensure!(!stored["spec"].to_string().contains("hostPort"), "{stored}");
         ensure!(init_variable(&stored, "CALL_AFTER")["value"] == call_after, "{stored}");
@@ -196,7 +197,7 @@ async fn host_network(release: &Release<'_>) -> Result<()> {
 
 /// The most references that a pod may have: spread over twenty containers, and in one.
 async fn large(release: &Release<'_>) -> Result<()> {
-    for (containers, references, others) in [(20, 12, 100), (1, 256, 250)] {
+    for (containers, references, others) in [(20, 12, 100), (1, 256, 500)] {
         let variable = |index| {
             let value = if index < references { PASSWORD.1.to_owned() } else { "text ".repeat(20) };
             json!({"name": format!("A_VARIABLE_WITH_A_LONG_NAME_{index}"), "value": value})

@@ -141,7 +141,7 @@ fn collisions() -> Vec<(Value, &'static str)> {
     without_files["metadata"]["annotations"] = json!({});
     all.push((without_files, "has no secret files: add vault-secret-files"));
     for name in ["vault-credentials", "vault-identity", "vault-secrets", "vault-env"] {
-        all.push((pod(&[], json!({"volumes": [{"name": name}]})), ": rename your volume"));
+        all.push((pod(&[], json!({"volumes": [{"name": name, "configMap": {"name": "a"}}]})), ": rename your volume"));
     }
     all
 }

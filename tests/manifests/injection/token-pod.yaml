@@ -5,6 +5,7 @@ initContainers:
     imagePullPolicy: IfNotPresent
     env:
       - {name: VAULT_ROLE_ID, valueFrom: {configMapKeyRef: {name: kubernetes-vault-role-ids, key: shop.db}}}
+      - {name: CALL_AFTER, value: 2s}
     resources:
       requests: {cpu: 10m, memory: 8Mi}
       limits: {cpu: 250m, memory: 64Mi}
