@@ -51,9 +51,23 @@ impl Feed {
             }
             more = page.more;
             if more.is_none() {
-                break;
+                return Ok(ControlFlow::Continue(()));
             }
         }
-        Ok(ControlFlow::Continue(()))
+        Err(WatchError::Invalid(format!("the list of pods has not ended after {MAX_PAGES} pages")))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::test_support::fake_api::{Answer, FakeApi, page};
+    use crate::watch::NamespaceFilter;
+
+    #[tokio::test]
+    async fn a_list_without_end_is_an_error() {
+        let api = FakeApi::new([], Answer::Json(200, page("1", "more", &[])));
+        let feed = Feed::new(api.client(), NamespaceFilter::One("shop".into()));
+        assert!(feed.has_annotated_pod("shop").await.unwrap_err().0.contains("has not ended"));
     }
 }
