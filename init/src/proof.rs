@@ -25,6 +25,10 @@ pub const NOT_THE_LEADER: u16 = 421;
 /// Where a pod mounts its `token` and the controller's `ca.crt`, unless the variable of this name says otherwise.
 pub const IDENTITY_PATH: &str = "/var/run/secrets/kubernetes-vault";
 
+/// The key of the CA ConfigMap, and so the file in [`IDENTITY_PATH`], that names the Vault of the pod: a JSON object with
+/// `addr`, and optionally `caCert`, `serverName` and `namespace`.
+pub const VAULT_FILE: &str = "vault.json";
+
 const SCHEME: &str = "kubernetes-vault://";
 
 /// The audience of tokens for the controller behind this service. They are useless at any other controller.

@@ -86,7 +86,8 @@ pub async fn run(config: Config, stop: CancellationToken) -> Result<(), Error> {
             tasks: &tasks,
         };
         let node = raft_node::start(&config, peers, &volume, identity, raft_stop.clone()).await?;
-        let authentication = authentication::start(&config, node.certificate.clone(), &kube, &metrics, &tasks).await?;
+        let authentication =
+            authentication::start(&config, node.certificate.clone(), issuer.clone(), &kube, &metrics, &tasks).await?;
         Ok((node, authentication))
     };
     let started = tokio::select! {
@@ -124,6 +125,7 @@ pub async fn run(config: Config, stop: CancellationToken) -> Result<(), Error> {
                 recent_events,
                 clock: ports.clock.clone(),
                 accepts_calls: options::accepts_calls(&config),
+                approle_mount: config.vault.approle_mount.clone(),
                 certificate: node.certificate.clone(),
             };
             let (queries, other_clusters) = (explainer.queries.clone(), OtherClusters::default());

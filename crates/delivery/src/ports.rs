@@ -77,6 +77,8 @@ pub struct WrappedSecretId {
     pub index: Option<String>,
 }
 
+pub use wire::proof::VAULT_FILE;
+
 /// How the init container reaches Vault.
 #[derive(Clone, Debug)]
 pub struct VaultAddress {

@@ -1,5 +1,5 @@
-//! Keeps the ConfigMap with the controller's CAs in the namespaces of annotated pods, which verify the controller with
-//! it. [`domain::ca_configmap`] decides; this module sends the requests.
+//! Keeps the ConfigMap with the controller's CAs and Vault's address in the namespaces of annotated pods, which verify
+//! both with it. [`domain::ca_configmap`] decides; this module sends the requests.
 
 mod observer;
 mod writer;
@@ -16,7 +16,7 @@ use tokio::sync::mpsc;
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
 
 use self::observer::{Observation, Observer};
-pub use self::writer::{CaWriter, manifest};
+pub use self::writer::{CaData, CaWriter};
 use super::watch::{Feed, NamespaceFilter};
 use delivery::ports::{EventRecorder, PodEvent, ReadError};
 use domain::ca_configmap::{FailureKind, RETRY, Reconciler, Request, WriteFailure};
@@ -30,8 +30,8 @@ const MAX_OBSERVATIONS: usize = 16;
 pub struct CaPublisher {
     pub writer: CaWriter,
     pub watched: NamespaceFilter,
-    /// Returns the current CAs as PEM.
-    pub cas: Box<dyn Fn() -> String + Send + Sync>,
+    /// Returns the current data, or `None` until Vault's CAs are known.
+    pub data: Box<dyn Fn() -> Option<CaData> + Send + Sync>,
 }
 
 enum Answer {
@@ -55,7 +55,7 @@ impl CaPublisher {
         let (sender, mut observations) = mpsc::channel(MAX_OBSERVATIONS);
         let mut observer = Box::pin(Observer::new(&self.writer, &self.watched, sender).run());
         let (mut answers, mut scan) = (FuturesUnordered::new(), pin!(Fuse::terminated()));
-        let mut cas: Arc<str> = (self.cas)().into();
+        let mut data = (self.data)().map(Arc::new);
         let mut tick = interval(TICK);
         tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
@@ -75,15 +75,16 @@ impl CaPublisher {
                 }
                 Some((namespace, answer)) = answers.next() => run.answered(&namespace, answer),
                 _ = tick.tick() => {
-                    let current = (self.cas)();
-                    if *cas != current {
-                        cas = current.into();
+                    let current = (self.data)().map(Arc::new);
+                    if data != current {
+                        data = current;
                         run.reconciler.cas_changed();
                     }
                 }
             }
+            let Some(data) = &data else { continue };
             for (namespace, request) in run.reconciler.requests(run.started.elapsed()) {
-                answers.push(self.send(&feed, namespace, request, cas.clone()));
+                answers.push(self.send(&feed, namespace, request, data.clone()));
             }
             for (pod, what) in run.reconciler.take_announcements() {
                 recorder.announce(&pod, what);
@@ -91,9 +92,9 @@ impl CaPublisher {
         }
     }
 
-    async fn send(&self, feed: &Feed, namespace: Arc<str>, request: Request, cas: Arc<str>) -> (Arc<str>, Answer) {
+    async fn send(&self, feed: &Feed, namespace: Arc<str>, request: Request, data: Arc<CaData>) -> (Arc<str>, Answer) {
         let answer = match request {
-            Request::Write => Answer::Write(self.writer.write(&namespace, &cas).await),
+            Request::Write => Answer::Write(self.writer.write(&namespace, &data).await),
             Request::Search => Answer::Search(feed.has_annotated_pod(&namespace).await),
         };
         (namespace, answer)

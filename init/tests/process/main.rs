@@ -16,6 +16,7 @@ mod keep_calls;
 mod keep_memory;
 mod keep_secrets;
 mod login;
+mod named_vault;
 mod proxies;
 mod pushes;
 mod secret_failures;

@@ -26,8 +26,10 @@ use cluster::raft::service::Handle;
 use cluster::raft::status::{self, NodeStatus};
 use cluster::store::rocks;
 use config::Config;
+use delivery::ports::SecretIssuer as _;
 use domain::ids::{NodeId, PodUid};
 use domain::pod_name::PodName;
+use kubernetes::ca::CaData;
 use tls::ClusterIdentity;
 
 /// The limit for listing pod names: the answer must also come while the API server is down.
@@ -87,7 +89,8 @@ pub(super) async fn start(
 #[async_trait]
 impl Control for Replica {
     fn ca(&self) -> Option<String> {
-        self.certificate.as_ref().map(|own| kubernetes::ca::manifest(&self.service, &own.cas()))
+        let data = CaData::new(self.certificate.as_ref()?.cas(), &self.explainer.vault.address());
+        Some(data.manifest(&self.service))
     }
 
     fn cas(&self) -> Option<String> {

@@ -10,8 +10,9 @@ use crate::metrics::Metrics;
 use crate::tasks::Tasks;
 use config::Config;
 use delivery::calls::{CallListener, Calls};
+use delivery::ports::SecretIssuer as _;
 use delivery::push::TlsPodClient;
-use kubernetes::ca::CaPublisher;
+use kubernetes::ca::{CaData, CaPublisher};
 use kubernetes::client::Client;
 use kubernetes::pod_tokens::PodTokens;
 use tls::ClusterIdentity;
@@ -28,6 +29,7 @@ pub(in crate::app) struct Authentication {
 pub(in crate::app) async fn start(
     config: &Config,
     identity: Option<ClusterIdentity>,
+    vault: vault::Handle,
     kube: &Client,
     metrics: &Arc<Metrics>,
     tasks: &Tasks,
@@ -56,7 +58,15 @@ pub(in crate::app) async fn start(
     let ca = CaPublisher {
         writer: options::ca_writer(config, kube),
         watched: options::namespaces(&config.kubernetes.watch_namespace),
-        cas: Box::new(move || identity.cas()),
+        data: Box::new(move || ca_data(&identity, &vault)),
     };
     Ok(Authentication { pod_client, calls, ca: Some(Arc::new(ca)) })
+}
+
+/// `None` while a replica that has just started may still lack Vault's CAs. It must not take them away from the pods.
+fn ca_data(identity: &ClusterIdentity, vault: &vault::Handle) -> Option<CaData> {
+    let is_starting = matches!(*vault.state().borrow(), vault::State::Starting(_));
+    let address = vault.address();
+    let may_lack_cas = is_starting && address.ca_bundle.is_none() && !address.address.starts_with("http://");
+    (!may_lack_cas).then(|| CaData::new(identity.cas(), &address))
 }

@@ -40,6 +40,7 @@ pub(crate) struct Explainer {
     pub(crate) recent_events: Arc<RecentEvents>,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) accepts_calls: bool,
+    pub(crate) approle_mount: String,
     pub(crate) ca_writer: CaWriter,
     pub(crate) certificate: Option<ClusterIdentity>,
 }
@@ -100,6 +101,7 @@ impl Explainer {
             work,
             spec: spec.unwrap_or_default(),
             accepts_calls: self.accepts_calls,
+            approle_mount: &self.approle_mount,
             ca_failure: None,
         };
         if let Some(certificate) = &self.certificate

@@ -93,6 +93,8 @@ async fn restores(suite: &Suite, verbs: &[&str]) -> Result<String> {
     let mut first = start(suite, &namespace, verbs).await?;
     let pod = waiting_pod(suite, &namespace).await?;
     let before = published(suite, &namespace).await?;
+    let vault_json = before.data.as_ref().and_then(|data| data.get("vault.json")).context("no vault.json")?;
+    ensure!(vault_json.contains(r#""addr":"http"#), "{vault_json}");
     pod.run_application(suite).await?;
     // A new leader has never seen this pod start.
     first.crash().await?;

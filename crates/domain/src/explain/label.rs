@@ -21,6 +21,7 @@ pub enum LabelCause {
     RoleIdMissing {
         config_map: String,
         key: String,
+        approle_mount: String,
     },
 }
 
@@ -40,7 +41,9 @@ pub(super) fn cause(facts: &Facts<'_>, general: &Conclusion) -> Option<LabelCaus
         // Without the label, another tool may read such values with the pod's token.
         (Conclusion::Delivered(_), Some(_)) => not_replaced(true),
         (Conclusion::InitWaiting, _) => match spec.config_error.clone()? {
-            ConfigError::RoleId { config_map, key } => Some(LabelCause::RoleIdMissing { config_map, key }),
+            ConfigError::RoleId { config_map, key } => {
+                Some(LabelCause::RoleIdMissing { config_map, key, approle_mount: facts.approle_mount.to_owned() })
+            }
             ConfigError::FileKeyRef { .. } => None,
         },
         _ => None,
@@ -72,7 +75,7 @@ impl LabelCause {
                 "{name} has a vault: reference instead of its secret, because no admission policy has replaced it: {}.",
                 named(variables)
             ),
-            Self::RoleIdMissing { config_map, key } => format!(
+            Self::RoleIdMissing { config_map, key, .. } => format!(
                 "{name} cannot start, because its role_id is missing: the ConfigMap {config_map} does not exist, or \
                  has no key {key}."
             ),
@@ -99,9 +102,13 @@ impl LabelCause {
                  annotations, or use SECRET_ENV and a fileKeyRef (docs/secrets.md)."
                     .to_owned(),
             ],
-            Self::RoleIdMissing { config_map, key } => {
+            Self::RoleIdMissing { config_map, key, approle_mount } => {
                 let application = key.strip_prefix(namespace).and_then(|rest| rest.strip_prefix('.'));
-                let add = |name| format!("sh deploy/vault/add-application.sh --apply {namespace} {name}");
+                let add = |name| {
+                    format!(
+                        "INSTALLATION={approle_mount} sh deploy/vault/add-application.sh --apply {namespace} {name}"
+                    )
+                };
                 let remedy = match application {
                     Some(application) => format!("Create the AppRole and write its role_id: {}.", add(application)),
                     None => format!(

@@ -50,6 +50,7 @@ pub struct Facts<'a> {
     pub last_event: Option<Announcement>,
     pub spec: Spec,
     pub accepts_calls: bool,
+    pub approle_mount: &'a str,
     /// Why a dry run cannot write the ConfigMap with the CAs. Tried only for a pod that has not started.
     pub ca_failure: Option<WriteFailure>,
 }

@@ -10,6 +10,7 @@ use kube::api::{Patch, PatchParams};
 use serde_json::{Value, json};
 
 use crate::access::{AccessError, answered};
+use delivery::ports::{VAULT_FILE, VaultAddress};
 use domain::ca_configmap::WriteFailure;
 use domain::permissions::ca_config_map;
 
@@ -22,21 +23,47 @@ pub struct CaWriter {
     pub labels: BTreeMap<String, String>,
 }
 
-/// The ConfigMap as YAML, for operators who keep it in Git.
-pub fn manifest(service: &str, cas: &str) -> String {
-    let (name, lines) = (ca_config_map(service), cas.trim_end().replace('\n', "\n    "));
-    format!("apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: {name}\ndata:\n  ca.crt: |\n    {lines}\n")
+/// The data of the ConfigMap.
+#[derive(Debug, PartialEq, Eq)]
+pub struct CaData {
+    /// The controller's CAs, as PEM.
+    cas: String,
+    /// The content of [`VAULT_FILE`].
+    vault: Value,
+}
+
+impl CaData {
+    pub fn new(cas: String, vault: &VaultAddress) -> Self {
+        let vault = json!({
+            "addr": vault.address, "caCert": vault.ca_bundle, "serverName": vault.server_name,
+            "namespace": vault.namespace,
+        });
+        Self { cas, vault }
+    }
+
+    /// The ConfigMap as YAML, for operators who keep it in Git.
+    pub fn manifest(&self, service: &str) -> String {
+        let name = ca_config_map(service);
+        let cas = self.cas.trim_end().replace('\n', "\n    ");
+        // Quoted, because a block would add a line break, and so conflict with what the leader writes.
+        let vault = json!(self.vault.to_string());
+        format!(
+            "apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: {name}\ndata:\n  {VAULT_FILE}: {vault}\n  ca.crt: |\n    {cas}\n"
+        )
+    }
 }
 
 impl CaWriter {
     /// Tries the leader's write, and stores nothing. Without `cas` it cannot find a conflict about `ca.crt`.
     pub async fn dry_run(&self, namespace: &str, cas: Option<&str>) -> Result<(), WriteFailure> {
-        self.apply(namespace, cas, &self.manager().dry_run()).await.map(drop)
+        let data = cas.map_or_else(|| json!({}), |cas| json!({"ca.crt": cas}));
+        self.apply(namespace, &data, &self.manager().dry_run()).await.map(drop)
     }
 
     /// Returns the resource version.
-    pub(super) async fn write(&self, namespace: &str, cas: &str) -> Result<String, WriteFailure> {
-        self.apply(namespace, Some(cas), &self.manager()).await
+    pub(super) async fn write(&self, namespace: &str, data: &CaData) -> Result<String, WriteFailure> {
+        let data = json!({"ca.crt": data.cas, VAULT_FILE: data.vault.to_string()});
+        self.apply(namespace, &data, &self.manager()).await
     }
 
     /// With the namespace, so that two installations never overwrite each other's CAs.
@@ -44,10 +71,10 @@ impl CaWriter {
         PatchParams::apply(&format!("kubernetes-vault/{}", self.service_namespace))
     }
 
-    async fn apply(&self, namespace: &str, cas: Option<&str>, params: &PatchParams) -> Result<String, WriteFailure> {
+    async fn apply(&self, namespace: &str, data: &Value, params: &PatchParams) -> Result<String, WriteFailure> {
         let name = ca_config_map(&self.service);
         let api: Api<ConfigMap> = Api::namespaced(self.client.clone(), namespace);
-        match answered(api.patch(&name, params, &Patch::Apply(self.object(&name, cas)))).await {
+        match answered(api.patch(&name, params, &Patch::Apply(self.object(&name, data)))).await {
             Ok(map) => Ok(map.metadata.resource_version.unwrap_or_default()),
             Err(error) => {
                 let code = if let AccessError::Answered { code, .. } = error { Some(code) } else { None };
@@ -56,7 +83,7 @@ impl CaWriter {
         }
     }
 
-    fn object(&self, name: &str, cas: Option<&str>) -> Value {
+    fn object(&self, name: &str, data: &Value) -> Value {
         let mut labels = json!(self.labels);
         labels["app.kubernetes.io/name"] = json!("kubernetes-vault-ca");
         labels["app.kubernetes.io/instance"] = json!(self.service_namespace);
@@ -68,7 +95,7 @@ impl CaWriter {
         json!({
             "apiVersion": "v1", "kind": "ConfigMap",
             "metadata": {"name": name, "labels": labels, "annotations": annotations},
-            "data": cas.map_or_else(|| json!({}), |cas| json!({"ca.crt": cas})),
+            "data": data,
         })
     }
 }

@@ -1,14 +1,15 @@
-//! The volume at IDENTITY_PATH: the pod's token, and the CAs of the controller.
+//! The volume at IDENTITY_PATH: the pod's token, the CAs of the controller, and how to reach Vault.
 //!
-//! The kubelet replaces both files, so they are read for each connection. The token is sent only after
+//! The kubelet replaces these files, so they are read for each connection. The token is sent only after
 //! [`ControllerVerifier`] has accepted the other side.
 
+use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use serde::Deserialize;
-use wire::limits::CA_BYTES_MAX;
-use wire::proof::{self, IDENTITY_PATH, TOKEN_BYTES_MAX};
+use wire::limits::{BODY_BYTES_MAX, CA_BYTES_MAX};
+use wire::proof::{self, IDENTITY_PATH, TOKEN_BYTES_MAX, VAULT_FILE};
 use zeroize::Zeroizing;
 
 use super::directory::read_file;
@@ -21,6 +22,16 @@ pub(crate) struct IdentityVolume {
     /// The DNS name of the controller's service.
     pub(crate) controller_host: String,
     controller_uri: String,
+}
+
+/// The content of [`VAULT_FILE`].
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct NamedVault {
+    pub(crate) addr: String,
+    pub(crate) ca_cert: Option<String>,
+    pub(crate) server_name: Option<String>,
+    pub(crate) namespace: Option<String>,
 }
 
 #[derive(Deserialize)]
@@ -71,6 +82,16 @@ impl IdentityVolume {
 
     pub(crate) fn token(&self) -> Result<Zeroizing<Vec<u8>>, Failure> {
         read(&self.path.join("token"), TOKEN_BYTES_MAX)
+    }
+
+    /// `None` if the ConfigMap is from an older controller, or from Git.
+    pub(crate) fn named_vault(&self) -> Result<Option<NamedVault>, Failure> {
+        let file = self.path.join(VAULT_FILE);
+        match read_file(&file, BODY_BYTES_MAX) {
+            Ok(content) => serde_json::from_slice(&content).map(Some).map_err(|e| unusable(&file, &e.to_string())),
+            Err(e) if e.kind() == io::ErrorKind::NotFound => Ok(None),
+            Err(e) => Err(unusable(&file, &e.to_string())),
+        }
     }
 
     pub(crate) fn verifier(&self) -> Result<Arc<ControllerVerifier>, Failure> {

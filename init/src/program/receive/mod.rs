@@ -337,8 +337,8 @@ impl State {
         }
     }
 
-    async fn process(self: Arc<Self>, push: Push, options: PushOptions, result: oneshot::Sender<Outcome>) {
-        let outcome = self.handler.handle(&push, options).await;
+    async fn process(self: Arc<Self>, mut push: Push, options: PushOptions, result: oneshot::Sender<Outcome>) {
+        let outcome = self.handler.handle(&mut push, options).await;
         let end = outcome.is_final().then(|| outcome.failure.clone().map_or(Ok(()), Err));
         self.slot().release(outcome.result.clone());
         let Some(end) = end else {

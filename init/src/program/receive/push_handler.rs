@@ -11,6 +11,7 @@ use tokio::time::Instant;
 use wire::answer::{self, TokenFault, attempt_body, with_remedy};
 use wire::gojson::{self, Value};
 use wire::limits::{LOOKUP_MAX, WORK_MAX};
+use wire::proof::VAULT_FILE;
 use wire::{Push, PushOptions, duration, words};
 
 use super::push_slot::PushResult;
@@ -29,6 +30,8 @@ const UNKNOWN_ROLE_ID: [&str; 2] = ["invalid role ID", "invalid role_id"];
 /// The error in later versions. A performance standby also sends it for a secret_id that it has not replicated yet.
 /// The role_id therefore counts as wrong only after a second refused secret_id.
 const EITHER_ID: [&str; 1] = ["invalid role or secret ID"];
+
+const OUTDATED_REMEDY: &str = "The kubelet updates that file within two minutes. If the ConfigMap is in Git, print it again with `kubernetes-vault ca`.";
 
 /// The time to revoke a token that could not be written.
 const REVOKE_MAX: std::time::Duration = std::time::Duration::from_secs(3);
@@ -86,8 +89,8 @@ impl PushHandler {
         self.session.lock().unwrap_or_else(PoisonError::into_inner).take()
     }
 
-    pub(crate) async fn handle(&self, push: &Push, options: PushOptions) -> Outcome {
-        let outcome = match self.process(push, options, Instant::now()).await {
+    pub(crate) async fn handle(&self, push: &mut Push, options: PushOptions) -> Outcome {
+        let outcome = match self.process_with_named_vault(push, options).await {
             Ok(()) => Outcome {
                 status: answer::DONE,
                 body: push.attempt.as_deref().map(attempt_body).unwrap_or_default(),
@@ -111,6 +114,34 @@ impl PushHandler {
         outcome
     }
 
+    /// The controller's Vault token can issue the certificate with which a sender pushes. It cannot change the ConfigMap,
+    /// so that decides which server gets the role_id.
+    async fn process_with_named_vault(&self, push: &mut Push, options: PushOptions) -> Result<(), PushError> {
+        let started = Instant::now();
+        let Some(volume) = &self.context.config.identity_volume else {
+            return self.process(push, options, started).await;
+        };
+        let named =
+            volume.named_vault().map_err(|failure| unavailable(failure.what.trim_end_matches('.').to_owned()))?;
+        let Some(named) = named else {
+            log::debug(&format!("IDENTITY_PATH has no {VAULT_FILE}, so the push may choose the Vault."));
+            return self.process(push, options, started).await;
+        };
+        let is_other_vault = push.vault_addr != named.addr || push.namespace != named.namespace;
+        push.vault_addr = named.addr;
+        push.vault_cas = named.ca_cert.map(String::into_bytes);
+        push.vault_server_name = named.server_name;
+        push.namespace = named.namespace;
+        match self.process(push, options, started).await {
+            // This is no sign of a theft.
+            Err(PushError::Token(TokenFault::Used, ..)) if is_other_vault => {
+                let text = format!("the push is for another Vault than the one in {VAULT_FILE} of the CA ConfigMap");
+                Err(PushError::Unavailable(text, Some(OUTDATED_REMEDY), None))
+            }
+            result => result,
+        }
+    }
+
     async fn process(&self, push: &Push, wanted: PushOptions, started: Instant) -> Result<(), PushError> {
         // Checked before unwrapping, so that the push stays usable.
         self.context.directory.check()?;
@@ -131,7 +162,6 @@ impl PushHandler {
             ]);
             return Ok(self.write(bundle, "vault-wrapped-secret-id", &content)?);
         }
-        let unavailable = |why| PushError::Unavailable(why, None, None);
         let (endpoint, server_name) = self
             .context
             .config
@@ -269,6 +299,10 @@ impl PushHandler {
             error => PushError::Unavailable(text, error.remedy(), error.retry_after()),
         })
     }
+}
+
+fn unavailable(why: String) -> PushError {
+    PushError::Unavailable(why, None, None)
 }
 
 /// Tries a token that is bound to addresses, because the login does not check them.

@@ -19,7 +19,7 @@ fn every_kind_is_unique_and_documented() {
         Conclusion::CaConfigMapNotWritten(text().into()),
         Conclusion::Label(LabelCause::NotChanged(None)),
         Conclusion::Label(LabelCause::ValueNotReplaced { variables: vec![text()], has_label: true }),
-        Conclusion::Label(LabelCause::RoleIdMissing { config_map: text(), key: text() }),
+        Conclusion::Label(LabelCause::RoleIdMissing { config_map: text(), key: text(), approle_mount: text() }),
         Conclusion::Secrets(SecretsCause::Reading { container: text(), attempt: None }),
         Conclusion::Secrets(SecretsCause::Failed { container: text(), code: 10, message: text() }),
         Conclusion::Secrets(SecretsCause::VariableMissing { container: text(), message: text() }),

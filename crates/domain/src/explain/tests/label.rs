@@ -60,6 +60,9 @@ fn a_missing_role_id_names_the_script() {
     let conclusion = missing("team-a.web");
     assert_eq!((conclusion.kind(), conclusion.delivery_status()), ("roleIdMissing", DeliveryStatus::Stuck));
     says(&conclusion, &["ConfigMap ids", "key team-a.web"]);
-    assert!(conclusion.advice(&name())[0].contains("add-application.sh --apply team-a web."));
+    assert!(
+        conclusion.advice(&name())[0]
+            .contains("INSTALLATION=staging sh deploy/vault/add-application.sh --apply team-a web.")
+    );
     assert!(missing("team-ab").advice(&name())[0].contains("add-application.sh --apply team-a NAME"));
 }

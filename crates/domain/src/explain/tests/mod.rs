@@ -106,6 +106,7 @@ fn case() -> Case {
 impl Case {
     fn facts(&self) -> Facts<'_> {
         Facts {
+            approle_mount: "staging",
             rules: &Rules::Open,
             name: &self.name,
             watched: self.watched,
