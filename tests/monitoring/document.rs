@@ -76,10 +76,7 @@ fn the_metrics_documentation_matches_the_code() {
     if std::env::var_os(UPDATE).is_some() {
         std::fs::write(path(FILE), &rendered).unwrap();
     }
-    assert!(
-        read(FILE) == rendered,
-        "{FILE} does not match the code; update it with\n\n    make generate\n"
-    );
+    assert!(read(FILE) == rendered, "{FILE} does not match the code; update it with\n\n    make generate\n");
 }
 
 // Existing dashboards use these names.
