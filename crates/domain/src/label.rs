@@ -35,10 +35,17 @@ pub fn check_command(namespace: &str) -> String {
     format!("kubernetes-vault check --injection -n {namespace}")
 }
 
-/// Whether a variable's value has the form `vault:PATH#KEY`. `vault:8200/v1` is an address, and `vault::` an escape.
+/// Whether a variable's value resembles a reference, by the rule of the policies: it has `#`, or it has `/` and is not an
+/// address such as `vault:8200/v1`. `vault::` is an escape.
 pub fn is_reference(value: &str) -> bool {
-    let parts = value.strip_prefix("vault:").and_then(|reference| reference.split_once('#'));
-    parts.is_some_and(|(path, key)| path.contains('/') && !path.starts_with([':', '/']) && !key.is_empty())
+    let Some((prefix, rest)) = value.trim_start().split_once(':') else {
+        return false;
+    };
+    let after_port = rest.trim_start_matches(|c: char| c.is_ascii_digit());
+    let is_address = rest.starts_with("//") || after_port != rest && after_port.starts_with(['/', ',', '?']);
+    prefix.eq_ignore_ascii_case("vault")
+        && !rest.starts_with(':')
+        && (rest.contains('#') || rest.contains('/') && !is_address)
 }
 
 #[cfg(test)]
@@ -46,13 +53,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_path_with_a_key_is_a_reference() {
-        for value in ["vault:secret/a#b", "vault:secret/a?version=2#b decode=base64"] {
+    fn a_malformed_reference_counts_but_an_address_does_not() {
+        for value in ["vault:secret/a#b", "vault:a#b", "vault:a/b", "vault:2024/a#b", " Vault:secret/a#b"] {
             assert!(is_reference(value), "{value}");
         }
-        for value in
-            ["vault:8200", "vault:8200/v1/x", "vault::secret/a#b", "vault://a/b#c", "vault:a#b", "vault:a/b#", ""]
-        {
+        for value in ["vault:8200", "vault:8200/v1/x", "vault::secret/a#b", "vault://a/b", "other:a/b#c", ""] {
             assert!(!is_reference(value), "{value}");
         }
     }
