@@ -74,6 +74,15 @@ spec:
             summary: kubernetes-vault refuses pods because of their annotations.
             description: '{{ $value }} pending pods get no secret_id until they are corrected. The SecretIdNotDelivered Event on each pod gives the reason.'
             runbook_url: docs/runbooks.md#kubernetesvaultpodsrefused
+        - alert: KubernetesVaultPodsNotInjected
+          expr: max by (namespace, job) (max_over_time(kubernetesvault_not_injected_pods[2m])) > 0
+          for: 5m
+          labels:
+            severity: warning
+          annotations:
+            summary: Pods have the label of kubernetes-vault, but no init container.
+            description: '{{ $value }} pods get no secrets, and may run with a vault: reference as their password. Each has a PodNotInjected Event.'
+            runbook_url: docs/runbooks.md#kubernetesvaultpodsnotinjected
     - name: kubernetes-vault-vault
       rules:
         - alert: KubernetesVaultVaultUnusable

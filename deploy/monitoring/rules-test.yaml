@@ -269,6 +269,34 @@ tests:
       - alertname: KubernetesVaultPodsRefused
         eval_time: 16m
         exp_alerts: []
+  - name: 'KubernetesVaultPodsNotInjected fires: two pods are older than the policy, and the leader changes'
+    interval: 1m
+    input_series:
+      - series: 'kubernetesvault_not_injected_pods{namespace="vault",job="kubernetes-vault",instance="a"}'
+        values: '2x2 0x10'
+      - series: 'kubernetesvault_not_injected_pods{namespace="vault",job="kubernetes-vault",instance="b"}'
+        values: '0x3 2x10'
+    alert_rule_test:
+      - alertname: KubernetesVaultPodsNotInjected
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels:
+              severity: warning
+              namespace: vault
+              job: kubernetes-vault
+            exp_annotations:
+              summary: 'Pods have the label of kubernetes-vault, but no init container.'
+              description: '2 pods get no secrets, and may run with a vault: reference as their password. Each has a PodNotInjected Event.'
+              runbook_url: 'docs/runbooks.md#kubernetesvaultpodsnotinjected'
+  - name: 'KubernetesVaultPodsNotInjected does not fire: the pod was created again at once'
+    interval: 1m
+    input_series:
+      - series: 'kubernetesvault_not_injected_pods{namespace="vault",job="kubernetes-vault",instance="a"}'
+        values: '1 0x10'
+    alert_rule_test:
+      - alertname: KubernetesVaultPodsNotInjected
+        eval_time: 6m
+        exp_alerts: []
   - name: 'KubernetesVaultVaultUnusable fires: one replica cannot use Vault'
     interval: 1m
     input_series:

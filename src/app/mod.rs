@@ -37,6 +37,7 @@ use delivery::Ports;
 use delivery::explain::Queries;
 use kubernetes::client;
 use kubernetes::events::KubeEventRecorder;
+use kubernetes::not_injected::NotInjectedPods;
 use kubernetes::standby::StandbyFeed;
 use kubernetes::watch::Feed;
 use util::clock::{Clock, RandomSource, SystemClock};
@@ -52,6 +53,7 @@ pub async fn run(config: Config, stop: CancellationToken) -> Result<(), Error> {
     tasks.spawn(updates);
     let (vault_service, issuer) = vault::Service::new(options::vault(&config), metrics.clone())?;
     let namespaces = options::namespaces(&config.kubernetes.watch_namespace);
+    let not_injected = NotInjectedPods { client: kube.clone(), watched: namespaces.clone() };
     let (feed, watch) = StandbyFeed::new(Feed::new(kube.clone(), namespaces), rules.clone());
     let feed = Arc::new(feed);
     let instance = std::env::var("HOSTNAME").unwrap_or_else(|_| "kubernetes-vault".to_owned());
@@ -136,7 +138,7 @@ pub async fn run(config: Config, stop: CancellationToken) -> Result<(), Error> {
             }
             tracing::info!(version = env!("CARGO_PKG_VERSION"), "kubernetes-vault has started");
             tasks.spawn(measure_storage(config.raft_dir.clone(), metrics.clone()));
-            let deliveries = Deliveries::new(ports, config.limits, metrics, queries, authentication);
+            let deliveries = Deliveries::new(ports, config.limits, metrics, queries, authentication, not_injected);
             deliver_until_stopped(&config, node, deliveries, (vault_task, watch_task), &stop, &raft_stop).await
         }
     };

@@ -2,7 +2,8 @@
 
 use prometheus::{IntCounter, IntCounterVec, IntGauge};
 
-use super::catalogue::{Label, Registrar, Section, Values, metric, raise};
+use super::Metrics;
+use super::catalogue::{Label, Registrar, Section, Values, metric, raise, whole};
 
 const RESULTS: &[Label] = &[Label {
     name: "result",
@@ -35,6 +36,7 @@ pub(super) struct KubernetesMetrics {
     restarts: IntCounter,
     errors: IntCounter,
     undecodable: IntCounter,
+    not_injected: IntGauge,
     events: IntCounterVec,
 }
 
@@ -58,6 +60,10 @@ impl KubernetesMetrics {
                 "watch_undecodable_pods_total",
                 "How often a pod could not be decoded. It is not served; the log names it.",
             ))?,
+            not_injected: metrics.gauge(metric(
+ "not_injected_pods",
+ "On the leader: pods that have the label, but no init container. They get no secrets.",
+))?,
             events: metrics.counters(metric("events_total", "Kubernetes Events on pods, by result.").by(RESULTS))?,
         })
     }
@@ -70,5 +76,11 @@ impl KubernetesMetrics {
         for (result, times) in [("written", events.written), ("dropped", events.dropped), ("failed", events.failed)] {
             raise(&self.events.with_label_values(&[result]), times);
         }
+    }
+}
+
+impl Metrics {
+    pub fn set_not_injected_pods(&self, count: usize) {
+        self.kubernetes.not_injected.set(whole(count as u64));
     }
 }

@@ -89,6 +89,17 @@ groups:
           description: '{{ $value }} pending pods get no secret_id until they are corrected. The SecretIdNotDelivered Event on each pod gives the reason.'
           runbook_url: docs/runbooks.md#kubernetesvaultpodsrefused
 
+      - alert: KubernetesVaultPodsNotInjected
+        # Only the leader counts them, and a new one needs some seconds. The range keeps the alert active meanwhile.
+        expr: max by (namespace, job) (max_over_time(kubernetesvault_not_injected_pods[2m])) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: Pods have the label of kubernetes-vault, but no init container.
+          description: '{{ $value }} pods get no secrets, and may run with a vault: reference as their password. Each has a PodNotInjected Event.'
+          runbook_url: docs/runbooks.md#kubernetesvaultpodsnotinjected
+
   - name: kubernetes-vault-vault
     rules:
       - alert: KubernetesVaultVaultUnusable

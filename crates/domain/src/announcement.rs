@@ -46,6 +46,8 @@ pub enum Announcement {
     Reopened,
     /// On a pod whose init container has not started.
     CaConfigMapNotWritten(Problem),
+    /// The pod has the label, but was created without the admission policies.
+    NotInjected,
     HostNetwork,
     MirrorPod,
     /// Two live pods have the same address.
@@ -76,6 +78,7 @@ impl Announcement {
             Self::TokenUsedByAnother(_) => "WrappingTokenUsedByAnother",
             Self::Reopened => "SecretIdDeliveredAgain",
             Self::CaConfigMapNotWritten(_) => "CAConfigMapNotWritten",
+            Self::NotInjected => "PodNotInjected",
             Self::HostNetwork => "HostNetworkPod",
             Self::MirrorPod => "MirrorPod",
             Self::AddressShared(_) => "PodAddressShared",
@@ -115,6 +118,7 @@ impl Announcement {
             ),
             Self::Reopened => "The init container accepted a secret_id but still runs. The controller delivers another one.".into(),
             Self::CaConfigMapNotWritten(cause) => format!("A pod that authenticates needs the controller's CA, but {} The controller tries again.", sentences(cause)),
+            Self::NotInjected => "This pod has the label pod.boostport.com/vault-approle, but no admission policy has added the init container. It gets no secrets, and a vault: reference in a variable stays text. Run kubernetes-vault check --injection, and then create the pod again. If the application has stored that text as its password, change the password.".into(),
             Self::HostNetwork => {
                 "This pod uses hostNetwork: any process on the node can listen on port 50000 and get its secret_id, and two such pods on one node conflict.".into()
             }

@@ -1,6 +1,6 @@
 //! The label, the annotations and the `vault:` values that the admission policies read (docs/label.md).
 //!
-//! Only `check` and `explain` look at them. A delivery depends on the two annotations that the mutating policy adds.
+//! The controller looks at them only to report problems. A delivery depends on the two annotations that the mutating policy adds.
 
 use super::pod::ROLE_ANNOTATION;
 

@@ -160,16 +160,19 @@ impl Policies {
     }
 
     fn of_pods(&self) -> impl Iterator<Item = Finding> {
-        let warning = |pods: &[String], cause: &str, remedy: &str| {
+        let finding = |level, pods: &[String], cause: &str, remedy: &str| {
             let cause = format!("these pods have the label, but {cause}: {}", named(pods));
-            (!pods.is_empty()).then(|| Finding::new(Group::Kubernetes, Level::Warning, cause).remedy(remedy))
+            (!pods.is_empty()).then(|| Finding::new(Group::Kubernetes, level, cause).remedy(remedy))
         };
-        let unchanged = warning(
+        // They may run with a reference as their password.
+        let unchanged = finding(
+            Level::Error,
             &self.pods.unchanged,
             "no admission policy has added the init container",
             "create them again once the policy works; explain pod has the details",
         );
-        let foreign = warning(
+        let foreign = finding(
+            Level::Warning,
             &self.pods.of_another_installation,
             "their init container trusts the controller of another installation",
             "watch each namespace with one installation, and create the pods again",

@@ -34,6 +34,18 @@ pub enum AccessError {
     Answered { code: u16, message: String },
     #[error("the API server cannot be reached: {0}")]
     Unreachable(String),
+    #[error("the list has not ended after {0} pages")]
+    TooManyPages(usize),
+}
+
+impl From<kube::Error> for AccessError {
+    fn from(error: kube::Error) -> Self {
+        match error {
+            kube::Error::Api(status) if status.code == 401 => Self::Unauthenticated(status.message),
+            kube::Error::Api(status) => Self::Answered { code: status.code, message: status.message },
+            error => Self::Unreachable(with_causes(&error)),
+        }
+    }
 }
 
 impl AccessError {
@@ -44,6 +56,7 @@ impl AccessError {
             }
             Self::Answered { .. } => "check its log",
             Self::Unreachable(_) => "check its address, and that no firewall blocks the connection",
+            Self::TooManyPages(_) => "check one namespace",
         };
         Problem::new(self.to_string(), remedy)
     }
@@ -123,11 +136,7 @@ pub(crate) async fn answered<T>(request: impl Future<Output = Result<T, kube::Er
     let answer = timeout(REVIEW_LIMIT, request).await;
     let answer =
         answer.map_err(|_| AccessError::Unreachable(format!("no answer within {} s", REVIEW_LIMIT.as_secs())))?;
-    answer.map_err(|error| match error {
-        kube::Error::Api(status) if status.code == 401 => AccessError::Unauthenticated(status.message),
-        kube::Error::Api(status) => AccessError::Answered { code: status.code, message: status.message },
-        error => AccessError::Unreachable(with_causes(&error)),
-    })
+    Ok(answer?)
 }
 
 #[cfg(test)]

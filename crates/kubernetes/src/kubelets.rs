@@ -1,17 +1,12 @@
 //! Lists the versions of the kubelets, for `check --injection`. The controller has no permission for this.
 
 use kube::api::ListParams;
-use kube::core::{ObjectList, Request};
+use kube::core::Request;
 use serde::Deserialize;
 
-use super::access::{AccessError, answered};
+use super::access::AccessError;
+use super::pages;
 use domain::kubelets::Kubelet;
-
-/// A node has about 10 kB, most of them its images.
-const PAGE_NODES: u32 = 250;
-
-/// Up to 25,000 nodes. Kubernetes supports 5,000.
-const MAX_PAGES: usize = 100;
 
 /// Only what is needed: the whole type would add its parser to the image.
 #[derive(Clone, Deserialize)]
@@ -40,17 +35,13 @@ struct NodeInfo {
 
 pub async fn list(client: &kube::Client) -> Result<Vec<Kubelet>, AccessError> {
     let mut kubelets = Vec::new();
-    let mut params = ListParams::default().limit(PAGE_NODES);
-    for _ in 0..MAX_PAGES {
-        let request = Request::new("/api/v1/nodes").list(&params).expect("a limit and a token are valid parameters");
-        let page: ObjectList<Node> = answered(client.request(request)).await?;
-        let kubelet = |node: Node| Kubelet { node: node.metadata.name, version: node.status.node_info.kubelet_version };
-        kubelets.extend(page.items.into_iter().map(kubelet));
-        params.continue_token = page.metadata.continue_.filter(|more| !more.is_empty());
-        if params.continue_token.is_none() {
-            break;
-        }
-    }
+    let request = |params| {
+        client.request(Request::new("/api/v1/nodes").list(&params).expect("a limit and a token are valid parameters"))
+    };
+    let add = |node: Node| {
+        kubelets.push(Kubelet { node: node.metadata.name, version: node.status.node_info.kubelet_version });
+    };
+    pages::list(ListParams::default(), request, add).await?;
     Ok(kubelets)
 }
 

@@ -18,9 +18,6 @@ use domain::label::{ERROR_ANNOTATION, ROLE_LABEL};
 use domain::label_check::{DryRun, DryRuns, LabelledPods};
 use domain::permissions::Permission;
 
-/// Up to 10,000 pods, which are enough to find a problem.
-const MAX_PAGES: usize = 50;
-
 /// Listing the pods of a large cluster takes seconds.
 const LIST_LIMIT: Duration = Duration::from_secs(30);
 
@@ -61,7 +58,7 @@ pub async fn pods(
         }
     };
     // `check` reports pods that cannot be listed.
-    let _ = timeout(LIST_LIMIT, visit_pods(client, namespace, not_ended().labels(ROLE_LABEL), MAX_PAGES, visit)).await;
+    let _ = timeout(LIST_LIMIT, visit_pods(client, namespace, not_ended().labels(ROLE_LABEL), visit)).await;
     found
 }
 

@@ -15,6 +15,8 @@ pub mod health;
 pub mod kubelets;
 pub mod label;
 pub mod namespaces;
+pub mod not_injected;
+mod pages;
 pub mod peers;
 mod pod_secrets;
 pub mod pod_specs;
@@ -28,6 +30,9 @@ pub mod watch;
 mod test_support {
     pub(crate) mod fake_api;
 }
+
+/// Selects the pods that run or may run later.
+const NOT_ENDED: &str = "status.phase!=Succeeded,status.phase!=Failed";
 
 /// Truncates `text` to at most `limit` bytes without splitting a character.
 fn truncate(text: &str, limit: usize) -> &str {

@@ -1,39 +1,24 @@
 //! Reads the labels and the annotation of Namespaces, for bindings that depend on them.
 
-use std::pin::pin;
-use std::time::Duration;
-
-use futures::TryStreamExt;
 use k8s_openapi::api::core::v1::Namespace as ApiNamespace;
 use kube::Api;
-use kube::api::{ListParams, ObjectMeta, WatchEvent, WatchParams};
+use kube::api::{ListParams, ObjectMeta, WatchParams};
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
-use super::access::{AccessError, answered};
+use super::access::AccessError;
+use super::pages::{self, Change, WATCH_LIMIT};
 use domain::backoff::ATTEMPT;
 use domain::binding::{Namespace, Namespaces, ROLES_ANNOTATION};
-use util::causes::with_causes;
 use util::log_limit::LogLimit;
-
-/// The same as kubectl.
-const PAGE: u32 = 500;
-
-/// After this time the Namespaces are listed again, so a watch that fell silent hides a change no longer.
-const WATCH_LIMIT: Duration = Duration::from_secs(280);
 
 /// All Namespaces, and the version of the list.
 pub async fn list(client: &kube::Client) -> Result<(Namespaces, String), AccessError> {
-    let api: Api<ApiNamespace> = Api::all(client.clone());
-    let (mut all, mut params) = (Namespaces::default(), ListParams::default().limit(PAGE));
-    loop {
-        let page = answered(api.list_metadata(&params)).await?;
-        page.items.into_iter().for_each(|namespace| _ = update(&mut all, namespace.metadata));
-        params.continue_token = page.metadata.continue_.filter(|token| !token.is_empty());
-        if params.continue_token.is_none() {
-            return Ok((all, page.metadata.resource_version.unwrap_or_default()));
-        }
-    }
+    let api: &Api<ApiNamespace> = &Api::all(client.clone());
+    let mut all = Namespaces::default();
+    let request = |params| async move { api.list_metadata(&params).await };
+    let version = pages::list(ListParams::default(), request, |one| _ = update(&mut all, one.metadata)).await?;
+    Ok((all, version))
 }
 
 /// Keeps `known` up to date. After an error, the last state stays in use.
@@ -57,24 +42,13 @@ async fn list_and_watch(client: &kube::Client, known: &watch::Sender<Namespaces>
     let (all, version) = list(client).await?;
     known.send_if_modified(|known| std::mem::replace(known, all) != *known);
     let api: Api<ApiNamespace> = Api::all(client.clone());
-    let mut events = pin!(answered(api.watch_metadata(&WatchParams::default(), &version)).await?);
-    let failed = |error| match error {
-        kube::Error::Api(status) => AccessError::Answered { code: status.code, message: status.message },
-        error => AccessError::Unreachable(with_causes(&error)),
+    let apply = |change| {
+        known.send_if_modified(|all| match change {
+            Change::Applied(metadata) => update(all, metadata),
+            Change::Deleted(metadata) => all.remove_mut(&metadata.name.unwrap_or_default()),
+        });
     };
-    while let Some(event) = events.try_next().await.map_err(failed)? {
-        match event {
-            WatchEvent::Added(one) | WatchEvent::Modified(one) => {
-                known.send_if_modified(|all| update(all, one.metadata));
-            }
-            WatchEvent::Deleted(one) => {
-                known.send_if_modified(|all| all.remove_mut(&one.metadata.name.unwrap_or_default()));
-            }
-            WatchEvent::Bookmark(_) => {}
-            WatchEvent::Error(status) => return Err(failed(kube::Error::Api(status))),
-        }
-    }
-    Ok(())
+    pages::watch_metadata(&api, &WatchParams::default(), &version, apply).await
 }
 
 /// Returns whether anything changed.

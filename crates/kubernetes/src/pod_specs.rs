@@ -8,6 +8,7 @@ use kube::Api;
 use kube::api::ListParams;
 use tokio::time::timeout;
 
+use super::access::AccessError;
 use super::annotations::is_ours_or_misspelt;
 use super::unserved::{full_name, has_role_id, not_ended, pending, visit_pods};
 use super::{label, pod_secrets};
@@ -18,9 +19,6 @@ use domain::pod_name::PodName;
 /// An operator waits for it at a terminal.
 const READ_LIMIT: Duration = Duration::from_secs(5);
 
-/// Up to 200,000 pods. Kubernetes supports clusters of 150,000.
-const MAX_PAGES: usize = 1_000;
-
 /// A readiness probe has passed by then, unless something is wrong.
 const READY_WITHIN: Duration = Duration::from_secs(60);
 
@@ -29,7 +27,7 @@ pub async fn pods_with_keep(
     client: &kube::Client,
     namespace: Option<&str>,
     watched: impl Fn(&str) -> bool,
-) -> Result<Vec<String>, kube::Error> {
+) -> Result<Vec<String>, AccessError> {
     let mut found = Vec::new();
     let visit = |pod: &Pod| {
         let annotated = pod.metadata.annotations.iter().flatten().any(|(name, _)| is_ours_or_misspelt(name));
@@ -37,7 +35,7 @@ pub async fn pods_with_keep(
             found.push(full_name(pod));
         }
     };
-    visit_pods(client, namespace, not_ended(), MAX_PAGES, visit).await?;
+    visit_pods(client, namespace, not_ended(), visit).await?;
     Ok(found)
 }
 
@@ -46,7 +44,7 @@ pub async fn is_awaited(client: &kube::Client, namespace: &str, config_map: &str
     let mut found = false;
     let visit = |pod: &Pod| found |= mounts(pod, config_map);
     // `check` reports pods that cannot be listed.
-    let _ = timeout(READ_LIMIT, visit_pods(client, Some(namespace), pending(), MAX_PAGES, visit)).await;
+    let _ = timeout(READ_LIMIT, visit_pods(client, Some(namespace), pending(), visit)).await;
     found
 }
 

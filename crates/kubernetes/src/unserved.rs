@@ -6,13 +6,13 @@ use k8s_openapi::api::core::v1::{Container, Pod};
 use kube::Api;
 use kube::api::ListParams;
 
+use super::NOT_ENDED;
+use super::access::AccessError;
 use super::annotations::is_ours_or_misspelt;
+use super::pages;
 
 /// Every init container of this project has it, whatever its image is called.
 pub(super) const ROLE_ID_VARIABLE: &str = "VAULT_ROLE_ID";
-/// Up to 10,000 pending pods.
-const PAGE_PODS: u32 = 200;
-const MAX_PAGES: usize = 50;
 
 /// Pods whose init container waits for a push that will never come, as `namespace/name`.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -28,7 +28,7 @@ pub async fn unserved(
     client: &kube::Client,
     namespace: Option<&str>,
     watched: impl Fn(&str) -> bool,
-) -> Result<Unserved, kube::Error> {
+) -> Result<Unserved, AccessError> {
     let mut found = Unserved::default();
     let visit = |pod: &Pod| {
         if !waits_for_a_push(pod) {
@@ -41,7 +41,7 @@ pub async fn unserved(
             found.not_annotated.push(full_name(pod));
         }
     };
-    visit_pods(client, namespace, pending(), MAX_PAGES, visit).await?;
+    visit_pods(client, namespace, pending(), visit).await?;
     Ok(found)
 }
 
@@ -50,7 +50,7 @@ pub(super) fn pending() -> ListParams {
 }
 
 pub(super) fn not_ended() -> ListParams {
-    ListParams::default().fields("status.phase!=Succeeded,status.phase!=Failed")
+    ListParams::default().fields(NOT_ENDED)
 }
 
 /// Lists the pods that match the selectors. Keeps one page in memory.
@@ -58,20 +58,14 @@ pub(super) async fn visit_pods(
     client: &kube::Client,
     namespace: Option<&str>,
     selectors: ListParams,
-    max_pages: usize,
     mut visit: impl FnMut(&Pod),
-) -> Result<(), kube::Error> {
-    let api: Api<Pod> = namespace.map_or_else(|| Api::all(client.clone()), |one| Api::namespaced(client.clone(), one));
-    let mut params = selectors.limit(PAGE_PODS);
-    for _ in 0..max_pages {
-        let page = api.list(&params).await?;
-        page.items.iter().for_each(&mut visit);
-        params.continue_token = page.metadata.continue_.filter(|more| !more.is_empty());
-        if params.continue_token.is_none() {
-            break;
-        }
-    }
-    Ok(())
+) -> Result<(), AccessError> {
+    let api = &pod_api(client, namespace);
+    pages::list(selectors, |params| async move { api.list(&params).await }, |pod| visit(&pod)).await.map(drop)
+}
+
+pub(super) fn pod_api(client: &kube::Client, namespace: Option<&str>) -> Api<Pod> {
+    namespace.map_or_else(|| Api::all(client.clone()), |one| Api::namespaced(client.clone(), one))
 }
 
 pub(super) fn full_name(pod: &Pod) -> String {

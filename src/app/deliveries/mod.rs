@@ -5,6 +5,7 @@ pub(super) mod authentication;
 use std::future::pending;
 use std::sync::Arc;
 
+use futures::future::join;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
@@ -15,6 +16,7 @@ use delivery::explain::Queries;
 use delivery::ports::Leadership;
 use delivery::{Ports, Service};
 use domain::limits::Limits;
+use kubernetes::not_injected::NotInjectedPods;
 
 /// The delivery tasks. One may still wait for its last pushes when the next leadership begins.
 pub(super) struct Deliveries {
@@ -23,6 +25,7 @@ pub(super) struct Deliveries {
     metrics: Arc<Metrics>,
     queries: Queries,
     authentication: Authentication,
+    not_injected: NotInjectedPods,
     pub(super) tasks: JoinSet<()>,
     current: Option<CancellationToken>,
 }
@@ -34,8 +37,9 @@ impl Deliveries {
         metrics: Arc<Metrics>,
         queries: Queries,
         authentication: Authentication,
+        not_injected: NotInjectedPods,
     ) -> Self {
-        Self { ports, limits, metrics, queries, authentication, tasks: JoinSet::new(), current: None }
+        Self { ports, limits, metrics, queries, authentication, not_injected, tasks: JoinSet::new(), current: None }
     }
 
     pub(super) fn begin(&mut self, leadership: Leadership) {
@@ -44,14 +48,19 @@ impl Deliveries {
         let (ports, limits, metrics) = (self.ports.clone(), self.limits, self.metrics.clone());
         let queries = self.queries.open();
         let Authentication { calls, ca, .. } = self.authentication.clone();
+        let not_injected = self.not_injected.clone();
         self.tasks.spawn(async move {
             let ended = leadership.ended.clone();
             let delivery = Service::new(ports.clone(), leadership, limits).with_queries(queries).with_calls(calls);
-            let while_leading = async {
+            let publish_cas = async {
                 if let Some(ca) = ca {
-                    ended.run_until_cancelled(ca.run(ports.feed.events(), &*ports.recorder)).await;
+                    ca.run(ports.feed.events(), &*ports.recorder).await;
                 }
-                ended.cancelled().await;
+            };
+            let report = not_injected.report(&*ports.recorder, |count| metrics.set_not_injected_pods(count));
+            let while_leading = async {
+                ended.run_until_cancelled(Box::pin(join(publish_cas, report))).await;
+                metrics.set_not_injected_pods(0);
                 metrics.leadership_changed();
             };
             tokio::join!(delivery.run(), while_leading);

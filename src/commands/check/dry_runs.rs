@@ -7,6 +7,7 @@ use futures::future::join_all;
 use crate::app::options;
 use crate::socket::{self, Answer, Request};
 use config::{Config, PeerIdentity};
+use delivery::ports::VAULT_FILE;
 use domain::ca_configmap::FailureKind;
 use domain::findings::{Finding, Group, Level};
 use domain::permissions::ca_config_map;
@@ -33,6 +34,7 @@ pub(super) async fn try_all(
     let mut findings = Vec::new();
     if !matches!(config.raft.identity, PeerIdentity::None { .. }) {
         findings.extend(config_maps(kube, config, &tried, is_named).await);
+        findings.extend(without_vault(kube, config, &tried).await);
     }
     if may_write_events {
         findings.extend(events(kube, &tried).await);
@@ -74,6 +76,21 @@ async fn config_maps(kube: &Client, config: &Config, tried: &[&String], is_named
         findings.push(Finding::ok(Group::Kubernetes, text));
     }
     findings
+}
+
+/// A ConfigMap from Git, or one that a released controller has written.
+async fn without_vault(kube: &Client, config: &Config, tried: &[&String]) -> Option<Finding> {
+    let writer = options::ca_writer(config, kube);
+    let results = join_all(tried.iter().map(|namespace| writer.lacks_vault(namespace))).await;
+    let lacking = tried.iter().zip(results).filter(|(_, lacks)| *lacks);
+    let namespaces: Vec<String> = lacking.map(|(&namespace, _)| namespace.clone()).collect();
+    let cause = format!(
+        "the ConfigMap {} has no key {VAULT_FILE} in {}, so a push chooses the Vault of those pods",
+        ca_config_map(&config.kubernetes.service),
+        named(&namespaces)
+    );
+    let remedy = "let the controller write it, or replace it with the output of kubernetes-vault ca";
+    (!namespaces.is_empty()).then(|| Finding::new(Group::Kubernetes, Level::Warning, cause).remedy(remedy))
 }
 
 async fn events(kube: &Client, tried: &[&String]) -> Vec<Finding> {

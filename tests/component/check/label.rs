@@ -19,6 +19,7 @@ use crate::helpers::suite::{LIMIT, Suite, cases};
 cases! { ALL:
     check_tries_both_policies,
     check_and_explain_name_pods_without_the_policy,
+    the_controller_reports_pods_without_the_policy,
     explain_names_what_a_changed_pod_waits_for,
 }
 
@@ -137,11 +138,39 @@ async fn check_and_explain_name_pods_without_the_policy(suite: &Suite) -> Result
     let last = Pod::of(suite, FakePod::asking_for(&namespace, "last", "../x"), "").await?;
     last.event(suite, "SecretIdNotDelivered").await?;
     let old = format!("{namespace}/old");
-    ensure!(!controller.log().contains(&old), "the policy's annotations count as misspelt");
+    let log = controller.log();
+    let mut about_old = log.lines().filter(|line| line.contains(&old));
+    ensure!(about_old.all(|line| line.contains("has the label")), "the policy's annotations count as misspelt");
 
     explained(&controller, &old, "notInjected", 1, &["has the label", "no admission policy"]).await?;
     explained(&controller, &format!("{namespace}/unlabelled"), "valueNotReplaced", 1, &["app/PASSWORD"]).await?;
-    found(&Checked::watching(suite, &namespace).await?.run().await?, 0, "warning", &["these pods have the label", &old])
+    found(&Checked::watching(suite, &namespace).await?.run().await?, 1, "error", &["these pods have the label", &old])
+}
+
+async fn the_controller_reports_pods_without_the_policy(suite: &Suite) -> Result<()> {
+    let namespace = namespace(suite, "synced-first").await?;
+    create(suite, &FakePod::plain(&namespace, "unlabelled")).await?;
+    let labelled = async |name: &str| {
+        create_pod(suite, &namespace, name, json!({"labels": {LABEL: "web"}})).await?;
+        let fake = FakePod::plain(&namespace, name);
+        anyhow::Ok(Pod { fake, role: String::new(), ip: suite.address(), id: String::new() })
+    };
+    let older = labelled("older").await?;
+    let controller = Controller::start(suite, &namespace).await?;
+    let note = older.event(suite, "PodNotInjected").await?;
+    ensure!(note.contains("check --injection"), "{note}");
+    controller.wait_for_log(&format!("{namespace}/older")).await?;
+    let counts = async |expected: f64| {
+        let is_right = || async {
+            let count = controller.metric("kubernetesvault_not_injected_pods").await?;
+            Ok(count.total_cmp(&expected).is_eq().then_some(()))
+        };
+        poll_until("the number of pods without the init container", LIMIT, is_right).await
+    };
+    labelled("newer").await?.event(suite, "PodNotInjected").await?;
+    counts(2.0).await?;
+    suite.bed.kubectl(&["delete", "pods", "--all", "--force", "-n", &namespace]).await?;
+    counts(0.0).await
 }
 
 async fn explain_names_what_a_changed_pod_waits_for(suite: &Suite) -> Result<()> {

@@ -14,7 +14,7 @@ use self::approles::{
 };
 use self::writes::{
     check_and_explain_name_keep_without_calls, check_and_explain_show_a_refused_config_map,
-    check_shows_a_policy_that_refuses_events, check_verifies_a_real_token,
+    check_shows_a_policy_that_refuses_events, check_verifies_a_real_token, check_warns_of_a_config_map_without_vault,
 };
 use crate::helpers::accounts::{kubeconfig, watcher_kubeconfig};
 use crate::helpers::api_proxy::ApiProxy;
@@ -37,6 +37,7 @@ cases! { ALL:
     check_warns_if_the_policy_changes_approles,
     check_and_explain_name_keep_without_calls,
     check_and_explain_show_a_refused_config_map,
+    check_warns_of_a_config_map_without_vault,
     check_verifies_a_real_token,
     check_shows_a_policy_that_refuses_events,
 }

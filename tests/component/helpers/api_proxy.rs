@@ -83,7 +83,7 @@ impl ApiProxy {
         self.end_watches.send_replace(on);
     }
 
-    /// Watches begun so far.
+    /// Watches begun so far, apart from those of labelled pods.
     pub(crate) fn watches(&self) -> usize {
         self.watches.load(Ordering::Relaxed)
     }
@@ -136,8 +136,9 @@ impl Route {
                 return Ok(());
             }
             // A request's first line arrives in one piece.
-            if String::from_utf8_lossy(&buffer[..read]).contains("watch=") {
-                self.watches.fetch_add(1, Ordering::Relaxed);
+            let request = String::from_utf8_lossy(&buffer[..read]);
+            if request.contains("watch=") {
+                self.watches.fetch_add(usize::from(!request.contains("vault-approle")), Ordering::Relaxed);
                 asked.send_replace(true);
             }
             to.write_all(&buffer[..read]).await?;

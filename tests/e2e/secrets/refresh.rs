@@ -1,7 +1,7 @@
 //! `keep` updates the files of KV secrets and certificates.
 
 use std::fs;
-use std::net::Ipv4Addr;
+use std::net::{Ipv4Addr, TcpListener};
 use std::sync::Arc;
 
 use anyhow::{Context as _, Result, ensure};
@@ -12,7 +12,9 @@ use serde_json::json;
 use support::installation::cluster::{Cluster, LIMIT, eventually};
 use support::installation::setup::{Plan, Setup};
 use support::installation::workload::KEEP;
+use support::process::Process;
 use tokio::net::TcpStream;
+use tokio::process::Command;
 use tokio_rustls::TlsConnector;
 
 use crate::helpers::clusters::cases;
@@ -20,6 +22,7 @@ use crate::helpers::secret_pod::{APP, SecretPod, allow};
 
 cases! {
     Testbed: a_tls_server_gets_a_new_certificate_in_time,
+    Testbed: a_server_that_watches_its_files_follows_each_change,
     Testbed: keep_follows_vault_kv_put,
 }
 
@@ -58,6 +61,43 @@ async fn a_tls_server_gets_a_new_certificate_in_time(cluster: Arc<Cluster>) -> R
     ensure!(second == CertificateDer::from_pem_slice(&pod.file("tls.crt").await?)?, "the server has another file");
     let issued = vault.list("shop-pki/certs").await?.len();
     ensure!(issued == 3, "expected the CA and two certificates, and Vault has {issued}");
+    pod.delete().await
+}
+
+// kube-scheduler reloads its certificate when inotify reports a change. It serves without an API server.
+async fn a_server_that_watches_its_files_follows_each_change(cluster: Arc<Cluster>) -> Result<()> {
+    let setup = Setup::up(&cluster, Plan::new("reload")).await?;
+    let put_certificate = async || {
+        let issued = rcgen::generate_simple_self_signed([HOST.to_owned()])?;
+        let files = json!({"tls.crt": issued.cert.pem(), "tls.key": issued.signing_key.serialize_pem()});
+        cluster.vault.write_secret("reload/tls", &files).await?;
+        tls_client(&issued.cert.pem())
+    };
+    let mut client = put_certificate().await?;
+    let pod = SecretPod::new(&setup, "web", "tls/=secret/reload/tls")?.env("SECRET_REFRESH_INTERVAL", "1s");
+    let pod = pod.create_with_keep().await?;
+    pod.running().await?;
+    let address = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?.local_addr()?;
+    let mut server = Command::new(testbed::locate()?.scheduler);
+    server.args(["--master=http://127.0.0.1:1", "--leader-elect=false", "--bind-address=127.0.0.1"]);
+    server.arg(format!("--secure-port={}", address.port()));
+    server.arg("--tls-cert-file").arg(pod.path("secrets/tls/tls.crt")?);
+    server.arg("--tls-private-key-file").arg(pod.path("secrets/tls/tls.key")?);
+    let server = Process::start(server)?;
+
+    // Some programs notice only the first change.
+    for change in 0..4 {
+        if change > 0 {
+            client = put_certificate().await?;
+        }
+        let is_served = async || {
+            let stream = TcpStream::connect(address).await?;
+            Ok(client.connect(ServerName::try_from(HOST)?, stream).await.is_ok())
+        };
+        pod.wait_for(&format!("certificate {change} at the server"), is_served)
+            .await
+            .with_context(|| server.output.printed())?;
+    }
     pod.delete().await
 }
 

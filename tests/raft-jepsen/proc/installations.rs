@@ -1,7 +1,7 @@
-//! An installation of 941e476, by chart and by manifests, is upgraded to this version and rolled back. Meanwhile up to
-//! 50 pods start each second, and sidecars of both versions renew and replace their tokens.
+//! A released installation is upgraded to this version and rolled back. Meanwhile up to 50 pods start each second, and
+//! sidecars of both versions renew and replace their tokens, and update their secrets.
 //!
-//! `KV_PREVIOUS_BIN` names the controller that `scripts/released 941e476` builds.
+//! `KV_PREVIOUS_BIN` and `KV_LAST_BIN` name the controllers that `scripts/released` builds for 941e476 and 43b6d7f.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -40,23 +40,39 @@ enum Step {
 
 struct Installation<'a> {
     way: Way,
-    /// The controller of 941e476, with its init container and chart beside it.
+    has_secrets: bool,
+    /// The released controller, with its init container and chart beside it.
     previous: &'a Path,
     replicas: Replicas,
 }
 
-pub(crate) async fn run(cluster: &Arc<Cluster>, previous: &Path) -> Result<()> {
+/// Each part has its own `first_pod`, because simulated pods need addresses that no other part has used.
+struct Part {
+    name: &'static str,
+    way: Way,
+    has_secrets: bool,
+    first_pod: u16,
+}
+
+pub(crate) async fn from_941e476(cluster: &Arc<Cluster>, previous: &Path) -> Result<()> {
+    run(cluster, previous, Part { name: "by-chart", way: Way::Chart, has_secrets: false, first_pod: 45_000 }).await?;
+    run(cluster, previous, Part { name: "by-manifests", way: Way::Manifests, has_secrets: false, first_pod: 55_000 })
+        .await
+}
+
+pub(crate) async fn from_43b6d7f(cluster: &Arc<Cluster>, previous: &Path) -> Result<()> {
+    run(cluster, previous, Part { name: "with-secrets", way: Way::Chart, has_secrets: true, first_pod: 35_000 }).await
+}
+
+async fn run(cluster: &Arc<Cluster>, previous: &Path, part: Part) -> Result<()> {
+    let Part { name, way, has_secrets, first_pod } = part;
     let node = cluster.bed()?.nodes().first().context("no node")?;
     node.add_image(OLD_CONTROLLER, controller_image(previous))?;
     node.add_image(OLD_INIT, Image::new(previous.with_file_name("kubernetes-vault-init")))?;
-    // Simulated pods need addresses that the other parts have not used.
-    for (way, name, first_pod) in [(Way::Chart, "by-chart", 45_000), (Way::Manifests, "by-manifests", 55_000)] {
-        let plan = Plan { replicas: Some(Vec::new()), rules: RULES.into(), ..Plan::new(name) };
-        let installation = Installation { way, previous, replicas: Replicas::up(cluster, plan).await? };
-        let result = Box::pin(installation.there_and_back(first_pod)).await;
-        installation.replicas.with_logs(result.context(name)).await?;
-    }
-    Ok(())
+    let plan = Plan { replicas: Some(Vec::new()), rules: RULES.into(), ..Plan::new(name) };
+    let installation = Installation { way, has_secrets, previous, replicas: Replicas::up(cluster, plan).await? };
+    let result = Box::pin(installation.there_and_back(first_pod)).await;
+    installation.replicas.with_logs(result.context(name)).await
 }
 
 impl Installation<'_> {
@@ -64,7 +80,8 @@ impl Installation<'_> {
         let setup = &self.replicas.setup;
         self.apply(Step::Install).await?;
         self.replicas.settled(3).await?;
-        let applications = Applications::new(setup).await?;
+        let applications =
+            if self.has_secrets { Applications::with_secrets(setup).await? } else { Applications::new(setup).await? };
         let new = image("init");
         // An image can be changed in place, so each init container meets each sidecar.
         let images = [[OLD_INIT, OLD_INIT], [OLD_INIT, &new], [&new, OLD_INIT], [&new, &new]];
@@ -84,6 +101,7 @@ impl Installation<'_> {
                     applications.stop(&calling).await
                 };
                 tokio::try_join!(calls, self.apply_under_load(step, first_pod))?;
+                applications.change_secret(name).await?;
             }
             applications.stop(&throughout).await
         };

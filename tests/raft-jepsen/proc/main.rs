@@ -6,7 +6,7 @@
 //! seed. The seed determines the order and length of the faults, but not the timing of real processes: it cannot replay
 //! a run. A failure prints the trace.
 //!
-//! The cases `updates` and `installations` are ignored without the released controller that they start from.
+//! The cases that start from a released controller are ignored without it.
 //!
 //! Must never happen: a run that passes although some kind of fault did not happen.
 
@@ -45,9 +45,18 @@ fn main() -> ExitCode {
     }
     match released("KV_PREVIOUS_BIN") {
         Some(old) => {
-            runner.add("installations", plain, access, async move |cluster| installations::run(cluster, &old).await);
+            runner.add("installations", plain, access, async move |cluster| {
+                installations::from_941e476(cluster, &old).await
+            });
         }
         None => runner.add_ignored("installations", "KV_PREVIOUS_BIN=$(scripts/released 941e476)"),
+    }
+    let name = "installations_with_secrets";
+    match released("KV_LAST_BIN") {
+        Some(old) => {
+            runner.add(name, plain, access, async move |cluster| installations::from_43b6d7f(cluster, &old).await);
+        }
+        None => runner.add_ignored(name, "KV_LAST_BIN=$(scripts/released 43b6d7f)"),
     }
     runner.run()
 }

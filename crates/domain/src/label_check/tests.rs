@@ -55,12 +55,12 @@ fn an_installation_without_the_label_gets_no_warning() {
 }
 
 #[test]
-fn a_policy_that_pods_need_is_a_warning() {
+fn a_pod_without_its_init_container_is_an_error() {
     let mut policies = tried(unchanged(), unchanged());
     policies.pods.unchanged = vec!["shop/a".to_owned()];
-    finds(&policies, &[(Warning, "injection.enabled=true"), (Warning, "no validating"), (Warning, "shop/a")]);
+    finds(&policies, &[(Warning, "injection.enabled=true"), (Warning, "no validating"), (Error, "shop/a")]);
     policies.lacks_api = true;
-    finds(&policies, &[(Warning, "Kustomize component"), (Warning, "no validating"), (Warning, "shop/a")]);
+    finds(&policies, &[(Warning, "Kustomize component"), (Warning, "no validating"), (Error, "shop/a")]);
 }
 
 #[test]

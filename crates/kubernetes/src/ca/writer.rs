@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use k8s_openapi::api::core::v1::ConfigMap;
 use kube::Api;
-use kube::api::{Patch, PatchParams};
+use kube::api::{ListParams, Patch, PatchParams};
 use serde_json::{Value, json};
 
 use crate::access::{AccessError, answered};
@@ -58,6 +58,15 @@ impl CaWriter {
     pub async fn dry_run(&self, namespace: &str, cas: Option<&str>) -> Result<(), WriteFailure> {
         let data = cas.map_or_else(|| json!({}), |cas| json!({"ca.crt": cas}));
         self.apply(namespace, &data, &self.manager().dry_run()).await.map(drop)
+    }
+
+    /// Whether the ConfigMap exists, and does not name the Vault of its pods. `false` if it cannot be read.
+    pub async fn lacks_vault(&self, namespace: &str) -> bool {
+        // The controller may list it by its name, but not get it.
+        let by_name = ListParams::default().fields(&format!("metadata.name={}", ca_config_map(&self.service)));
+        let api: Api<ConfigMap> = Api::namespaced(self.client.clone(), namespace);
+        let mut found = answered(api.list(&by_name)).await.into_iter().flatten();
+        found.any(|map| map.data.is_none_or(|data| !data.contains_key(VAULT_FILE)))
     }
 
     /// Returns the resource version.

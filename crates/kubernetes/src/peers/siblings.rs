@@ -11,13 +11,12 @@ use kube::Api;
 use kube::api::{ListParams, ObjectMeta};
 
 use super::{Peer, PeerDirectory, PeersError, failed};
+use crate::NOT_ENDED;
 use domain::ids::PodUid;
 
 /// Pods cannot be selected by owner, so all of the namespace are read, a few KiB each. With more pods, the service
 /// has to select the replicas.
 const MAX_PODS: u32 = 500;
-/// Selects the pods that run or may run later.
-pub(super) const NOT_ENDED: &str = "status.phase!=Succeeded,status.phase!=Failed";
 /// Part of the name of a Deployment's ReplicaSet. It changes with the Deployment.
 const HASH: &str = "pod-template-hash";
 

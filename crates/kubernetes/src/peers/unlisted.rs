@@ -9,8 +9,9 @@ use k8s_openapi::api::core::v1::Pod;
 use kube::Api;
 use kube::api::{ListParams, ObjectMeta};
 
-use super::siblings::{NOT_ENDED, owner, peer};
+use super::siblings::{owner, peer};
 use super::{Peer, PeerDirectory, PeersError, Relaxed};
+use crate::NOT_ENDED;
 use domain::ids::PodUid;
 use domain::membership::MAX_MEMBERS;
 use domain::peers::PodState;

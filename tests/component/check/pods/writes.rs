@@ -45,6 +45,19 @@ pub(super) async fn check_and_explain_show_a_refused_config_map(suite: &Suite) -
     Ok(())
 }
 
+pub(super) async fn check_warns_of_a_config_map_without_vault(suite: &Suite) -> Result<()> {
+    let namespace = namespace(suite, "from-git").await?;
+    let checked = Checked::watching(suite, &namespace).await?;
+    let metadata = json!({"name": "kubernetes-ca", "namespace": namespace});
+    let config_map = |data| json!([{"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": data}]);
+    suite.apply(config_map(json!({"ca.crt": "a"}))).await?;
+    found(&checked.run().await?, 0, "warning", &["has no key vault.json", &namespace])?;
+    suite.apply(config_map(json!({"ca.crt": "a", "vault.json": "{}"}))).await?;
+    let printed = checked.run().await?;
+    ensure!(!printed.text.contains("vault.json"), "{}", printed.text);
+    Ok(())
+}
+
 pub(super) async fn check_shows_a_policy_that_refuses_events(suite: &Suite) -> Result<()> {
     // Kubernetes has these policies since 1.30.
     if !suite.bed.kubectl(&["get", "--raw=/apis/admissionregistration.k8s.io/v1"]).await?.contains("AdmissionPolicy") {

@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 use serde_json::{Value, json};
 use support::installation::cluster::{LIMIT, eventually};
 use support::installation::setup::Setup;
-use support::installation::workload::{APP, KEEP};
+use support::installation::workload::{APP, KEEP, Workload};
 use testbed::{ROOT_TOKEN, StatusError, VaultApi};
 
 /// The controller's permission for the AppRoles below.
@@ -28,6 +28,8 @@ const CHECK_PAUSE: Duration = Duration::from_millis(500);
 const STARTING_MAX: usize = 5;
 /// The application does not renew its token, so only `keep` does.
 const IDLE: &str = "trap exit TERM; /bin/sleep 1d & wait";
+/// Of each version of the secret.
+const SECRET_PREFIX: &str = "version-";
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Kind {
@@ -64,6 +66,8 @@ impl Kind {
 struct Application {
     /// Its volume.
     directory: PathBuf,
+    /// The files that have the secret. Empty for a pod that only has a token.
+    secret_files: Vec<PathBuf>,
     first_token: String,
     /// Whether the first token must stay valid after it was replaced.
     reads_once: bool,
@@ -75,6 +79,11 @@ impl Application {
         let file: Value = serde_json::from_slice(&file).context("vault-token is not JSON")?;
         Ok(file["clientToken"].as_str().context("vault-token has no token")?.to_owned())
     }
+
+    fn secrets(&self) -> Result<Vec<String>> {
+        let read = |file: &PathBuf| std::fs::read_to_string(file).context(format!("cannot read {}", file.display()));
+        self.secret_files.iter().map(read).collect()
+    }
 }
 
 pub(crate) struct Applications<'a> {
@@ -83,6 +92,7 @@ pub(crate) struct Applications<'a> {
     vault: VaultApi,
     running: Mutex<BTreeMap<String, Application>>,
     valid: AtomicUsize,
+    has_secrets: bool,
 }
 
 impl<'a> Applications<'a> {
@@ -90,10 +100,33 @@ impl<'a> Applications<'a> {
         let vault = VaultApi::new(&setup.cluster.bed()?.vault()?.plain_address(), ROOT_TOKEN, None)?;
         for kind in [Kind::Periodic, Kind::MaxTtl, Kind::Batch, Kind::Short] {
             let path = format!("auth/approle/role/{}-{}", setup.name, kind.name());
-            vault.write(&path, &kind.role()).await?;
+            let mut role = kind.role();
+            role["token_policies"] = json!([setup.name]);
+            vault.write(&path, &role).await?;
             vault.write(&format!("{path}/role-id"), &json!({"role_id": path})).await?;
         }
-        Ok(Self { setup, vault, running: Mutex::default(), valid: AtomicUsize::new(0) })
+        Ok(Self { setup, vault, running: Mutex::default(), valid: AtomicUsize::new(0), has_secrets: false })
+    }
+
+    /// Each pod also gets a secret as files, one of them in a directory.
+    pub(crate) async fn with_secrets(setup: &'a Setup) -> Result<Self> {
+        let applications = Self { has_secrets: true, ..Self::new(setup).await? };
+        applications.change_secret("first").await?;
+        Ok(applications)
+    }
+
+    /// Waits until the files of all pods have the new value.
+    pub(crate) async fn change_secret(&self, version: &str) -> Result<()> {
+        let value = format!("{SECRET_PREFIX}{version}");
+        self.vault.write_secret(&format!("{}/app", self.setup.name), &json!({"value": value})).await?;
+        let running = self.running.lock().clone();
+        for (name, application) in running {
+            let is_new = || async { Ok(application.secrets()?.iter().all(|one| *one == value).then_some(())) };
+            if let Err(error) = eventually("new secret", LIMIT, is_new).await {
+                return Err(error.context(self.describe(&name).await));
+            }
+        }
+        Ok(())
     }
 
     /// Starts pods with these names. `images`: of the init container, and of `keep`.
@@ -106,7 +139,7 @@ impl<'a> Applications<'a> {
         let (cluster, namespace) = (&self.setup.cluster, self.setup.name);
         let role = format!("{namespace}-{}", kind.name());
         let pod = self.setup.pod(name).authenticating().role(&role).role_id(&format!("auth/approle/role/{role}"));
-        let mut pod = pod.with_keep()?;
+        let mut pod = if self.has_secrets { with_secret_files(pod, namespace)? } else { pod.with_keep()? };
         for (index, image) in images.into_iter().enumerate() {
             pod["spec"]["initContainers"][index]["image"] = json!(image);
         }
@@ -114,15 +147,22 @@ impl<'a> Applications<'a> {
         (application["image"], application["command"]) = (json!("shell"), json!(["/bin/sh", "-c", IDLE]));
         cluster.apply(&pod).await?;
         cluster.pod_when(namespace, name, "running application", |pod| pod["status"]["phase"] == "Running").await?;
-        let pid = cluster.bed()?.node_of(namespace, name)?.pid(namespace, name, APP)?;
+        let node = cluster.bed()?.node_of(namespace, name)?;
+        let pid = node.pid(namespace, name, APP)?;
+        let mut secret_files = Vec::new();
+        if self.has_secrets {
+            let volume = node.empty_dir(namespace, name, "secrets")?;
+            secret_files = vec![volume.join("value"), volume.join("all/value")];
+        }
         let directory = format!("/proc/{pid}/root/var/run/secrets/boostport.com").into();
-        let mut application = Application { directory, first_token: String::new(), reads_once: kind == Kind::Periodic };
+        let mut application =
+            Application { directory, secret_files, first_token: String::new(), reads_once: kind == Kind::Periodic };
         application.first_token = application.token()?;
         self.running.lock().insert(name.to_owned(), application);
         Ok(())
     }
 
-    /// Runs `work`, and fails as soon as an application has no valid token.
+    /// Runs `work`, and fails as soon as an application has no valid token, or lacks its secret.
     pub(crate) async fn checked_during<T>(&self, work: impl Future<Output = Result<T>>) -> Result<T> {
         let checks = async {
             loop {
@@ -154,6 +194,7 @@ impl<'a> Applications<'a> {
     }
 
     async fn check(&self, application: &Application) -> Result<()> {
+        ensure!(application.secrets()?.iter().all(|one| one.starts_with(SECRET_PREFIX)), "a secret file is damaged");
         let token = application.token()?;
         ensure!(self.is_valid(&token).await? != Some(false), "Vault refuses the token in the file");
         if application.reads_once && token != application.first_token {
@@ -216,4 +257,16 @@ impl<'a> Applications<'a> {
         let log = self.setup.cluster.logs(self.setup.name, name, KEEP).await;
         format!("the pod {name}, whose sidecar logged:\n{}\n", log.unwrap_or_else(|error| error.to_string()))
     }
+}
+
+fn with_secret_files(workload: Workload<'_>, namespace: &str) -> Result<Value> {
+    let files = format!("value=secret/{namespace}/app#value\nall/=secret/{namespace}/app");
+    let mut pod = workload.init_env("SECRET_FILES", &files).init_env("SECRET_REFRESH_INTERVAL", "1s").with_keep()?;
+    let volume = json!({"name": "secrets", "emptyDir": {"medium": "Memory"}});
+    pod["spec"]["volumes"].as_array_mut().context("no volumes")?.push(volume);
+    for container in pod["spec"]["initContainers"].as_array_mut().context("no init containers")? {
+        let mount = json!({"name": "secrets", "mountPath": "/vault/secrets"});
+        container["volumeMounts"].as_array_mut().context("no mounts")?.push(mount);
+    }
+    Ok(pod)
 }
