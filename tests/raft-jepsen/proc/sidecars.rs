@@ -11,7 +11,7 @@ use anyhow::{Context as _, Result, ensure};
 use rand::rngs::StdRng;
 use rand::seq::SliceRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
-use serde_json::json;
+use serde_json::{Value, json};
 use support::installation::cluster::{Cluster, LIMIT, eventually, image};
 use support::installation::controller::NAME;
 use support::installation::replicas::Replicas;
@@ -19,6 +19,7 @@ use support::installation::setup::Plan;
 use support::installation::workload::KEEP;
 use testbed::Signal;
 use tokio::time::sleep;
+use wire::proof::{IDENTITY_PATH, VAULT_FILE};
 
 use crate::helpers::applications::{Applications, Kind, LEASE, RULES};
 use crate::helpers::number;
@@ -81,9 +82,10 @@ pub(crate) async fn run(cluster: &Arc<Cluster>, seed: u64) -> Result<()> {
 impl Run<'_> {
     async fn faults(&mut self, duration: Duration) -> Result<()> {
         let started = Instant::now();
-        // The pods have only the old CA. The controller gets the new one first, as docs/keep.md says.
+        // The pods have only the old CA. The controller and the kubelet get the new one first, as docs/keep.md says.
         self.add_next_ca().await?;
         self.inject(Fault::RestartReplicas).await?;
+        self.wait_for_next_ca().await?;
         let mut round = vec![Fault::ChangeCa, Fault::SealVault, Fault::KillLeader, Fault::KillSidecars];
         // A sidecar that cannot verify Vault loses its token one lease after the change.
         let mut end = started + duration;
@@ -108,6 +110,22 @@ impl Run<'_> {
         let both = bed.vault()?.ca().context("Vault serves no TLS")? + &bed.vault()?.next_ca();
         let patch = json!({"data": {"ca.crt": both}}).to_string();
         bed.kubectl(&["patch", "configmap", NAME, "-n", self.replicas.namespace(), "-p", &patch]).await.map(drop)
+    }
+
+    /// The kubelet updates a volume once a minute.
+    async fn wait_for_next_ca(&self) -> Result<()> {
+        let bed = self.replicas.setup.cluster.bed()?;
+        let next_ca = bed.vault()?.next_ca();
+        for pod in &self.pods {
+            let keep = bed.node_of(CASE, pod)?.pid(CASE, pod, KEEP)?;
+            let file = format!("/proc/{keep}/root{IDENTITY_PATH}/{VAULT_FILE}");
+            let has_next_ca = || async {
+                let vault: Value = serde_json::from_slice(&std::fs::read(&file)?)?;
+                Ok(vault["caCert"].as_str().filter(|cas| cas.contains(next_ca.trim())).map(drop))
+            };
+            eventually("new CA in the identity volume", LIMIT, has_next_ca).await?;
+        }
+        Ok(())
     }
 
     async fn inject(&mut self, fault: Fault) -> Result<()> {
