@@ -84,9 +84,13 @@ impl Installation<'_> {
             if self.has_secrets { Applications::with_secrets(setup).await? } else { Applications::new(setup).await? };
         let new = image("init");
         // An image can be changed in place, so each init container meets each sidecar.
-        let images = [[OLD_INIT, OLD_INIT], [OLD_INIT, &new], [&new, OLD_INIT], [&new, &new]];
+        let mut images = vec![[OLD_INIT, OLD_INIT], [OLD_INIT, &new], [&new, &new]];
+        // The sidecar of 43b6d7f cannot update a directory of secrets from this version: see docs/upgrading.md.
+        if !self.has_secrets {
+            images.push([&new, OLD_INIT]);
+        }
         let pods = |prefix: &str, kind: Kind| -> Vec<_> {
-            images.into_iter().enumerate().map(|(index, images)| (format!("{prefix}-{index}"), kind, images)).collect()
+            images.iter().enumerate().map(|(index, images)| (format!("{prefix}-{index}"), kind, *images)).collect()
         };
         let work = async {
             let throughout = pods("throughout", Kind::Periodic);

@@ -67,8 +67,14 @@ async fn upgrade(replicas: &Replicas, pod: u16, refusal: &str) -> Result<()> {
     ensure!(metrics.contains("\nkubernetesvault_ledger_format 2\n"), "the metric does not show the format");
     set_version(replicas, RELEASED, "").await?;
     let refused = eventually("refusal of the released version", LIMIT, || async {
-        let log = replicas.setup.cluster.logs(replicas.namespace(), &format!("{NAME}-2"), NAME).await?;
-        Ok(log.contains(refusal).then_some(()))
+        // A StatefulSet may begin with any replica that is not ready yet.
+        for index in 0..REPLICAS {
+            let log = replicas.setup.cluster.logs(replicas.namespace(), &format!("{NAME}-{index}"), NAME).await;
+            if log.is_ok_and(|log| log.contains(refusal)) {
+                return Ok(Some(()));
+            }
+        }
+        Ok(None)
     });
     replicas.with_logs(refused.await).await?;
     serve_one(replicas, pod).await
