@@ -50,7 +50,7 @@ async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Result<()> {
             burst::measure(rig, sizes, report).await?;
             burst::measure_three(rig, sizes, report).await
         }
-        Some(Section::Label) => label::measure(rig, sizes, report).await,
+        Some(Section::Label) => Box::pin(label::measure(rig, sizes, report)).await,
         Some(Section::Lease) => lease::measure(rig, sizes, report).await,
         Some(Section::Ledger) => ledger::measure(rig, sizes, report).await,
         Some(Section::Life) => life::measure(rig, sizes, report).await,
@@ -87,7 +87,7 @@ async fn measure_all(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Result<()
     apart(async |rig| trust::measure(rig, sizes, report).await).await?;
     apart(async |rig| life::measure(rig, sizes, report).await).await?;
     apart(async |rig| secrets::measure(rig, sizes, report).await).await?;
-    apart(async |rig| label::measure(rig, sizes, report).await).await?;
+    apart(async |rig| Box::pin(label::measure(rig, sizes, report)).await).await?;
     kind::images(report);
     kind::take_over(report)
 }

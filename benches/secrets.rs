@@ -27,6 +27,10 @@ const FEW: usize = 10;
 const MANY: usize = 100;
 /// One for each of the KV secrets and the certificate, and one for each of their two mounts.
 const REQUESTS: usize = FEW + 1 + 2;
+/// The sizes of a ConfigMap's text: one line, 100 KiB and 1 MiB.
+const TEXT_BYTES: [usize; 3] = [LINE_BYTES, 100 << 10, 1 << 20];
+/// Each line has a reference.
+const LINE_BYTES: usize = 64;
 /// Between two checks of a process's files and memory.
 const POLL: Duration = Duration::from_micros(250);
 const LIMIT: Duration = Duration::from_secs(30);
@@ -40,9 +44,12 @@ const ADDRESSES: u16 = 1_000;
 struct Wanted {
     kv: usize,
     certificate: bool,
+    /// The size of a text to resolve, or 0.
+    text_bytes: usize,
 }
 
-const COMPARED: Wanted = Wanted { kv: FEW, certificate: true };
+const COMPARED: Wanted = Wanted { kv: FEW, certificate: true, text_bytes: 0 };
+const NOTHING: Wanted = Wanted { kv: 0, certificate: false, text_bytes: 0 };
 
 /// One start of an init container.
 struct Run {
@@ -67,8 +74,8 @@ pub(crate) async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Re
     for _ in 0..sizes.init_starts {
         ours.push(runs.init_container(COMPARED).await?);
         agent.push(runs.agent().await?);
-        few.push(runs.init_container(Wanted { kv: FEW, certificate: false }).await?);
-        many.push(runs.init_container(Wanted { kv: MANY, certificate: false }).await?);
+        few.push(runs.init_container(Wanted { kv: FEW, ..NOTHING }).await?);
+        many.push(runs.init_container(Wanted { kv: MANY, ..NOTHING }).await?);
     }
     let median = |runs: &[Run], of: fn(&Run) -> f64| quantile(&mut runs.iter().map(of).collect::<Vec<_>>(), 0.5);
     let (time, peak) = (|runs| median(runs, |run| run.until_files_ms), |runs| median(runs, |run| run.peak_mib));
@@ -78,6 +85,8 @@ pub(crate) async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Re
     let (few_time, many_time) = (time(&few)?, time(&many)?);
     report.row("secrets_100_to_10_ratio", many_time / few_time, "", Target::AtMost(10.0), "-");
     report.note(format!("secrets: {few_time:.1} ms for {FEW} references, {many_time:.1} ms for {MANY}"));
+
+    measure_texts(&mut runs, sizes, report).await?;
 
     let (requests, for_token) = audited(rig, Box::pin(runs.init_container(COMPARED))).await?;
     report.row("secrets_vault_requests", requests as f64, "", Target::AtMost(REQUESTS as f64), "-");
@@ -89,6 +98,39 @@ pub(crate) async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Re
          {agent_requests} requests; not counted are requests below auth/, {for_token} with our token"
     ));
     controller.stop().await
+}
+
+async fn measure_texts(runs: &mut Runs<'_>, sizes: &Sizes, report: &mut Report) -> Result<()> {
+    let mut times = TEXT_BYTES.map(|_| Vec::new());
+    let mut peak: f64 = 0.0;
+    for _ in 0..sizes.init_starts {
+        for (text_bytes, times) in TEXT_BYTES.into_iter().zip(&mut times) {
+            let run = runs.init_container(Wanted { text_bytes, ..NOTHING }).await?;
+            times.push(run.until_files_ms);
+            peak = peak.max(run.peak_mib);
+        }
+    }
+    let [line, small, large] = times.map(|mut times| quantile(&mut times, 0.5));
+    let (line, small, large) = (line?, small?, large?);
+    let linear = TEXT_BYTES[2] as f64 / TEXT_BYTES[1] as f64;
+    report.row("secrets_text_1_mib_to_100_kib_ratio", large / small, "", Target::AtMost(linear), "-");
+    report.note(format!(
+        "secrets: {line:.1} ms for a text of one line, {small:.1} ms for 100 KiB, {large:.1} ms and {peak:.1} MiB for 1 MiB"
+    ));
+    Ok(())
+}
+
+/// Mounts a ConfigMap with the key `text`, as the admission policy and the kubelet do.
+fn add_text(command: &mut Command, directory: &Path, bytes: usize) -> Result<()> {
+    for name in ["configmap/web", "copy/config", "env"] {
+        std::fs::create_dir_all(directory.join(name))?;
+    }
+    let line = |n| format!("{:>1$}\n", format!("key: ${{vault:secret/{SECTION}/0#password}} # {n}"), LINE_BYTES - 1);
+    std::fs::write(directory.join("configmap/web/text"), (0..bytes / LINE_BYTES).map(line).collect::<String>())?;
+    command.env("POD_OBJECTS", "configmap/web required volume config 420\nmount config");
+    command.env("POD_OBJECTS_PATH", directory).env("SECRET_ENV_PATH", directory.join("env"));
+    command.env("SECRET_RESOLVE", "configmap/web");
+    Ok(())
 }
 
 async fn set_up_vault(rig: &Rig) -> Result<()> {
@@ -122,7 +164,8 @@ impl Wanted {
     }
 
     fn paths(self, directory: &Path) -> Vec<PathBuf> {
-        self.files().map(|(name, ..)| directory.join(SECTION).join(name)).collect()
+        let copy = (self.text_bytes > 0).then(|| directory.join("copy/config/text"));
+        self.files().map(|(name, ..)| directory.join(SECTION).join(name)).chain(copy).collect()
     }
 }
 
@@ -157,7 +200,11 @@ impl Runs<'_> {
         let pod = FakePod::asking_for(SECTION, &format!("pod-{}", self.count), SECTION);
         let (ip, id) = (simulated_ip(ADDRESSES + self.count), format!("containerd://{}", pod.name));
         fake_pods::create_pending(client, &pod).await?;
-        let started = Started::new(&mut self.our_command(wanted, &directory), wanted, directory)?;
+        let mut command = self.our_command(wanted, &directory);
+        if wanted.text_bytes > 0 {
+            add_text(&mut command, &directory, wanted.text_bytes)?;
+        }
+        let started = Started::new(&mut command, wanted, directory)?;
         fake_pods::set_init_running(client, &pod, ip, &id, 0).await?;
         let run = started.finish().await.context("the init container")?;
         fake_pods::set_running(client, &pod, ip, &id).await?;

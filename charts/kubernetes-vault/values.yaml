@@ -39,6 +39,9 @@ injection:
     # Installs the ValidatingAdmissionPolicy, which refuses a labelled pod that cannot work. Needs Kubernetes 1.30,
     # and stays after `helm uninstall`. Not set: like injection.enabled.
     enabled:
+  # If a labelled pod reads a vault: reference from a Secret or ConfigMap that it has not named in vault-resolve:
+  # `refuse` keeps the pod from starting, `warn` gives it an Event, and `ignore` does not look. docs/helm-charts.md
+  unresolvedReferences: warn
   # The init container's image. The keys are those of `image`.
   image:
     repository: localhost/kubernetes-vault/init

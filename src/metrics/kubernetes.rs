@@ -61,9 +61,9 @@ impl KubernetesMetrics {
                 "How often a pod could not be decoded. It is not served; the log names it.",
             ))?,
             not_injected: metrics.gauge(metric(
- "not_injected_pods",
- "On the leader: pods that have the label, but no init container. They get no secrets.",
-))?,
+                "not_injected_pods",
+                "On the leader: pods that have the label, but no init container. They get no secrets.",
+            ))?,
             events: metrics.counters(metric("events_total", "Kubernetes Events on pods, by result.").by(RESULTS))?,
         })
     }

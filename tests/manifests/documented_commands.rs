@@ -8,11 +8,11 @@ use kube::api::ListParams;
 use kube::{Api, ResourceExt as _};
 use testbed::{Testbed, poll_until};
 
-use crate::documented_pod;
 use crate::helpers::LIMIT;
 use crate::helpers::clusters::{IN_VAULT, cases};
 use crate::helpers::pages::{page, printed_commands, steps};
 use crate::helpers::shell::Shell;
+use crate::{chart_pods, documented_pod};
 
 /// The last line of the sample application's log starts with this.
 pub(crate) const READ: &str = "hello from Vault";
@@ -71,6 +71,7 @@ async fn readme(bed: &Testbed) -> Result<()> {
     let password = format!("The password is {}", as_variable(bed, "swordfish"));
     ensure!(printed.contains(&password), "the pod has no password:\n{printed}");
     variable_and_file(bed, &shell).await?;
+    chart_pods::run(bed, &shell).await?;
     let printed = shell.all(&steps("README.md", "replicas")?).await?;
     ensure!(printed.contains("kubernetes-vault-2"), "status does not show three replicas:\n{printed}");
     shell.one("kubectl apply -f $CHART/examples/hello.yaml").await.context("the example is applied again")?;

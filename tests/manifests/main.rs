@@ -9,6 +9,7 @@ mod chart_bindings;
 mod chart_install;
 mod chart_monitoring;
 mod chart_objects;
+mod chart_pods;
 mod chart_values;
 mod command;
 mod component;

@@ -27,14 +27,15 @@ const BY_HAND: [&str; 7] = [
     "monitoring/rules-test.yaml",
 ];
 
-/// Paths from `deploy/`, and their copies in the chart, which also has all of `vault/`. Flux drops symbolic links.
-const COPIES: [(&str, &str); 5] = [
-    ("../crates/manifests/injection/mutating.yaml", "injection/mutating.yaml"),
-    ("../crates/manifests/injection/validating.yaml", "injection/validating.yaml"),
+/// Paths from `deploy/`, and their copies in the chart, which also has all of `vault/` and the policies. Flux drops
+/// symbolic links.
+const COPIES: [(&str, &str); 3] = [
     ("monitoring/dashboard.json", "monitoring/dashboard.json"),
     ("monitoring/rules.yaml", "monitoring/rules.yaml"),
     ("sample-app/token/deployment.yaml", "examples/sample-app.yaml"),
 ];
+
+const POLICIES: &str = "../crates/manifests/injection";
 
 cases! {
     NoServer: deploy_is_what_the_command_writes = same_tree,
@@ -65,7 +66,12 @@ fn same_tree() -> Result<()> {
 fn same_copies() -> Result<()> {
     let scripts: Vec<String> =
         files(&deploy().join("vault"))?.into_keys().map(|name| format!("vault/{name}")).collect();
-    for (source, copy) in scripts.iter().map(|name| (name.as_str(), name.as_str())).chain(COPIES) {
+    let policies: Vec<(String, String)> = files(&deploy().join(POLICIES))?
+        .into_keys()
+        .map(|name| (format!("{POLICIES}/{name}"), format!("injection/{name}")))
+        .collect();
+    let policies = policies.iter().map(|(source, copy)| (source.as_str(), copy.as_str()));
+    for (source, copy) in scripts.iter().map(|name| (name.as_str(), name.as_str())).chain(policies).chain(COPIES) {
         let (from, to) = (deploy().join(source), chart().join(copy));
         if std::env::var_os(UPDATE).is_some() {
             std::fs::copy(&from, &to)?;

@@ -16,6 +16,7 @@ calls:
   enabled: true
 injection:
   enabled: true
+  unresolvedReferences: refuse
 
 vault:
   pkiMount: kubernetes-vault-pki

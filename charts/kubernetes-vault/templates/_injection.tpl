@@ -49,7 +49,8 @@ v1
 {{- end -}}
 {{- end }}
 
-{{/* A policy and its binding. From `root`, `kind`, `version`, `name`, `file`, `settings`, `binding` and `annotations`. */}}
+{{/* A policy and its binding. From `root`, `kind`, `version`, `name`, `files`, `settings`, `binding` and `annotations`.
+`files` is a pattern: together, in the order of their names, they are the spec. */}}
 {{- define "kubernetes-vault.policy" -}}
 {{- $apiVersion := printf "admissionregistration.k8s.io/%s" .version -}}
 {{- $name := printf "%s-%s-%s" .root.Release.Namespace .root.Values.fullnameOverride .name -}}
@@ -62,7 +63,9 @@ v1
 {{- range $key, $expression := $expressions -}}
 {{- $variables = append $variables (dict "name" $key "expression" $expression) -}}
 {{- end -}}
-{{- $spec := .root.Files.Get .file | fromYaml -}}
+{{- $text := "" -}}
+{{- range .root.Files.Glob .files }}{{ $text = print $text (toString .) }}{{ end -}}
+{{- $spec := fromYaml $text -}}
 {{- $_ := set $spec "variables" (concat $variables $spec.variables) -}}
 {{- range $kind, $spec := dict .kind $spec (print .kind "Binding") (merge (dict "policyName" $name) .binding) }}
 ---

@@ -15,7 +15,7 @@
   "kind" "MutatingAdmissionPolicy"
   "version" (include "kubernetes-vault.injectionVersion" .)
   "name" "injection"
-  "file" "injection/mutating.yaml"
+  "files" "injection/mutating**.yaml"
   "binding" dict
   "settings" (dict
     "audience" $audience
@@ -27,6 +27,7 @@
     "imagePullSecrets" ($values.imagePullSecrets | default list)
     "resources" ($values.resources | default $resources)
     "roleIdConfigMap" ($values.roleIdConfigMap | default "kubernetes-vault-role-ids")
+    "unresolvedReferences" ($values.unresolvedReferences | default "warn")
     "validation" $validation)) -}}
 {{- end -}}
 
@@ -41,7 +42,7 @@
   "kind" "ValidatingAdmissionPolicy"
   "version" "v1"
   "name" "validation"
-  "file" "injection/validating.yaml"
+  "files" "injection/validating.yaml"
   "annotations" (dict "helm.sh/resource-policy" "keep" "argocd.argoproj.io/sync-options" "Prune=false")
   "binding" (dict "validationActions" (list "Deny"))
   "settings" (dict "audience" $audience)) -}}

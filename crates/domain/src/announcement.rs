@@ -48,6 +48,8 @@ pub enum Announcement {
     CaConfigMapNotWritten(Problem),
     /// The pod has the label, but was created without the admission policies.
     NotInjected,
+    /// The pod reads a reference from a Secret or ConfigMap as text. With the init container's message.
+    ReferenceNotResolved(String),
     HostNetwork,
     MirrorPod,
     /// Two live pods have the same address.
@@ -79,6 +81,7 @@ impl Announcement {
             Self::Reopened => "SecretIdDeliveredAgain",
             Self::CaConfigMapNotWritten(_) => "CAConfigMapNotWritten",
             Self::NotInjected => "PodNotInjected",
+            Self::ReferenceNotResolved(_) => "ReferenceNotResolved",
             Self::HostNetwork => "HostNetworkPod",
             Self::MirrorPod => "MirrorPod",
             Self::AddressShared(_) => "PodAddressShared",
@@ -119,6 +122,7 @@ impl Announcement {
             Self::Reopened => "The init container accepted a secret_id but still runs. The controller delivers another one.".into(),
             Self::CaConfigMapNotWritten(cause) => format!("A pod that authenticates needs the controller's CA, but {} The controller tries again.", sentences(cause)),
             Self::NotInjected => "This pod has the label pod.boostport.com/vault-approle, but no admission policy has added the init container. It gets no secrets, and a vault: reference in a variable stays text. Run kubernetes-vault check --injection, and then create the pod again. If the application has stored that text as its password, change the password.".into(),
+            Self::ReferenceNotResolved(warning) => format!("The init container warns: {warning}"),
             Self::HostNetwork => {
                 "This pod uses hostNetwork: any process on the node can listen on port 50000 and get its secret_id, and two such pods on one node conflict.".into()
             }

@@ -30,26 +30,19 @@ mod status {
 pub enum Answer {
     Accepted {
         named: Option<AttemptId>,
+        /// The init container's warning that the pod reads a reference as text.
+        unresolved: Option<String>,
     },
     /// The init container handles another push. The controller repeats the same attempt soon.
     Busy(Problem),
     /// The init container already has a `secret_id`.
-    DoneEarlier {
-        named: Option<AttemptId>,
-        cause: Problem,
-    },
+    DoneEarlier { named: Option<AttemptId>, cause: Problem },
     /// The push was meant for another pod. The controller reads the pod's status again.
     WrongPod(Problem),
     /// Vault refused the wrapping token; `used` if another client has used it. A new attempt follows.
-    TokenRefused {
-        used: bool,
-        cause: Problem,
-    },
+    TokenRefused { used: bool, cause: Problem },
     /// A new attempt follows, not before `retry_after`.
-    Unable {
-        retry_after: Option<Duration>,
-        cause: Problem,
-    },
+    Unable { retry_after: Option<Duration>, cause: Problem },
     /// The instance gets no further attempt.
     Final(Problem),
     /// No complete answer: only the end of the instance can settle the attempt.
@@ -73,11 +66,11 @@ impl Answer {
             _ => text.within(&format!("it answered {status}: ")),
         };
         match status {
-            status::DONE => Self::Accepted { named },
+            status::DONE => Self::Accepted { named, unresolved: None },
             // The push did not arrive completely. The init container has used nothing of it and still waits.
             status::TOO_SLOW => Self::Unable { retry_after: None, cause: cause() },
             // SEEDED BUG
-            status::BUSY if seeded::on(Bug::BusyIsDelivered) => Self::Accepted { named },
+            status::BUSY if seeded::on(Bug::BusyIsDelivered) => Self::Accepted { named, unresolved: None },
             status::BUSY => Self::Busy(cause()),
             status::DONE_EARLIER => Self::DoneEarlier { named, cause: cause() },
             status::NOT_THIS_POD => Self::WrongPod(cause()),
@@ -144,7 +137,7 @@ pub fn settle_by_answer(entry: &Entry, current: &AttemptId, answer: &Answer) -> 
     let earlier = entry.unsettled().filter(|a| a.id != *current);
     let one = |verdict, close| Settlement { verdicts: vec![(current.clone(), verdict)], close };
     match answer {
-        Answer::Accepted { named } => {
+        Answer::Accepted { named, .. } => {
             let mut settlement = one(Verdict::Accepted, true);
             // An init container that names this attempt has used no other.
             if named.as_ref() == Some(current) {

@@ -13,7 +13,11 @@ pub const ESCAPED_ANNOTATION: &str = "pod.boostport.com/vault-escaped";
 pub const ERROR_ANNOTATION: &str = "pod.boostport.com/vault-error";
 
 /// They have the prefix of the controller's annotations, but are not misspellings of them.
-pub const POLICY_ANNOTATIONS: [&str; 11] = [
+pub const POLICY_ANNOTATIONS: [&str; 15] = [
+    "pod.boostport.com/vault-resolve",
+    "pod.boostport.com/vault-unresolved-references",
+    "pod.boostport.com/vault-secret-env",
+    "pod.boostport.com/vault-secrets-path",
     "pod.boostport.com/vault-secret-files",
     "pod.boostport.com/vault-keep",
     "pod.boostport.com/vault-containers",
@@ -35,22 +39,39 @@ pub fn check_command(namespace: &str) -> String {
     format!("kubernetes-vault check --injection -n {namespace}")
 }
 
-/// Whether a variable's value resembles a reference, by the rule of the policies: it has `#`, or it has `/` and is not an
-/// address such as `vault:8200/v1`. `vault::` is an escape.
+/// Whether a variable's value resembles a reference or contains one, by the rules of the policies.
 pub fn is_reference(value: &str) -> bool {
-    let Some((prefix, rest)) = value.trim_start().split_once(':') else {
+    resembles_reference(value.trim_start()) || contains_reference(value)
+}
+
+/// It has `#`, or it has `/` and is not an address such as `vault:8200/v1`. `vault::` is an escape.
+fn resembles_reference(value: &str) -> bool {
+    let wrapped = value.strip_prefix(['"', '\'']).or(value.strip_prefix(">>")).filter(|inside| inside.contains('#'));
+    let Some((prefix, rest)) = wrapped.unwrap_or(value).split_once(':') else {
         return false;
     };
     let after_port = rest.trim_start_matches(|c: char| c.is_ascii_digit());
     let is_address = rest.starts_with("//") || after_port != rest && after_port.starts_with(['/', ',', '?']);
     prefix.eq_ignore_ascii_case("vault")
         && !rest.starts_with(':')
-        && (rest.contains('#') || rest.contains('/') && !is_address)
+        && (rest == "login" || rest.contains('#') || rest.contains('/') && !is_address)
+}
+
+/// `${vault:PATH#KEY}`. `$$` is an escape.
+fn contains_reference(value: &str) -> bool {
+    let has_key = |rest: &str| rest.split('}').next().is_some_and(|inside| inside.contains('#'));
+    value.split("$$").any(|part| part.split("${vault:").skip(1).any(has_key))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_reference_inside_a_value_counts_unless_escaped() {
+        assert!(["a${vault:b/c#d}", "$$${vault:b/c#d}", ">>vault:b/c#d"].into_iter().all(is_reference));
+        assert!(!["$${vault:b/c#d}", "${vault:b/c:d}#"].into_iter().any(is_reference));
+    }
 
     #[test]
     fn a_malformed_reference_counts_but_an_address_does_not() {

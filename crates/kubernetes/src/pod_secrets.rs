@@ -25,7 +25,7 @@ pub(super) fn unreplaced(pod: &Pod) -> Vec<String> {
 pub(super) fn reads_secrets(pod: &Pod) -> bool {
     let variables = init_container(pod).into_iter().flat_map(|container| container.env.iter().flatten());
     variables
-        .filter(|env| ["SECRET_FILES", "SECRET_ENV"].contains(&env.name.as_str()))
+        .filter(|env| ["SECRET_FILES", "SECRET_ENV", "SECRET_RESOLVE"].contains(&env.name.as_str()))
         .any(|env| env.value_from.is_some() || env.value.as_deref().is_some_and(|lines| !lines.trim().is_empty()))
 }
 

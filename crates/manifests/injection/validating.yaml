@@ -29,8 +29,8 @@ variables:
   - name: options
     expression: |-
       ['vault-approle', 'vault-containers', 'vault-cpu', 'vault-credentials', 'vault-discard-token',
-        'vault-init-container', 'vault-keep', 'vault-memory', 'vault-refresh-interval', 'vault-run-as-user',
-        'vault-secret-files']
+        'vault-init-container', 'vault-keep', 'vault-memory', 'vault-refresh-interval', 'vault-resolve',
+        'vault-run-as-user', 'vault-secret-env', 'vault-secret-files', 'vault-secrets-path', 'vault-unresolved-references']
   # The mutating policy writes vault-escaped.
   - name: unknownAnnotations
     expression: |-
@@ -42,15 +42,24 @@ variables:
         key.startsWith('pod.boostport.com/') && key != 'pod.boostport.com/vault-approle')
   - name: escaped
     expression: variables.annotations[?'pod.boostport.com/vault-escaped'].orValue('').split('\n')
-  # What resembles a reference, by the rule of mutating.yaml.
+  # What resembles a reference or contains one, by the rules of mutating/1-environment.yaml.
   - name: references
     expression: |-
       (object.spec.?initContainers.orValue([]) + object.spec.containers).map(c, c.?env.orValue([]).filter(e,
-        has(e.value) && e.value.matches(r'(?i)^\s*vault:') && (
-          e.value.matches(r'^[^:]*:([^:][^#]*)?#') ||
-          e.value.matches(r'^[^:]*:([^:][^/]*)?/') && !e.value.matches(r'^[^:]*:([0-9]+[/,?]|//)')
-        ) && !(c.name + '/' + e.name in variables.escaped)
+        has(e.value) && e.value.matches('(?i)vault:') && (
+          e.value.matches(r'(^|[^$])(\$\$)*\$\{vault:[^}]*#') ||
+          e.value.matches(r'(?i)^\s*(vault:|(["\x27]|>>)vault:.*#)') && (
+            e.value.matches(r'^[^:]*:([^:][^#]*)?#|^vault:login$') ||
+            e.value.matches(r'^[^:]*:([^:][^/]*)?/') && !e.value.matches(r'^[^:]*:([0-9]+[/,?]|//)')
+          ) && !(c.name + '/' + e.name in variables.escaped))
       ).map(e, 'The variable ' + e.name + ' of the container ' + c.name)).filter(found, size(found) > 0)
+  # Without their effect, a reference in a Secret or ConfigMap would become a password.
+  - name: ignoredAnnotations
+    expression: |-
+      [['vault-resolve', 'SECRET_RESOLVE'], ['vault-secret-env', 'SECRET_ENV']].filter(pair,
+        variables.annotations[?('pod.boostport.com/' + pair[0])].orValue('').matches(r'(?m)^\s*\w') &&
+          !object.spec.?initContainers.orValue([]).exists(c, c.?env.orValue([]).exists(e, e.name == pair[1]))
+      ).map(pair, pair[0])
 # The API server reports the first that fails.
 validations:
   - expression: "!('pod.boostport.com/vault-error' in variables.annotations)"
@@ -82,3 +91,7 @@ validations:
       string(variables.references[?0][?0].orValue('')) + ' would get a vault: reference as its value, because the ' +
       'pod has its own init container, or a webhook added the variable. Remove that init container, or use a secret ' +
       'file. See docs/label.md'
+  - expression: "!variables.watched || size(variables.ignoredAnnotations) == 0"
+    messageExpression: |-
+      'The annotation ' + string(variables.ignoredAnnotations[?0].orValue('')) + ' has no effect, because the pod has ' +
+      'its own init container. Remove that init container, or use a secret file. See docs/label.md'

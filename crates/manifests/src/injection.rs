@@ -10,7 +10,13 @@ use super::image::Image;
 use super::quote::double_quoted;
 use super::settings::{NAME, Settings};
 
-const MUTATING: &str = include_str!("../injection/mutating.yaml");
+const MUTATING: &str = concat!(
+    include_str!("../injection/mutating.yaml"),
+    include_str!("../injection/mutating/1-environment.yaml"),
+    include_str!("../injection/mutating/2-objects.yaml"),
+    include_str!("../injection/mutating/3-additions.yaml"),
+    include_str!("../injection/mutating/4-errors.yaml"),
+);
 const VALIDATING: &str = include_str!("../injection/validating.yaml");
 
 /// The chart's default of `injection.resources`.
@@ -69,6 +75,7 @@ pub(super) fn mutating(settings: &Settings) -> Value {
         ("imagePullSecrets", "[]".to_owned()),
         ("resources", RESOURCES.to_owned()),
         ("roleIdConfigMap", double_quoted("kubernetes-vault-role-ids")),
+        ("unresolvedReferences", double_quoted("warn")),
         ("validation", "true".to_owned()),
         ("watched", watched(settings)),
     ];

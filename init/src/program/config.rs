@@ -17,8 +17,8 @@ use crate::files::identity_volume::IdentityVolume;
 use crate::net::endpoint::{Endpoint, EndpointError};
 use crate::net::proxy::Proxies;
 use crate::receive::recipient::Identity;
-use crate::secrets::Plan;
-use crate::variables::{flag, interval, invalid};
+use crate::secrets::{Plan, check_objects};
+use crate::variables::{Command, flag, interval, invalid};
 
 const CREDENTIALS_PATH: &str = "/var/run/secrets/boostport.com";
 const TIMEOUT: &str = "5m";
@@ -67,7 +67,9 @@ pub(crate) struct Config {
     pub(crate) revoke_token: bool,
     /// TOKEN_CHECK_INTERVAL: how often `keep` asks whether the token was revoked.
     pub(crate) check_interval: Duration,
-    /// SECRET_FILES and SECRET_ENV, if they have a reference.
+    /// With UNRESOLVED_REFERENCES=warn: which references the pod reads as text.
+    pub(crate) unresolved: Option<String>,
+    /// SECRET_FILES, SECRET_ENV and SECRET_RESOLVE, unless all are empty.
     pub(crate) secrets: Option<Arc<Plan>>,
     pub(crate) proxies: Proxies,
     /// SSL_CERT_FILE: replaces the built-in public roots.
@@ -88,7 +90,7 @@ pub(crate) fn credentials_path(get: impl Fn(&str) -> Option<String>) -> PathBuf 
 }
 
 impl Config {
-    pub(crate) fn read(get: impl Fn(&str) -> Option<String>) -> Result<Self, Failure> {
+    pub(crate) fn read(get: impl Fn(&str) -> Option<String>, command: Command) -> Result<Self, Failure> {
         let get = |name: &str| value(&get, name);
         let role_id =
             get("VAULT_ROLE_ID").ok_or_else(|| invalid("The VAULT_ROLE_ID environment variable must be set."))?;
@@ -141,7 +143,8 @@ impl Config {
             bare_token: flag(get, "BARE_TOKEN", false)?,
             revoke_token: flag(get, "REVOKE_TOKEN", true)?,
             check_interval: interval(get, "TOKEN_CHECK_INTERVAL", TOKEN_CHECK_INTERVAL)?,
-            secrets: secrets(&get, mode)?,
+            unresolved: if command == Command::Init { check_objects(&get)? } else { None },
+            secrets: secrets(&get, mode, command)?,
             proxies,
             public_roots: get("SSL_CERT_FILE").map(PathBuf::from),
         })
@@ -209,8 +212,8 @@ fn call_after(text: &str) -> Result<Duration, Failure> {
     Ok(Duration::try_from(after).unwrap_or_default())
 }
 
-fn secrets(get: &dyn Fn(&str) -> Option<String>, mode: Mode) -> Result<Option<Arc<Plan>>, Failure> {
-    let plan = Plan::read(get)?;
+fn secrets(get: &dyn Fn(&str) -> Option<String>, mode: Mode, command: Command) -> Result<Option<Arc<Plan>>, Failure> {
+    let plan = Plan::read(get, command)?;
     if plan.is_some() && mode != Mode::Token {
         return Err(invalid("SECRET_FILES and SECRET_ENV need a token, so RETRIEVE_TOKEN cannot be false."));
     }
@@ -223,7 +226,7 @@ mod tests {
     use crate::exit::Cause;
 
     fn read(env: &[(&str, &str)]) -> Result<Config, Failure> {
-        Config::read(|name| env.iter().find(|(key, _)| *key == name).map(|(_, v)| (*v).to_owned()))
+        Config::read(|name| env.iter().find(|(key, _)| *key == name).map(|(_, v)| (*v).to_owned()), Command::Init)
     }
 
     fn error(env: &[(&str, &str)]) -> String {

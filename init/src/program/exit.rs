@@ -4,7 +4,7 @@
 //! |---|---|
 //! | 0 | done: the files are written (also: `version`) |
 //! | 1 | an internal error |
-//! | 2 | an invalid environment variable |
+//! | 2 | an invalid environment variable, or a reference in a Secret or ConfigMap that cannot be resolved |
 //! | 3 | TIMEOUT passed without a usable push |
 //! | 4 | a volume is missing, not writable or full |
 //! | 5 | cannot listen on port 50000 |
@@ -33,6 +33,8 @@ const TERMINATION_BYTES_MAX: usize = 4096;
 pub(crate) enum Cause {
     Internal,
     Configuration,
+    /// In a Secret or ConfigMap.
+    Reference,
     Timeout,
     Directory,
     /// A volume for secrets.
@@ -50,7 +52,7 @@ impl Cause {
     pub(crate) const fn code(self) -> u8 {
         match self {
             Self::Internal => 1,
-            Self::Configuration => 2,
+            Self::Configuration | Self::Reference => 2,
             Self::Timeout => 3,
             Self::Directory | Self::Volume => 4,
             Self::Listen => 5,
@@ -69,6 +71,7 @@ impl Cause {
         match self {
             Self::Internal => "internal",
             Self::Configuration => "configuration",
+            Self::Reference => "reference",
             Self::Timeout => "timeout",
             Self::Directory | Self::Volume => "directory",
             Self::Listen => "listen",
@@ -85,6 +88,7 @@ impl Cause {
         match self {
             Self::Internal => "The kubelet restarts this container.",
             Self::Configuration => "Correct the environment of this init container in the pod's spec.",
+            Self::Reference => "See docs/helm-charts.md.",
             Self::Timeout => {
                 "Look at the pod's Events (kubectl describe pod); likely causes: no kubernetes-vault controller is \
                  running or leading, its watchNamespace does not cover this namespace, the annotations \

@@ -34,6 +34,7 @@ use crate::files::token_file;
 use crate::receive::push_handler::PushHandler;
 use crate::receive::{cert, listener};
 use crate::secrets::{Delivery, Volumes};
+use crate::variables::Command;
 
 /// Our own types zero their secrets, but the buffers of hyper and rustls hold them too, and `keep` runs for months.
 #[global_allocator]
@@ -54,7 +55,7 @@ fn main() -> ExitCode {
     // core dumps are piped to a program, Linux honours only this limit. The call fails if a stricter limit is set.
     let least = Rlimit { current: Some(1), maximum: Some(1) };
     let _ = setrlimit(Resource::Core, least);
-    match start(command.as_deref() == Some("keep")) {
+    match start(if command.as_deref() == Some("keep") { Command::Keep } else { Command::Init }) {
         Ok(()) => ExitCode::SUCCESS,
         Err(failure) => {
             failure.report();
@@ -87,10 +88,13 @@ fn ready() -> ExitCode {
     ExitCode::from(Cause::NoToken.code())
 }
 
-fn start(keeps: bool) -> Result<(), Failure> {
+fn start(command: Command) -> Result<(), Failure> {
     let started = Instant::now();
     log::set_debug(config::debug_wanted(variable)?);
-    let config = Config::read(variable)?;
+    let config = Config::read(variable, command)?;
+    if let Some(warning) = &config.unresolved {
+        log::warning(warning);
+    }
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()
@@ -100,7 +104,10 @@ fn start(keeps: bool) -> Result<(), Failure> {
             .map_err(|e| Failure::new(Cause::Internal, format!("Cannot listen for signals: {e}.")))?;
         let directory = Directory::open(&config.credentials_path)?;
         let context = Arc::new(Context { config, directory });
-        if keeps { keep_token(context, sigterm).await } else { initialize(context, sigterm, started).await }
+        match command {
+            Command::Init => initialize(context, sigterm, started).await,
+            Command::Keep => keep_token(context, sigterm).await,
+        }
     })
 }
 

@@ -9,6 +9,13 @@ use crate::exit::{Cause, Failure};
 /// A shorter interval would only load Vault.
 const INTERVAL_MIN: Duration = Duration::from_secs(1);
 
+/// What this process runs as. Both get the same variables.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Command {
+    Init,
+    Keep,
+}
+
 /// Stricter than the Go version's variables: `REVOKE_TOKEN=no` must not mean true.
 pub(crate) fn flag(get: impl Fn(&str) -> Option<String>, name: &str, default: bool) -> Result<bool, Failure> {
     let parsed = get(name).map_or(Ok(default), |value| value.to_ascii_lowercase().parse());

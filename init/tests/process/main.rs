@@ -17,6 +17,7 @@ mod keep_memory;
 mod keep_secrets;
 mod login;
 mod named_vault;
+mod objects;
 mod proxies;
 mod pushes;
 mod secret_failures;

@@ -4,13 +4,17 @@ use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
 use testbed::Testbed;
 
-use super::{Release, container, dry_run, init_variable, named, names, pod, with_env, with_release};
+use super::{Release, container, dry_run, environment, init_variable, named, names, pod, with_env, with_release};
 
 const FILES: (&str, &str) = ("secret-files", "a=secret/a#k");
 const BACKUP: &str = "backup.velero.io/backup-volumes";
 
 pub(super) async fn completed(bed: &Testbed) -> Result<()> {
     with_release(bed, "charts", &["--set=calls.enabled=true"], async |release| {
+        environment::replaced(release).await.context("vault-secret-env")?;
+        environment::inside_values(release).await.context("references inside values")?;
+        environment::certificates(release).await.context("certificates for the pod")?;
+        secrets_path(release).await.context("vault-secrets-path")?;
         own_mount(release).await.context("a mount at another path")?;
         pod_resources(release).await.context("pod-level resources")?;
         owners(release).await.context("owners of files")?;
@@ -24,6 +28,13 @@ pub(super) async fn completed(bed: &Testbed) -> Result<()> {
         Ok(())
     })
     .await
+}
+
+async fn secrets_path(release: &Release<'_>) -> Result<()> {
+    let stored = release.accepted(&pod(&[FILES, ("secrets-path", "/etc/my secrets/")], json!({}))).await?;
+    let path = |list: &str| &named(&stored["spec"][list][0]["volumeMounts"], "vault-secrets")["mountPath"];
+    ensure!(*path("containers") == "/etc/my secrets" && *path("initContainers") == "/vault/secrets", "{stored}");
+    Ok(())
 }
 
 async fn own_mount(release: &Release<'_>) -> Result<()> {

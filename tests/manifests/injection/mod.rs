@@ -3,7 +3,9 @@
 //! Pods are only tried with dry runs. A validating policy sees all namespaces, so each case removes its policies.
 
 mod charts;
+mod environment;
 mod installations;
+mod objects;
 mod other_policies;
 mod pods;
 mod refusals;
@@ -20,6 +22,7 @@ use crate::helpers::helm::done;
 cases! {
     ApiServer: injection_completes_labelled_pods = pods::completed,
     ApiServer: injection_completes_the_pods_of_charts = charts::completed,
+    ApiServer: injection_resolves_secrets_and_configmaps = objects::resolved,
     ApiServer: injection_refuses_with_cause_and_remedy = refusals::refused,
     ApiServer: injection_keeps_settings_as_text = installations::settings,
     ApiServer: injection_works_beside_another_installation = installations::two,
@@ -184,6 +187,17 @@ fn named<'a>(list: &'a Value, name: &str) -> &'a Value {
 
 fn names(list: &Value) -> Vec<&str> {
     list.as_array().into_iter().flatten().filter_map(|item| item["name"].as_str()).collect()
+}
+
+/// A definition that takes the key `k` from a Secret.
+fn from_secret(name: &str, secret: &str) -> Value {
+    json!({"name": name, "valueFrom": {"secretKeyRef": {"name": secret, "key": "k"}}})
+}
+
+/// A definition that the policy writes for the container `app`.
+fn from_file(name: &str, key: &str, is_optional: bool) -> Value {
+    let file = json!({"volumeName": "vault-env", "path": "app.env", "key": key, "optional": is_optional});
+    json!({"name": name, "valueFrom": {"fileKeyRef": file}})
 }
 
 /// A variable of the added init container.

@@ -52,6 +52,7 @@ fn labels() -> Vec<(Value, &'static str)> {
 
 fn annotations() -> Vec<(Value, &'static str)> {
     let many = "é,".repeat(200);
+    let many_lines = "A=secret/a#b\n".repeat(257);
     let table: &[(Options<'_>, &str)] = &[
         (&[("keep", "yes")], "vault-keep must be \"true\" or \"false\""),
         (&[("discard-token", "")], "vault-discard-token must be \"true\" or \"false\""),
@@ -76,6 +77,20 @@ fn annotations() -> Vec<(Value, &'static str)> {
         (&[FILES, ("keep", "true"), ("discard-token", "true")], "remove one of these annotations"),
         (&[("discard-token", "true")], "is for a pod that has secrets and does not see the token"),
         (&[FILES, ("discard-token", "true"), ("credentials", "token")], "does not see the token"),
+        (&[("resolve", "db")], "must list objects as secret/NAME or configmap/NAME"),
+        (&[("resolve", "secret/../a")], "must list objects as secret/NAME or configmap/NAME"),
+        (&[("unresolved-references", "off")], "must be refuse, warn or ignore"),
+        (&[FILES, ("secrets-path", "etc")], "must be an absolute path"),
+        (&[FILES, ("secrets-path", "/")], "must be an absolute path"),
+        (&[FILES, ("secrets-path", "/etc/..")], "must be an absolute path"),
+        (&[("secrets-path", "/etc/a")], "has no effect without vault-secret-files"),
+        (&[("secret-env", "\nA: secret/a#b")], "Line 2 of vault-secret-env is not valid: write [CONTAINER/]"),
+        (&[("secret-env", "A=secret/a")], "Line 1 of vault-secret-env is not valid"),
+        (&[("secret-env", "A=a # b")], "Line 1 of vault-secret-env is not valid"),
+        (&[("secret-env", "db/A=secret/a#b")], "names no container of the pod: choose from app"),
+        (&[("secret-env", "A=secret/a#b\nA=secret/a#c")], "Line 2 of vault-secret-env repeats the variable"),
+        (&[("secret-env", "A=secret#b")], "A of the container app is not a valid reference"),
+        (&[("secret-env", &many_lines)], "has more than 256 lines"),
     ];
     table.iter().map(|(options, words)| (pod(options, json!({})), *words)).collect()
 }
@@ -103,6 +118,18 @@ fn references() -> Vec<(Value, &'static str)> {
         malformed.map(|value| (with(&[("A", value)]), "A of the container app is not a valid reference: write")),
     );
     all.extend(expanded.map(|value| (with(&[("A", value)]), "has a line break or \"$(\" in its reference: write")));
+    all.extend(
+        [
+            ("a ${vault:secret/x#key", "A of the container app has a reference without its \"}\""),
+            ("${vault:secret/${STAGE}/x#key}", "with another \"${\" inside"),
+            ("${vault:secret/x #key}", "A of the container app is not a valid reference"),
+            ("${vault:secret/x#key}${vault:sys/x#key}", "names sys/ or auth/"),
+            (">>vault:pki/issue/x#key", "has a form of bank-vaults: write vault:PATH#KEY"),
+            ("${>>vault:pki/issue/x#key}", "has a form of bank-vaults: write vault:PATH#KEY"),
+            ("vault:login", "For the token, set vault-credentials: token"),
+        ]
+        .map(|(value, words)| (with(&[("A", value)]), words)),
+    );
     all.extend(["$(A)", "A B", "1A", "a/B"].map(|name| (with(&[(name, REFERENCE)]), "needs another name: use")));
     all.extend([REFERENCE, "text"].map(|second| (with(&[("A", REFERENCE), ("A", second)]), "keep one definition")));
 
@@ -117,6 +144,14 @@ fn references() -> Vec<(Value, &'static str)> {
         (
             written_out(&[("approle", "a"), ("init-container", "install")], &[("A", REFERENCE)]),
             "A of the container install would get a vault: reference as its value",
+        ),
+        (
+            written_out(&[("approle", "a"), ("init-container", "install")], &[("A", "a${vault:secret/a#b}")]),
+            "A of the container install would get a vault: reference as its value",
+        ),
+        (
+            written_out(&[("approle", "a"), ("init-container", "install"), ("resolve", "secret/a")], &[]),
+            "The annotation vault-resolve has no effect, because the pod has its own init container",
         ),
     ]);
     all
@@ -140,7 +175,7 @@ fn collisions() -> Vec<(Value, &'static str)> {
     let mut without_files = mounting("vault-secrets", "/etc/tls");
     without_files["metadata"]["annotations"] = json!({});
     all.push((without_files, "has no secret files: add vault-secret-files"));
-    for name in ["vault-credentials", "vault-identity", "vault-secrets", "vault-env"] {
+    for name in ["vault-credentials", "vault-identity", "vault-secrets", "vault-env", "vault-object-0"] {
         all.push((pod(&[], json!({"volumes": [{"name": name, "configMap": {"name": "a"}}]})), ": rename your volume"));
     }
     all

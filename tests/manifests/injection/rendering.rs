@@ -80,7 +80,8 @@ pub(super) fn versions() -> Result<()> {
 
 /// `helm upgrade --reuse-values` from an earlier chart has only the values that the user sets.
 pub(super) fn defaults() -> Result<()> {
-    let keys = ["validation", "image", "imagePullSecrets", "roleIdConfigMap", "resources", "env"];
+    let keys =
+        ["validation", "image", "imagePullSecrets", "roleIdConfigMap", "resources", "env", "unresolvedReferences"];
     let absent = format!("--set={}", keys.map(|key| format!("injection.{key}=null")).join(","));
     let enabled = [ENABLED, "--set=injection.apiVersion=v1"];
     ensure!(policies(rendered("a", &[&enabled[..], &[&absent]].concat())?) == policies(rendered("a", &enabled)?));

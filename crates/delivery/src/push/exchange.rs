@@ -16,7 +16,7 @@ use hyper::rt::{Read, Write};
 use parking_lot::Mutex;
 use secrecy::ExposeSecret;
 use tokio::time::timeout;
-use wire::answer::{TokenFault, parse_remedy};
+use wire::answer::{TokenFault, UNRESOLVED_CHARS_MAX, UNRESOLVED_HEADER, parse_remedy};
 use wire::limits;
 use wire::proof::{PROOF_PATH, TOKEN_BYTES_MAX};
 use zeroize::Zeroizing;
@@ -158,20 +158,25 @@ fn encode(request: &PushRequest, cas: Bytes) -> Body {
 fn answer(status: u16, headers: &HeaderMap, body: &[u8], token: &str) -> Answer {
     let body = String::from_utf8_lossy(body);
     let retry_after = headers.get(header::RETRY_AFTER).and_then(|value| value.to_str().ok()?.trim().parse().ok());
-    let shown = |line: &str| {
+    let shown = |line: &str, most: usize| {
         let line: String = line.chars().filter(|c| !c.is_control()).collect();
         // Replace before truncating: even a part of the token must not be shown.
         let line = if token.is_empty() { line } else { line.replace(token, "[token]") };
-        line.chars().take(TEXT_CHARS).collect::<String>()
+        line.chars().take(most).collect::<String>()
     };
-    let cause = shown(body.lines().next().unwrap_or_default());
+    let cause = shown(body.lines().next().unwrap_or_default(), TEXT_CHARS);
     let text = match parse_remedy(&body) {
-        Some(remedy) => Problem::new(cause, shown(remedy)),
+        Some(remedy) => Problem::new(cause, shown(remedy, TEXT_CHARS)),
         None => cause.into(),
     };
     let named = wire::parse_attempt(&body).map(AttemptId::from);
     let token_used = TokenFault::parse(&body) == Some(TokenFault::Used);
-    Answer::complete(status, &text, named, token_used, retry_after.map(Duration::from_secs))
+    let mut answer = Answer::complete(status, &text, named, token_used, retry_after.map(Duration::from_secs));
+    if let Answer::Accepted { unresolved, .. } = &mut answer {
+        let warning = headers.get(UNRESOLVED_HEADER).and_then(|value| value.to_str().ok());
+        *unresolved = warning.map(|text| shown(text, UNRESOLVED_CHARS_MAX));
+    }
+    answer
 }
 
 /// Why there is no complete answer. No cause contains a byte of the push.

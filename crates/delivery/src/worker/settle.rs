@@ -47,7 +47,10 @@ pub(super) async fn by_answer(
         (Announcement::Retrying(cause.clone()), end)
     };
     let (announcement, end) = match answer {
-        Answer::Accepted { .. } => {
+        Answer::Accepted { unresolved, .. } => {
+            if let Some(warning) = unresolved {
+                ctx.announce(pod, Announcement::ReferenceNotResolved(warning.clone()));
+            }
             ctx.ports.metrics.delivered(waited);
             let binding = progress.binding.as_deref();
             tracing::info!(%pod, pod.uid = %uid, %role, %attempt, duration_ms, binding, "delivered");

@@ -9,6 +9,7 @@ mod connections;
 #[cfg(test)]
 mod fuzz;
 pub(crate) mod listener;
+mod outcome;
 pub(crate) mod push_handler;
 mod push_slot;
 pub(crate) mod recipient;
@@ -38,7 +39,8 @@ use wire::{Push, PushOptions, duration};
 
 use self::connections::Connections;
 use self::listener::{accept, handshake, linger};
-use self::push_handler::{Outcome, PushHandler};
+use self::outcome::Outcome;
+use self::push_handler::PushHandler;
 use self::push_slot::{Admission, PushSlot};
 use crate::exit::{Cause, Failure};
 use crate::files::identity_volume::IdentityVolume;
@@ -330,6 +332,10 @@ impl State {
                 if let Some(secs) = outcome.retry_after {
                     response.headers_mut().insert(RETRY_AFTER, HeaderValue::from(secs));
                 }
+                let warning = self.handler.context.config.unresolved.as_deref();
+                if let Some(value) = warning.filter(|_| outcome.status == answer::DONE).and_then(header_value) {
+                    response.headers_mut().insert(answer::UNRESOLVED_HEADER, value);
+                }
                 response
             }
             // Only if the task panicked.
@@ -356,6 +362,11 @@ impl State {
             self.send(Event::Flushed).await;
         }
     }
+}
+
+fn header_value(text: &str) -> Option<HeaderValue> {
+    let printable = text.chars().map(|c| if c.is_ascii_graphic() { c } else { ' ' });
+    HeaderValue::try_from(printable.take(answer::UNRESOLVED_CHARS_MAX).collect::<String>()).ok()
 }
 
 fn response(status: u16, body: String) -> Response<Full<Bytes>> {

@@ -8,12 +8,13 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use jiff::Timestamp;
 use tokio::time::Instant;
-use wire::answer::{self, TokenFault, attempt_body, with_remedy};
+use wire::answer::{self, TokenFault, attempt_body};
 use wire::gojson::{self, Value};
 use wire::limits::{LOOKUP_MAX, WORK_MAX};
 use wire::proof::VAULT_FILE;
 use wire::{Push, PushOptions, duration, words};
 
+use super::outcome::{Outcome, PushError};
 use super::push_slot::PushResult;
 use crate::config::Mode;
 use crate::context::Context;
@@ -36,22 +37,6 @@ const OUTDATED_REMEDY: &str = "The kubelet updates that file within two minutes.
 /// The time to revoke a token that could not be written.
 const REVOKE_MAX: std::time::Duration = std::time::Duration::from_secs(3);
 
-/// The answer to the sender, and whether the process exits.
-pub(crate) struct Outcome {
-    pub(crate) status: u16,
-    pub(crate) body: String,
-    pub(crate) retry_after: Option<u64>,
-    pub(crate) result: PushResult,
-    /// Set if no push can succeed.
-    pub(crate) failure: Option<Failure>,
-}
-
-impl Outcome {
-    pub(crate) fn is_final(&self) -> bool {
-        !matches!(self.result, PushResult::Refused)
-    }
-}
-
 /// The login of an accepted push, with which the init container reads the secrets.
 pub(crate) struct Session {
     pub(crate) vault: Vault,
@@ -66,13 +51,6 @@ pub(crate) struct PushHandler {
     /// Vault has refused a login without saying which id is wrong.
     refused_before: AtomicBool,
     session: Mutex<Option<Session>>,
-}
-
-/// Why a push is refused, with the remedy if there is one.
-enum PushError {
-    Token(TokenFault, String, Option<String>),
-    Unavailable(String, Option<&'static str>, Option<u64>),
-    Fatal(Failure),
 }
 
 impl PushHandler {
@@ -361,40 +339,6 @@ fn token_error(failed: CallError, push: &Push, time: Option<Timestamp>) -> PushE
     );
     let remedy = "First check that VAULT_ADDR is the controller's Vault, and that no standby of Vault lags behind. Then look for the token's use in Vault's audit log.";
     PushError::Token(TokenFault::Used, text, Some(remedy.to_owned()))
-}
-
-impl From<Failure> for PushError {
-    fn from(failure: Failure) -> Self {
-        Self::Fatal(failure)
-    }
-}
-
-impl PushError {
-    fn into_outcome(self) -> Outcome {
-        let again = |status, body, retry_after| Outcome {
-            status,
-            body,
-            retry_after,
-            result: PushResult::Refused,
-            failure: None,
-        };
-        match self {
-            Self::Token(error, text, remedy) => {
-                let cause = error.body(&format!("{text}."));
-                again(answer::TOKEN_REFUSED, with_remedy(&cause, remedy.as_deref()), None)
-            }
-            Self::Unavailable(text, remedy, retry_after) => {
-                again(answer::CANNOT_NOW, with_remedy(&format!("{text}."), remedy), retry_after)
-            }
-            Self::Fatal(failure) => Outcome {
-                status: answer::NO_PUSH_CAN_MEND,
-                body: with_remedy(&failure.what, Some(failure.cause.advice())),
-                retry_after: None,
-                result: PushResult::Fatal { why: failure.what.clone() },
-                failure: Some(failure),
-            },
-        }
-    }
 }
 
 #[cfg(test)]

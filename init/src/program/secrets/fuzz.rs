@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::plan::Target;
+use super::line::Target;
 use super::plan::tests::plan;
 use super::reference::{self, Reference, encode};
 use super::{Values, env_file};
@@ -27,7 +27,7 @@ fn secret_files() {
         let plan = plan(text, "").ok()?;
         let name = |target: &Target| match target {
             Target::File(name) | Target::Directory(name) => std::path::PathBuf::from(name),
-            Target::Variable { .. } => unreachable!(),
+            Target::Variable { .. } | Target::Part { .. } => unreachable!(),
         };
         let names: Vec<_> = plan.entries.iter().map(|entry| name(&entry.target)).collect();
         for name in &names {
@@ -44,7 +44,7 @@ fn secret_env() {
     fuzzing::text(&["app/A_b.c-1=kv/a#k decode=base64\nweb-2/_=kv/b?version=1#k\n"], |text| {
         for entry in plan("", text).ok()?.entries {
             let Target::Variable { container, name } = entry.target else { unreachable!() };
-            assert!(super::plan::is_file_name(&env_file::file_name(&container)) && entry.key.is_some());
+            assert!(super::line::is_file_name(&env_file::file_name(&container)) && entry.key.is_some());
             assert!(!name.contains(|c: char| "='#".contains(c) || !c.is_ascii_graphic()));
         }
         Some(())

@@ -20,6 +20,7 @@ use super::{TOTAL_BYTES_MAX, nofollow};
 
 const GENERATION: &str = "..generation-";
 
+#[derive(Clone)]
 pub(super) struct File {
     pub(super) mode: u32,
     pub(super) content: Zeroizing<Vec<u8>>,

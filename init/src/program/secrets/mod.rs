@@ -4,24 +4,29 @@
 //!
 //! | file | job |
 //! |---|---|
-//! | `plan.rs`, `reference.rs` | parse SECRET_FILES and SECRET_ENV |
+//! | `plan.rs`, `line.rs`, `reference.rs` | parse SECRET_FILES and SECRET_ENV |
+//! | `objects/`, `template.rs` | references in the pod's Secrets and ConfigMaps |
 //! | `mounts.rs`, `request.rs`, `read.rs`, `read_error.rs` | read one source, or say why that failed |
 //! | `reader.rs` | reads all sources side by side, with retries |
 //! | `json.rs`, `values.rs`, `lifetime.rs` | the values in an answer, and how long they are good |
-//! | `render.rs`, `env_file.rs` | the content of the files. No I/O |
+//! | `render.rs`, `encoding.rs`, `format.rs`, `env_file.rs` | the content of the files. No I/O |
 //! | `volumes.rs`, `generations.rs`, `links.rs`, `nofollow.rs` | write the files, so that they change together |
 //! | `deliver.rs`, `revoke.rs` | the init container's steps after the login, and after a failure |
 
 mod deliver;
+mod encoding;
 mod env_file;
+mod format;
 #[cfg(test)]
 mod fuzz;
 mod generations;
 mod json;
 mod lifetime;
+mod line;
 mod links;
 mod mounts;
 mod nofollow;
+mod objects;
 mod plan;
 mod read;
 mod read_error;
@@ -30,6 +35,7 @@ mod reference;
 mod render;
 mod request;
 mod revoke;
+mod template;
 mod values;
 mod volumes;
 
@@ -38,6 +44,7 @@ pub(crate) use self::lifetime::Lifetime;
 #[cfg(test)]
 pub(crate) use self::lifetime::ScheduledRotation;
 pub(crate) use self::mounts::Mounts;
+pub(crate) use self::objects::check_objects;
 pub(crate) use self::plan::Plan;
 pub(crate) use self::read::read;
 pub(crate) use self::read_error::ReadError;

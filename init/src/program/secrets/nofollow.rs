@@ -11,7 +11,7 @@ use rustix::io::Errno;
 use zeroize::Zeroizing;
 
 use super::FILES_MAX;
-use super::plan::NAME_BYTES_MAX;
+use super::line::NAME_BYTES_MAX;
 
 /// All users can enter a directory. The mode of a file decides who reads it.
 const DIRECTORY_MODE: Mode = Mode::from_raw_mode(0o755);

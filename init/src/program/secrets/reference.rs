@@ -19,6 +19,9 @@ const ENCODED: &AsciiSet = &NON_ALPHANUMERIC
     .remove(b',')
     .remove(b'*');
 
+/// The environment variables that a parameter of `issue/ROLE` can use as `$(NAME)`.
+const POD_VARIABLES: [&str; 3] = ["POD_NAME", "POD_NAMESPACE", "POD_IP"];
+
 /// What one request to Vault reads. References with equal sources share the answer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Source {
@@ -57,6 +60,10 @@ pub(super) enum ReferenceError {
     Version,
     #[error("the key after # is empty. Name a key of the secret")]
     EmptyKey,
+    #[error("a parameter has an unknown variable. Use $(POD_NAME), $(POD_NAMESPACE) or $(POD_IP)")]
+    UnknownVariable,
+    #[error("this container lacks the variable {0}. Define it with a fieldRef")]
+    MissingVariable(&'static str),
 }
 
 pub(super) fn parse(text: &str) -> Result<Reference, ReferenceError> {
@@ -129,6 +136,25 @@ impl Source {
         &self.namespace
     }
 
+    /// Puts the pod's name, namespace and address into the parameters of a certificate.
+    pub(super) fn expand_variables(&mut self, get: &dyn Fn(&str) -> Option<String>) -> Result<(), ReferenceError> {
+        if self.path.rsplit('/').nth(1) != Some("issue") {
+            return Ok(());
+        }
+        for (_, value) in &mut self.parameters {
+            for name in POD_VARIABLES {
+                let variable = format!("$({name})");
+                if value.contains(&variable) {
+                    *value = value.replace(&variable, &get(name).ok_or(ReferenceError::MissingVariable(name))?);
+                }
+            }
+            if value.contains("$(") {
+                return Err(ReferenceError::UnknownVariable);
+            }
+        }
+        Ok(())
+    }
+
     /// Empty, or `?` and the encoded parameters.
     pub(super) fn query(&self) -> String {
         let mut query = String::new();
@@ -164,6 +190,20 @@ mod tests {
         let source = |text| parse(text).unwrap().source;
         assert_eq!(source("pki/issue/a?ttl=1h&common_name=x#a"), source("pki/issue/%61?common_name=x&ttl=1h#b"));
         assert_ne!(source("secret/a"), source("secret/a?namespace=team"));
+    }
+
+    #[test]
+    fn certificate_parameters_get_the_pods_variables() {
+        let expanded = |text| {
+            let mut source = parse(text).unwrap().source;
+            let get = |name: &str| (name != "POD_IP").then(|| name.to_lowercase());
+            source.expand_variables(&get).map(|()| source.query())
+        };
+        let query = expanded("pki/issue/a?common_name=$(POD_NAME).%24(POD_NAMESPACE).svc");
+        assert_eq!(query.unwrap(), "?common_name=pod_name.pod_namespace.svc");
+        assert_eq!(expanded("pki/issue/a?ip_sans=$(POD_IP)"), Err(ReferenceError::MissingVariable("POD_IP")));
+        assert_eq!(expanded("pki/issue/a?common_name=$(VAULT_ROLE_ID)"), Err(ReferenceError::UnknownVariable));
+        assert_eq!(expanded("other/a?b=$(POD_NAME)").unwrap(), "?b=%24%28POD_NAME%29");
     }
 
     #[test]

@@ -7,10 +7,12 @@ use base64::engine::{DecodePaddingMode, GeneralPurpose, general_purpose};
 use zeroize::Zeroizing;
 
 use super::generations::{File, Tree};
-use super::plan::{Entry, MODE, Plan, Target, is_file_name};
+use super::line::{Entry, MODE, Target, is_file_name};
+use super::objects::{Destination, PRIVATE_MODE, SNAPSHOT_FILE};
 use super::reference::encode;
+use super::template::{Resolved, Template};
 use super::values::COUNTDOWN;
-use super::{FILES_MAX, TOTAL_BYTES_MAX, Values, env_file};
+use super::{FILES_MAX, Plan, TOTAL_BYTES_MAX, Values, env_file};
 use crate::exit::{Cause, Failure};
 
 const BASE64: GeneralPurpose = GeneralPurpose::new(
@@ -26,17 +28,19 @@ type Content = Zeroizing<Vec<u8>>;
 /// The values of one entry, each with its key in a directory, or with an empty key.
 type Parts<'a> = Vec<(&'a str, &'a [u8])>;
 
-/// The content of both volumes.
+/// The content of all volumes.
 #[derive(Default)]
 pub(super) struct Trees {
     pub(super) files: Tree,
     pub(super) env: Tree,
+    /// The copies of Secrets and ConfigMaps, in the order of the plan.
+    pub(super) copies: Vec<Tree>,
 }
 
 /// Collects the files, and counts their bytes.
 #[derive(Default)]
 struct Output {
-    files: Tree,
+    trees: Trees,
     definitions: BTreeMap<String, Vec<Content>>,
     bytes: usize,
 }
@@ -46,9 +50,9 @@ pub(super) fn render(plan: &Plan, answers: &[(usize, &Values)], current: &Trees)
     for entry in &plan.entries {
         let values = answers.iter().find(|(source, _)| *source == entry.source).map(|(_, values)| *values);
         let added = match values.filter(|values| !only_counted_down(entry, values, current)) {
-            Some(values) => select(entry, values).and_then(|parts| output.add(entry, parts, entry.is_base64)),
+            Some(values) => output.add_new(entry, values),
             None => match current.parts(entry) {
-                Some(parts) => output.add(entry, parts, false),
+                Some(parts) => parts.iter().try_for_each(|(key, value)| output.add(entry, key, value.to_vec().into())),
                 None => Err("it was removed from the volume. Restart the container".to_owned()),
             },
         };
@@ -58,12 +62,14 @@ pub(super) fn render(plan: &Plan, answers: &[(usize, &Values)], current: &Trees)
             Failure::new(Cause::Secret, format!("Cannot write {} from {source}{key}: {why}.", entry.target))
         })?;
     }
-    let mut env = Tree::new();
+    if let Some(resolved) = &plan.resolved {
+        output.add_objects(resolved, current)?;
+    }
     for (name, definitions) in output.definitions {
         let definitions: Vec<&[u8]> = definitions.iter().map(|definition| definition.as_slice()).collect();
-        env.insert(name, File { mode: MODE, content: definitions.concat().into() });
+        output.trees.env.insert(name, File { mode: MODE, content: definitions.concat().into() });
     }
-    Ok(Trees { files: output.files, env })
+    Ok(output.trees)
 }
 
 /// Whether the files have the whole secret, with an older countdown.
@@ -84,24 +90,24 @@ fn without_countdown(mut parts: Parts<'_>) -> Parts<'_> {
     parts
 }
 
+/// One key, or all keys for a directory.
 fn select<'a>(entry: &Entry, values: &'a Values) -> Result<Parts<'a>, String> {
-    match (&entry.target, &entry.key) {
-        (_, Some(key)) => match values.keys.get(key) {
+    match &entry.key {
+        Some(key) => match values.keys.get(key) {
             Some(value) => Ok(vec![("", value.as_bytes())]),
             None if key.contains('#') => {
                 Err("the secret has no such key. For a version, write PATH?version=3#KEY".to_owned())
             }
             None => Err(format!("the secret has no such key. Use one of its keys: {}", key_names(values))),
         },
-        (Target::Directory(_), None) if values.keys.is_empty() => Err("the secret has no keys. Add one".to_owned()),
-        (Target::Directory(_), None) => match values.keys.keys().find(|key| !is_file_name(key)) {
+        None if values.keys.is_empty() => Err("the secret has no keys. Add one".to_owned()),
+        None => match values.keys.keys().find(|key| !is_file_name(key)) {
             Some(key) => Err(format!(
                 "the key {:?} is not a valid file name. Rename it, write each key with NAME=PATH#KEY, or use format=json",
                 shorten(key)
             )),
             None => Ok(values.parts()),
         },
-        (_, None) => Ok(vec![("", values.json.as_bytes())]),
     }
 }
 
@@ -131,34 +137,113 @@ impl Trees {
                 let (_, value) = env_file::variables(&file.content).find(|(other, _)| *other == name.as_bytes())?;
                 Some(vec![("", value)])
             }
+            Target::Part { number, .. } => Some(vec![("", self.env.get(&part_name(*number))?.content.as_slice())]),
         }
     }
 }
 
 impl Output {
-    fn add(&mut self, entry: &Entry, parts: Parts<'_>, is_base64: bool) -> Result<(), String> {
-        for (key, value) in parts {
-            let content = if is_base64 { decode(key, value)? } else { value.to_vec().into() };
-            self.bytes += content.len();
-            match &entry.target {
-                Target::File(name) | Target::Directory(name) => {
-                    self.files.insert(format!("{name}{key}"), File { mode: entry.mode, content });
-                }
-                Target::Variable { container, name } => {
-                    let definition = env_file::definition(name, &content)
-                        .map_err(|why| format!("the value {why}. Change the value, or use a file (SECRET_FILES)"))?;
-                    self.bytes += definition.len() - content.len();
-                    self.definitions.entry(env_file::file_name(container)).or_default().push(definition);
+    fn add_new(&mut self, entry: &Entry, values: &Values) -> Result<(), String> {
+        if let Some(format) = entry.options.format {
+            return self.add(entry, "", format.write(values).map_err(|why| why.to_string())?);
+        }
+        select(entry, values)?
+            .into_iter()
+            .try_for_each(|(key, value)| self.add(entry, key, convert(entry, key, value)?))
+    }
+
+    fn add(&mut self, entry: &Entry, key: &str, content: Content) -> Result<(), String> {
+        self.count(content.len())?;
+        match &entry.target {
+            Target::File(name) | Target::Directory(name) => {
+                self.trees.files.insert(format!("{name}{key}"), File { mode: entry.options.mode(), content });
+                if self.trees.files.len() > FILES_MAX {
+                    return Err(format!("there are more than {FILES_MAX} files. Use format=json"));
                 }
             }
-            if self.bytes > TOTAL_BYTES_MAX {
-                return Err(format!("the files have more than {} MiB in all. Use fewer", TOTAL_BYTES_MAX >> 20));
-            }
-            if self.files.len() > FILES_MAX {
-                return Err(format!("there are more than {FILES_MAX} files. Use format=json"));
+            Target::Variable { container, name } => self.define(container, name, &content)?,
+            Target::Part { number, .. } => {
+                self.trees.env.insert(part_name(*number), File { mode: PRIVATE_MODE, content });
             }
         }
         Ok(())
+    }
+
+    /// After all entries, because the texts need their values.
+    fn add_objects(&mut self, resolved: &Resolved, current: &Trees) -> Result<(), Failure> {
+        let (snapshot, copies) = match &resolved.start_files {
+            Some(start) => (Some(&start.snapshot), &start.copies),
+            None => (current.env.get(SNAPSHOT_FILE), &current.copies),
+        };
+        self.trees.env.extend(snapshot.map(|file| (SNAPSHOT_FILE.to_owned(), file.clone())));
+        self.trees.copies.clone_from(copies);
+        for template in &resolved.templates {
+            if let Destination::File { volume, path, .. } = &template.destination {
+                self.trees.copies[*volume].remove(path);
+            }
+        }
+        let unchanged = self.trees.copies.iter().flat_map(Tree::values).chain(snapshot);
+        let bytes = unchanged.map(|file| file.content.len()).sum();
+        self.count(bytes).map_err(|why| Failure::new(Cause::Secret, format!("Cannot copy the objects: {why}.")))?;
+        for container in &resolved.containers {
+            self.definitions.entry(env_file::file_name(container)).or_default();
+        }
+        for template in &resolved.templates {
+            self.add_template(template)
+                .map_err(|why| Failure::new(Cause::Secret, format!("Cannot resolve {}: {why}.", template.origin)))?;
+        }
+        Ok(())
+    }
+
+    fn add_template(&mut self, template: &Template) -> Result<(), String> {
+        let pieces = template.pieces(|number| self.trees.env[&part_name(number)].content.as_slice());
+        // Before they are joined, because a text may repeat a large value many times.
+        let bytes = pieces.iter().map(|piece| piece.len()).sum();
+        self.bytes = within_limit(self.bytes, bytes)?;
+        let content: Content = pieces.concat().into();
+        match &template.destination {
+            Destination::File { volume, path, mode } => {
+                self.trees.copies[*volume].insert(path.clone(), File { mode: *mode, content });
+                Ok(())
+            }
+            Destination::Variable { container, key } => self.define(container, key, &content),
+        }
+    }
+
+    fn define(&mut self, container: &str, name: &str, value: &[u8]) -> Result<(), String> {
+        let definition = env_file::definition(name, value)
+            .map_err(|why| format!("the value {why}. Change the value, or use a file (SECRET_FILES)"))?;
+        self.count(definition.len() - value.len())?;
+        self.definitions.entry(env_file::file_name(container)).or_default().push(definition);
+        Ok(())
+    }
+
+    fn count(&mut self, bytes: usize) -> Result<(), String> {
+        self.bytes = within_limit(self.bytes, bytes)?;
+        Ok(())
+    }
+}
+
+fn within_limit(bytes: usize, added: usize) -> Result<usize, String> {
+    let total = Some(bytes.saturating_add(added)).filter(|total| *total <= TOTAL_BYTES_MAX);
+    total.ok_or_else(|| format!("the files have more than {} MiB in all. Use fewer", TOTAL_BYTES_MAX >> 20))
+}
+
+fn part_name(number: usize) -> String {
+    format!("part-{number}")
+}
+
+fn convert(entry: &Entry, key: &str, value: &[u8]) -> Result<Content, String> {
+    let content = if entry.options.is_base64 { decode(key, value)? } else { value.to_vec().into() };
+    let is_in_file = matches!(entry.target, Target::Part { is_in_file: true, .. });
+    match entry.options.encoding {
+        Some(encoding) => encoding.apply(&content).map_err(|why| why.to_string()),
+        None if is_in_file && content.iter().any(|byte| b"\n\r\"'\\".contains(byte)) => Err(
+            "the value has a line break, a quote or a backslash, which could change what the file means. After the \
+                 key, add encode=json (also for YAML), xml, properties, url, base64 or none"
+                .to_owned(),
+        ),
+        None => Ok(content),
     }
 }
 

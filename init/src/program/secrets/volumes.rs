@@ -1,4 +1,5 @@
-//! The volumes for files and for variables. If new values cannot be written to both, both keep their files.
+//! The volumes for files, for variables and for copies of objects. If new values cannot be written to all, all keep their
+//! files.
 
 use std::io;
 use std::path::Path;
@@ -16,6 +17,7 @@ pub(crate) struct Volumes {
     pub(super) plan: Arc<Plan>,
     files: Option<Directory>,
     env: Option<Directory>,
+    copies: Vec<Directory>,
 }
 
 struct Update<'a> {
@@ -27,14 +29,16 @@ struct Update<'a> {
 impl Volumes {
     /// Keeps the current files, and repairs them if a process was killed while it wrote.
     pub(crate) fn open(plan: Arc<Plan>, credentials: &Directory) -> Result<Self, Failure> {
-        let open = |variable, path: &Path, for_variables| {
-            let is_used = plan.entries.iter().any(|entry| entry.target.is_variable() == for_variables);
-            let directory = is_used.then(|| Directory::open_as(variable, path)).transpose();
-            directory.map_err(|failure| Failure::new(Cause::Volume, failure.what))
+        let open = |variable, path: &Path| {
+            Directory::open_as(variable, path).map_err(|failure| Failure::new(Cause::Volume, failure.what))
         };
-        let files = open("SECRETS_PATH", &plan.files_path, false)?;
-        let env = open("SECRET_ENV_PATH", &plan.env_path, true)?;
-        let volumes = Self { plan, files, env };
+        let has_files = plan.entries.iter().any(|entry| entry.target.is_file());
+        let has_env = plan.entries.iter().any(|entry| !entry.target.is_file()) || plan.resolved.is_some();
+        let files = has_files.then(|| open("SECRETS_PATH", &plan.files_path)).transpose()?;
+        let env = has_env.then(|| open("SECRET_ENV_PATH", &plan.env_path)).transpose()?;
+        let copy_paths = plan.resolved.iter().flat_map(|resolved| &resolved.volumes);
+        let copies = copy_paths.map(|path| open("the copy of a volume", path)).collect::<Result<_, _>>()?;
+        let volumes = Self { plan, files, env, copies };
         for (index, directory) in volumes.directories().enumerate() {
             if volumes.directories().take(index).chain([credentials]).any(|other| directory.is_same(other)) {
                 let what = "CREDENTIALS_PATH, SECRETS_PATH and SECRET_ENV_PATH must be different directories.";
@@ -46,15 +50,15 @@ impl Volumes {
     }
 
     /// Writes these sources, and takes all others from the current files. Returns whether a file has changed.
-    pub(crate) fn update<'a>(&'a self, answers: &[(usize, &Values)]) -> Result<bool, Failure> {
+    pub(crate) fn update(&self, answers: &[(usize, &Values)]) -> Result<bool, Failure> {
         let current = self.read()?;
         let new = render(&self.plan, answers, &current)?;
-        let both = [(&self.files, &current.files, &new.files), (&self.env, &current.env, &new.env)];
-        let changed = both.into_iter().filter(|(_, current, new)| !contents(current).eq(contents(new)));
-        let update = |(directory, current, new): (&'a Option<Directory>, _, _)| {
-            Some(Update { directory: directory.as_ref()?, current, new })
-        };
-        let changed: Vec<_> = changed.filter_map(update).collect();
+        let mut changed = Vec::new();
+        for ((directory, current), new) in self.directories().zip(self.trees(&current)).zip(self.trees(&new)) {
+            if !contents(current).eq(contents(new)) {
+                changed.push(Update { directory, current, new });
+            }
+        }
         if let Err(failure) = write(&changed) {
             if let Err(second) = self.for_each(Generations::repair) {
                 log::error(&second.what);
@@ -82,14 +86,22 @@ impl Volumes {
         let read = |directory: &Option<Directory>| {
             directory.as_ref().map_or_else(|| Ok(Tree::new()), |directory| apply(directory, Generations::read))
         };
-        Ok(Trees { files: read(&self.files)?, env: read(&self.env)? })
+        let copies = self.copies.iter().map(|directory| apply(directory, Generations::read));
+        Ok(Trees { files: read(&self.files)?, env: read(&self.env)?, copies: copies.collect::<Result<_, _>>()? })
     }
 
     fn directories(&self) -> impl Iterator<Item = &Directory> {
-        self.files.iter().chain(&self.env)
+        self.files.iter().chain(&self.env).chain(&self.copies)
     }
 
-    /// An error in one volume does not skip the other.
+    /// In the order of [`Volumes::directories`].
+    fn trees<'a>(&self, trees: &'a Trees) -> impl Iterator<Item = &'a Tree> {
+        let files = self.files.is_some().then_some(&trees.files);
+        let env = self.env.is_some().then_some(&trees.env);
+        files.into_iter().chain(env).chain(&trees.copies)
+    }
+
+    /// An error in one volume does not skip the others.
     fn for_each<'a>(&'a self, step: fn(Generations<'a>) -> io::Result<()>) -> Result<(), Failure> {
         self.directories().map(|directory| apply(directory, step)).collect::<Vec<_>>().into_iter().collect()
     }

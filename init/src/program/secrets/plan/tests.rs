@@ -1,5 +1,4 @@
 use super::*;
-use crate::exit::Cause;
 
 pub(crate) fn plan(files: &str, env: &str) -> Result<Plan, String> {
     let get = |name: &str| match name {
@@ -7,7 +6,7 @@ pub(crate) fn plan(files: &str, env: &str) -> Result<Plan, String> {
         "SECRET_ENV" => Some(env.to_owned()),
         _ => None,
     };
-    let plan = Plan::read(&get).map_err(|failure| {
+    let plan = Plan::read(&get, Command::Init).map_err(|failure| {
         assert_eq!(failure.cause, Cause::Configuration);
         failure.what
     });
@@ -26,7 +25,7 @@ fn equal_sources_are_shared() {
     assert_eq!(plan.entries.iter().map(|entry| entry.source).collect::<Vec<_>>(), [0, 1, 0, 1, 2]);
     let first = &plan.entries[0];
     assert_eq!(
-        (first.key.as_deref(), first.is_base64, first.mode, plan.entries[1].mode),
+        (first.key.as_deref(), first.options.is_base64, first.options.mode(), plan.entries[1].options.mode()),
         (Some("x"), true, 0o440, 0o444)
     );
     assert_eq!([plan.files_path, plan.env_path], ["/vault/secrets", "/vault/env"].map(PathBuf::from));
@@ -89,6 +88,10 @@ fn malformed_file_line_is_refused() {
         ("a=kv/a#x format=json", "whole secret into one file"),
         ("a/=kv/a format=json", "whole secret into one file"),
         ("a=kv/a format=json decode=base64", "whole secret into one file"),
+        ("a=kv/a format=env encode=none", "whole secret into one file"),
+        ("a=kv/a format=yaml", "format=json, env or properties"),
+        ("a=kv/a#x encode=yaml", "encode=url, json, xml"),
+        ("a=kv/a#x encode=url encode=json", "repeated"),
         ("a/=kv/a#x", "all keys"),
     ] {
         assert!(error(line, "").contains(why), "{line}");

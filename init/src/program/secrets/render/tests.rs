@@ -23,6 +23,14 @@ fn each_kind_of_entry_is_rendered() {
 }
 
 #[test]
+fn encoding_follows_the_decoding() {
+    let files = "a=kv/a#k decode=base64 encode=url\nb=kv/a format=env\nc=kv/a format=properties";
+    let trees = rendered(files, "app/A=kv/a#k encode=json decode=base64", &[r#"{"k":"Jw=="}"#]).unwrap();
+    assert_eq!(shown(&trees.files), ["a 444 %27", r"b 444 k=\'Jw==\'\n", r"c 444 k=Jw\\=\\=\n"]);
+    assert_eq!(*trees.env["app.env"].content, b"A='\\u0027'\n");
+}
+
+#[test]
 fn other_sources_come_from_the_current_files() {
     let files = "a/=kv/a\nab=kv/b#k decode=base64 mode=0400\nb/=kv/b";
     let env = "app/A=kv/a#k\napp/B=kv/b#k decode=base64";

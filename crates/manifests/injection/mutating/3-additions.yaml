@@ -1,0 +1,207 @@
+  # What the policy adds: volumes, mounts, the init containers, and the patches of the pod's own containers.
+
+  - name: hasSecrets
+    expression: variables.hasVariables || variables.hasFiles || variables.resolves
+  - name: credentials
+    expression: "variables.options.?credentials.orValue(variables.hasSecrets ? 'none' : 'token')"
+  - name: logsIn
+    expression: "!(variables.credentials in ['secret-id', 'wrapped-secret-id'])"
+  - name: volumeNames
+    expression: "['vault-credentials', 'vault-identity', 'vault-secrets', 'vault-env']"
+  # A workload may define these, because Kubernetes refuses a pod template that mounts a volume that it lacks.
+  - name: placeholders
+    expression: |-
+      variables.ownVolumes.map(v, v.name in ['vault-credentials', 'vault-secrets'] && has(v.emptyDir), string(v.name))
+  - name: replacedVolumes
+    expression: |-
+      variables.ownVolumes.transformMapEntry(i, v, v.name in variables.placeholders || v.name in variables.copies,
+        {string(v.name): i})
+  # It also has the texts of the resolved objects, for `keep`.
+  - name: hasEnvVolume
+    expression: variables.hasVariables || variables.resolves
+  - name: secretsPath
+    expression: variables.options[?'secrets-path'].orValue('/vault/secrets').find('.*[^/]')
+  # For each container, its new mounts. One that already mounts the volume has chosen another path.
+  - name: newMounts
+    expression: |-
+      variables.containers.map(c, size(variables.selectedNames) > 0 && !(c.name in variables.selectedNames) ? [] : (
+        (variables.credentials == 'none' ? [] : [['vault-credentials', '/var/run/secrets/boostport.com']]) +
+        (variables.hasFiles ? [['vault-secrets', string(variables.secretsPath)]] : [])
+      ).filter(mount, !c.mounts.exists(own, own.name == mount[0]))
+        .map(mount, {'name': dyn(mount[0]), 'mountPath': dyn(mount[1]), 'readOnly': dyn(true)}))
+  # The kubelet stops refreshing the token of a deleted pod, with a fifth of its lifetime left, and `keep` may still
+  # call then. Kubernetes allows no less than 600 s.
+  - name: identitySeconds
+    expression: |-
+      !variables.keep ? 600
+        : 5 * [[object.spec.?terminationGracePeriodSeconds.orValue(0), dyn(120)].max(), dyn(86400)].min()
+  # In memory, so that no secret reaches a disk. During an update, a volume has the old and the new secrets.
+  - name: volumes
+    expression: |-
+      [
+        {'name': dyn('vault-credentials'), 'emptyDir': dyn({'medium': 'Memory', 'sizeLimit': '2Mi'})},
+        {'name': dyn('vault-identity'), 'projected': dyn({'sources': [
+          {'serviceAccountToken': {
+            'audience': dyn(variables.audience),
+            'expirationSeconds': dyn(variables.identitySeconds),
+            'path': dyn('token')
+          }},
+          {'configMap': {'name': dyn(variables.caConfigMap)}}
+        ]})}
+      ] + ((variables.hasFiles ? ['vault-secrets'] : []) + (variables.hasEnvVolume ? ['vault-env'] : []) + variables.copies)
+        .map(name, {'name': dyn(name), 'emptyDir': dyn({'medium': 'Memory', 'sizeLimit': '32Mi'})}) +
+      variables.objectSources
+  - name: pullSecrets
+    expression: |-
+      variables.imagePullSecrets.filter(secret,
+        !object.spec.?imagePullSecrets.orValue([]).exists(own, own.?name.orValue('') == secret.name))
+  # A NetworkPolicy of the application may block the push. With hostNetwork, another pod may have port 50000, and the
+  # controller's name resolves only with this dnsPolicy.
+  - name: callsForPush
+    expression: |-
+      variables.calls && !variables.env.exists(e, e.name == 'CALL_AFTER') &&
+        (!object.spec.?hostNetwork.orValue(false) || object.spec.dnsPolicy == 'ClusterFirstWithHostNet')
+  # For the parameters of certificates.
+  - name: podFields
+    expression: |-
+      !variables.resolves && !(variables.secretEnv + variables.options[?'secret-files'].orValue('')).contains('(POD_') ? [] :
+        [['POD_NAME', 'metadata.name'], ['POD_NAMESPACE', 'metadata.namespace'], ['POD_IP', 'status.podIP']]
+  # The kubelet expands nothing in the value of a fieldRef.
+  - name: podEnv
+    expression: |-
+      [{'name': dyn('VAULT_ROLE_ID'), 'valueFrom': dyn({
+        'configMapKeyRef': {'name': string(variables.roleIdConfigMap), 'key': string(variables.role)}
+      })}] +
+      (
+        (variables.hasFiles ? [['SECRET_FILES', "metadata.annotations['pod.boostport.com/vault-secret-files']"]] : []) +
+        variables.podFields
+      ).map(pair, {'name': dyn(pair[0]), 'valueFrom': dyn({'fieldRef': {'fieldPath': pair[1]}})}) +
+      [
+        ['SECRET_ENV', variables.secretEnv],
+        ['SECRET_RESOLVE', variables.resolved.join(',')],
+        ['POD_OBJECTS', size(variables.objects) > 0 ? variables.description.replace('$', '$$') : ''],
+        ['UNRESOLVED_REFERENCES', size(variables.objects) > 0 ? string(variables.unresolved) : ''],
+        ['RETRIEVE_TOKEN', variables.logsIn ? '' : 'false'],
+        ['UNWRAP_SECRET', variables.credentials == 'wrapped-secret-id' ? 'false' : ''],
+        ['DISCARD_TOKEN', variables.discardToken ? 'true' : ''],
+        ['SECRET_REFRESH_INTERVAL', string(variables.options[?'refresh-interval'].orValue(''))],
+        ['CALL_AFTER', variables.callsForPush ? '2s' : '']
+      ].filter(pair, pair[1] != '').map(pair, {'name': dyn(pair[0]), 'value': dyn(pair[1])})
+  - name: podLevel
+    expression: |-
+      {
+        'requests': dyn(object.spec.?resources.?requests.orValue({})),
+        'limits': dyn(object.spec.?resources.?limits.orValue({}))
+      }
+  # A pod with pod-level resources shares them with our containers. Their own would not fit, or exceed the pod's requests.
+  - name: podResources
+    expression: |-
+      ['requests', 'limits'].transformMapEntry(i, part, {
+        part: ['cpu', 'memory', 'ephemeral-storage'].transformMapEntry(j, name,
+          name in variables.options || !(name in variables.podLevel.requests || name in variables.podLevel.limits),
+          {?name: variables.options[?name].optMap(value, dyn(value)).or(dyn(variables.resources)[?part][?name])})
+      })
+  # The users of the containers that get the files.
+  - name: readers
+    expression: |-
+      variables.containers.filter(c, size(variables.selectedNames) == 0 || c.name in variables.selectedNames ||
+        c.mounts.exists(m, m.name == 'vault-secrets')).map(c, c.user)
+  - name: hasOneReader
+    expression: |-
+      size(variables.readers) > 0 && variables.readers.all(user, user >= 0 && user == variables.readers[0])
+  # Only its owner can read a file.
+  - name: hasPrivateFile
+    expression: |-
+      variables.options[?'secret-files'].orValue('').matches(r'(?im)^\s*[^\s#]\S*([ \t]+[^\s#]+)*[ \t]+mode=0*[4-7][0-3][0-3]\b')
+  # Only its owner and its group can, and the containers have no common group.
+  - name: hasGroupFile
+    expression: |-
+      variables.options[?'secret-files'].orValue('').matches(r'(?im)^\s*[^\s#]\S*([ \t]+[^\s#]+)*[ \t]+mode=0*[4-7][4-7][0-3]\b') &&
+        !object.spec.?securityContext.?fsGroup.hasValue() && !object.spec.?securityContext.?runAsGroup.hasValue()
+  - name: copyNeedsRoot
+    expression: |-
+      'user' in variables.copyNeeds && variables.containers.exists(c, c.user <= 0) &&
+        !object.spec.?securityContext.?runAsNonRoot.orValue(false)
+  - name: user
+    expression: |-
+      variables.options[?'run-as-user'].optMap(user, dyn(int(user))).or(
+        (variables.hasPrivateFile || variables.hasGroupFile) && variables.hasOneReader
+          ? optional.of(dyn(variables.readers[0]))
+          : variables.copyNeedsRoot ? optional.of(dyn(0)) : optional.none())
+  # Velero may back up each emptyDir of a pod. A pod can still ask for that in backup-volumes.
+  - name: backupExcludes
+    expression: |-
+      [['backup-volumes-excludes', 'backup-volumes'].map(name,
+        object.metadata.?annotations[?('backup.velero.io/' + name)].orValue('').split(',').filter(own, own != ''))
+      ].map(lists, (lists[0] + variables.volumes.filter(v, has(v.emptyDir)).map(v, string(v.name))
+        .filter(name, !(name in lists[0]) && !(name in lists[1]))).join(','))[0]
+  # It declares no port, because with hostNetwork that would become a host port.
+  - name: container
+    expression: |-
+      {
+        'image': dyn(variables.image),
+        'imagePullPolicy': dyn(variables.imagePullPolicy),
+        'env': dyn(variables.podEnv + variables.env.filter(e, !variables.podEnv.exists(own, own.name == e.name))),
+        'resources': dyn(variables.podResources),
+        'securityContext': dyn({
+          'allowPrivilegeEscalation': dyn(false),
+          'capabilities': dyn({'drop': ['ALL']}),
+          'readOnlyRootFilesystem': dyn(true),
+          'runAsNonRoot': dyn(dyn(variables.user).or(object.spec.?securityContext.?runAsUser) != optional.of(dyn(0))),
+          ?'runAsUser': dyn(variables.user).optMap(user, dyn(user)),
+          ?'runAsGroup': 'group' in variables.copyNeeds ? optional.of(dyn(0)) : optional.none(),
+          'seccompProfile': dyn({'type': 'RuntimeDefault'})
+        }),
+        'volumeMounts': dyn(
+          [
+            dyn({'name': 'vault-credentials', 'mountPath': '/var/run/secrets/boostport.com'}),
+            dyn({
+              'name': dyn('vault-identity'),
+              'mountPath': dyn('/var/run/secrets/kubernetes-vault'),
+              'readOnly': dyn(true)
+            })
+          ] +
+          (variables.hasFiles ? [dyn({'name': 'vault-secrets', 'mountPath': '/vault/secrets'})] : []) +
+          (variables.hasEnvVolume ? [dyn({'name': 'vault-env', 'mountPath': '/vault/env'})] : []) +
+          variables.objectMounts)
+      }
+  - name: initContainers
+    expression: |-
+      (
+        [{'name': dyn('vault-init')}] +
+        (variables.keep ? [{'name': dyn('vault-keep'), 'args': dyn(['keep']), 'restartPolicy': dyn('Always')}] : [])
+      ).map(own, [own, variables.container].transformMapEntry(i, part, part))
+  # For each container, its patches in order, each as [op, path, value]. A variable stays in its place, because $(NAME)
+  # only refers to earlier ones.
+  #
+  # A key of a resolved object keeps its definition, and gets a second, optional one. The kubelet skips that if the value
+  # has no reference, so any such value arrives unchanged.
+  - name: containerPatches
+    expression: |-
+      variables.containers.transformList(i, c,
+        (size(c.env) > 0 && size(c.env) == size(variables.addedEnv[i]) ? [[dyn('add'), dyn(c.path + '/env'), dyn([])]] : []) +
+        variables.addedEnv[i].transformList(j, e, [dyn('add'), dyn(c.path + '/env/' + string(j)), dyn({})]) +
+        variables.references[i].map(e, [dyn('replace'), dyn(c.path + '/env/' + e.index), dyn({
+          'name': dyn(e.name),
+          'valueFrom': dyn({'fileKeyRef': {'volumeName': 'vault-env', 'path': string(c.name) + '.env', 'key': string(e.name)}})
+        })]) +
+        variables.texts[i].map(e, [dyn('replace'), dyn(c.path + '/env/' + e.index), dyn({
+          'name': string(e.name), 'value': e.parts.map(part, part.text).join('')
+        })]) +
+        (!variables.resolves ? [] : variables.keyRefs[i].filter(ref, ref.object in variables.resolved)
+          .transformList(n, ref, [dyn('add'), dyn(c.path + '/env/' + string(ref.index + n + 1)), dyn({
+            'name': dyn(ref.name),
+            'valueFrom': dyn({'fileKeyRef': {
+              'volumeName': dyn('vault-env'), 'path': dyn(c.name + '.env'), 'key': dyn('VAULT_KEY_' + string(ref.index)),
+              'optional': dyn(true)
+            }})
+          })])) +
+        variables.innerReferences[i].transformList(j, e, [dyn('add'), dyn(c.path + '/env/' + string(j)), dyn({
+          'name': dyn(e.name),
+          'valueFrom': dyn({'fileKeyRef': {'volumeName': 'vault-env', 'path': string(c.name) + '.env', 'key': string(e.name)}})
+        })]) +
+        // A mounted Secret or ConfigMap is always read-only.
+        c.mounts.transformList(j, m, m.name in variables.copies,
+          [dyn('add'), dyn(c.path + '/volumeMounts/' + string(j) + '/readOnly'), dyn(true)]) +
+        (size(c.mounts) == 0 && size(variables.newMounts[i]) > 0 ? [[dyn('add'), dyn(c.path + '/volumeMounts'), dyn([])]] : []) +
+        variables.newMounts[i].map(mount, [dyn('add'), dyn(c.path + '/volumeMounts/-'), dyn(mount)]))

@@ -1,0 +1,149 @@
+//! `vault-resolve`, and the volumes through which the init container checks all other Secrets and ConfigMaps.
+
+use anyhow::{Context as _, Result, ensure};
+use serde_json::{Value, json};
+use testbed::Testbed;
+
+use super::{Release, container, from_file, from_secret, init_variable, named, names, pod, with_release};
+
+const RESOLVE: (&str, &str) = ("resolve", "Secret/db, configmap/web");
+
+pub(super) async fn resolved(bed: &Testbed) -> Result<()> {
+    with_release(bed, "objects", &[], async |release| {
+        named_objects(release).await.context("named objects")?;
+        other_objects(release).await.context("other objects")?;
+        owners(release).await.context("owners of copies")?;
+        large(release).await.context("large pods")?;
+        refused(release).await.context("refusals")
+    })
+    .await
+}
+
+/// The `spec` of a pod that reads objects in each way.
+fn chart() -> Value {
+    let mut app = container("app", &[]);
+    let optional =
+        json!({"name": "B", "valueFrom": {"configMapKeyRef": {"name": "web", "key": "b", "optional": true}}});
+    app["env"] = json!([from_secret("A", "db"), from_secret("OTHER", "other"), optional]);
+    app["envFrom"] = json!([{"configMapRef": {"name": "all"}, "prefix": "P_"}]);
+    app["volumeMounts"] = json!([{"name": "password", "mountPath": "/password"}, {"name": "config", "mountPath": "/c", "subPath": "a$(A)"}]);
+    let item = json!({"key": "a", "path": "a$(A)", "mode": 0o555});
+    let volumes = json!([
+        {"name": "password", "secret": {"secretName": "db"}},
+        {"name": "config", "projected": {"sources": [{"configMap": {"name": "web", "optional": true, "items": [item]}}]}},
+    ]);
+    json!({"containers": [app], "volumes": volumes, "automountServiceAccountToken": true})
+}
+
+async fn named_objects(release: &Release<'_>) -> Result<()> {
+    let given = chart();
+    let stored = release.accepted(&pod(&[RESOLVE], given.clone())).await?;
+    let (spec, own) = (&stored["spec"], &given["containers"][0]["env"]);
+    let env = json!([own[0], from_file("A", "VAULT_KEY_0", true), own[1], own[2], from_file("B", "VAULT_KEY_2", true)]);
+    ensure!(spec["containers"][0]["env"] == env, "{spec}");
+    let mounts = &spec["containers"][0]["volumeMounts"];
+    ensure!(named(mounts, "vault-credentials").is_null(), "the container sees the token: {mounts}");
+    for name in ["password", "config"] {
+        ensure!(named(&spec["volumes"], name)["emptyDir"]["medium"] == "Memory", "{spec}");
+        ensure!(named(mounts, name)["readOnly"] == true, "{mounts}");
+        let ours = named(&spec["initContainers"][0]["volumeMounts"], name);
+        ensure!(*ours == json!({"name": name, "mountPath": format!("/vault/objects/copy/{name}")}), "{spec}");
+    }
+    let excludes = &stored["metadata"]["annotations"]["backup.velero.io/backup-volumes-excludes"];
+    ensure!(*excludes == "vault-credentials,vault-env,password,config", "{excludes}");
+    let description = "secret/db required volume password 420\nconfigmap/web optional volume config 365 a a$$(A)\n\
+                       container app\nmount password \nmount config a$$(A)\nconfigmap/all required envFrom P_\n\
+                       env A\nenv OTHER\nenv B\n\
+                       secret/db required key 0 k\nsecret/other required key 1 k\nconfigmap/web optional key 2 b";
+    ensure!(init_variable(&stored, "POD_OBJECTS")["value"] == description, "{spec}");
+    ensure!(init_variable(&stored, "SECRET_RESOLVE")["value"] == "secret/db,configmap/web", "{spec}");
+    let expected = [("secret/db", false), ("configmap/web", true), ("configmap/all", true), ("secret/other", true)];
+    ensure!(mounted_objects(&stored)? == expected, "{spec}");
+
+    let stored = release.accepted(&pod(&[RESOLVE, ("unresolved-references", "ignore")], given)).await?;
+    ensure!(mounted_objects(&stored)? == expected[..2], "{stored}");
+    Ok(())
+}
+
+/// The objects that the init container can read, and whether each is optional.
+fn mounted_objects(stored: &Value) -> Result<Vec<(&str, bool)>> {
+    let mut objects = Vec::new();
+    for mount in stored["spec"]["initContainers"][0]["volumeMounts"].as_array().context("no mounts")? {
+        let name = mount["name"].as_str().context("no name")?;
+        let Some(object) = mount["mountPath"].as_str().and_then(|path| path.strip_prefix("/vault/objects/")) else {
+            continue;
+        };
+        let volume = named(&stored["spec"]["volumes"], name);
+        let (source, name) = match object.split_once('/') {
+            Some(("secret", name)) => (&volume["secret"], json!({"secretName": name})),
+            Some(("configmap", name)) => (&volume["configMap"], json!({"name": name})),
+            _ => continue,
+        };
+        let is_same = ["secretName", "name"].iter().all(|field| source[field] == name[field]);
+        ensure!(is_same && source["defaultMode"] == 0o444, "{volume}");
+        objects.push((object, source["optional"] == true));
+    }
+    Ok(objects)
+}
+
+async fn other_objects(release: &Release<'_>) -> Result<()> {
+    let given = chart();
+    let stored = release.accepted(&pod(&[], given.clone())).await?;
+    let objects = mounted_objects(&stored)?;
+    ensure!(objects.len() == 4 && objects.iter().all(|(_, is_optional)| *is_optional), "{stored}");
+    ensure!(init_variable(&stored, "UNRESOLVED_REFERENCES")["value"] == "warn", "the default refuses: {stored}");
+    ensure!(stored["spec"]["containers"][0]["env"] == given["containers"][0]["env"], "{stored}");
+    ensure!(stored["spec"]["volumes"][0]["secret"]["secretName"] == "db", "{stored}");
+    ensure!(names(&stored["spec"]["containers"][0]["volumeMounts"]).contains(&"vault-credentials"), "{stored}");
+
+    let stored = release.accepted(&pod(&[("unresolved-references", "ignore")], given)).await?;
+    ensure!(mounted_objects(&stored)?.is_empty() && init_variable(&stored, "POD_OBJECTS").is_null(), "{stored}");
+    Ok(())
+}
+
+async fn owners(release: &Release<'_>) -> Result<()> {
+    for (mode, context, user, group) in [
+        (0o644, json!({}), None, None),
+        (0o440, json!({}), None, Some(0)),
+        (0o400, json!({}), Some(0), Some(0)),
+        (0o400, json!({"runAsNonRoot": true}), None, Some(0)),
+        (0o400, json!({"fsGroup": 1001}), None, None),
+    ] {
+        let mut spec = chart();
+        spec["volumes"][0]["secret"]["defaultMode"] = json!(mode);
+        spec["securityContext"] = context;
+        let stored = release.accepted(&pod(&[RESOLVE], spec)).await?;
+        let ours = &stored["spec"]["initContainers"][0]["securityContext"];
+        ensure!(ours["runAsUser"] == json!(user) && ours["runAsGroup"] == json!(group), "{mode:o}: {ours}");
+    }
+    Ok(())
+}
+
+async fn large(release: &Release<'_>) -> Result<()> {
+    let with = |containers: usize, variables: usize, options: &[(&str, &str)]| {
+        let variable = |n| from_secret(&format!("A_VARIABLE_WITH_A_LONG_NAME_{n}"), ["db", "other"][n % 2]);
+        let env: Vec<Value> = (0..variables).map(variable).collect();
+        let all: Vec<Value> =
+            (0..containers).map(|n| json!({"name": format!("c{n}"), "image": "a", "env": env})).collect();
+        pod(options, json!({"containers": all}))
+    };
+    let stored = release.accepted(&with(50, 10, &[("resolve", "secret/db")])).await?;
+    ensure!(names(&stored["spec"]["containers"][49]["env"]).len() == 15 && mounted_objects(&stored)?.len() == 2);
+    let stored = release.accepted(&with(1, 501, &[])).await?;
+    ensure!(mounted_objects(&stored)?.is_empty(), "a check that only warns must not refuse the pod");
+    release.refuses(&with(1, 501, &[("unresolved-references", "refuse")]), &["too many variables and volumes"]).await
+}
+
+async fn refused(release: &Release<'_>) -> Result<()> {
+    let choose = "names secret/typo, which the pod does not read: remove it, or choose from secret/db, configmap/web";
+    release.refuses(&pod(&[("resolve", "secret/typo")], chart()), &[choose]).await?;
+    for (source, remedy) in [
+        (json!({"secret": {"name": "tls"}}), "no updates: add secret/tls to vault-resolve, or move them"),
+        (json!({"serviceAccountToken": {"path": "token"}}), "no updates: move them to a volume of their own"),
+    ] {
+        let mut spec = chart();
+        spec["volumes"][1]["projected"]["sources"].as_array_mut().context("no sources")?.push(source);
+        release.refuses(&pod(&[RESOLVE], spec), &["The projected volume config", remedy]).await?;
+    }
+    Ok(())
+}
