@@ -38,7 +38,7 @@ pub(crate) enum TextError {
     Unclosed,
     #[error("it contains another ${{...}}. Write ${{vault:PATH#KEY}} without variables")]
     Nested,
-    #[error("it is only a part of the value. Write it as ${{vault:PATH#KEY}}, or as vault::PATH#KEY if it is text")]
+    #[error("it is only a part of the value. Inside a text, write it as ${{vault:PATH#KEY}}")]
     WithoutBraces,
     #[error(
         ">>vault: is a form of bank-vaults. Write vault:PATH#KEY, or for a certificate \
@@ -95,11 +95,14 @@ fn whole_value(text: &str) -> Option<Vec<Piece<'_>>> {
     Some(vec![Piece::Reference { line: 1, words, position: Position::WholeValue }])
 }
 
-/// Also a malformed one, which must not become a password either. With a space after `vault:`, it may be YAML.
+/// Also a malformed one, which must not become a password either.
 fn resembles_reference(words: &str) -> bool {
+    // With a space after `vault:`, it may be YAML.
+    if words.starts_with(char::is_whitespace) {
+        return well_formed(words).is_some();
+    }
     let first = words.split_whitespace().next().unwrap_or_default();
-    let is_path = words.starts_with(first) && first.contains('/') && !is_address(first);
-    words == "login" || first.contains('#') || is_path
+    words == "login" || first.contains('#') || first.contains('/') && !is_address(first)
 }
 
 /// Such as `vault:8200/v1` or `vault://host/path`.
@@ -166,9 +169,9 @@ fn closed(body: &str) -> Result<Option<&str>, TextError> {
     });
     let words = &body[..end.ok_or(TextError::Unclosed)?];
     // YAML may fold a long line before an option.
-    let (first_line, next_lines) = words.split_once('\n').unwrap_or((words, ""));
-    let is_option = |word: &str| word.starts_with("encode=") || word.starts_with("decode=");
-    if !next_lines.split_whitespace().all(is_option) {
+    let mut lines = words.split('\n').map(str::trim_start);
+    let first_line = lines.next().unwrap_or_default();
+    if !lines.all(|line| line.starts_with("encode=") || line.starts_with("decode=")) {
         return Err(TextError::Unclosed);
     }
     match (first_line.contains('#'), words.contains("${")) {
