@@ -6,8 +6,9 @@ use std::sync::Arc;
 
 use super::Feed;
 use super::error::WatchError;
-use super::session::{LIVE, RUNNING};
+use super::session::RUNNING;
 use super::wire::{DecodedPod, PodApi};
+use crate::NOT_ENDED;
 use delivery::ports::ReadError;
 
 /// Up to 200,000 pods. Kubernetes supports clusters of 150,000.
@@ -27,7 +28,7 @@ impl Feed {
 
     /// Whether `namespace` has an annotated pod that starts or runs.
     pub(crate) async fn has_annotated_pod(&self, namespace: &str) -> Result<bool, ReadError> {
-        Ok(self.each_annotated(Some(namespace), LIVE, |_| ControlFlow::Break(())).await?.is_break())
+        Ok(self.each_annotated(Some(namespace), NOT_ENDED, |_| ControlFlow::Break(())).await?.is_break())
     }
 
     /// Passes the namespace of each annotated pod to `visit`.

@@ -23,9 +23,6 @@ use util::log_limit::LogLimit;
 
 /// What is listed. Running pods that initialise again are listed separately: see [`PodApi::initializing_selectors`].
 pub(super) const STARTING: &str = "status.phase!=Running,status.phase!=Succeeded,status.phase!=Failed";
-/// What is watched: init containers may run again while the phase is `Running`. The status of a running pod hardly
-/// ever changes.
-pub(super) const LIVE: &str = "status.phase!=Succeeded,status.phase!=Failed";
 pub(super) const RUNNING: &str = "status.phase=Running";
 /// As in kube and client-go. Shorter than the timeout of proxies.
 const WATCH_TIMEOUT: Duration = Duration::from_secs(290);
@@ -187,7 +184,8 @@ impl Session {
                 page.decoded.into_iter().for_each(|decoded| self.report(decoded, Change::Listed));
             }
             State::Disconnected { version } => {
-                let events = self.api.watch(LIVE, Some(version), WATCH_TIMEOUT).await?;
+                // Init containers may run again while the phase is `Running`. Such a pod's status hardly ever changes.
+                let events = self.api.watch(crate::NOT_ENDED, Some(version), WATCH_TIMEOUT).await?;
                 let version = std::mem::take(version);
                 self.state = State::Watching { version, events, since: Instant::now(), received_events: false };
                 self.health.connected();
