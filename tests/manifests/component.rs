@@ -166,6 +166,13 @@ async fn refusals(bed: &Testbed) -> Result<()> {
         (json!({"spec": bare()}), "a pod template lacks the label"),
         (template(&json!({"containers": "app"}), &bare()), "does not support vault-containers"),
         (template(&json!({"run-as-user": "1"}), &bare()), "does not support vault-run-as-user"),
+        (template(&json!({"resolve": "secret/a"}), &bare()), "does not support vault-resolve"),
+        (template(&json!({"secret-env": "A=a/b#c"}), &bare()), "does not support vault-secret-env"),
+        (template(&json!({"secrets-path": "/a"}), &bare()), "does not support vault-secrets-path"),
+        (
+            template(&json!({"unresolved-references": "refuse"}), &bare()),
+            "does not support vault-unresolved-references",
+        ),
         (template(&json!({"keep": "yes"}), &bare()), "vault-keep must be true or false"),
         (template(&json!({"discard-token": "yes"}), &bare()), "vault-discard-token must be true or false"),
         (template(&json!({"credentials": "all"}), &bare()), "vault-credentials must be token"),

@@ -67,6 +67,18 @@ patches:
   - target: {annotationSelector: "vault-pending, pod.boostport.com/vault-run-as-user"}
     patch: |
       - {op: test, value: a, path: "/the component does not support vault-run-as-user: patch the container vault-init"}
+  - target: {annotationSelector: "vault-pending, pod.boostport.com/vault-resolve"}
+    patch: |
+      - {op: test, value: a, path: "/the component does not support vault-resolve: use vault-secret-files"}
+  - target: {annotationSelector: "vault-pending, pod.boostport.com/vault-secret-env"}
+    patch: |
+      - {op: test, value: a, path: "/the component does not support vault-secret-env: use vault-secret-files"}
+  - target: {annotationSelector: "vault-pending, pod.boostport.com/vault-secrets-path"}
+    patch: |
+      - {op: test, value: a, path: "/the component does not support vault-secrets-path: write the pod out"}
+  - target: {annotationSelector: "vault-pending, pod.boostport.com/vault-unresolved-references"}
+    patch: |
+      - {op: test, value: a, path: "/the component does not support vault-unresolved-references: remove it"}
   - target:
       annotationSelector: vault-pending, pod.boostport.com/vault-keep, pod.boostport.com/vault-keep notin (true, false)
     patch: |
