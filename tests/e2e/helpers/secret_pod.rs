@@ -49,6 +49,14 @@ impl<'a> SecretPod<'a> {
         self
     }
 
+    /// A variable of the init container, from the downward API. It replaces one of that name.
+    pub(crate) fn field(mut self, name: &str, path: &str) -> Self {
+        let env = &mut self.object["spec"]["initContainers"][0]["env"];
+        env.as_array_mut().expect("the sample's pod has this list").retain(|variable| variable["name"] != name);
+        push(env, json!({"name": name, "valueFrom": {"fieldRef": {"fieldPath": path}}}));
+        self
+    }
+
     /// A variable of the application. Before Kubernetes 1.35 it is only in the file.
     pub(crate) fn variable(mut self, name: &str, reference: &str) -> Self {
         self.variables += &format!("{APP}/{name}={reference}\n");

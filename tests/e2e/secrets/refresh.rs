@@ -5,8 +5,10 @@ use std::net::{Ipv4Addr, TcpListener};
 use std::sync::Arc;
 
 use anyhow::{Context as _, Result, ensure};
+use rustls::client::verify_server_name;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, ServerName};
+use rustls::server::ParsedCertificate;
 use rustls::{ClientConfig, RootCertStore};
 use serde_json::json;
 use support::installation::cluster::{Cluster, LIMIT, eventually};
@@ -24,6 +26,7 @@ cases! {
     Testbed: a_tls_server_gets_a_new_certificate_in_time,
     Testbed: a_server_that_watches_its_files_follows_each_change,
     Testbed: keep_follows_vault_kv_put,
+    Testbed: a_certificate_has_the_pods_name_and_address,
 }
 
 const HOST: &str = "shop.example";
@@ -62,6 +65,34 @@ async fn a_tls_server_gets_a_new_certificate_in_time(cluster: Arc<Cluster>) -> R
     let issued = vault.list("shop-pki/certs").await?.len();
     ensure!(issued == 3, "expected the CA and two certificates, and Vault has {issued}");
     pod.delete().await
+}
+
+async fn a_certificate_has_the_pods_name_and_address(cluster: Arc<Cluster>) -> Result<()> {
+    let setup = Setup::up(&cluster, Plan::new("own-name")).await?;
+    let vault = &cluster.vault;
+    vault.write("sys/mounts/pods-pki", &json!({"type": "pki"})).await?;
+    let root = json!({"common_name": "Pods", "key_type": "ec", "ttl": "1h"});
+    vault.write("pods-pki/root/generate/internal", &root).await?;
+    let role = json!({"allowed_domains": "svc", "allow_subdomains": true, "key_type": "ec", "ttl": "10m"});
+    vault.write("pods-pki/roles/pod", &role).await?;
+    allow(&setup, &[("update", "pods-pki/issue/pod")]).await?;
+    // With `$$`, the kubelet leaves the variables to the init container, as it does those of an annotation.
+    let files =
+        "tls.crt=pods-pki/issue/pod?common_name=$$(POD_NAME).$$(POD_NAMESPACE).svc&ip_sans=$$(POD_IP)#certificate";
+    let pod = SecretPod::new(&setup, "web", files)?
+        .field("POD_NAME", "metadata.name")
+        .field("POD_NAMESPACE", "metadata.namespace")
+        .field("POD_IP", "status.podIP");
+    let pod = pod.create().await?;
+    pod.running().await?;
+
+    let certificate = CertificateDer::from_pem_slice(&pod.file("tls.crt").await?)?;
+    let certificate = ParsedCertificate::try_from(&certificate)?;
+    let address = cluster.bed()?.node_of(setup.name, "web")?.network(setup.name, "web")?.ip;
+    for name in ["web.own-name.svc".to_owned(), address.to_string()] {
+        verify_server_name(&certificate, &ServerName::try_from(name)?)?;
+    }
+    Ok(())
 }
 
 // kube-scheduler reloads its certificate when inotify reports a change. It serves without an API server.
