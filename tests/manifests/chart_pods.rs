@@ -44,6 +44,12 @@ pub(crate) async fn run(bed: &Testbed, shell: &Shell) -> Result<()> {
         })
         .await?;
     }
+    let explain =
+        "kubectl -n kubernetes-vault exec service/kubernetes-vault -- kubernetes-vault explain pod shop/refused";
+    poll_until("the cause in explain", LIMIT, || async {
+        Ok(shell.one(&format!("{explain} || true")).await?.contains("ConfigMap is not resolved").then_some(()))
+    })
+    .await?;
     wait_for_log(bed, "warned", "vault:secret/shop/web/db#password").await
 }
 

@@ -1,4 +1,4 @@
-//! Causes after an accepted push: the init container reads secrets, or has failed to deliver them.
+//! Causes in the pod's secrets: the init container reads them, has failed to deliver them, or has refused a reference.
 //!
 //! None of them may read as a refused push. The controller knows only what the pod's status says, never a secret.
 
@@ -9,12 +9,17 @@ use crate::limits::Limit;
 use crate::pod::{ContainerState, Phase, Pod, Termination};
 use crate::pod_name::PodName;
 
+/// Starts the termination message about a reference in a Secret or ConfigMap. Its exit code also has other causes.
+const REFERENCE_WORD: &str = "reference: ";
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SecretsCause {
     /// `attempt`: `None` if the answer to the push was lost.
     Reading { container: String, attempt: Option<AttemptId> },
     /// `message`: the termination message, without its attempt.
     Failed { container: String, code: i32, message: String },
+    /// In a Secret or ConfigMap. `message`: the termination message.
+    ReferenceNotResolved { message: String },
     /// `message`: the kubelet's.
     VariableMissing { container: String, message: String },
 }
@@ -50,6 +55,9 @@ pub(super) fn cause(facts: &Facts<'_>, pod: &Pod, general: &Conclusion) -> Optio
 
 fn failed(facts: &Facts<'_>, container: String, end: &Termination) -> Option<SecretsCause> {
     let message = facts.spec.init_message.as_deref().or(end.message.as_deref()).unwrap_or_default();
+    if message.starts_with(REFERENCE_WORD) {
+        return Some(SecretsCause::ReferenceNotResolved { message: text_of(message) });
+    }
     end.failed_after_push().then(|| SecretsCause::Failed { container, code: end.exit_code, message: text_of(message) })
 }
 
@@ -72,6 +80,7 @@ impl SecretsCause {
         match self {
             Self::Reading { .. } => "readingSecrets",
             Self::Failed { .. } => "secretFailed",
+            Self::ReferenceNotResolved { .. } => "referenceNotResolved",
             Self::VariableMissing { .. } => "variableMissing",
         }
     }
@@ -88,6 +97,10 @@ impl SecretsCause {
             Self::Failed { code, message, .. } => format!(
                 "{name} got its token, but its init container could not deliver its secrets, and exited with {code}{}.",
                 after_colon(Some(split(message).0).filter(|cause| !cause.is_empty()).or(meaning_of(*code)))
+            ),
+            Self::ReferenceNotResolved { message } => format!(
+                "{name} does not start, because a reference in a Secret or ConfigMap is not resolved{}.",
+                after_colon(Some(split(message).0))
             ),
             Self::VariableMissing { container, message } => format!(
                 "{name} got its token, but its container {container} cannot start without the variable of a \
@@ -115,6 +128,10 @@ impl SecretsCause {
                     "Each new start of the init container gets a new secret_id, and reads the secrets again."
                         .to_owned(),
                 ]
+            }
+            Self::ReferenceNotResolved { message } => {
+                let remedy = Some(split(message).1).filter(|remedy| !remedy.is_empty());
+                remedy.into_iter().chain(["See docs/helm-charts.md."]).map(str::to_owned).collect()
             }
             Self::VariableMissing { container, .. } => vec![
                 format!(

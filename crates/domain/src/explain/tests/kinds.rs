@@ -23,6 +23,7 @@ fn every_kind_is_unique_and_documented() {
         Conclusion::Secrets(SecretsCause::Reading { container: text(), attempt: None }),
         Conclusion::Secrets(SecretsCause::Failed { container: text(), code: 10, message: text() }),
         Conclusion::Secrets(SecretsCause::VariableMissing { container: text(), message: text() }),
+        Conclusion::Secrets(SecretsCause::ReferenceNotResolved { message: text() }),
         Conclusion::InitWaiting,
         Conclusion::InitFailed(1),
         Conclusion::NoAddress,
