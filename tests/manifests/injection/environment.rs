@@ -15,9 +15,9 @@ pub(super) async fn replaced(release: &Release<'_>) -> Result<()> {
                  other/PASSWORD=secret/c#k";
     let stored = release.accepted(&pod(&[("secret-env", lines), ("containers", "app,other")], spec)).await?;
 
-    let password = from_file("PASSWORD", "PASSWORD", false);
+    let password = from_file("app", "PASSWORD");
     let containers = &stored["spec"]["containers"];
-    ensure!(containers[0]["env"] == json!([from_file("ADDED", "ADDED", false), password, url, password]), "{stored}");
+    ensure!(containers[0]["env"] == json!([from_file("app", "ADDED"), password, url, password]), "{stored}");
     ensure!(
         names(&containers[1]["env"]) == ["PASSWORD"] && stored["spec"]["initContainers"][1]["env"].is_null(),
         "{stored}"
@@ -36,7 +36,7 @@ pub(super) async fn inside_values(release: &Release<'_>) -> Result<()> {
     let [first, second] = ["VAULT_REFERENCE_0_3", "VAULT_REFERENCE_0_8"];
     let url = format!("it's $(USER):$({first})\n$${{vault:a/b#c}}${{vault:a/b:c}}$({second})");
     let expected = json!([
-        from_file(first, first, false), from_file(second, second, false),
+        from_file("app", first), from_file("app", second),
         {"name": "URL", "value": url}, {"name": "USER", "value": "app"},
     ]);
     ensure!(stored["spec"]["containers"][0]["env"] == expected, "{stored}");

@@ -194,9 +194,9 @@ fn from_secret(name: &str, secret: &str) -> Value {
     json!({"name": name, "valueFrom": {"secretKeyRef": {"name": secret, "key": "k"}}})
 }
 
-/// A definition that the policy writes for the container `app`.
-fn from_file(name: &str, key: &str, is_optional: bool) -> Value {
-    let file = json!({"volumeName": "vault-env", "path": "app.env", "key": key, "optional": is_optional});
+/// What the policy makes of a variable with a reference.
+fn from_file(container: &str, name: &str) -> Value {
+    let file = json!({"volumeName": "vault-env", "path": format!("{container}.env"), "key": name, "optional": false});
     json!({"name": name, "valueFrom": {"fileKeyRef": file}})
 }
 

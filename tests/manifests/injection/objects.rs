@@ -35,11 +35,20 @@ fn chart() -> Value {
     json!({"containers": [app], "volumes": volumes, "automountServiceAccountToken": true})
 }
 
+/// What the policy adds after a variable from a named object.
+fn second_definition(name: &str, key: &str) -> Value {
+    let mut variable = from_file("app", key);
+    variable["name"] = json!(name);
+    variable["valueFrom"]["fileKeyRef"]["optional"] = json!(true);
+    variable
+}
+
 async fn named_objects(release: &Release<'_>) -> Result<()> {
     let given = chart();
     let stored = release.accepted(&pod(&[RESOLVE], given.clone())).await?;
     let (spec, own) = (&stored["spec"], &given["containers"][0]["env"]);
-    let env = json!([own[0], from_file("A", "VAULT_KEY_0", true), own[1], own[2], from_file("B", "VAULT_KEY_2", true)]);
+    let env =
+        json!([own[0], second_definition("A", "VAULT_KEY_0"), own[1], own[2], second_definition("B", "VAULT_KEY_2")]);
     ensure!(spec["containers"][0]["env"] == env, "{spec}");
     let mounts = &spec["containers"][0]["volumeMounts"];
     ensure!(named(mounts, "vault-credentials").is_null(), "the container sees the token: {mounts}");

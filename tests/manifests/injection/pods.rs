@@ -4,7 +4,9 @@ use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
 use testbed::{Testbed, poll_until};
 
-use super::{PREFIX, Release, container, create_namespace, init_variable, named, names, pod, with_env, with_release};
+use super::{
+    PREFIX, Release, container, create_namespace, from_file, init_variable, named, names, pod, with_env, with_release,
+};
 use crate::helpers::LIMIT;
 use crate::helpers::clusters::file;
 
@@ -71,11 +73,6 @@ async fn variables(release: &Release<'_>) -> Result<()> {
     let lines = "migrate/PASSWORD=2024/admin#password\napp/PASSWORD=secret/shop/db#password\n\
                  app/a.b-c=kv/it's\"%24%24?version=3#k decode=base64";
     ensure!(init_variable(&stored, "SECRET_ENV")["value"] == lines, "{spec}");
-    let from_file = |container: &str, name: &str| {
-        let file =
-            json!({"volumeName": "vault-env", "path": format!("{container}.env"), "key": name, "optional": false});
-        json!({"name": name, "valueFrom": {"fileKeyRef": file}})
-    };
     let url = json!({"name": url.0, "value": url.1});
     let expected = json!([{"name": "EMPTY"}, from_file("app", "PASSWORD"), url, from_file("app", "a.b-c"), node]);
     ensure!(spec["containers"][0]["env"] == expected, "{spec}");
