@@ -19,54 +19,95 @@ TARGET := $(or $(CARGO_TARGET_DIR),$(CURDIR)/target)
 
 .PHONY: help
 help: ## lists the commands
-	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-12s %s\n", $$1, $$2 }' Makefile
+	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-17s %s\n", $$1, $$2 }' Makefile
 
 .PHONY: demo
 demo gitops: export KV_CONTROLLER_BIN := $(TARGET)/debug/kubernetes-vault
 demo gitops: export KV_INIT_BIN := $(TARGET)/debug/kubernetes-vault-init
 demo gitops: export KV_SAMPLE_BIN := $(TARGET)/debug/sample-app
 demo: ## delivers secrets on a real control plane with a real Vault (ARGS=--exit exits at the end)
-	@scripts/ready --demo
 	@# 130: ended by Ctrl-C, which is no failure. make, having got it too, stops by itself.
-	@servers=$$("$(TARGET)/debug/testbed" build --print --helm) && PATH=$$(dirname "$$(tail -1 <<<"$$servers")"):$$PATH \
-		"$(TARGET)/debug/testbed" run -- scripts/demo $(ARGS) || [[ $$? == 130 ]]
+	@scripts/start-demo $(ARGS) || [[ $$? == 130 ]]
 
 .PHONY: gitops
 gitops: ## real Flux installs the recipe and two applications from Git, and again in a new cluster
-	@scripts/ready --demo
+	@scripts/ready --demo >/dev/null
 	@tests/gitops/run "$(TARGET)/debug/testbed"
 
 .PHONY: test
 test: ## the tests that need no root, container engine or Nix, apart from the slow cases
 	@scripts/test
 
-.PHONY: test-slow
-test-slow: ## the slow cases: whole installation guides, rolling updates, outages, expiring leases
-	@scripts/test --slow
+.PHONY: ci
+ci: ## the gate for each change: `make lint`, `make test` and a few slow cases
+	@scripts/ci
 
-.PHONY: check
-check: ## format, lints, documentation, licences and bans, scripts, workflows
+.PHONY: test-changed
+test-changed: ci ## `make ci`, and the longer checks that the changes since BASE (origin/main) need
+	@targets=$$(scripts/changed-targets $(BASE)) && echo "The changes also need:" $${targets:-nothing} && \
+		{ [[ -z $$targets ]] || $(MAKE) --keep-going $$targets; }
+
+.PHONY: lint
+lint: ## format, clippy, licences and bans, scripts, workflows, and the manual's links
 	@scripts/prerequisites --compilers
 	@cargo fmt --all --check
-	@scripts/cargo clippy --workspace --all-targets -- -D warnings
-	@RUSTDOCFLAGS="-D warnings" scripts/cargo doc --workspace --no-deps
-	@$(MAKE) deny
 	@scripts/lint-scripts
 	@scripts/workflows
-	@$(MAKE) docs
+	@$(MAKE) docs deny
+	@scripts/cargo clippy --workspace --all-targets -- -D warnings
+
+.PHONY: check
+check: lint rustdoc ## `make lint` and `make rustdoc`
 
 .PHONY: docs
 docs: ## builds the manual into target/manual, and checks its links
 	@scripts/docs
 
 .PHONY: test-all
-test-all: check ## `make check`, `make test`, the slow cases, and the images, kind, old versions and more faults
+test-all: check ## `make check`, `make test`, `make kind-smoke`, and the parts from test-slow to test-release
 	@$(MAKE) test
 	@$(MAKE) test-rest
 
 .PHONY: test-rest
 test-rest: test-slow ## only what `make test-all` adds to `make check` and `make test`
 	@scripts/test-rest
+
+.PHONY: test-slow
+test-slow: ## the next three parts, side by side where they can be
+	@scripts/test --slow
+
+# The parts of `make test-all`, apart from `make kind-smoke`. tests/changed-paths.tsv says which change needs which.
+
+.PHONY: test-slow-cases test-faults test-scripts rustdoc
+test-slow-cases: ## whole installation guides, rolling updates, outages, expiring leases
+	@scripts/test --slow-cases
+
+test-faults: ## three replicas and their sidecars under faults, on real servers
+	@scripts/test --faults
+
+test-scripts: prerequisites ## our scripts
+	@tests/scripts/run
+
+rustdoc: ## the documentation of the crates builds without a warning
+	@scripts/prerequisites --compilers
+	@RUSTDOCFLAGS="-D warnings" scripts/cargo doc --workspace --no-deps
+
+test-demo: ## the demo shows its secrets, and no token
+test-old-servers: ## the main cases with the oldest Kubernetes and Vault
+test-old-label: ## the label on the oldest Kubernetes that has it
+test-updates: ## each released version upgrades and rolls back under load
+test-seeds: ## 200 more seeds of the simulation
+test-seeded-bugs: ## the simulation and the model of `keep` find each seeded bug
+test-install: ## `cargo install --git`
+test-arm64: ## the arm64 init container, in an emulator
+test-images: ## builds the images, and tests their init container
+test-nix: ## the flake's checks, and a second build with the same digests
+test-registry: ## pushes the images and the chart to a registry, and signs them
+test-release: ## a release has the same images
+REST := demo old-servers old-label updates seeds seeded-bugs install arm64 images nix registry release
+.PHONY: $(REST:%=test-%)
+$(REST:%=test-%):
+	@scripts/test-rest $(@:test-%=%)
 
 .PHONY: versions
 versions: ready ## the main cases and the label with each tested version of Kubernetes, Vault and OpenBao (ARGS=--newest)
@@ -103,6 +144,10 @@ images: ## the images and the Helm chart, in target/images. REGISTRY=registry.ex
 release: ## images, SBOM, manifests and checksums into dist/, from a clean tree
 	@release/build dist
 
+.PHONY: set-version
+set-version: ## sets the product's version in all files: VERSION=1.2.3
+	@scripts/set-version $(or $(VERSION),$(error name the version: make set-version VERSION=1.2.3))
+
 .PHONY: nix
 nix: ## without internet: builds the images twice with Nix, and compares them (ARGS=--everything for all of it)
 	@offline/test-nix $(ARGS)
@@ -127,6 +172,10 @@ clean: ## removes what was built from this clone (the cache stays)
 .PHONY: kind-smoke
 kind-smoke: ## the main end-to-end cases on a real kubelet (left out where no container engine can run)
 	@offline/kind --optional bash -c 'make ready images && kind/suite one-node'
+
+.PHONY: test-dockerfile
+test-dockerfile: ## `make kind-smoke` with the images of the Dockerfile. Not part of `make test-all`
+	@$(MAKE) kind-smoke KV_IMAGES_WITH=docker
 
 .PHONY: e2e-kind
 e2e-kind: ## the end-to-end suite on kind, like `nix run .#e2e` but with cargo

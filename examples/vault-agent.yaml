@@ -39,7 +39,7 @@ spec:
   securityContext: {runAsNonRoot: true, runAsUser: 65532, seccompProfile: {type: RuntimeDefault}}
   initContainers:
     - name: install
-      image: registry.example/kubernetes-vault/init:0.1.0
+      image: registry.example/kubernetes-vault/init:0.5.0
       env:
         - {name: VAULT_ROLE_ID, valueFrom: {configMapKeyRef: {name: kubernetes-vault-role-ids, key: default.shop}}}
         - {name: BARE_TOKEN, value: "true"}    # writes the file `token`

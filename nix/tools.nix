@@ -54,6 +54,7 @@ in
     pkgs.postgresql
     pkgs.prometheus
     pkgs.prometheus.cli
+    pkgs.rsync
     pkgs.shellcheck
     pkgs.skopeo
   ];

@@ -1,8 +1,14 @@
+# Each change gets `make ci`, and the targets that tests/changed-paths.tsv names for it. Each night and each tag get all.
+#
+# Jobs with fetch-depth 0 compare with an earlier commit, or build a released one.
 name: CI
 on:
   push:
     branches: [main]
   pull_request:
+  schedule:
+    - cron: "43 2 * * *"
+  workflow_dispatch:
   # release.yml
   workflow_call:
 
@@ -10,19 +16,24 @@ permissions:
   contents: read
 
 concurrency:
-  group: ${{ github.workflow }}-${{ github.ref }}
-  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
+  # Each push has its own group. A group has one waiting run, and the changes of a replaced run would go untested.
+  group: ${{ github.workflow }}-${{ github.event.pull_request.number || github.run_id }}
+  cancel-in-progress: true
+
+env:
+  KV_REQUIRE_KIND: "1"
 
 jobs:
-  lints:
+  gate:
     runs-on: ubuntu-24.04
-    timeout-minutes: 45
+    timeout-minutes: 60
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
+          fetch-depth: 0
           persist-credentials: false
       - uses: ./.github/actions/cargo
-      - run: make check
+      - run: make ci
 
   # Apart from the lints, so that a new advisory does not hide other errors.
   advisories:
@@ -34,43 +45,88 @@ jobs:
           persist-credentials: false
       - run: scripts/tool cargo-deny --workspace check advisories bans licenses sources
 
-  test:
+  plan:
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    timeout-minutes: 10
+    outputs:
+      everything: ${{ steps.plan.outputs.everything }}
+      with-images: ${{ steps.plan.outputs.with-images }}
+      without-images: ${{ steps.plan.outputs.without-images }}
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
+          fetch-depth: 0
+          persist-credentials: false
+      - id: plan
+        env:
+          BASE: ${{ github.event.pull_request.base.sha || (github.ref_type == 'branch' && github.event.before) || '' }}
+          WITH_IMAGES: kind-smoke|test-(images|nix|registry|release)
+        run: |
+          # A night and a tag have no base. After a forced push, the clone lacks it.
+          git merge-base "$BASE" HEAD >/dev/null 2>&1 || BASE=--all
+          targets=$(scripts/changed-targets "$BASE")
+          {
+            [[ $BASE != --all ]] || echo everything=true
+            echo "with-images=$(grep -xE "$WITH_IMAGES" <<<"$targets" | xargs)"
+            echo "without-images=$(grep -vxE "$WITH_IMAGES|" <<<"$targets" | jq --raw-input . | jq --slurp --compact-output .)"
+          } | tee --append "$GITHUB_OUTPUT"
+
+  without-images:
+    name: ${{ matrix.target }}
+    needs: plan
+    if: needs.plan.outputs.without-images != '[]'
+    strategy:
+      fail-fast: false
+      matrix:
+        target: ${{ fromJSON(needs.plan.outputs.without-images) }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    env:
+      TARGET_NAME: ${{ matrix.target }}
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          fetch-depth: 0
           persist-credentials: false
       - uses: ./.github/actions/cargo
-      - run: make test
+      - if: matrix.target == 'test-arm64'
+        run: |
+          scripts/apt-install qemu-user gcc-aarch64-linux-gnu libc6-dev-arm64-cross
+          rustup target add aarch64-unknown-linux-gnu
+      - run: make "$TARGET_NAME"
+      - run: "[[ ! -d target/logs ]] || .ci/check-left-out"
 
-  # The rest of `make test-all`: the slow cases, old versions, the released version, a registry, signatures, seeded bugs.
-  test-rest:
+  # One job, so that all steps take the images from the same Nix store.
+  with-images:
+    needs: plan
+    if: needs.plan.outputs.with-images
     runs-on: ubuntu-24.04
-    timeout-minutes: 120
+    timeout-minutes: 240
     env:
       KV_IMAGES_WITH: nix
-      KV_REQUIRE_KIND: "1"
+      TARGETS: ${{ needs.plan.outputs.with-images }}
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
-          # The released version is built from its commit.
           fetch-depth: 0
           persist-credentials: false
       - uses: ./.github/actions/nix
       - uses: ./.github/actions/cargo
       - uses: sigstore/cosign-installer@6f9f17788090df1f26f669e9d70d6ae9567deba6 # v4.1.2
-      - run: scripts/apt-install docker-registry skopeo qemu-user gcc-aarch64-linux-gnu libc6-dev-arm64-cross
-      - run: rustup target add aarch64-unknown-linux-gnu
-      - run: make test-rest
-      - run: .ci/check-left-out
+      - run: scripts/apt-install docker-registry skopeo
+      - run: xargs make --keep-going <<<"$TARGETS"
+      - run: "[[ ! -d target/logs ]] || .ci/check-left-out"
+      - if: needs.plan.outputs.everything
+        run: |
+          nix build --print-build-logs
+          nix flake check --print-build-logs
+          nix run .#demo -- --exit
+          nix run .#e2e
 
-  nix:
-    strategy:
-      fail-fast: false
-      matrix:
-        runner: [ubuntu-24.04, ubuntu-24.04-arm]
-    runs-on: ${{ matrix.runner }}
+  arm64-images:
+    needs: plan
+    if: needs.plan.outputs.everything
+    runs-on: ubuntu-24.04-arm
     timeout-minutes: 120
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
@@ -79,39 +135,22 @@ jobs:
       - uses: ./.github/actions/nix
       - run: nix build --print-build-logs
       - run: nix flake check --print-build-logs
-      - run: nix run .#demo -- --exit
-        if: runner.arch == 'X64'
       - run: make images KV_IMAGES_WITH=nix
-      # release.yml takes the arm64 images from here.
+      # release.yml takes them from here.
       - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         with:
-          name: images-${{ runner.arch }}
+          name: images-ARM64
           path: target/images
           if-no-files-found: error
           retention-days: 7
 
-  # It fails if kind cannot run.
-  e2e:
+  # The one check to require for a merge. GitHub counts a skipped job as passed, so this one must always run.
+  result:
+    needs: [gate, plan, without-images, with-images, arm64-images]
+    if: always()
     runs-on: ubuntu-24.04
-    timeout-minutes: 120
+    timeout-minutes: 5
     steps:
-      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
-        with:
-          persist-credentials: false
-      - uses: ./.github/actions/nix
-      - run: nix run .#e2e
-
-  docker:
-    runs-on: ubuntu-24.04
-    timeout-minutes: 90
-    env:
-      KV_IMAGES_WITH: docker
-      KV_REQUIRE_KIND: "1"
-    steps:
-      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
-        with:
-          persist-credentials: false
-      - uses: ./.github/actions/cargo
-      - run: docker build .
-      - name: Serve pods with the images of the Dockerfile
-        run: make kind-smoke
+      - if: contains(needs.*.result, 'failure') || contains(needs.*.result, 'cancelled')
+        run: exit 1
+      - run: echo "All jobs that this change needs have passed."

@@ -1,4 +1,4 @@
-# Publishes images and chart for a tag such as v0.1.0, and drafts a release: see CONTRIBUTING.md.
+# Publishes images and chart for a tag such as v1.2.3, and drafts a release: see CONTRIBUTING.md.
 # Started by hand, it builds the release and keeps it as an artifact, but publishes nothing.
 name: Release
 on:
@@ -16,7 +16,7 @@ jobs:
   release:
     needs: ci
     runs-on: ubuntu-24.04
-    # Compiles the images again, for x86-64, and without a cache.
+    # Compiles the images for x86-64 again, so that nothing from a cache is published.
     timeout-minutes: 180
     permissions:
       contents: write # the draft

@@ -16,6 +16,11 @@ use wire::{DecodeError, NoProxy, Push, duration, limits, proof, words};
 use zeroize::Zeroizing;
 
 #[test]
+fn package_satisfies_the_released_requirement() {
+    assert!(env!("CARGO_PKG_VERSION").starts_with("0.1."));
+}
+
+#[test]
 fn push() {
     let push = Push {
         token: Zeroizing::new("hvs.wrapping".to_owned()),

@@ -70,6 +70,7 @@ rec {
       nixfmt-tree = "treefmt";
       openssl = "openssl";
       postgresql = "psql";
+      rsync = "rsync";
       rustc = "rustc rustdoc";
       rustfmt = "cargo-fmt rustfmt";
       shellcheck = "shellcheck";

@@ -5,6 +5,7 @@ use serde::Serialize;
 use super::output::CommandOutput;
 use util::print::{Paint, View};
 
+/// Commit and date are empty unless the build has set them. Images omit them, so that they are reproducible.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
 struct Version {
@@ -16,29 +17,42 @@ struct Version {
 pub(super) fn output(view: View) -> CommandOutput {
     let version = Version {
         version: env!("CARGO_PKG_VERSION"),
-        commit: option_env!("KUBERNETES_VAULT_COMMIT").unwrap_or("unknown"),
-        build_date: option_env!("KUBERNETES_VAULT_BUILD_DATE").unwrap_or("unknown"),
+        commit: option_env!("KUBERNETES_VAULT_COMMIT").unwrap_or_default(),
+        build_date: option_env!("KUBERNETES_VAULT_BUILD_DATE").unwrap_or_default(),
     };
     CommandOutput::new(&version, view, text, true)
 }
 
 fn text(Version { version, commit, build_date }: &Version, _: Paint) -> String {
-    format!("Kubernetes-Vault controller {version} ({commit}) built on {build_date}\n")
+    let mut line = format!("Kubernetes-Vault controller {version}");
+    if !commit.is_empty() {
+        line += &format!(" ({commit})");
+    }
+    if !build_date.is_empty() {
+        line += &format!(" built on {build_date}");
+    }
+    line + "\n"
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    // For example `Kubernetes-Vault controller dev (739fb5a) built on 2026-11-23`.
     #[test]
-    fn output_has_the_form_of_the_go_version() {
-        let line = output(View::Text(Paint::PLAIN)).text;
-        let rest = line.trim_end().strip_prefix("Kubernetes-Vault controller ").unwrap();
-        let (version, rest) = rest.split_once(" (").unwrap();
-        let (commit, date) = rest.split_once(") built on ").unwrap();
-        assert!([version, commit, date].iter().all(|part| !part.is_empty() && !part.contains(' ')), "{line}");
+    fn text_has_only_what_the_build_has_set() {
+        let line = |commit, build_date| text(&Version { version: "1.2.3", commit, build_date }, Paint::PLAIN);
+        assert_eq!(line("", ""), "Kubernetes-Vault controller 1.2.3\n");
+        assert_eq!(line("739fb5a", ""), "Kubernetes-Vault controller 1.2.3 (739fb5a)\n");
+        // The form of the Go version.
+        assert_eq!(line("739fb5a", "2026-11-23"), "Kubernetes-Vault controller 1.2.3 (739fb5a) built on 2026-11-23\n");
+    }
+
+    #[test]
+    fn json_keeps_its_fields() {
         let json: serde_json::Value = serde_json::from_str(&output(View::Json).text).unwrap();
-        assert_eq!(json, serde_json::json!({"version": version, "commit": commit, "buildDate": date}));
+        assert_eq!(json["version"], env!("CARGO_PKG_VERSION"));
+        for field in ["commit", "buildDate"] {
+            assert!(json[field].as_str().is_some_and(|value| value != "unknown"), "{json}");
+        }
     }
 }

@@ -2,7 +2,7 @@
 
 use std::convert::Infallible;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
 use k8s_openapi::api::authentication::v1::TokenRequest;
@@ -20,11 +20,13 @@ use crate::helpers::plans::with_token_file;
 
 /// The period of the controller's token in the first case.
 const PERIOD: &str = "20s";
-/// After three renewals at half of the period, the first token would have expired.
-const RENEWALS: f64 = 3.0;
+/// They take two periods: without them, the token would have expired.
+const RENEWALS: f64 = 4.0;
 const RENEW_EVERY: Duration = Duration::from_secs(5);
 /// Longer than a token of the login below can live.
 const MAX_TTL: &str = "20s";
+/// A refused request makes the controller read its token file, before the regular look every 30 s.
+const FILE_NOTICED: Duration = Duration::from_secs(20);
 const NAME: &str = "kubernetes-vault";
 
 cases! {
@@ -44,7 +46,7 @@ async fn a_token_with_a_short_period_is_renewed(cluster: Arc<Cluster>) -> Result
         Ok(sample(&setup.controller.metrics(&cluster).await?, "kubernetesvault_vault_token_renewal_requests_total"))
     };
     let enough = renewals().await?.unwrap_or_default() + RENEWALS;
-    let counted = eventually("third renewal from now on", LIMIT, || async {
+    let counted = eventually("fourth renewal from now on", LIMIT, || async {
         Ok(renewals().await?.filter(|count| *count >= enough))
     });
     setup.with_logs(counted.await).await?;
@@ -68,10 +70,17 @@ async fn a_changed_token_file_is_read_again(cluster: Arc<Cluster>) -> Result<()>
     setup.pod("before").create().await?.served().await?;
     let next = controller_token(&cluster, setup.name).await?;
     let pod = setup.controller.pod(&cluster).await?;
-    let script = format!("echo {next} > /token/next && mv /token/next /token/vault-token");
-    cluster.shell(&setup.controller.namespace, &pod, NAME, &script).await?;
+    let write = async |token: &str| {
+        let script = format!("echo {token} > /token/next && mv /token/next /token/vault-token");
+        cluster.shell(&setup.controller.namespace, &pod, NAME, &script).await
+    };
+    write("hvs.half-of-a-tok").await?;
+    setup.pod("incomplete-file").create().await?.served().await?;
+    write(&next).await?;
     cluster.vault.write("auth/token/revoke", &json!({"token": setup.token})).await?;
+    let revoked = Instant::now();
     setup.pod("after").create().await?.served().await?;
+    ensure!(revoked.elapsed() < FILE_NOTICED, "the new file was used after {:?}", revoked.elapsed());
     Ok(())
 }
 

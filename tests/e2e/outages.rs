@@ -16,14 +16,13 @@ use crate::helpers::clusters::cases;
 
 /// The length of the outage under test, not a timeout.
 const SEALED: Duration = Duration::from_secs(20);
-/// The most log lines about an API server that was away for a few seconds.
-const LOG_LINES: usize = 100;
+/// The controller gives a request to Vault ten seconds.
+const TIMEOUT_REPORTED: Duration = Duration::from_secs(15);
 
 cases! {
     Breakable: main_job_begins_in_a_quiet_cluster,
     Breakable: pods_wait_while_vault_is_sealed,
     Breakable: pods_wait_while_vault_does_not_answer,
-    Breakable: service_continues_after_an_api_server_restart,
     Breakable: a_ca_bundle_reaches_the_pod_and_verifies_vault,
 }
 
@@ -46,22 +45,26 @@ async fn pods_wait_while_vault_is_sealed(cluster: Arc<Cluster>) -> Result<()> {
     vault.seal().await?;
     let since = Instant::now();
     let waiting = async {
-        let pods = try_join_all(["one", "two", "three"].map(|name| setup.pod(name).create())).await?;
+        let pods = try_join_all(["one", "two", "three", "four", "five"].map(|name| setup.pod(name).create())).await?;
         for pod in &pods {
             pod.event_saying("VaultUnavailable", "sealed").await?;
         }
         // A sealed Vault must not block a rollout.
         setup.controller.ready(&cluster).await?;
         tokio::time::sleep(SEALED.saturating_sub(since.elapsed())).await;
+        for pod in &pods {
+            pod.waiting().await?;
+        }
         anyhow::Ok(pods)
     };
     let pods = waiting.await;
     vault.unseal().await?;
     for pod in &pods? {
         pod.served_once().await?;
+        pod.event("SecretIdDelivered").await?;
     }
-    ensure!(setup.logins().await?.len() == 4, "one login for each pod");
-    ensure!(setup.secret_ids().await?.len() == 4, "one secret_id for each pod");
+    ensure!(setup.logins().await?.len() == 6, "one login for each pod");
+    ensure!(setup.secret_ids().await?.len() == 6, "one secret_id for each pod");
     Ok(())
 }
 
@@ -72,27 +75,15 @@ async fn pods_wait_while_vault_does_not_answer(cluster: Arc<Cluster>) -> Result<
     vault.pause().await?;
     let waiting = async {
         let pod = setup.pod("after").create().await?;
-        pod.event("VaultUnavailable").await?;
+        pod.waiting().await?;
+        let since = Instant::now();
+        pod.event_saying("VaultUnavailable", "did not answer in time").await?;
+        ensure!(since.elapsed() < TIMEOUT_REPORTED, "the Event came after {:?}", since.elapsed());
         anyhow::Ok(pod)
     };
     let pod = waiting.await;
     vault.resume().await?;
     pod?.served_once().await?;
-    ensure!(setup.logins().await?.len() == 2, "one login for each pod");
-    Ok(())
-}
-
-async fn service_continues_after_an_api_server_restart(cluster: Arc<Cluster>) -> Result<()> {
-    let setup = Setup::up(&cluster, Plan::new("restart")).await?;
-    setup.pod("before").create().await?.served().await?;
-    let lines = setup.controller.logs(&cluster).await?.lines().count();
-    let plane = cluster.bed()?.control_plane();
-    plane.kill_api_server().await;
-    plane.start_api_server().await?;
-    setup.pod("after").create().await?.served_once().await?;
-    let log = setup.controller.logs(&cluster).await?;
-    let new = log.lines().count().saturating_sub(lines);
-    ensure!(new < LOG_LINES, "{new} lines of log about one restart:\n{log}");
     ensure!(setup.logins().await?.len() == 2, "one login for each pod");
     Ok(())
 }

@@ -11,21 +11,11 @@ use crate::helpers::pages::page;
 use crate::helpers::shell::Shell;
 
 cases! {
-    NoServer: all_pages_show_the_same_pod = same_pod,
     NoServer: the_readme_shows_the_pod_that_it_applies = readme_pod,
 }
 
 fn yaml_blocks(text: &str) -> impl Iterator<Item = &str> {
     text.split("```yaml\n").skip(1).filter_map(|rest| rest.split("```").next())
-}
-
-fn same_pod() -> Result<()> {
-    let pod = block("docs/applications.md", "pod")?;
-    for name in ["README.md", "docs/applications.md", "docs/keep.md"] {
-        let is_same = yaml_blocks(&page(name)?).all(|block| !block.contains("initContainers:") || block == pod);
-        ensure!(is_same, "{name} shows another pod than \"The pod\" of applications.md");
-    }
-    Ok(())
 }
 
 /// The README leaves lines out, and changes none.

@@ -19,20 +19,22 @@ cases! {
     ApiServer: released_profiles_upgrade_and_roll_back = profiles,
 }
 
-/// The first release with a chart.
-const RELEASED: &str = "941e476";
+/// 0.2.0, the first release with a chart.
+const FIRST: &str = "941e476";
+/// 0.4.0.
+pub(crate) const LATEST: &str = "9571d57";
 const KINDS: &str = "statefulset,deployment,service,configmap,serviceaccount,role,rolebinding,networkpolicy,\
                      poddisruptionbudget,clusterrole,clusterrolebinding,priorityclass";
 
 /// Objects by kind and name: each with its UID, and without the fields that every write changes.
-type Objects = BTreeMap<String, Value>;
+pub(crate) type Objects = BTreeMap<String, Value>;
 
-/// `charts/` and `deploy/` of the release. `None` if this clone lacks it.
-fn released() -> Result<Option<TempDir>> {
+/// `charts/` and `deploy/` of a release. `None` if this clone lacks it.
+pub(crate) fn released(commit: &str) -> Result<Option<TempDir>> {
     let directory = tempfile::tempdir()?;
     let archive = directory.path().join("released.tar");
     let mut git = Command::new("git");
-    git.current_dir(repository()).args(["archive", "--output"]).arg(&archive).args([RELEASED, "charts", "deploy"]);
+    git.current_dir(repository()).args(["archive", "--output"]).arg(&archive).args([commit, "charts", "deploy"]);
     if !git.output().is_ok_and(|output| output.status.success()) {
         println!("LEFT OUT: the upgrade of the released manifests, because this is not a git clone with its history");
         return Ok(None);
@@ -42,7 +44,7 @@ fn released() -> Result<Option<TempDir>> {
     Ok(Some(directory))
 }
 
-async fn objects(bed: &Testbed, selection: &[&str]) -> Result<Objects> {
+pub(crate) async fn objects(bed: &Testbed, selection: &[&str]) -> Result<Objects> {
     let list: Value = serde_json::from_str(&bed.kubectl(&[&["get", "-o=json"], selection].concat()).await?)?;
     let mut found = Objects::new();
     for mut object in list["items"].as_array().cloned().context("no list")? {
@@ -56,7 +58,7 @@ async fn objects(bed: &Testbed, selection: &[&str]) -> Result<Objects> {
 }
 
 /// No object was replaced or removed, and the same bindings apply.
-fn ensure_upgraded(before: &Objects, after: &Objects) -> Result<()> {
+pub(crate) fn ensure_upgraded(before: &Objects, after: &Objects) -> Result<()> {
     let bindings = |object: &Value| -> Result<Value> {
         let file: Value = serde_yaml::from_str(object["data"]["kubernetes-vault.yml"].as_str().unwrap_or("{}"))?;
         Ok(json!([file["bindings"], object["data"]["bindings.yaml"]]))
@@ -70,7 +72,7 @@ fn ensure_upgraded(before: &Objects, after: &Objects) -> Result<()> {
     Ok(())
 }
 
-fn ensure_rolled_back(before: &Objects, after: &Objects) -> Result<()> {
+pub(crate) fn ensure_rolled_back(before: &Objects, after: &Objects) -> Result<()> {
     ensure!(before.keys().eq(after.keys()), "the rollback leaves {:?}, not {:?}", after.keys(), before.keys());
     for (name, old) in before {
         ensure!(after[name] == *old, "the rollback leaves {}\n\nnot {old}", after[name]);
@@ -79,8 +81,15 @@ fn ensure_rolled_back(before: &Objects, after: &Objects) -> Result<()> {
 }
 
 async fn chart(bed: &Testbed) -> Result<()> {
+    for commit in [FIRST, LATEST] {
+        chart_of(bed, commit).await.context(commit)?;
+    }
+    bed.kubectl(&["delete", "namespace", "released", "--ignore-not-found", "--wait=false"]).await.map(drop)
+}
+
+async fn chart_of(bed: &Testbed, commit: &str) -> Result<()> {
     const NAMESPACE: &str = "--namespace=released";
-    let Some(released) = released()? else { return Ok(()) };
+    let Some(released) = released(commit)? else { return Ok(()) };
     let old = released.path().join("charts/kubernetes-vault").display().to_string();
     let selection = [KINDS, NAMESPACE, "--selector=app.kubernetes.io/instance=released"];
     // Other cases leave a PriorityClass with the usual name in the shared control plane.
@@ -97,11 +106,18 @@ async fn chart(bed: &Testbed) -> Result<()> {
         ensure_rolled_back(&before, &objects(bed, &selection).await?).context(profile)?;
         done(bed, &["uninstall", "released", NAMESPACE]).await?;
     }
-    bed.kubectl(&["delete", "namespace", "released", "--wait=false"]).await.map(drop)
+    Ok(())
 }
 
 async fn profiles(bed: &Testbed) -> Result<()> {
-    let Some(released) = released()? else { return Ok(()) };
+    for commit in [FIRST, LATEST] {
+        profiles_of(bed, commit).await.context(commit)?;
+    }
+    Ok(())
+}
+
+async fn profiles_of(bed: &Testbed, commit: &str) -> Result<()> {
+    let Some(released) = released(commit)? else { return Ok(()) };
     let namespace = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "team-a"}}).to_string();
     bed.kubectl(&["apply", "--server-side", "-f", &file(bed, "namespace.json", &namespace)?]).await?;
     for profile in ["quick-start", "replicated", "production", "external-ca", "one-namespace"] {

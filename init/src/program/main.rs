@@ -41,6 +41,9 @@ use crate::variables::Command;
 #[global_allocator]
 static ALLOCATOR: ZeroAlloc<System> = ZeroAlloc(System);
 
+/// The product's version, which `make set-version` writes. The package has that of the library `wire`.
+const VERSION: &str = "0.5.0";
+
 fn main() -> ExitCode {
     let command = std::env::args().nth(1);
     match command.as_deref() {
@@ -65,12 +68,16 @@ fn main() -> ExitCode {
     }
 }
 
-/// A release build sets `KUBERNETES_VAULT_*`.
+/// Images omit the commit and the date, so that they are reproducible.
 fn version() -> String {
-    let version = env!("CARGO_PKG_VERSION");
-    let commit = option_env!("KUBERNETES_VAULT_COMMIT").unwrap_or("unknown");
-    let date = option_env!("KUBERNETES_VAULT_BUILD_DATE").unwrap_or("unknown");
-    format!("Kubernetes-Vault init container {version} ({commit}) built on {date}")
+    let mut line = format!("Kubernetes-Vault init container {VERSION}");
+    if let Some(commit) = option_env!("KUBERNETES_VAULT_COMMIT").filter(|commit| !commit.is_empty()) {
+        line += &format!(" ({commit})");
+    }
+    if let Some(date) = option_env!("KUBERNETES_VAULT_BUILD_DATE").filter(|date| !date.is_empty()) {
+        line += &format!(" built on {date}");
+    }
+    line
 }
 
 fn variable(name: &str) -> Option<String> {

@@ -12,11 +12,11 @@ async fn fails_with(env: &[(&str, &str)], code: i32, text: &str) {
     assert!(end.files().is_empty());
 }
 
-sandboxed_test!(version_prints_version_commit_and_date, async {
+sandboxed_test!(version_needs_no_configuration, async {
     let end = Init::start_in(tempfile::tempdir().unwrap(), &[("VAULT_ROLE_ID", "")], &["version"]).end().await;
     assert_eq!((end.code, end.log.as_str()), (Some(0), ""));
     let line = end.out.strip_prefix("Kubernetes-Vault init container ").unwrap();
-    assert!(line.contains(" (") && line.contains(") built on ") && line.ends_with('\n'), "{line}");
+    assert!(!line.contains("unknown") && line.ends_with('\n'), "{line}");
 });
 
 sandboxed_test!(missing_role_id_is_named, async {

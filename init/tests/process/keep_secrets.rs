@@ -2,12 +2,13 @@
 //! src/program/keep/tests/.
 
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
+use std::path::Path;
 
 use tempfile::TempDir;
 
 use crate::support::fake_controller::FakeController;
 use crate::support::fake_vault::{Answer, FakeVault, RENEW, REVOKE, denied, errors, lease};
-use crate::support::harness::{CLIENT_TOKEN, End, Init, push_body, sandboxed_test};
+use crate::support::harness::{CLIENT_TOKEN, End, Init, files_with_token, push_body, sandboxed_test};
 use crate::support::identity::variable;
 use crate::support::secrets::{CREDS, SecretVolumes, engines};
 
@@ -267,6 +268,41 @@ sandboxed_test!(denied_renewal_names_the_rule_of_its_namespace, async {
     keep.wait_for_log("the permission `update` on team/sys/leases/renew").await;
     keep.stop().await;
     assert_eq!(pod.bodies(&format!("team/{CREDS}")).len(), 1, "the credentials are still good");
+});
+
+// The programs of each version wrote these files, for the references below. Then `keep` got a second token, and was killed.
+// The TTL is 95 years. Never change the files: sidecars of running pods have written the same.
+sandboxed_test!(state_of_released_versions_is_taken_over, async {
+    const TOKENS: [&str; 2] = [CLIENT_TOKEN, "hvs.CANARY-second"];
+    const TTL: u32 = 3_000_000_000;
+    let files = "user=db/creds/app#username\nkv=old/a#k\npassword=db/static-creds/app#password";
+    for version in ["0.3.0", "0.4.0"] {
+        let (pod, _) = Pod::start(&[("SECRET_FILES", files)], |path, _| match path {
+            RENEW => Some(lease(TTL)),
+            RENEW_LEASE => Some(renewed(TTL)),
+            "db/static-creds/app" => {
+                Some(unleased(r#""password":"CANARY","rotation_schedule":"0 0 1 1 *","ttl":3600"#))
+            }
+            _ => None,
+        })
+        .await;
+        let credentials = files_with_token(TOKENS[1], &pod.vault.address(), TTL, true);
+        let released = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/process/released").join(version);
+        for name in ["keep-state", "keep-secrets"] {
+            let state = std::fs::read(released.join(format!("{name}.json"))).unwrap();
+            std::fs::write(credentials.path().join(format!(".{name}")), state).unwrap();
+        }
+        let mut keep = pod.keep(credentials);
+        keep.wait_for_log("Renewed the lease of db/creds/app").await;
+        let end = keep.stop().await;
+        assert!(!end.log.contains("level=error"), "{version}: {}", end.log);
+        assert_eq!(pod.bodies(RENEW_LEASE), [r#"{"lease_id":"db/creds/app/0"}"#], "{version}");
+        assert_eq!(pod.vault.tokens_at(RENEW_LEASE), [TOKENS[0]], "{version}");
+        assert_eq!(pod.bodies(CREDS).len(), 1, "{version}: only the init container reads credentials");
+        let mut revoked = pod.vault.tokens_at(REVOKE);
+        revoked.sort();
+        assert_eq!(revoked, TOKENS, "{version}");
+    }
 });
 
 sandboxed_test!(broken_state_costs_one_set_of_credentials, async {

@@ -93,11 +93,13 @@ pub(crate) fn shape(json: &str) -> String {
     VALUE.replace_all(json, kind).into_owned()
 }
 
-/// Expects `<text> VERSION (COMMIT) built on DATE`.
+/// Expects `<text> VERSION (COMMIT) built on DATE`, with the product's version. Unlike the Go version, a build may omit
+/// commit and date: reproducible images have neither.
 pub(crate) fn same_version_line(line: &str, section: Section) -> Result<()> {
     let recorded = section.after("stdout: ").context("no recorded line")?;
     let words = recorded.split_once(" dev (").context("the recorded line has another form")?.0;
-    let form = format!(r"^{words} \S+ \(\S+\) built on \S+\n$");
+    let version = regex::escape(env!("CARGO_PKG_VERSION"));
+    let form = format!(r"^{words} {version}( \([0-9a-f]+\))?( built on \d\S+)?\n$");
     ensure!(Regex::new(&form)?.is_match(line), "{line:?} has not the form of {recorded:?}");
     Ok(())
 }

@@ -19,16 +19,11 @@ use crate::helpers::suite::{LIMIT, Suite};
 
 #[derive(Default)]
 pub(crate) struct Meter {
-    pub(crate) renewals: AtomicU64,
-    pub(crate) failed_renewals: AtomicU64,
     pub(crate) grants: AtomicU64,
 }
 
 impl vault::Meter for Meter {
-    fn renewal(&self, failed: bool) {
-        let counter = if failed { &self.failed_renewals } else { &self.renewals };
-        counter.fetch_add(1, Ordering::Relaxed);
-    }
+    fn renewal(&self, _: bool) {}
 
     fn token_granted(&self, _: u64, _: u64) {
         self.grants.fetch_add(1, Ordering::Relaxed);

@@ -15,9 +15,11 @@ cases! { PARALLEL:
 }
 
 cases! { ALONE:
-    pods_wait_for_a_sealed_vault,
     pods_that_start_during_an_api_outage_are_served,
 }
+
+/// The most log lines about an API server that was away for a few seconds.
+const LOG_LINES: usize = 100;
 
 struct Setup {
     proxy: FaultProxy,
@@ -73,36 +75,6 @@ async fn a_redirect_to_another_host_is_an_event(suite: &Suite) -> Result<()> {
     Ok(())
 }
 
-async fn pods_wait_for_a_sealed_vault(suite: &Suite) -> Result<()> {
-    let (namespace, _controller) = Controller::in_new_namespace(suite, "sealed").await?;
-    let mut pods = Vec::new();
-    for index in 0..5 {
-        let pod = Pod::pending(suite, &namespace, &format!("sealed-{index}")).await?;
-        pods.push((Receiver::start(pod.ip, &[Reaction::Accepts]).await?, pod));
-    }
-    suite.vault()?.seal().await?;
-    let waiting = async {
-        for (_, pod) in &pods {
-            pod.run(suite).await?;
-        }
-        for (receiver, pod) in &pods {
-            let note = pod.event(suite, "VaultUnavailable").await?;
-            ensure!(note.contains("sealed"), "{note}");
-            ensure!(receiver.pushes().is_empty());
-        }
-        anyhow::Ok(())
-    };
-    let waiting = waiting.await;
-    suite.vault()?.unseal().await?;
-    waiting?;
-    for (receiver, pod) in &pods {
-        receiver.wait_for(1).await?;
-        pod.event(suite, "SecretIdDelivered").await?;
-        ensure!(suite.secret_ids(&pod.role).await?.len() == 1);
-    }
-    Ok(())
-}
-
 async fn pods_that_start_during_an_api_outage_are_served(suite: &Suite) -> Result<()> {
     let (namespace, controller) = Controller::in_new_namespace(suite, "restart").await?;
     // An open attempt whose pod is deleted before the watch is back.
@@ -113,6 +85,7 @@ async fn pods_that_start_during_an_api_outage_are_served(suite: &Suite) -> Resul
     // The last attempt before the outage: its retry comes half a second later.
     let (before, first) = Pod::running(suite, &namespace, "before", &[Reaction::Closes, Reaction::Accepts]).await?;
     first.wait_for(1).await?;
+    let lines_before = controller.log().lines().count();
     let plane = suite.bed.control_plane();
     plane.kill_api_server().await;
     // A retry needs no API server.
@@ -127,6 +100,10 @@ async fn pods_that_start_during_an_api_outage_are_served(suite: &Suite) -> Resul
     controller.settled(&gone).await?;
     ensure!(suite.secret_ids(&gone.role).await?.len() == 1, "destroyed although it may have been used");
     ensure!(first.pushes().len() == 2, "served again after the restart");
+    ensure!(second.pushes().len() == 1, "the new pod was served twice");
+    suite.wait_for_secret_ids(&after.role, 1).await?;
+    let new_lines = controller.log().lines().count() - lines_before;
+    ensure!(new_lines < LOG_LINES, "{new_lines} lines of log about one restart");
     let complaints = controller.log().matches("the watch of pods was interrupted").count();
     ensure!(complaints <= 10, "{complaints} lines about one outage");
     Ok(())

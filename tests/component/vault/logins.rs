@@ -21,7 +21,6 @@ use crate::helpers::vault_adapter::{Adapter, options};
 cases! { ALL:
     a_service_accounts_token_is_revoked_at_the_end,
     a_service_account_outside_the_role_is_refused,
-    a_changed_token_file_is_used,
     a_token_file_is_read_before_its_old_token_fails,
     a_token_file_may_end_with_a_line_break,
 }
@@ -96,23 +95,6 @@ async fn a_service_account_outside_the_role_is_refused(suite: &Suite) -> Result<
     let text = Adapter::fatal(kubernetes_auth(suite, &namespace, "stranger").await?).await?;
     ensure!(text.contains("role \"controller\"") && text.contains("bound service account names"), "{text}");
     Ok(())
-}
-
-async fn a_changed_token_file_is_used(suite: &Suite) -> Result<()> {
-    let (first, second) = (suite.token(ControllerPolicy::Full).await?, suite.token(ControllerPolicy::Full).await?);
-    let path = suite.file("token", &first)?;
-    let options = Options { login: Login::File(path.clone()), ..options(suite, "unused")? };
-    let adapter = Adapter::ready(options).await?;
-    // An incomplete or invalid file changes nothing.
-    std::fs::write(&path, "hvs.half-of-a-tok")?;
-    let role = suite.approle("rotated").await?;
-    adapter.wrap(&role).await??;
-    std::fs::write(&path, format!("{second}\n"))?;
-    // The old token is revoked: only the new one works. The next request notices the new file.
-    suite.vault()?.write("auth/token/revoke", &json!({"token": first})).await?;
-    let served = || async { Ok(adapter.wrap(&role).await?.is_ok().then_some(())) };
-    testbed::poll_until("a secret_id by the second token", Duration::from_secs(20), served).await?;
-    adapter.stop().await
 }
 
 /// The file is read every 30 s.

@@ -1,11 +1,8 @@
 //! Outages of Vault itself. These cases run alone.
 
-use std::time::Duration;
-
 use anyhow::{Result, ensure};
 use domain::vault_error::VaultError;
 use testbed::ControllerPolicy;
-use tokio::time::Instant;
 use vault::State;
 
 use crate::helpers::suite::{Suite, cases};
@@ -14,7 +11,6 @@ use crate::helpers::vault_adapter::{Adapter, options, vault_error};
 cases! { ALONE:
     a_sealed_vault_is_reported_until_it_is_unsealed,
     the_start_waits_for_a_sealed_vault,
-    a_paused_vault_is_a_timeout,
 }
 
 async fn a_sealed_vault_is_reported_until_it_is_unsealed(suite: &Suite) -> Result<()> {
@@ -47,20 +43,5 @@ async fn the_start_waits_for_a_sealed_vault(suite: &Suite) -> Result<()> {
     sealed?;
     let adapter = adapter?;
     adapter.until("usable", |state| *state == State::Usable).await?;
-    adapter.stop().await
-}
-
-async fn a_paused_vault_is_a_timeout(suite: &Suite) -> Result<()> {
-    let role = suite.approle("paused").await?;
-    let adapter = Adapter::ready(options(suite, &suite.token(ControllerPolicy::Full).await?)?).await?;
-    suite.vault()?.pause().await?;
-    let began = Instant::now();
-    let found = adapter.wrap(&role).await;
-    let took = began.elapsed();
-    suite.vault()?.resume().await?;
-    let found = vault_error(found?)?;
-    ensure!(matches!(found, VaultError::TimedOut(_)), "{found:?}");
-    ensure!(took < Duration::from_secs(15), "it took {took:?}");
-    adapter.wrap(&role).await??;
     adapter.stop().await
 }

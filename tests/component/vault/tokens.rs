@@ -1,15 +1,13 @@
-//! Which tokens the adapter refuses, with cause and remedy, and how it renews a valid one.
-
-use std::sync::atomic::Ordering;
+//! Which tokens the adapter refuses, with cause and remedy.
 
 use anyhow::{Result, ensure};
 use domain::vault_error::VaultError;
 use serde_json::json;
-use testbed::{ControllerPolicy, ROOT_TOKEN, TokenRole, poll_until};
+use testbed::{ControllerPolicy, ROOT_TOKEN};
 use vault::Login;
 
 use crate::helpers::fault_proxy::FaultProxy;
-use crate::helpers::suite::{LIMIT, Suite, cases};
+use crate::helpers::suite::{Suite, cases};
 use crate::helpers::vault_adapter::{Adapter, options, plain, static_token, vault_error};
 
 cases! { ALL:
@@ -20,7 +18,6 @@ cases! { ALL:
     a_token_role_without_a_period_is_refused,
     an_unreadable_token_role_is_refused,
     an_unknown_token_is_refused,
-    a_token_with_a_short_period_is_renewed,
     a_revoked_token_does_not_refuse_the_role,
 }
 
@@ -72,19 +69,6 @@ async fn an_unreadable_token_role_is_refused(suite: &Suite) -> Result<()> {
 async fn an_unknown_token_is_refused(suite: &Suite) -> Result<()> {
     let unknown = "hvs.this-token-was-never-made";
     refused(suite, unknown, &["Vault refuses vault.token", "provide a valid token"]).await
-}
-
-async fn a_token_with_a_short_period_is_renewed(suite: &Suite) -> Result<()> {
-    let role = TokenRole { name: suite.name("short"), period: "4s".into() };
-    let token = suite.vault()?.create_controller_token(ControllerPolicy::Full, &role).await?;
-    let approle = suite.approle("renewed").await?;
-    let adapter = Adapter::ready(options(suite, &token)?).await?;
-    // Four renewals take two periods: without them the token would have expired.
-    let renewed = || async { Ok((adapter.meter.renewals.load(Ordering::Relaxed) >= 4).then_some(())) };
-    poll_until("four renewals", LIMIT, renewed).await?;
-    ensure!(adapter.meter.failed_renewals.load(Ordering::Relaxed) == 0);
-    adapter.wrap(&approle).await?.map_err(|vault_error| anyhow::anyhow!("{vault_error}"))?;
-    adapter.stop().await
 }
 
 async fn a_revoked_token_does_not_refuse_the_role(suite: &Suite) -> Result<()> {

@@ -1,6 +1,6 @@
 //! The admission policies for the label, on a real API server: `v1` from Kubernetes 1.36, and `v1beta1` before.
 //!
-//! Pods are only tried with dry runs. A validating policy sees all namespaces, so each case removes its policies.
+//! No pod runs. A validating policy sees all namespaces, so each case removes its policies.
 
 mod charts;
 mod environment;
@@ -11,6 +11,7 @@ mod pods;
 mod refusals;
 mod rendering;
 mod service_account;
+mod upgrade;
 
 use anyhow::{Context as _, Result, bail, ensure};
 use serde_json::{Value, json};
@@ -30,6 +31,7 @@ cases! {
     ApiServer: injection_works_beside_other_policies = other_policies::with_conditions,
     ApiServer: injection_leaves_validation_after_uninstall = installations::reinstalled,
     ApiServer: injection_completes_pods_with_vault_role = service_account::completed,
+    ApiServer: released_policies_upgrade_and_roll_back = upgrade::policies,
     NoServer: injection_refuses_values_that_cannot_work = rendering::refused_values,
     NoServer: injection_is_equal_in_chart_and_command = rendering::same_objects,
     NoServer: injection_chooses_the_clusters_api = rendering::versions,

@@ -1,7 +1,7 @@
 //! A released installation is upgraded to this version and rolled back. Meanwhile up to 50 pods start each second, and
 //! sidecars of both versions renew and replace their tokens, and update their secrets.
 //!
-//! `KV_PREVIOUS_BIN` and `KV_LAST_BIN` name the controllers that `scripts/released` builds for 941e476 and 43b6d7f.
+//! `scripts/released` builds the released controllers. The table in `main.rs` has the variables that name them.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -38,39 +38,54 @@ enum Step {
     RollBack,
 }
 
+/// Whether pods have secret files, and which sidecars can take them over.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Secrets {
+    None,
+    /// The released sidecar cannot update a directory of secrets from this version: see docs/upgrading.md.
+    ForwardOnly,
+    BothWays,
+}
+
 struct Installation<'a> {
     way: Way,
-    has_secrets: bool,
+    secrets: Secrets,
     /// The released controller, with its init container and chart beside it.
     previous: &'a Path,
     replicas: Replicas,
 }
 
 /// Each part has its own `first_pod`, because simulated pods need addresses that no other part has used.
-struct Part {
+pub(crate) struct Part {
     name: &'static str,
     way: Way,
-    has_secrets: bool,
+    secrets: Secrets,
     first_pod: u16,
 }
 
-pub(crate) async fn from_941e476(cluster: &Arc<Cluster>, previous: &Path) -> Result<()> {
-    run(cluster, previous, Part { name: "by-chart", way: Way::Chart, has_secrets: false, first_pod: 45_000 }).await?;
-    run(cluster, previous, Part { name: "by-manifests", way: Way::Manifests, has_secrets: false, first_pod: 55_000 })
-        .await
+pub(crate) const FROM_0_2: &[Part] = &[
+    Part { name: "by-chart", way: Way::Chart, secrets: Secrets::None, first_pod: 45_000 },
+    Part { name: "by-manifests", way: Way::Manifests, secrets: Secrets::None, first_pod: 55_000 },
+];
+pub(crate) const FROM_0_3: &[Part] =
+    &[Part { name: "with-secrets", way: Way::Chart, secrets: Secrets::ForwardOnly, first_pod: 35_000 }];
+pub(crate) const FROM_0_4: &[Part] =
+    &[Part { name: "from-0-4", way: Way::Chart, secrets: Secrets::BothWays, first_pod: 25_000 }];
+
+pub(crate) async fn run(cluster: &Arc<Cluster>, previous: &Path, parts: &[Part]) -> Result<()> {
+    for part in parts {
+        run_part(cluster, previous, part).await?;
+    }
+    Ok(())
 }
 
-pub(crate) async fn from_43b6d7f(cluster: &Arc<Cluster>, previous: &Path) -> Result<()> {
-    run(cluster, previous, Part { name: "with-secrets", way: Way::Chart, has_secrets: true, first_pod: 35_000 }).await
-}
-
-async fn run(cluster: &Arc<Cluster>, previous: &Path, part: Part) -> Result<()> {
-    let Part { name, way, has_secrets, first_pod } = part;
+async fn run_part(cluster: &Arc<Cluster>, previous: &Path, part: &Part) -> Result<()> {
+    let Part { name, way, secrets, first_pod } = *part;
     let node = cluster.bed()?.nodes().first().context("no node")?;
     node.add_image(OLD_CONTROLLER, controller_image(previous))?;
     node.add_image(OLD_INIT, Image::new(previous.with_file_name("kubernetes-vault-init")))?;
     let plan = Plan { replicas: Some(Vec::new()), rules: RULES.into(), ..Plan::new(name) };
-    let installation = Installation { way, has_secrets, previous, replicas: Replicas::up(cluster, plan).await? };
+    let installation = Installation { way, secrets, previous, replicas: Replicas::up(cluster, plan).await? };
     let result = Box::pin(installation.there_and_back(first_pod)).await;
     installation.replicas.with_logs(result.context(name)).await
 }
@@ -80,13 +95,14 @@ impl Installation<'_> {
         let setup = &self.replicas.setup;
         self.apply(Step::Install).await?;
         self.replicas.settled(3).await?;
-        let applications =
-            if self.has_secrets { Applications::with_secrets(setup).await? } else { Applications::new(setup).await? };
+        let applications = match self.secrets {
+            Secrets::None => Applications::new(setup).await?,
+            Secrets::ForwardOnly | Secrets::BothWays => Applications::with_secrets(setup).await?,
+        };
         let new = image("init");
         // An image can be changed in place, so each init container meets each sidecar.
         let mut images = vec![[OLD_INIT, OLD_INIT], [OLD_INIT, &new], [&new, &new]];
-        // The sidecar of 43b6d7f cannot update a directory of secrets from this version: see docs/upgrading.md.
-        if !self.has_secrets {
+        if self.secrets != Secrets::ForwardOnly {
             images.push([&new, OLD_INIT]);
         }
         let pods = |prefix: &str, kind: Kind| -> Vec<_> {

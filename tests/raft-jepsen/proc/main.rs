@@ -26,6 +26,13 @@ use support::installation::cluster::Cluster;
 use support::paths::repository;
 use testbed::runner::{Access, Pool, Runner};
 
+/// Each case of [`installations`], with the variable that names its released controller, and the version of that.
+const INSTALLATIONS: [(&str, &str, &str, &[installations::Part]); 3] = [
+    ("installations", "KV_PREVIOUS_BIN", "0.2.0", installations::FROM_0_2),
+    ("installations_with_secrets", "KV_LAST_BIN", "0.3.0", installations::FROM_0_3),
+    ("installations_from_0_4", "KV_0_4_BIN", "0.4.0", installations::FROM_0_4),
+];
+
 fn main() -> ExitCode {
     testbed::enter();
     let mut runner = Runner::from_args();
@@ -41,22 +48,15 @@ fn main() -> ExitCode {
     let released = |variable| std::env::var_os(variable).map(|path| repository().join(path));
     match released("KV_RELEASED_BIN") {
         Some(old) => runner.add("updates", plain, access, async move |cluster| update::run(cluster, &old).await),
-        None => runner.add_ignored("updates", "KV_RELEASED_BIN=$(scripts/released 25beebf)"),
+        None => runner.add_ignored("updates", "KV_RELEASED_BIN=$(scripts/released 0.1.0)"),
     }
-    match released("KV_PREVIOUS_BIN") {
-        Some(old) => {
-            runner.add("installations", plain, access, async move |cluster| {
-                installations::from_941e476(cluster, &old).await
-            });
+    for (name, variable, version, parts) in INSTALLATIONS {
+        match released(variable) {
+            Some(old) => {
+                runner.add(name, plain, access, async move |cluster| installations::run(cluster, &old, parts).await);
+            }
+            None => runner.add_ignored(name, &format!("{variable}=$(scripts/released {version})")),
         }
-        None => runner.add_ignored("installations", "KV_PREVIOUS_BIN=$(scripts/released 941e476)"),
-    }
-    let name = "installations_with_secrets";
-    match released("KV_LAST_BIN") {
-        Some(old) => {
-            runner.add(name, plain, access, async move |cluster| installations::from_43b6d7f(cluster, &old).await);
-        }
-        None => runner.add_ignored(name, "KV_LAST_BIN=$(scripts/released 43b6d7f)"),
     }
     runner.run()
 }

@@ -76,6 +76,9 @@ struct ClusterArgs {
     /// The number of nodes.
     #[arg(long, default_value_t = 1)]
     nodes: u8,
+    /// Let the nodes act as a kubelet of at least this minor version, such as 35, also with an older API server.
+    #[arg(long, value_name = "MINOR", default_value_t = 0)]
+    oldest_kubelet: u32,
 }
 
 fn main() -> ExitCode {
@@ -120,8 +123,8 @@ fn run(command: Command) -> Result<ExitCode> {
 
 impl ClusterArgs {
     fn builder(&self) -> Result<Builder> {
-        let mut builder =
-            Testbed::builder().nodes(self.nodes).vault(VaultOptions { tls: self.vault_tls, ..VaultOptions::default() });
+        let vault = VaultOptions { tls: self.vault_tls, ..VaultOptions::default() };
+        let mut builder = Testbed::builder().nodes(self.nodes).oldest_kubelet(self.oldest_kubelet).vault(vault);
         for image in &self.images {
             let (name, path) = image.split_once('=').with_context(|| format!("--image {image}: not NAME=PATH"))?;
             // Keeps symbolic links: a multi-call binary needs the name by which it is called.

@@ -22,6 +22,7 @@ pub struct Builder {
     images: Images,
     vault: Option<VaultOptions>,
     nodes: u8,
+    oldest_kubelet: u32,
     control_plane: ControlPlaneOptions,
     restart_base: Duration,
     ipv6: bool,
@@ -45,6 +46,7 @@ impl Default for Builder {
             images: Images::default(),
             vault: Some(VaultOptions::default()),
             nodes: 1,
+            oldest_kubelet: 0,
             control_plane: ControlPlaneOptions::default(),
             restart_base: KUBELET_RESTART_BASE,
             ipv6: false,
@@ -79,6 +81,13 @@ impl Builder {
     #[must_use]
     pub fn nodes(mut self, nodes: u8) -> Self {
         self.nodes = nodes;
+        self
+    }
+
+    /// The nodes act as a kubelet of at least this minor version. Default: that of the API server.
+    #[must_use]
+    pub fn oldest_kubelet(mut self, minor_version: u32) -> Self {
+        self.oldest_kubelet = minor_version;
         self
     }
 
@@ -264,7 +273,7 @@ impl Testbed {
             client: self.control_plane.client(&kubeconfig).await?,
             node,
             node_ip,
-            minor_version: self.control_plane.minor_version(),
+            minor_version: self.control_plane.minor_version().max(builder.oldest_kubelet),
             images: builder.images.clone(),
             directory,
             api_server: (self.control_plane.ip(), API_PORT),

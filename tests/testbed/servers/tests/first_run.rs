@@ -1,4 +1,4 @@
-//! `testbed build` on a machine without servers: it names why each source fails, tries the next one, and leaves nothing
+//! `get-servers` on a machine without servers: it names why each source fails, tries the next one, and leaves nothing
 //! half-written in the cache.
 #![cfg(target_arch = "x86_64")]
 
@@ -38,7 +38,7 @@ impl Machine {
         self.0.path().join("cache")
     }
 
-    /// Returns what a failed `testbed build` prints.
+    /// Returns what a failed `get-servers` prints.
     fn errors(&self, cache: &Path, command: &mut Command) -> Result<String> {
         command.env("PATH", self.0.path().join("bin")).env("KV_CACHE", cache);
         let output = command.output()?;
@@ -47,9 +47,9 @@ impl Machine {
     }
 }
 
-fn testbed_build() -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_testbed"));
-    command.env_clear().arg("build");
+fn get_servers() -> Command {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_get-servers"));
+    command.env_clear();
     command
 }
 
@@ -66,7 +66,7 @@ fn each_failed_source_is_named_with_its_cause() {
     let go = "(found: none): install it from https://go.dev/dl/";
     let remedy = "Put its programs on PATH, or remove the cause";
     for (version, expected) in [("", [download, proxy, go, remedy]), ("1.34", [package, download, proxy, remedy])] {
-        let errors = machine.errors(&machine.cache(), testbed_build().env("KV_KUBERNETES", version)).unwrap();
+        let errors = machine.errors(&machine.cache(), get_servers().env("KV_KUBERNETES", version)).unwrap();
         let mut rest = errors.as_str();
         for text in expected {
             let at = rest.find(text).unwrap_or_else(|| panic!("{text:?} is missing or too early: {errors}"));
@@ -82,7 +82,7 @@ fn a_page_in_place_of_the_release_is_refused() {
     // The login page of a network, with status 200.
     let machine =
         Machine::new(&[("curl", "while [ \"$1\" != --output ]; do shift; done; echo '<html>' > \"$2\"")]).unwrap();
-    let errors = machine.errors(&machine.cache(), &mut testbed_build()).unwrap();
+    let errors = machine.errors(&machine.cache(), &mut get_servers()).unwrap();
     assert!(errors.contains("is not the expected release: its sha512 checksum is "), "{errors}");
 }
 
@@ -93,14 +93,14 @@ fn a_named_directory_must_have_all_programs() {
         (machine.0.path().join("bin"), "bin has no kube-controller-manager that starts"),
         ("./bin".into(), "KV_KUBERNETES=./bin is not an absolute path"),
     ] {
-        let errors = machine.errors(&machine.cache(), testbed_build().env("KV_KUBERNETES", directory)).unwrap();
+        let errors = machine.errors(&machine.cache(), get_servers().env("KV_KUBERNETES", directory)).unwrap();
         assert!(errors.contains(expected), "{errors}");
     }
 }
 
 #[test]
 fn a_folder_of_another_user_is_named() {
-    let errors = Machine::new(&[]).unwrap().errors(Path::new("/proc/cache"), &mut testbed_build()).unwrap();
+    let errors = Machine::new(&[]).unwrap().errors(Path::new("/proc/cache"), &mut get_servers()).unwrap();
     assert!(errors.contains("cannot create /proc/cache/servers: set KV_CACHE to a writable directory"), "{errors}");
 }
 
@@ -109,10 +109,54 @@ fn a_full_disk_is_named_before_anything_is_downloaded() {
     let machine = Machine::new(&[("curl", "echo used >&2; exit 1")]).unwrap();
     fs::create_dir(machine.cache()).unwrap();
     let mut command = Command::new("/usr/bin/unshare");
-    let script = r#"/bin/mount -t tmpfs -o size=1m tmpfs "$KV_CACHE" && exec "$0" build"#;
+    let script = r#"/bin/mount -t tmpfs -o size=1m tmpfs "$KV_CACHE" && exec "$0""#;
     command.env_clear();
-    command.args(["--user", "--map-root-user", "--mount", "/bin/sh", "-c", script, env!("CARGO_BIN_EXE_testbed")]);
+    command.args(["--user", "--map-root-user", "--mount", "/bin/sh", "-c", script, env!("CARGO_BIN_EXE_get-servers")]);
     let errors = machine.errors(&machine.cache(), &mut command).unwrap();
     assert!(errors.contains("MiB are free in ") && errors.contains("free space, or set KV_CACHE"), "{errors}");
     assert!(!errors.contains("used"), "{errors}");
+}
+
+/// As `make demo` runs it.
+fn prebuilt(machine: &Machine) -> Command {
+    let mut command = get_servers();
+    command.env("PATH", machine.0.path().join("bin")).env("KV_CACHE", machine.cache());
+    command.env("KV_KUBERNETES", "prebuilt").env("KV_ETCD", "prebuilt");
+    command
+}
+
+/// Installs programs that print the version of the last package.
+const MICROMAMBA: &str = r#"while [ "$1" != --prefix ]; do shift; done
+prefix=$2; for package; do :; done
+/bin/mkdir -p "$prefix/bin"
+for name in kube-apiserver kube-controller-manager kube-scheduler kubectl etcd helm vault; do
+    printf '#!/bin/sh\necho %s\n' "${package#*=}" >"$prefix/bin/$name"
+    /bin/chmod +x "$prefix/bin/$name"
+done"#;
+const NO_NETWORK: (&str, &str) = ("curl", "echo 'curl: (6) Could not resolve host' >&2; exit 6");
+const GO: (&str, &str) = ("go", "echo go1.26.0");
+
+#[test]
+fn prebuilt_is_the_newest_that_needs_no_compiler() {
+    let machine = Machine::new(&[("micromamba", MICROMAMBA), NO_NETWORK, GO]).unwrap();
+    let output = prebuilt(&machine).output().unwrap();
+    let errors = String::from_utf8(output.stderr).unwrap();
+    assert!(output.status.success() && !errors.contains("from its source"), "{errors}");
+    let directories = String::from_utf8(output.stdout).unwrap();
+    let names: Vec<&str> = directories.lines().filter_map(|line| line.rsplit('/').next()).collect();
+    assert_eq!(names, ["kubernetes-1.34.3-package", "etcd-3.4.16-package", "helm-4.2.0-package"]);
+
+    // As after `make test`.
+    let built = machine.cache().join("servers/kubernetes-1.37.3-module");
+    fs::create_dir(&built).unwrap();
+    let directories = String::from_utf8(prebuilt(&machine).output().unwrap().stdout).unwrap();
+    assert_eq!(directories.lines().next(), built.to_str());
+}
+
+#[test]
+fn prebuilt_names_the_remedy_if_nothing_downloads() {
+    let machine = Machine::new(&[NO_NETWORK, GO]).unwrap();
+    let errors = machine.errors(&machine.cache(), &mut prebuilt(&machine)).unwrap();
+    assert!(errors.contains("install micromamba, or set KV_KUBERNETES=default"), "{errors}");
+    assert!(!errors.contains("from its source") && !errors.contains("1.32"), "{errors}");
 }

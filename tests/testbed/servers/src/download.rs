@@ -12,6 +12,9 @@ use super::progress;
 const CONNECT_SECONDS: &str = "10";
 /// Aborts a download that is slower than 10 KiB/s for 20 s.
 const STALLED: [&str; 4] = ["--speed-limit", "10240", "--speed-time", "20"];
+/// Retries after a 429 or a 5xx, which release servers send now and then. A connection that has timed out is past this
+/// limit, so it is not tried again.
+const RETRIES: [&str; 4] = ["--retry", "2", "--retry-max-time", "8"];
 
 /// Downloads an archive to `work`, verifies its checksum, and extracts the programs to `output`.
 pub(super) fn fetch(
@@ -25,6 +28,7 @@ pub(super) fn fetch(
     let mut curl = Command::new("curl");
     curl.args(["--fail", "--silent", "--show-error", "--location", "--connect-timeout", CONNECT_SECONDS])
         .args(STALLED)
+        .args(RETRIES)
         .arg("--output")
         .arg(&archive)
         .arg(url);
@@ -75,16 +79,20 @@ mod tests {
 
     use super::*;
 
-    /// Serves one request with this body and Content-Length, and returns the URL.
-    fn serve(name: &str, body: Vec<u8>, announced: usize) -> String {
+    /// Answers with each of the `failures`, and then with this body and Content-Length. Returns the URL.
+    fn serve(failures: &'static [u16], body: Vec<u8>, announced: usize) -> String {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-        let url = format!("http://{}/{name}", listener.local_addr().unwrap());
-        std::thread::spawn(move || {
+        let url = format!("http://{}/release.tar.gz", listener.local_addr().unwrap());
+        let answer = move |status: u16, length: usize, body: &[u8]| {
             let (mut stream, _) = listener.accept().unwrap();
             let request = BufReader::new(&stream).lines().map_while(Result::ok);
             request.take_while(|line| !line.is_empty()).for_each(drop);
-            write!(stream, "HTTP/1.1 200 OK\r\nContent-Length: {announced}\r\nConnection: close\r\n\r\n").unwrap();
-            stream.write_all(&body).unwrap();
+            write!(stream, "HTTP/1.1 {status} -\r\nContent-Length: {length}\r\nConnection: close\r\n\r\n").unwrap();
+            stream.write_all(body).unwrap();
+        };
+        std::thread::spawn(move || {
+            failures.iter().for_each(|status| answer(*status, 0, b""));
+            answer(200, announced, &body);
         });
         url
     }
@@ -114,8 +122,17 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let (body, checksum) = release(folder.path());
         let length = body.len();
-        let url = serve("release.tar.gz", body, length);
+        let url = serve(&[], body, length);
         assert_eq!(fetch_to(folder.path(), &url, &checksum).unwrap(), ["etcd"]);
+    }
+
+    #[test]
+    fn gateway_timeout_is_retried() {
+        let directory = tempfile::tempdir().unwrap();
+        let (body, checksum) = release(directory.path());
+        let length = body.len();
+        let url = serve(&[504], body, length);
+        assert_eq!(fetch_to(directory.path(), &url, &checksum).unwrap(), ["etcd"]);
     }
 
     #[test]
@@ -124,7 +141,7 @@ mod tests {
         let (mut body, checksum) = release(folder.path());
         body.push(0);
         let length = body.len();
-        let url = serve("release.tar.gz", body, length);
+        let url = serve(&[], body, length);
         let error = format!("{:#}", fetch_to(folder.path(), &url, &checksum).unwrap_err());
         assert!(error.contains("is not the expected release: its sha256 checksum is "), "{error}");
     }
@@ -134,7 +151,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let (body, checksum) = release(folder.path());
         let length = body.len();
-        let url = serve("release.tar.gz", body[..length / 2].to_vec(), length);
+        let url = serve(&[], body[..length / 2].to_vec(), length);
         let error = format!("{:#}", fetch_to(folder.path(), &url, &checksum).unwrap_err());
         assert!(error.starts_with("cannot download http://127.0.0.1:") && error.contains("curl failed"), "{error}");
     }

@@ -1,11 +1,11 @@
-//! The table of server versions (`servers/versions.tsv`).
+//! The table of server versions (`versions.tsv`).
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use anyhow::{Context as _, Result, bail};
 
-const TABLE: &str = include_str!("../../servers/versions.tsv");
+const TABLE: &str = include_str!("../versions.tsv");
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Version([u32; 3]);
@@ -70,6 +70,7 @@ impl std::fmt::Display for Source {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Usage {
     Default,
+    Demo,
     Tested,
 }
 
@@ -77,6 +78,8 @@ enum Usage {
 #[derive(Clone, Copy)]
 pub(super) enum Wanted<'a> {
     Default,
+    /// The default, or an older version on which the demo runs.
+    ForDemo,
     Version(&'a str),
 }
 
@@ -105,6 +108,7 @@ pub(super) fn releases(server: &str, wanted: Wanted<'_>) -> Result<Vec<Release>>
     let all: Vec<Release> = rows(TABLE)?.into_iter().filter(|release| release.server == server).collect();
     let fits = |release: &&Release| match wanted {
         Wanted::Default => release.usage == Usage::Default,
+        Wanted::ForDemo => release.usage != Usage::Tested,
         Wanted::Version(version) => release.version.fits(version),
     };
     let mut releases: Vec<Release> = all.iter().filter(fits).cloned().collect();
@@ -135,8 +139,9 @@ fn row(line: &'static str) -> Result<Release> {
     };
     let usage = match usage {
         "default" => Usage::Default,
+        "demo" => Usage::Demo,
         "tested" => Usage::Tested,
-        _ => bail!("{usage} is not default or tested"),
+        _ => bail!("{usage} is not default, demo or tested"),
     };
     let version = Version::parse(version).context("no version")?;
     Ok(Release { server, version, source, usage })

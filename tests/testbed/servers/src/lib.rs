@@ -1,0 +1,202 @@
+//! Finds the server programs on PATH or in the cache, or downloads or builds them once per machine.
+//!
+//! `versions.tsv` lists the versions and their sources. `KV_KUBERNETES` and `KV_VAULT` select a version (`1.31`), or
+//! name a directory with the programs of any other version. `KV_OPENBAO` does the same for OpenBao, which then replaces
+//! Vault. The value `prebuilt` selects the newest version for the demo that needs no compiler.
+
+mod cache;
+mod download;
+mod module;
+mod package;
+mod progress;
+mod table;
+
+use std::cmp::Reverse;
+use std::env::{self, consts::ARCH};
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use anyhow::{Context as _, Result, bail, ensure};
+
+use cache::Cache;
+use table::{Release, Source, Version, Wanted, releases};
+
+pub struct Server {
+    name: &'static str,
+    variable: &'static str,
+    /// Each program with the arguments that print its version.
+    programs: &'static [(&'static str, &'static [&'static str])],
+    /// Optional programs, which a kind node needs.
+    extras: &'static [&'static str],
+}
+
+pub const KUBERNETES: Server = Server {
+    name: "kubernetes",
+    variable: "KV_KUBERNETES",
+    programs: &[
+        ("kube-apiserver", &["--version"]),
+        ("kube-controller-manager", &["--version"]),
+        ("kube-scheduler", &["--version"]),
+        ("kubectl", &["version", "--client"]),
+    ],
+    extras: &["kubeadm", "kubelet", "kube-proxy"],
+};
+pub const ETCD: Server =
+    Server { name: "etcd", variable: "KV_ETCD", programs: &[("etcd", &["--version"])], extras: &[] };
+const VAULT: Server = Server { name: "vault", variable: "KV_VAULT", programs: &[("vault", &["version"])], extras: &[] };
+const OPENBAO: Server =
+    Server { name: "openbao", variable: "KV_OPENBAO", programs: &[("bao", &["version"])], extras: &[] };
+pub const HELM: Server =
+    Server { name: "helm", variable: "KV_HELM", programs: &[("helm", &["version", "--short"])], extras: &[] };
+
+/// The program of Vault, or of OpenBao if `KV_OPENBAO` is set.
+pub fn vault() -> Result<PathBuf> {
+    match env::var_os(OPENBAO.variable) {
+        Some(version) if !version.is_empty() => Ok(OPENBAO.directory()?.join("bao")),
+        _ => Ok(VAULT.directory()?.join("vault")),
+    }
+}
+
+/// 36 for the API server of Kubernetes 1.36.
+pub fn minor_version(api_server: &Path) -> Result<u32> {
+    let version = version_of(api_server, &["--version"]);
+    let [_, minor] = version.with_context(|| format!("{} does not start", api_server.display()))?.minor();
+    Ok(minor)
+}
+
+impl Server {
+    /// The directory with the programs. Gets them if they are missing, and prints its progress to stderr.
+    pub fn directory(&self) -> Result<PathBuf> {
+        let cache = Cache::open()?;
+        let version = env::var(self.variable).unwrap_or_default();
+        let wanted = match version.as_str() {
+            "" | "default" => Wanted::Default,
+            "prebuilt" => return self.newest_prebuilt(&cache),
+            directory if directory.contains('/') => return self.in_directory(Path::new(directory)),
+            version => Wanted::Version(version),
+        };
+        let releases = releases(self.name, wanted).with_context(|| self.variable.to_owned())?;
+        if let Some(directory) = self.installed(&releases, &cache) {
+            return Ok(directory);
+        }
+        self.get_first(&releases, &cache)?.with_context(|| {
+            format!(
+                "no {} for the testbed: every source failed, for the reasons above. Put its programs on PATH, or \
+                 remove the cause",
+                self.name
+            )
+        })
+    }
+
+    /// Builds nothing, but takes what an earlier run has built.
+    fn newest_prebuilt(&self, cache: &Cache) -> Result<PathBuf> {
+        let mut releases = releases(self.name, Wanted::ForDemo)?;
+        releases.sort_by_key(|release| Reverse(release.version));
+        for sources in releases.chunk_by(|one, other| one.version == other.version) {
+            if let Some(directory) = self.installed(sources, cache) {
+                return Ok(directory);
+            }
+            let downloads = sources.iter().filter(|release| !matches!(release.source, Source::Module(_)));
+            if let Some(directory) = self.get_first(downloads, cache)? {
+                return Ok(directory);
+            }
+        }
+        bail!(
+            "no prebuilt {}: every download failed, for the reasons above. Remove the cause, install micromamba, or \
+             set {}=default to build it with Go",
+            self.name,
+            self.variable
+        )
+    }
+
+    /// The directory of a release on PATH, or else of the newest one in the cache.
+    fn installed(&self, releases: &[Release], cache: &Cache) -> Option<PathBuf> {
+        self.on_path(releases).or_else(|| {
+            let cached = releases.iter().filter_map(|release| Some((release.version, cache.find(&release.folder())?)));
+            cached.max().map(|(_, directory)| directory)
+        })
+    }
+
+    /// A directory that the user has filled, for a version that the table lacks.
+    fn in_directory(&self, directory: &Path) -> Result<PathBuf> {
+        ensure!(directory.is_absolute(), "{}={} is not an absolute path", self.variable, directory.display());
+        for (program, arguments) in self.programs {
+            ensure!(
+                version_of(&directory.join(program), arguments).is_some(),
+                "{}: {} has no {program} that starts. Put it there, or name a version",
+                self.variable,
+                directory.display()
+            );
+        }
+        Ok(directory.to_owned())
+    }
+
+    /// The directory in PATH with all programs in a matching version.
+    fn on_path(&self, releases: &[Release]) -> Option<PathBuf> {
+        let (first, _) = self.programs.first()?;
+        let folder = env::split_paths(&env::var_os("PATH")?).find(|folder| folder.join(first).is_file())?;
+        let fits = |(program, arguments): &(&str, &[&str])| {
+            let version = version_of(&folder.join(program), arguments);
+            version.is_some_and(|version| releases.iter().any(|release| release.version.minor() == version.minor()))
+        };
+        self.programs.iter().all(fits).then(|| folder.clone())
+    }
+
+    /// Tries the sources in order, and prints why each one fails.
+    fn get_first<'a>(&self, releases: impl IntoIterator<Item = &'a Release>, cache: &Cache) -> Result<Option<PathBuf>> {
+        cache.check_space()?;
+        for release in releases {
+            match self.get(release, cache) {
+                Ok(Some(folder)) => return Ok(Some(folder)),
+                Ok(None) => {}
+                Err(error) => eprintln!("testbed: {error:#}"),
+            }
+        }
+        Ok(None)
+    }
+
+    /// Returns none if this machine cannot use the source.
+    fn get(&self, release: &Release, cache: &Cache) -> Result<Option<PathBuf>> {
+        if !release.source.is_for(ARCH) || matches!(release.source, Source::Package(_)) && package::tool().is_none() {
+            return Ok(None);
+        }
+        let name = release.folder();
+        let _lock = cache.lock(&name)?;
+        // Another process may have added it while this one waited for the lock.
+        if let Some(folder) = cache.find(&name) {
+            return Ok(Some(folder));
+        }
+        let work = cache.work_folder(&name)?;
+        let (work, output) = (work.path(), work.path().join("output"));
+        fs::create_dir(&output).context("cannot create a directory")?;
+        let programs = || self.programs.iter().map(|(program, _)| *program).chain(self.extras.iter().copied());
+        eprintln!("testbed: getting {} {} {}, once on this machine", self.name, release.version, release.source);
+        match &release.source {
+            Source::Package(packages) => package::install(packages, programs(), work, &output)?,
+            Source::Download { url, checksum } => download::fetch(url, checksum, programs(), work, &output)?,
+            Source::Module(name) => module::build(name, release.version, work, &output)?,
+        }
+        self.check(release, &output)?;
+        cache.keep(&output, &name).map(Some)
+    }
+
+    /// Checks that all programs start and have the right version.
+    fn check(&self, release: &Release, folder: &Path) -> Result<()> {
+        for (program, arguments) in self.programs {
+            let version = version_of(&folder.join(program), arguments);
+            ensure!(
+                version == Some(release.version),
+                "{program} of {} {} does not start on this machine, or is another version",
+                self.name,
+                release.version
+            );
+        }
+        Ok(())
+    }
+}
+
+fn version_of(program: &Path, arguments: &[&str]) -> Option<Version> {
+    let output = Command::new(program).args(arguments).output().ok()?;
+    Version::find(&String::from_utf8_lossy(&output.stdout))
+}
