@@ -29,15 +29,15 @@ impl Cache {
         Self::at(base.join("servers"))
     }
 
-    pub(super) fn at(folder: PathBuf) -> Result<Self> {
-        fs::create_dir_all(&folder)
-            .with_context(|| format!("cannot create {}: set KV_CACHE to a writable directory", folder.display()))?;
-        Ok(Self(folder))
+    pub(super) fn at(directory: PathBuf) -> Result<Self> {
+        fs::create_dir_all(&directory)
+            .with_context(|| format!("cannot create {}: set KV_CACHE to a writable directory", directory.display()))?;
+        Ok(Self(directory))
     }
 
     /// The directory of a release, if it is cached.
     pub(super) fn find(&self, name: &str) -> Option<PathBuf> {
-        Some(self.0.join(name)).filter(|folder| folder.is_dir())
+        Some(self.0.join(name)).filter(|directory| directory.is_dir())
     }
 
     /// Waits until no other process is getting this release.
@@ -63,7 +63,7 @@ impl Cache {
     }
 
     /// Creates a temporary directory, and removes those of killed processes. The caller holds the lock.
-    pub(super) fn work_folder(&self, name: &str) -> Result<TempDir> {
+    pub(super) fn work_directory(&self, name: &str) -> Result<TempDir> {
         let prefix = format!(".{name}-");
         for entry in fs::read_dir(&self.0).into_iter().flatten().flatten() {
             if entry.file_name().to_string_lossy().starts_with(&prefix) {
@@ -75,9 +75,10 @@ impl Cache {
     }
 
     /// Moves a complete release to its final name.
-    pub(super) fn keep(&self, folder: &Path, name: &str) -> Result<PathBuf> {
+    pub(super) fn keep(&self, directory: &Path, name: &str) -> Result<PathBuf> {
         let kept = self.0.join(name);
-        fs::rename(folder, &kept).with_context(|| format!("cannot move {} to {}", folder.display(), kept.display()))?;
+        fs::rename(directory, &kept)
+            .with_context(|| format!("cannot move {} to {}", directory.display(), kept.display()))?;
         Ok(kept)
     }
 }

@@ -98,32 +98,32 @@ mod tests {
     }
 
     /// A release archive and its checksum.
-    fn release(folder: &Path) -> (Vec<u8>, String) {
-        fs::create_dir_all(folder.join("etcd-v1/docs")).unwrap();
-        fs::write(folder.join("etcd-v1/etcd"), "the program").unwrap();
-        fs::write(folder.join("etcd-v1/docs/etcd.md"), "not the program").unwrap();
-        let archive = folder.join("release.tar.gz");
-        let tar = Command::new("tar").arg("-czf").arg(&archive).arg("-C").arg(folder).arg("etcd-v1").status();
+    fn release(directory: &Path) -> (Vec<u8>, String) {
+        fs::create_dir_all(directory.join("etcd-v1/docs")).unwrap();
+        fs::write(directory.join("etcd-v1/etcd"), "the program").unwrap();
+        fs::write(directory.join("etcd-v1/docs/etcd.md"), "not the program").unwrap();
+        let archive = directory.join("release.tar.gz");
+        let tar = Command::new("tar").arg("-czf").arg(&archive).arg("-C").arg(directory).arg("etcd-v1").status();
         assert!(tar.unwrap().success());
         let sum = Command::new("sha256sum").arg(&archive).output().unwrap();
         let sum = String::from_utf8(sum.stdout).unwrap();
         (fs::read(&archive).unwrap(), format!("sha256:{}", sum.split(' ').next().unwrap()))
     }
 
-    fn fetch_to(folder: &Path, url: &str, checksum: &str) -> Result<Vec<String>> {
-        let output = folder.join("output");
+    fn fetch_to(directory: &Path, url: &str, checksum: &str) -> Result<Vec<String>> {
+        let output = directory.join("output");
         fs::create_dir(&output).unwrap();
-        fetch(url, checksum, ["etcd", "etcdctl"].into_iter(), folder, &output)?;
+        fetch(url, checksum, ["etcd", "etcdctl"].into_iter(), directory, &output)?;
         Ok(fs::read_dir(output).unwrap().map(|entry| entry.unwrap().file_name().into_string().unwrap()).collect())
     }
 
     #[test]
     fn only_the_programs_are_unpacked() {
-        let folder = tempfile::tempdir().unwrap();
-        let (body, checksum) = release(folder.path());
+        let directory = tempfile::tempdir().unwrap();
+        let (body, checksum) = release(directory.path());
         let length = body.len();
         let url = serve(&[], body, length);
-        assert_eq!(fetch_to(folder.path(), &url, &checksum).unwrap(), ["etcd"]);
+        assert_eq!(fetch_to(directory.path(), &url, &checksum).unwrap(), ["etcd"]);
     }
 
     #[test]
@@ -137,22 +137,22 @@ mod tests {
 
     #[test]
     fn wrong_checksum_is_rejected() {
-        let folder = tempfile::tempdir().unwrap();
-        let (mut body, checksum) = release(folder.path());
+        let directory = tempfile::tempdir().unwrap();
+        let (mut body, checksum) = release(directory.path());
         body.push(0);
         let length = body.len();
         let url = serve(&[], body, length);
-        let error = format!("{:#}", fetch_to(folder.path(), &url, &checksum).unwrap_err());
+        let error = format!("{:#}", fetch_to(directory.path(), &url, &checksum).unwrap_err());
         assert!(error.contains("is not the expected release: its sha256 checksum is "), "{error}");
     }
 
     #[test]
     fn incomplete_download_is_rejected() {
-        let folder = tempfile::tempdir().unwrap();
-        let (body, checksum) = release(folder.path());
+        let directory = tempfile::tempdir().unwrap();
+        let (body, checksum) = release(directory.path());
         let length = body.len();
         let url = serve(&[], body[..length / 2].to_vec(), length);
-        let error = format!("{:#}", fetch_to(folder.path(), &url, &checksum).unwrap_err());
+        let error = format!("{:#}", fetch_to(directory.path(), &url, &checksum).unwrap_err());
         assert!(error.starts_with("cannot download http://127.0.0.1:") && error.contains("curl failed"), "{error}");
     }
 }

@@ -113,7 +113,8 @@ impl Server {
     /// The directory of a release on PATH, or else of the newest one in the cache.
     fn installed(&self, releases: &[Release], cache: &Cache) -> Option<PathBuf> {
         self.on_path(releases).or_else(|| {
-            let cached = releases.iter().filter_map(|release| Some((release.version, cache.find(&release.folder())?)));
+            let cached =
+                releases.iter().filter_map(|release| Some((release.version, cache.find(&release.directory())?)));
             cached.max().map(|(_, directory)| directory)
         })
     }
@@ -135,12 +136,12 @@ impl Server {
     /// The directory in PATH with all programs in a matching version.
     fn on_path(&self, releases: &[Release]) -> Option<PathBuf> {
         let (first, _) = self.programs.first()?;
-        let folder = env::split_paths(&env::var_os("PATH")?).find(|folder| folder.join(first).is_file())?;
+        let directory = env::split_paths(&env::var_os("PATH")?).find(|directory| directory.join(first).is_file())?;
         let fits = |(program, arguments): &(&str, &[&str])| {
-            let version = version_of(&folder.join(program), arguments);
+            let version = version_of(&directory.join(program), arguments);
             version.is_some_and(|version| releases.iter().any(|release| release.version.minor() == version.minor()))
         };
-        self.programs.iter().all(fits).then(|| folder.clone())
+        self.programs.iter().all(fits).then(|| directory.clone())
     }
 
     /// Tries the sources in order, and prints why each one fails.
@@ -148,7 +149,7 @@ impl Server {
         cache.check_space()?;
         for release in releases {
             match self.get(release, cache) {
-                Ok(Some(folder)) => return Ok(Some(folder)),
+                Ok(Some(directory)) => return Ok(Some(directory)),
                 Ok(None) => {}
                 Err(error) => eprintln!("testbed: {error:#}"),
             }
@@ -161,14 +162,15 @@ impl Server {
         if !release.source.is_for(ARCH) || matches!(release.source, Source::Package(_)) && package::tool().is_none() {
             return Ok(None);
         }
-        let name = release.folder();
+        let name = release.directory();
         let _lock = cache.lock(&name)?;
         // Another process may have added it while this one waited for the lock.
-        if let Some(folder) = cache.find(&name) {
-            return Ok(Some(folder));
+        if let Some(directory) = cache.find(&name) {
+            return Ok(Some(directory));
         }
-        let work = cache.work_folder(&name)?;
-        let (work, output) = (work.path(), work.path().join("output"));
+        let work = cache.work_directory(&name)?;
+        let work = work.path();
+        let output = work.join("output");
         fs::create_dir(&output).context("cannot create a directory")?;
         let programs = || self.programs.iter().map(|(program, _)| *program).chain(self.extras.iter().copied());
         eprintln!("testbed: getting {} {} {}, once on this machine", self.name, release.version, release.source);
@@ -182,9 +184,9 @@ impl Server {
     }
 
     /// Checks that all programs start and have the right version.
-    fn check(&self, release: &Release, folder: &Path) -> Result<()> {
+    fn check(&self, release: &Release, directory: &Path) -> Result<()> {
         for (program, arguments) in self.programs {
-            let version = version_of(&folder.join(program), arguments);
+            let version = version_of(&directory.join(program), arguments);
             ensure!(
                 version == Some(release.version),
                 "{program} of {} {} does not start on this machine, or is another version",

@@ -26,11 +26,11 @@ pub(super) struct Module {
 
 /// The files of a directory. A module for another version has `go.VERSION.mod` and `go.VERSION.sum` there.
 macro_rules! sources {
-    ($folder:literal $(, $version:literal)?) => {
+    ($directory:literal $(, $version:literal)?) => {
         [
-            ("go.mod", include_str!(concat!("../../../../offline/servers/", $folder, "/go", $(".", $version,)? ".mod"))),
-            ("go.sum", include_str!(concat!("../../../../offline/servers/", $folder, "/go", $(".", $version,)? ".sum"))),
-            ("main.go", include_str!(concat!("../../../../offline/servers/", $folder, "/main.go"))),
+            ("go.mod", include_str!(concat!("../../../../offline/servers/", $directory, "/go", $(".", $version,)? ".mod"))),
+            ("go.sum", include_str!(concat!("../../../../offline/servers/", $directory, "/go", $(".", $version,)? ".sum"))),
+            ("main.go", include_str!(concat!("../../../../offline/servers/", $directory, "/main.go"))),
         ]
     };
 }

@@ -13,7 +13,7 @@ const TOOLS: [&str; 3] = ["micromamba", "mamba", "conda"];
 /// The first available package manager.
 pub(super) fn tool() -> Option<&'static str> {
     let path = env::var_os("PATH")?;
-    TOOLS.into_iter().find(|tool| env::split_paths(&path).any(|folder| folder.join(tool).is_file()))
+    TOOLS.into_iter().find(|tool| env::split_paths(&path).any(|directory| directory.join(tool).is_file()))
 }
 
 /// Installs packages in `work`, and moves their programs to `output`.

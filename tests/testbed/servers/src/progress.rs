@@ -45,7 +45,8 @@ fn read_lines(text: impl Read + Send + 'static, report: impl Fn(usize)) -> Vec<S
             }
         }
     });
-    let (mut lines, mut last_lines) = (0, Vec::new());
+    let mut lines = 0;
+    let mut last_lines = Vec::new();
     let mut next = Instant::now() + PROGRESS_EVERY;
     loop {
         match receiver.recv_timeout(next.saturating_duration_since(Instant::now())) {
@@ -64,6 +65,8 @@ fn read_lines(text: impl Read + Send + 'static, report: impl Fn(usize)) -> Vec<S
         }
     }
     let _ = reader.join();
+    // curl prints its error once for each try.
+    last_lines.dedup();
     last_lines
 }
 
@@ -73,7 +76,8 @@ mod tests {
 
     #[test]
     fn error_contains_the_output_of_the_command() {
-        let error = run(Command::new("sh").args(["-c", "echo no room >&2; exit 3"]), "x", |_| String::new());
+        let error =
+            run(Command::new("sh").args(["-c", "echo no room >&2; echo no room >&2; exit 3"]), "x", |_| String::new());
         assert_eq!(error.unwrap_err().to_string(), "sh failed: no room");
         let error = run(&mut Command::new("no-such-program"), "x", |_| String::new());
         assert_eq!(error.unwrap_err().to_string(), "cannot start no-such-program");

@@ -93,7 +93,7 @@ pub(super) struct Release {
 
 impl Release {
     /// The name of the release's directory in the cache.
-    pub(super) fn folder(&self) -> String {
+    pub(super) fn directory(&self) -> String {
         let source = match self.source {
             Source::Package(_) => "package",
             Source::Download { .. } => "download",
@@ -195,7 +195,7 @@ mod tests {
 
     #[test]
     fn the_fastest_source_comes_first() {
-        let order = |wanted| releases("kubernetes", wanted).unwrap().iter().map(Release::folder).collect::<Vec<_>>();
+        let order = |wanted| releases("kubernetes", wanted).unwrap().iter().map(Release::directory).collect::<Vec<_>>();
         assert_eq!(order(Wanted::Default), ["kubernetes-1.37.3-download", "kubernetes-1.37.3-module"]);
         assert_eq!(order(Wanted::Version("1.31")), ["kubernetes-1.31.4-package", "kubernetes-1.31.4-download"]);
     }

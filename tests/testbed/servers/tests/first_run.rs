@@ -18,12 +18,13 @@ struct Machine(TempDir);
 
 impl Machine {
     fn new(stand_ins: &[(&str, &str)]) -> Result<Self> {
-        let folder = tempfile::tempdir()?;
-        let bin = folder.path().join("bin");
+        let directory = tempfile::tempdir()?;
+        let bin = directory.path().join("bin");
         fs::create_dir(&bin)?;
         let path = std::env::var_os("PATH").context("no PATH")?;
         for command in REAL {
-            let found = std::env::split_paths(&path).map(|folder| folder.join(command)).find(|file| file.is_file());
+            let found =
+                std::env::split_paths(&path).map(|directory| directory.join(command)).find(|file| file.is_file());
             symlink(found.context(command)?, bin.join(command))?;
         }
         for (command, script) in stand_ins {
@@ -31,7 +32,7 @@ impl Machine {
             fs::write(&path, format!("#!/bin/sh\n{script}\n"))?;
             fs::set_permissions(&path, fs::Permissions::from_mode(0o755))?;
         }
-        Ok(Self(folder))
+        Ok(Self(directory))
     }
 
     fn cache(&self) -> PathBuf {
@@ -99,7 +100,7 @@ fn a_named_directory_must_have_all_programs() {
 }
 
 #[test]
-fn a_folder_of_another_user_is_named() {
+fn a_directory_of_another_user_is_named() {
     let errors = Machine::new(&[]).unwrap().errors(Path::new("/proc/cache"), &mut get_servers()).unwrap();
     assert!(errors.contains("cannot create /proc/cache/servers: set KV_CACHE to a writable directory"), "{errors}");
 }
