@@ -158,6 +158,8 @@ generate: ready ## writes the files that .gitattributes marks as generated
 	@scripts/cargo test --workspace --lib tests::page
 	@scripts/suite monitoring
 	@scripts/suite manifests deploy_is_what
+	@# Afterwards, because it installs the chart with its new copies.
+	@scripts/suite manifests injection_gives_the_golden
 
 .PHONY: fmt
 fmt: ## formats the code

@@ -10,10 +10,9 @@ use support::installation::controller::documents;
 use testbed::Testbed;
 
 use crate::helpers::clusters::{DOCUMENTED, cases, deploy, printed, run};
+use crate::helpers::UPDATE;
 use crate::helpers::helm::chart;
 
-/// If set, the tree is written instead of compared.
-const UPDATE: &str = "KV_WRITE_DOCS";
 const HOW: &str = "update it with\n\n    make generate\n";
 /// Maintained by hand: Vault's scripts and policies, the Terraform module, the Kustomize components, the applications'
 /// NetworkPolicy, and the sources of the dashboard and the alerts.

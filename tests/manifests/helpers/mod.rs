@@ -12,3 +12,6 @@ use std::time::Duration;
 
 /// For one step of a case, on two busy cores.
 pub(crate) const LIMIT: Duration = Duration::from_secs(120);
+
+/// If this variable is set, generated files are written instead of compared.
+pub(crate) const UPDATE: &str = "KV_WRITE_DOCS";

@@ -2,8 +2,10 @@
 //!
 //! No pod runs. A validating policy sees all namespaces, so each case removes its policies.
 
+mod annotations;
 mod charts;
 mod environment;
+mod golden;
 mod installations;
 mod objects;
 mod other_policies;
@@ -22,6 +24,7 @@ use crate::helpers::clusters::cases;
 use crate::helpers::helm::done;
 
 cases! {
+    ApiServer: injection_gives_the_golden_results = golden::unchanged,
     ApiServer: injection_completes_labelled_pods = pods::completed,
     ApiServer: injection_completes_the_pods_of_charts = charts::completed,
     ApiServer: injection_resolves_secrets_and_configmaps = objects::resolved,
@@ -32,6 +35,7 @@ cases! {
     ApiServer: injection_leaves_validation_after_uninstall = installations::reinstalled,
     ApiServer: injection_completes_pods_with_vault_role = service_account::completed,
     ApiServer: released_policies_upgrade_and_roll_back = upgrade::policies,
+    NoServer: injection_annotations_agree_everywhere = annotations::agree,
     NoServer: injection_refuses_values_that_cannot_work = rendering::refused_values,
     NoServer: injection_is_equal_in_chart_and_command = rendering::same_objects,
     NoServer: injection_chooses_the_clusters_api = rendering::versions,

@@ -1,0 +1,94 @@
+//! What the policies make of each pod in `golden/pods/`: the admitted pod or the refusal is in `golden/results/`.
+//!
+//! `make generate` rewrites the results, so a review shows what a change does to pods.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::Path;
+
+use anyhow::{Context as _, Result, ensure};
+use regex::Regex;
+use serde_json::Value;
+use support::paths::repository;
+use testbed::{Testbed, poll_until};
+
+use super::{Release, create_namespace, dry_run, with_release};
+use crate::helpers::{LIMIT, UPDATE};
+
+/// Both labels, with reports. The tag is fixed, so that a new version changes no result.
+const VALUES: &str = "--set=injection.image.tag=golden,calls.enabled=true,restarts.enabled=true,\
+                      vault.addr=https://vault.example,serviceAccountLogin.enabled=true,\
+                      serviceAccountLogin.rolesHaveAudience=true";
+/// The only namespace that a pod may name. All other pods are created in a watched one.
+const UNWATCHED: &str = "unwatched";
+
+/// The content of each file, by its name.
+type Files = BTreeMap<String, String>;
+
+pub(super) async fn unchanged(bed: &Testbed) -> Result<()> {
+    let directory = repository().join("tests/manifests/injection/golden");
+    let pods = read(&directory.join("pods"))?;
+    with_release(bed, "golden", &[VALUES], async |release| {
+        create_namespace(bed, UNWATCHED).await?;
+        wait_for_role_policies(release, &pods).await?;
+        let mut results = Files::new();
+        for (name, pod) in &pods {
+            let result = admit(release, pod).await.with_context(|| name.clone())?;
+            ensure!(result.starts_with("refused:") == name.starts_with("refused-"), "{name} gives {result}");
+            results.insert(name.clone(), result);
+        }
+        let path = directory.join("results");
+        if std::env::var_os(UPDATE).is_some() { write(&path, &results) } else { compare(&read(&path)?, &results) }
+    })
+    .await
+}
+
+/// The installation waits only for the policies of `vault-approle`.
+async fn wait_for_role_policies(release: &Release<'_>, pods: &Files) -> Result<()> {
+    poll_until("the policies for vault-role", LIMIT, || async {
+        let result = admit(release, &pods["refused-role-with-secret-id.yaml"]).await?;
+        Ok(result.contains("Only an AppRole").then_some(()))
+    })
+    .await
+}
+
+async fn admit(release: &Release<'_>, text: &str) -> Result<String> {
+    let pod: Value = serde_yaml::from_str(text)?;
+    let namespace = pod["metadata"]["namespace"].as_str().unwrap_or(&release.namespace);
+    let mut stored = match dry_run(release.bed, namespace, &pod).await? {
+        Ok(stored) => stored,
+        Err(message) => return Ok(format!("refused: |-\n  {message}\n")),
+    };
+    let metadata = stored["metadata"].as_object_mut().context("no metadata")?;
+    metadata.retain(|name, _| ["name", "labels", "annotations"].contains(&name.as_str()));
+    stored.as_object_mut().context("not an object")?.remove("status");
+    let random_name = Regex::new("kube-api-access-[a-z0-9]{5}")?;
+    Ok(random_name.replace_all(&serde_yaml::to_string(&stored)?, "kube-api-access").into_owned())
+}
+
+fn compare(expected: &Files, found: &Files) -> Result<()> {
+    let mut different: Vec<&String> = expected.keys().filter(|name| !found.contains_key(*name)).collect();
+    different.extend(found.keys().filter(|name| expected.get(*name) != found.get(*name)));
+    ensure!(different.is_empty(), "the results differ for {different:?}: run `make generate`, and read `git diff`");
+    Ok(())
+}
+
+fn read(directory: &Path) -> Result<Files> {
+    let mut files = Files::new();
+    for entry in fs::read_dir(directory).with_context(|| format!("cannot list {}", directory.display()))? {
+        let entry = entry?;
+        files.insert(entry.file_name().to_string_lossy().into_owned(), fs::read_to_string(entry.path())?);
+    }
+    Ok(files)
+}
+
+fn write(directory: &Path, files: &Files) -> Result<()> {
+    if directory.exists() {
+        fs::remove_dir_all(directory)?;
+    }
+    fs::create_dir(directory)?;
+    for (name, content) in files {
+        fs::write(directory.join(name), content)?;
+    }
+    Ok(())
+}

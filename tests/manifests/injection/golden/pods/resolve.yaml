@@ -1,0 +1,18 @@
+apiVersion: v1
+kind: Pod
+metadata:
+  name: web
+  labels:
+    pod.boostport.com/vault-approle: shop.db
+  annotations:
+    pod.boostport.com/vault-resolve: secret/db, configmap/web
+    pod.boostport.com/vault-unresolved-references: refuse
+spec:
+  automountServiceAccountToken: false
+  containers:
+    - name: app
+      image: app
+      env: [{name: PASSWORD, valueFrom: {secretKeyRef: {name: db, key: password}}}]
+      envFrom: [{configMapRef: {name: settings}, prefix: APP_}]
+      volumeMounts: [{name: config, mountPath: /etc/app.yaml, subPath: app.yaml}]
+  volumes: [{name: config, configMap: {name: web, defaultMode: 288}}]
