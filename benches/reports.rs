@@ -17,6 +17,7 @@ use tokio_rustls::TlsConnector;
 use wire::proof::{CALL_PORT, PROTOCOL};
 use wire::report::{Failure, PATH, REPEAT_INTERVAL};
 
+use self::restart::{ADDRESSES, USER};
 use crate::delivery;
 use crate::helpers::controller::{Controller, Settings};
 use crate::helpers::receivers::container_id;
@@ -26,9 +27,6 @@ use crate::helpers::sizes::Sizes;
 
 const SECTION: &str = "pending";
 const DELIVERIES: &str = "random";
-const USER: &str = "bench-reports";
-/// The first address of this section's pods.
-const ADDRESSES: u16 = 10_000;
 /// A slow report must not delay the next ones.
 const PARALLEL: usize = 256;
 

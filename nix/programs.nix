@@ -31,7 +31,8 @@ in
     paths = [
       "src"
       "crates"
-      "init"
+      "init/build.rs"
+      "init/wire"
       "deploy/monitoring"
     ];
     rustflags = [
@@ -45,7 +46,10 @@ in
   init = static {
     package = "kubernetes-vault-init";
     profile = "init";
-    paths = [ "init" ];
+    paths = [
+      "crates/references"
+      "init"
+    ];
   };
   sample-app = static {
     package = "sample-app";

@@ -15,13 +15,20 @@ let
   targets =
     member: kind: directory:
     map (target: "${member.path}/${target.path or "${directory}/${target.name}.rs"}") (member.manifest.${kind} or [ ]);
+  library = member: if member.manifest ? lib.path then [ "${member.path}/${member.manifest.lib.path}" ] else [ ];
+  allTargets =
+    member:
+    library member
+    ++ targets member "bin" "src/bin"
+    ++ targets member "test" "tests"
+    ++ targets member "bench" "benches";
   standIn = member: ''
     if [ ! -e ${member.path}/src ]; then
       mkdir -p ${member.path}/src
       : > ${member.path}/src/lib.rs
       echo 'fn main() {}' > ${member.path}/src/main.rs
     fi
-    for target in ${toString (targets member "bin" "src/bin" ++ targets member "test" "tests" ++ targets member "bench" "benches")}; do
+    for target in ${toString (allTargets member)}; do
       mkdir -p "$(dirname "$target")"
       [ -e "$target" ] || echo 'fn main() {}' > "$target"
     done

@@ -13,11 +13,13 @@ use testbed::fake_pods::{self, FakePod, NODE, simulated_ip};
 use testbed::poll_until;
 use tokio::process::Command;
 
-use super::{ADDRESSES, USER};
 use crate::helpers::controller::Controller;
 use crate::helpers::report::{Report, Target, quantile};
 use crate::helpers::rig::Rig;
 
+pub(super) const USER: &str = "bench-reports";
+/// The first address of this section's pods.
+pub(super) const ADDRESSES: u16 = 10_000;
 const SECTION: &str = "secrets";
 /// Their rollouts never finish, so they must fit into `restarts.inFlight`.
 const DEPLOYMENTS: u16 = 5;

@@ -5,7 +5,7 @@ use std::time::Duration;
 use anyhow::{Context as _, Result};
 use serde_json::json;
 
-use super::{COMPARED, Run, Runs, SECTION, Started, set_up_vault};
+use super::runs::{Runs, SECTION, set_up_vault};
 use crate::helpers::controller::{Controller, Settings};
 use crate::helpers::distance;
 use crate::helpers::report::{Report, Target, quantile};
@@ -46,16 +46,4 @@ pub(crate) async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Re
         report.note(format!("{name}: {ours:.1} ms, and Vault Agent {agent:.0} ms"));
     }
     controller.stop().await
-}
-
-impl Runs<'_> {
-    async fn with_login(&mut self) -> Result<Run> {
-        let Some(token) = self.login.account_token.clone() else { return self.init_container(COMPARED).await };
-        let directory = self.next_directory();
-        std::fs::create_dir_all(directory.join(SECTION))?;
-        let mut command = self.our_command(COMPARED, &directory);
-        command.env_remove("VAULT_ROLE_ID").env("VAULT_AUTH_ROLE", SECTION).env("VAULT_AUTH_TOKEN_PATH", token);
-        command.env("VAULT_ADDR", &self.login.address).envs(self.login.ca.iter().map(|ca| ("VAULT_CACERT", ca)));
-        Started::new(&mut command, COMPARED, directory)?.finish().await.context("the init container")
-    }
 }

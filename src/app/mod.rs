@@ -131,7 +131,8 @@ pub async fn run(config: Config, stop: CancellationToken) -> Result<(), Error> {
                 approle_mount: config.vault.approle_mount.clone(),
                 certificate: node.certificate.clone(),
             };
-            let (queries, other_clusters) = (explainer.queries.clone(), OtherClusters::default());
+            let queries = explainer.queries.clone();
+            let other_clusters = OtherClusters::default();
             control_socket::start(&config, &node, explainer, state.clone(), other_clusters.clone(), &tasks).await;
             match node.identity.clone() {
                 Some(identity) => gossip::start(&node, identity, metrics.clone(), other_clusters, &tasks),

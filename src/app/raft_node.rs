@@ -70,7 +70,8 @@ pub(super) async fn start(
 ) -> Result<Node, Error> {
     let random = RandomSource::system();
     let Peers { directory, uid, is_alone, ip } = peers;
-    let (scope, now) = (options::scope(config), identity.clock.now());
+    let scope = options::scope(config);
+    let now = identity.clock.now();
     let certificate = identity::establish(identity).await?;
     let identity = certificate.clone().filter(|_| !is_alone);
     let store = open(&config.raft_dir).await?;
@@ -82,7 +83,9 @@ pub(super) async fn start(
         now,
     };
     let marker = marker::claim(&store, claimant.clone()).await?;
-    let (boot, node, bound_to_pod) = (BootId(random.next_u64()), marker.node, claimant.bound_to_pod);
+    let boot = BootId(random.next_u64());
+    let node = marker.node;
+    let bound_to_pod = claimant.bound_to_pod;
     let network = identity.clone().map(|identity| {
         let network: Arc<dyn Network> =
             Arc::new(TlsNetwork { identity, channel: Channel::Raft, ip, handshakes: Runtime::current() });

@@ -68,12 +68,15 @@ impl MetricsTls {
             Some(ClientCas::File(path)) => {
                 let watched = WatchedFiles::new([path.clone()]);
                 this.trust_cas_from_file(path)?;
-                let (own, file) = (Arc::clone(&this), path.clone());
+                let own = Arc::clone(&this);
+                let file = path.clone();
                 let load = move || own.trust_cas_from_file(&file);
                 tasks.spawn(tls_reload::run(watched, TlsUse::MetricsClients, this.metrics.clone(), load));
             }
             Some(ClientCas::VaultPki(mounts)) => {
-                let (own, vault, mounts) = (Arc::clone(&this), vault.clone(), mounts.clone());
+                let own = Arc::clone(&this);
+                let vault = vault.clone();
+                let mounts = mounts.clone();
                 tasks.spawn(async move {
                     let failing = |failing| own.metrics.tls_reloaded(TlsUse::MetricsClients, failing);
                     vault
@@ -86,7 +89,8 @@ impl MetricsTls {
             ServingCertificate::Files { cert, key } => {
                 let watched = WatchedFiles::new([cert.clone(), key.clone()]);
                 this.load_certificate_files(cert, key)?;
-                let (own, files) = (Arc::clone(&this), (cert.clone(), key.clone()));
+                let own = Arc::clone(&this);
+                let files = (cert.clone(), key.clone());
                 let load = move || own.load_certificate_files(&files.0, &files.1);
                 tasks.spawn(tls_reload::run(watched, TlsUse::Metrics, this.metrics.clone(), load));
             }
@@ -99,10 +103,12 @@ impl MetricsTls {
                     ip_sans: own_address().map(|ip| ip.to_string()).unwrap_or_default(),
                     ..CertificateRequest::default()
                 };
-                let (own, vault) = (Arc::clone(&this), vault.clone());
+                let own = Arc::clone(&this);
+                let vault = vault.clone();
                 let clock = own.clock.clone();
                 tasks.spawn(async move {
-                    let (now, never) = (move || clock.now().0 / 1000, Notify::new());
+                    let now = move || clock.now().0 / 1000;
+                    let never = Notify::new();
                     vault
                         .run_certificate_renewal(request, None, &never, now, |issued| {
                             own.use_issued_certificate(&issued)

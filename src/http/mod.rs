@@ -33,7 +33,8 @@ pub(crate) async fn start(
     tasks: &Tasks,
 ) -> Result<(), tls::Error> {
     listen(config.health.address, "health.address", health_routes(endpoints.clone()), Options::default(), tasks).await;
-    let (address, routes) = (config.prometheus.address, metrics_routes(endpoints));
+    let address = config.prometheus.address;
+    let routes = metrics_routes(endpoints);
     let options = Options { tls: None, observer: Some(metrics.clone()) };
     let Some(tls) = &config.prometheus.tls else {
         listen(address, "prometheus.address", routes, options, tasks).await;

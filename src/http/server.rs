@@ -66,7 +66,8 @@ pub(super) async fn serve(listener: TcpListener, routes: Router, options: Option
             accepted = accept::or_pause("http", listener.accept()) => accepted,
         };
         let Some((stream, from)) = accepted else { continue };
-        let (serving, from) = (Arc::clone(&serving), from.ip().to_canonical());
+        let serving = Arc::clone(&serving);
+        let from = from.ip().to_canonical();
         let slot = limit.enter(from);
         tokio::spawn(async move {
             tokio::select! {

@@ -87,7 +87,8 @@ impl Socket {
             let Some((stream, _)) = accepted else { continue };
             // At the limit, close new connections: the existing ones have a time limit.
             let Ok(place) = connections.clone().try_acquire_owned() else { continue };
-            let (control, stop) = (control.clone(), stop.clone());
+            let control = control.clone();
+            let stop = stop.clone();
             tokio::spawn(async move {
                 let _place = place;
                 tokio::select! {

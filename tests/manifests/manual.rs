@@ -3,6 +3,7 @@
 use anyhow::{Result, ensure};
 use serde_json::{Value, json};
 use support::pages::block;
+use support::postgres::{ADMIN, ADMIN_PASSWORD, Postgres};
 use testbed::network::BRIDGE_IP;
 use testbed::{Testbed, poll_until};
 
@@ -10,7 +11,6 @@ use crate::helpers::LIMIT;
 use crate::helpers::clusters::{cases, file};
 use crate::helpers::helm::remove_release;
 use crate::helpers::pages::{APPLICATIONS, INSTALLATION, RECOVERY, steps};
-use crate::helpers::postgres::{ADMIN, ADMIN_PASSWORD, Postgres};
 use crate::helpers::shell::Shell;
 
 cases! {

@@ -9,8 +9,8 @@ use serde_json::Value;
 use support::installation::controller::documents;
 use testbed::Testbed;
 
-use crate::helpers::clusters::{DOCUMENTED, cases, deploy, printed, run};
 use crate::helpers::UPDATE;
+use crate::helpers::clusters::{DOCUMENTED, cases, deploy, printed, run};
 use crate::helpers::helm::chart;
 
 const HOW: &str = "update it with\n\n    make generate\n";

@@ -2,11 +2,12 @@
 
 use std::time::Duration;
 
+use wire::report::Failure;
+
 use super::ids::{AttemptId, RoleName};
 use super::limits::Limit;
 use super::pod::PodError;
 use super::problem::Problem;
-use super::report::{Failure, time_left};
 use super::restart::{Obstacle, Owner};
 use super::vault_error::VaultError;
 
@@ -142,7 +143,7 @@ impl Announcement {
             Self::CaConfigMapNotWritten(cause) => format!("A pod that authenticates needs the controller's CA, but {} The controller tries again.", sentences(cause)),
             Self::NotInjected => "This pod has the label pod.boostport.com/vault-approle, but no admission policy has added the init container. It gets no secrets, and a vault: reference in a variable stays text. Run kubernetes-vault check --injection, and then create the pod again. If the application has stored that text as its password, change the password.".into(),
             Self::ReferenceNotResolved(warning) => format!("The init container warns: {warning}"),
-            Self::RefreshFailed(failure) => format!("keep cannot refresh this pod's secrets: {}", sentences(&failure.problem())),
+            Self::RefreshFailed(failure) => format!("keep cannot refresh this pod's secrets: {}", sentences(&refresh_problem(*failure))),
             Self::RefreshRecovered => "keep refreshes this pod's secrets again.".into(),
             Self::SecretExpiring(left) => format!("The token or a secret of this pod expires {}, and keep has no new one. The log of keep has the cause.", time_left(*left)),
             Self::ReplacedSecretExpiring(left) => format!("The application has started with credentials that expire {}. keep has new ones, but a variable changes only in a restart. Restart the pod, and see docs/rotation.md.", time_left(*left)),
@@ -171,6 +172,30 @@ impl Announcement {
         } else {
             Self::RoleRefused(role.clone(), cause)
         }
+    }
+}
+
+pub(super) fn refresh_problem(failure: Failure) -> Problem {
+    let (cause, remedy) = match failure {
+        Failure::VaultUnavailable => ("Vault does not answer, is sealed, or is not trusted", "check Vault"),
+        Failure::NotWritten => ("a new value cannot be written", "check its key and its value, and the volume's size"),
+        Failure::NoToken => ("the token has expired or was revoked, and there is no new one", "check the pod's role"),
+        Failure::Reload => {
+            ("the application does not accept the request to reload", "check the URL in vault-on-change")
+        }
+        // `Refused`. The enum is open only for programs outside of this workspace.
+        _ => ("Vault refuses a secret, or has none at its path", "check the secret and the policy"),
+    };
+    Problem::new(cause, format!("{remedy}; the log of keep has the details"))
+}
+
+/// For example "in 25 min".
+pub(super) fn time_left(left: Duration) -> String {
+    match left.as_secs() {
+        0 => "now".to_owned(),
+        seconds @ ..120 => format!("in {seconds} s"),
+        seconds @ ..7_200 => format!("in {} min", seconds / 60),
+        seconds => format!("in {} h", seconds / 3_600),
     }
 }
 

@@ -101,7 +101,9 @@ impl Reconciler {
         if !matches!(decide(pod), Decision::Wait | Decision::Deliver(_)) {
             return self.pod_removed(&pod.reference);
         }
-        let (is_listed, list, uid) = (self.is_listed, self.pod_list, &pod.reference.uid);
+        let is_listed = self.is_listed;
+        let list = self.pod_list;
+        let uid = &pod.reference.uid;
         let namespace = self.open(&pod.reference.namespace);
         let before = namespace.waiting.remove(uid);
         if has_started(pod) {
@@ -204,7 +206,9 @@ impl Reconciler {
             namespace.stored = Some(version.clone());
         }
         namespace.written = Some((version, in_flight.generation));
-        (namespace.failures, namespace.failure, namespace.not_before) = (0, None, now + WRITE_PAUSE);
+        namespace.failures = 0;
+        namespace.failure = None;
+        namespace.not_before = now + WRITE_PAUSE;
     }
 
     pub fn searched(&mut self, name: &Arc<str>, has_pod: bool) {

@@ -114,7 +114,8 @@ impl Ledger {
         }
         if !self.entries.contains_key(&claim.key) {
             self.make_room()?;
-            let (mut pod, role) = (claim.pod.clone(), claim.role.clone());
+            let mut pod = claim.pod.clone();
+            let role = claim.role.clone();
             if pod.uid == claim.key.pod {
                 // A command that was read from the log holds the uid twice. Sharing one copy saves memory.
                 pod.uid = claim.key.pod.clone();

@@ -94,7 +94,8 @@ pub fn ca_config_map(service: &str) -> String {
 /// and for a list or watch that selects by name.
 pub fn ca_uses(watched: Option<&str>, service: &str) -> [Use; 4] {
     ["create", "patch", "list", "watch"].map(|verb| {
-        let (namespace, name) = (watched.map(str::to_owned), Some(ca_config_map(service)));
+        let namespace = watched.map(str::to_owned);
+        let name = Some(ca_config_map(service));
         Use {
             purpose: Purpose::Ca,
             permission: Permission { group: "", resource: "configmaps", verb, namespace, name },

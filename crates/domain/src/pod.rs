@@ -10,7 +10,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::ids::{ContainerId, InvalidRoleName, PodRef, RoleName, Timestamp};
-use super::label::ROLE_LABEL;
 
 pub const ROLE_ANNOTATION: &str = "pod.boostport.com/vault-approle";
 /// Names the init container that receives the push.
@@ -161,7 +160,7 @@ pub enum PodError {
     /// The missing annotation, and another one that may be a misspelling of it.
     #[error(
         "the annotation {0} is missing{misspelt}; a pod needs both {ROLE_ANNOTATION} and {CONTAINER_ANNOTATION}, \
-         which the admission policy adds to a new pod with the label {ROLE_LABEL}",
+         which the admission policy adds to a new pod with the label {ROLE_ANNOTATION}",
         misspelt = .1.as_deref().map_or_else(String::new, |other| format!(" (there is {other})"))
     )]
     AnnotationMissing(&'static str, Option<Arc<str>>),
@@ -346,7 +345,9 @@ pub fn start_outcome(found: Option<&Pod>, reference: &PodRef, id: &ContainerId) 
     if let Some(status) = status
         && let Some(end) = termination_of(status, id)
     {
-        let (code, message, at) = (end.exit_code, end.message.clone(), end.at);
+        let code = end.exit_code;
+        let message = end.message.clone();
+        let at = end.at;
         return StartOutcome::Exited { code, message, at, next: start_after(status, id) };
     }
     let Some(status) = status.filter(|_| !pod.phase.is_final()) else {

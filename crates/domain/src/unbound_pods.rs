@@ -40,11 +40,13 @@ impl ComparedPods {
             Judgement::Open | Judgement::Allowed(_) => return,
             Judgement::Denied(None) => "add a binding, or correct the pods".to_owned(),
             Judgement::Denied(Some((binding, field))) => {
-                let (name, file) = (&binding.name, &binding.file);
+                let name = &binding.name;
+                let file = &binding.file;
                 format!("add a binding, or correct the pods: {name} ({file}) matches except for {}", field.label())
             }
         };
-        let (reference, service_account) = (pod.reference.clone(), pod.service_account.clone());
+        let reference = pod.reference.clone();
+        let service_account = pod.service_account.clone();
         self.unbound.push(UnboundPod { pod: reference, service_account, role, owner: owner(pod), remedy });
     }
 

@@ -113,7 +113,8 @@ pub async fn try_own_token(client: &kube::Client, source: ConfigSource) -> Optio
 /// Creates an Event on a pod as a dry run.
 pub async fn try_event(client: &kube::Client, namespace: &str, now: Timestamp) -> Result<(), AccessError> {
     let text = |text: &str| Some(text.to_owned());
-    let (kind, name) = (text("Pod"), text("kubernetes-vault-check"));
+    let kind = text("Pod");
+    let name = text("kubernetes-vault-check");
     let event = Event {
         metadata: ObjectMeta { generate_name: name.clone(), ..ObjectMeta::default() },
         event_time: i64::try_from(now.0)

@@ -105,7 +105,8 @@ impl AnnotationName {
             return Self::Other;
         }
         let distance = |annotation: &str| strsim::osa_distance(&lower, annotation);
-        let (to_role, to_container) = (distance(ROLE_ANNOTATION), distance(CONTAINER_ANNOTATION));
+        let to_role = distance(ROLE_ANNOTATION);
+        let to_container = distance(CONTAINER_ANNOTATION);
         let may_be = |annotation: &str, distance: usize| {
             distance <= MAX_TYPOS
                 || lower.starts_with(PREFIX)

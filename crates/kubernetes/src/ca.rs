@@ -54,7 +54,8 @@ impl CaPublisher {
         let feed = Feed::new(self.writer.client.clone(), self.watched.clone());
         let (sender, mut observations) = mpsc::channel(MAX_OBSERVATIONS);
         let mut observer = Box::pin(Observer::new(&self.writer, &self.watched, sender).run());
-        let (mut answers, mut scan) = (FuturesUnordered::new(), pin!(Fuse::terminated()));
+        let mut answers = FuturesUnordered::new();
+        let mut scan = pin!(Fuse::terminated());
         let mut data = (self.data)().map(Arc::new);
         let mut tick = interval(TICK);
         tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -120,7 +121,8 @@ async fn namespaces_of_running_pods(feed: &Feed) -> BTreeSet<Arc<str>> {
 
 impl Run {
     fn new() -> Self {
-        let (reconciler, log_limit) = (Reconciler::default(), LogLimit::default());
+        let reconciler = Reconciler::default();
+        let log_limit = LogLimit::default();
         Self { reconciler, started: Instant::now(), log_limit, has_logged_permission: false }
     }
 

@@ -41,7 +41,7 @@ pub async fn list(client: &kube::Client) -> Result<Vec<Kubelet>, AccessError> {
     let add = |node: Node| {
         kubelets.push(Kubelet { node: node.metadata.name, version: node.status.node_info.kubelet_version });
     };
-    pages::list(ListParams::default(), request, add).await?;
+    pages::list(ListParams::default(), pages::MAX_ITEMS, request, add).await?;
     Ok(kubelets)
 }
 

@@ -1,5 +1,7 @@
 //! Reads the labels and the annotation of Namespaces, for bindings that depend on them.
 
+use std::future::ready;
+
 use k8s_openapi::api::core::v1::Namespace as ApiNamespace;
 use kube::Api;
 use kube::api::{ListParams, ObjectMeta, WatchParams};
@@ -7,7 +9,7 @@ use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
 use super::access::AccessError;
-use super::pages::{self, Change, WATCH_LIMIT};
+use super::pages::{self, Change, MAX_ITEMS, WATCH_LIMIT};
 use domain::backoff::ATTEMPT;
 use domain::binding::{Namespace, Namespaces, ROLES_ANNOTATION};
 use util::log_limit::LogLimit;
@@ -17,13 +19,15 @@ pub async fn list(client: &kube::Client) -> Result<(Namespaces, String), AccessE
     let api: &Api<ApiNamespace> = &Api::all(client.clone());
     let mut all = Namespaces::default();
     let request = |params| async move { api.list_metadata(&params).await };
-    let version = pages::list(ListParams::default(), request, |one| _ = update(&mut all, one.metadata)).await?;
+    let version =
+        pages::list(ListParams::default(), MAX_ITEMS, request, |one| _ = update(&mut all, one.metadata)).await?;
     Ok((all, version))
 }
 
 /// Keeps `known` up to date. After an error, the last state stays in use.
 pub async fn run(client: &kube::Client, known: &watch::Sender<Namespaces>) {
-    let (mut failures, log_limit) = (0, LogLimit::<()>::default());
+    let mut failures = 0;
+    let log_limit = LogLimit::<()>::default();
     loop {
         match timeout(WATCH_LIMIT, list_and_watch(client, known)).await {
             Ok(Err(error)) => {
@@ -39,7 +43,7 @@ pub async fn run(client: &kube::Client, known: &watch::Sender<Namespaces>) {
 }
 
 async fn list_and_watch(client: &kube::Client, known: &watch::Sender<Namespaces>) -> Result<(), AccessError> {
-    let (all, version) = list(client).await?;
+    let (all, mut version) = list(client).await?;
     known.send_if_modified(|known| std::mem::replace(known, all) != *known);
     let api: Api<ApiNamespace> = Api::all(client.clone());
     let apply = |change| {
@@ -47,8 +51,9 @@ async fn list_and_watch(client: &kube::Client, known: &watch::Sender<Namespaces>
             Change::Applied(metadata) => update(all, metadata),
             Change::Deleted(metadata) => all.remove_mut(&metadata.name.unwrap_or_default()),
         });
+        ready(())
     };
-    pages::watch_metadata(&api, &WatchParams::default(), &version, apply).await
+    pages::watch_metadata(&api, &WatchParams::default(), &mut version, apply).await
 }
 
 /// Returns whether anything changed.

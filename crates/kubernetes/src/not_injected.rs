@@ -4,6 +4,7 @@
 //! It reads only the metadata of labelled pods, and keeps only the UIDs of those that it reports.
 
 use std::collections::HashSet;
+use std::future::ready;
 use std::time::Duration;
 
 use kube::api::{ObjectMeta, PartialObjectMeta, WatchParams};
@@ -11,7 +12,7 @@ use tokio::time::{sleep, timeout};
 
 use super::NOT_ENDED;
 use super::access::AccessError;
-use super::pages::{self, Change, WATCH_LIMIT};
+use super::pages::{self, Change, MAX_ITEMS, WATCH_LIMIT};
 use super::unserved::{not_ended, pod_api};
 use super::watch::NamespaceFilter;
 use delivery::ports::EventRecorder;
@@ -79,10 +80,14 @@ impl NotInjectedPods {
         let request = |params| async move { api.list_metadata(&params).await };
         let mut count = 0;
         let add = |pod: PartialObjectMeta<_>| count = apply(Change::Applied(pod.metadata));
-        let version = pages::list(not_ended().labels(ROLE_LABEL), request, add).await?;
+        let mut version = pages::list(not_ended().labels(ROLE_LABEL), MAX_ITEMS, request, add).await?;
         set_count(count);
         let params = WatchParams::default().fields(NOT_ENDED).labels(ROLE_LABEL);
-        pages::watch_metadata(api, &params, &version, |change| set_count(apply(change))).await
+        let visit = |change| {
+            set_count(apply(change));
+            ready(())
+        };
+        pages::watch_metadata(api, &params, &mut version, visit).await
     }
 
     /// The mutating policy and the Kustomize component add the annotation together with the container.

@@ -15,8 +15,8 @@ use super::access::{AccessError, answered};
 /// A page of pods or nodes has about 2 MB.
 const PAGE_ITEMS: u32 = 200;
 
-/// Up to 200,000 objects. Kubernetes supports clusters of 150,000 pods.
-const MAX_PAGES: usize = 1_000;
+/// Kubernetes supports clusters of 150,000 pods.
+pub(crate) const MAX_ITEMS: u32 = 200_000;
 
 /// After this time the caller lists again, so a watch that fell silent hides a change no longer.
 pub(crate) const WATCH_LIMIT: Duration = Duration::from_secs(280);
@@ -29,14 +29,16 @@ pub(crate) enum Change {
 /// Passes each item to `visit`, and keeps one page in memory. Returns the version of the list.
 pub(crate) async fn list<T: Clone, F>(
     selectors: ListParams,
+    items_max: u32,
     request: impl Fn(ListParams) -> F,
     mut visit: impl FnMut(T),
 ) -> Result<String, AccessError>
 where
     F: Future<Output = Result<ObjectList<T>, kube::Error>>,
 {
+    let pages_max = (items_max / PAGE_ITEMS) as usize;
     let mut params = selectors.limit(PAGE_ITEMS);
-    for _ in 0..MAX_PAGES {
+    for _ in 0..pages_max {
         let page = answered(request(params.clone())).await?;
         page.items.into_iter().for_each(&mut visit);
         params.continue_token = page.metadata.continue_.filter(|token| !token.is_empty());
@@ -44,27 +46,33 @@ where
             return Ok(page.metadata.resource_version.unwrap_or_default());
         }
     }
-    Err(AccessError::TooManyPages(MAX_PAGES))
+    Err(AccessError::TooManyPages(pages_max))
 }
 
-/// Passes each change since `version` to `visit`, until the API server ends the watch.
-pub(crate) async fn watch_metadata<K>(
+/// Passes each change since `version` to `visit` and advances `version`, until the API server ends the watch.
+pub(crate) async fn watch_metadata<K, F: Future<Output = ()>>(
     api: &Api<K>,
     params: &WatchParams,
-    version: &str,
-    mut visit: impl FnMut(Change),
+    version: &mut String,
+    mut visit: impl FnMut(Change) -> F,
 ) -> Result<(), AccessError>
 where
     K: Resource + Clone + DeserializeOwned + Debug,
 {
     let mut events = pin!(answered(api.watch_metadata(params, version)).await?);
     while let Some(event) = events.try_next().await? {
-        match event {
-            WatchEvent::Added(one) | WatchEvent::Modified(one) => visit(Change::Applied(one.metadata)),
-            WatchEvent::Deleted(one) => visit(Change::Deleted(one.metadata)),
-            WatchEvent::Bookmark(_) => {}
+        let change = match event {
+            WatchEvent::Added(one) | WatchEvent::Modified(one) => Change::Applied(one.metadata),
+            WatchEvent::Deleted(one) => Change::Deleted(one.metadata),
+            WatchEvent::Bookmark(bookmark) => {
+                *version = bookmark.metadata.resource_version;
+                continue;
+            }
             WatchEvent::Error(status) => return Err(kube::Error::Api(status).into()),
-        }
+        };
+        let (Change::Applied(metadata) | Change::Deleted(metadata)) = &change;
+        *version = metadata.resource_version.clone().unwrap_or_default();
+        visit(change).await;
     }
     Ok(())
 }
@@ -79,7 +87,8 @@ mod tests {
     #[tokio::test]
     async fn a_list_without_end_is_an_error() {
         let api: &Api<Pod> = &Api::all(FakeApi::new([], Answer::Json(200, page("1", "more", &[]))).client());
-        let listed = list(ListParams::default(), |params| async move { api.list(&params).await }, drop).await;
-        assert_eq!(listed, Err(AccessError::TooManyPages(MAX_PAGES)));
+        let listed =
+            list(ListParams::default(), MAX_ITEMS, |params| async move { api.list(&params).await }, drop).await;
+        assert_eq!(listed, Err(AccessError::TooManyPages(1_000)));
     }
 }

@@ -25,15 +25,13 @@ use kube::Api;
 use kube::api::ListParams;
 use parking_lot::Mutex;
 use tokio::sync::watch;
-use tokio::time::{Instant, timeout};
+use tokio::time::Instant;
 
 pub use self::own::OwnPod;
 pub use self::parse::Peer;
 pub use self::watcher::PeerWatcher;
-use util::causes::with_causes;
+use crate::access::{AccessError, answered};
 
-/// Includes connecting. The caller tries again a few seconds later.
-const REQUEST_LIMIT: Duration = Duration::from_secs(10);
 /// A slice holds up to 100 endpoints. A longer list is an error.
 const MAX_SLICES: u32 = 50;
 /// While listing slices is forbidden, Endpoints are read instead. Permissions may be granted later.
@@ -55,6 +53,17 @@ pub struct PeersError {
 }
 
 impl PeersError {
+    fn new(what: String, error: AccessError) -> Self {
+        match error {
+            AccessError::Unauthenticated(cause) => {
+                Self { what, cause, remedy: " (is the service account's token mounted and valid?)", code: Some(401) }
+            }
+            AccessError::Answered { code, message } => Self { what, cause: message, remedy: "", code: Some(code) },
+            AccessError::Unreachable(cause) => failed(what, cause),
+            AccessError::TooManyPages(_) => failed(what, error.to_string()),
+        }
+    }
+
     /// Whether the service account lacks the permission.
     pub fn is_forbidden(&self) -> bool {
         self.code == Some(403)
@@ -163,7 +172,8 @@ impl PeerDirectory {
         drop(access);
         let warned = self.shared.warned_slices.swap(true, Relaxed);
         if !warned {
-            let (namespace, reason) = (&*self.namespace, fallback_reason(error));
+            let namespace = &*self.namespace;
+            let reason = fallback_reason(error);
             tracing::warn!(namespace, "peers are read from Endpoints every few seconds: {reason}");
         }
     }
@@ -214,19 +224,7 @@ impl PeerDirectory {
         what: impl Fn() -> String,
         request: impl Future<Output = Result<T, kube::Error>>,
     ) -> Result<T, PeersError> {
-        let Ok(answer) = timeout(REQUEST_LIMIT, request).await else {
-            return Err(failed(what(), format!("no answer within {} s", REQUEST_LIMIT.as_secs())));
-        };
-        answer.map_err(|error| match error {
-            // kube's error would print all fields of the answer.
-            kube::Error::Api(status) => PeersError {
-                what: what(),
-                remedy: if status.code == 401 { " (is the service account's token mounted and valid?)" } else { "" },
-                code: Some(status.code),
-                cause: status.message,
-            },
-            error => failed(what(), with_causes(&error)),
-        })
+        answered(request).await.map_err(|error| PeersError::new(what(), error))
     }
 }
 

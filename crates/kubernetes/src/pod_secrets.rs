@@ -2,10 +2,11 @@
 
 use k8s_openapi::api::core::v1::{Container, ContainerStatus, Pod};
 use kube::ResourceExt;
+use references::variable::is_reference;
 
 use super::unserved::ROLE_ID_VARIABLE;
 use domain::explain::ConfigError;
-use domain::label::{ESCAPED_ANNOTATION, is_reference};
+use domain::label::ESCAPED_ANNOTATION;
 use domain::pod::{CONTAINER_ANNOTATION, LOGIN_ANNOTATION};
 
 /// Each of the kubelet's errors for a `fileKeyRef` contains one of these.
@@ -46,7 +47,8 @@ pub(super) fn config_error(pod: &Pod) -> Option<ConfigError> {
         }
         let role_id = container.env.iter().flatten().find(|env| env.name == ROLE_ID_VARIABLE)?;
         let source = role_id.value_from.as_ref()?.config_map_key_ref.as_ref()?;
-        let (config_map, key) = (source.name.clone(), source.key.clone());
+        let config_map = source.name.clone();
+        let key = source.key.clone();
         let errors = [format!("configmap \"{config_map}\" not found"), format!("couldn't find key {key} in ConfigMap")];
         errors.iter().any(|words| message.contains(words)).then_some(ConfigError::RoleId { config_map, key })
     })
@@ -84,15 +86,6 @@ mod tests {
             "status": {"containerStatuses": [{"name": name, "state": state}]},
         }))
         .unwrap()
-    }
-
-    #[test]
-    fn values_agree_with_the_table_of_references() {
-        let table = include_str!("../../../tests/fixtures/references.tsv");
-        for row in table.lines().filter(|line| !line.starts_with('#')).map(|line| line.split('\t').collect::<Vec<_>>())
-        {
-            assert_eq!(is_reference(row[2]), row[0] != "text", "{row:?}");
-        }
     }
 
     #[test]

@@ -154,7 +154,8 @@ impl SlimPod {
 
     pub(super) fn into_pod(self) -> Result<Pod, NoIdentity> {
         let Self { metadata, spec, status } = self;
-        let (spec, status) = (spec.unwrap_or_default(), status.unwrap_or_default());
+        let spec = spec.unwrap_or_default();
+        let status = status.unwrap_or_default();
         let reference = PodRef {
             namespace: given(metadata.namespace).ok_or(NoIdentity("namespace"))?.into(),
             name: given(metadata.name).ok_or(NoIdentity("name"))?.into(),
@@ -225,7 +226,8 @@ fn target(name: &str, spec: &Spec, status: &Status) -> Target {
         return if is_ordinary { Target::Ordinary } else { Target::Missing };
     };
     let status_of = |name: &str| status.init_container_statuses.iter().flatten().find(|status| status.name == name);
-    let (container, of_it) = (&init[place], status_of(name));
+    let container = &init[place];
+    let of_it = status_of(name);
     let mut status = of_it.map(container_status).unwrap_or_default();
     // Init containers run in order: this one succeeded before an earlier one was started again, so it will run again.
     let runs_again = |before: &Container| !before.is_sidecar() && status_of(&before.name).is_some_and(is_unfinished);

@@ -197,7 +197,8 @@ impl StandbyWatch {
 
     async fn run_loop(&self) {
         let mut events = self.inner.events();
-        let (mut last_relist, mut due) = (None::<Instant>, None::<Instant>);
+        let mut last_relist = None::<Instant>;
+        let mut due = None::<Instant>;
         let mut sidecar_sweep = interval(SIDECAR_SWEEP_INTERVAL);
         let mut rules = self.shared.rules.clone();
         loop {
@@ -220,7 +221,8 @@ impl StandbyWatch {
                 }
                 () = sleep_until(due.unwrap_or_else(Instant::now)), if due.is_some() => {
                     tracing::warn!("more pods are starting than a replica can cache; listing them again for the leader");
-                    (last_relist, due) = (Some(Instant::now()), None);
+                    last_relist = Some(Instant::now());
+                    due = None;
                     events = self.inner.events();
                 }
             }
@@ -287,7 +289,9 @@ impl PodCache {
         match event {
             PodEvent::Restarted => {
                 self.list += 1;
-                (self.listing, self.overflowed, self.has_dropped) = (true, false, false);
+                self.listing = true;
+                self.overflowed = false;
+                self.has_dropped = false;
             }
             PodEvent::Applied(pod) => self.remember(pod, max_pods, rules),
             PodEvent::Removed(pod) => self.forget(&pod.reference.uid),
@@ -295,7 +299,8 @@ impl PodCache {
                 let list = self.list;
                 self.pods.retain(|_, cached| cached.list == list);
                 self.unannotated = self.pods.values().filter(|cached| cached.pod.role_request.is_none()).count();
-                (self.listing, self.complete) = (false, true);
+                self.listing = false;
+                self.complete = true;
             }
         }
     }

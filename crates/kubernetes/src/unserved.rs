@@ -61,7 +61,8 @@ pub(super) async fn visit_pods(
     mut visit: impl FnMut(&Pod),
 ) -> Result<(), AccessError> {
     let api = &pod_api(client, namespace);
-    pages::list(selectors, |params| async move { api.list(&params).await }, |pod| visit(&pod)).await.map(drop)
+    let request = |params| async move { api.list(&params).await };
+    pages::list(selectors, pages::MAX_ITEMS, request, |pod| visit(&pod)).await.map(drop)
 }
 
 pub(super) fn pod_api(client: &kube::Client, namespace: Option<&str>) -> Api<Pod> {
@@ -69,7 +70,8 @@ pub(super) fn pod_api(client: &kube::Client, namespace: Option<&str>) -> Api<Pod
 }
 
 pub(super) fn full_name(pod: &Pod) -> String {
-    let (namespace, name) = (pod.metadata.namespace.as_deref(), pod.metadata.name.as_deref());
+    let namespace = pod.metadata.namespace.as_deref();
+    let name = pod.metadata.name.as_deref();
     format!("{}/{}", namespace.unwrap_or_default(), name.unwrap_or_default())
 }
 

@@ -8,9 +8,7 @@ mod decode;
 mod tests;
 
 use async_trait::async_trait;
-use http::Method;
-use http::header::CONTENT_TYPE;
-use kube::api::ListParams;
+use kube::api::{Api, ApiResource, DynamicObject, GroupVersionKind, ListParams, Patch, PatchParams};
 use serde_json::{Value, json};
 
 use super::access::{AccessError, answered};
@@ -24,36 +22,29 @@ use domain::restart::{Obstacle, Origin, Owner, OwnerKind, RESTARTED_AT_ANNOTATIO
 const GUARD_MESSAGE: &str = "kubernetes-vault may change only";
 
 /// Flux removes the fields of managers whose names start with `kubectl`, and keeps this one's.
-const MANAGER: &str = "fieldManager=kubernetes-vault";
+const MANAGER: &str = "kubernetes-vault";
 
 pub struct KubeWorkloads(pub kube::Client);
 
 impl KubeWorkloads {
-    async fn send(&self, method: Method, owner: &Owner, query: &str, body: Vec<u8>) -> Result<Value, AccessError> {
-        let resource = match owner.kind {
-            OwnerKind::ReplicaSet => "replicasets",
-            OwnerKind::Deployment => "deployments",
-            OwnerKind::StatefulSet => "statefulsets",
-            OwnerKind::DaemonSet => "daemonsets",
-        };
-        let uri = format!("/apis/apps/v1/namespaces/{}/{resource}/{}?{query}", owner.namespace, owner.name);
-        let request =
-            http::Request::builder().method(method).uri(uri).header(CONTENT_TYPE, "application/merge-patch+json");
-        answered(async { self.0.request(request.body(body).map_err(kube::Error::HttpError)?).await }).await
+    fn api(&self, owner: &Owner) -> Api<DynamicObject> {
+        let kind = GroupVersionKind::gvk("apps", "v1", owner.kind.as_str());
+        Api::namespaced_with(self.0.clone(), &owner.namespace, &ApiResource::from_gvk(&kind))
     }
 
     async fn get(&self, owner: &Owner) -> Result<Value, Obstacle> {
-        let object = self.send(Method::GET, owner, "", Vec::new()).await.map_err(|error| obstacle(&error))?;
+        let object = json!(answered(self.api(owner).get(&owner.name)).await.map_err(|error| obstacle(&error))?);
         if object["metadata"]["uid"] == *owner.uid { Ok(object) } else { Err(Obstacle::OwnerGone) }
     }
 
-    async fn patch(&self, owner: &Owner, query: &str, patch: &Value) -> Result<Value, AccessError> {
-        self.send(Method::PATCH, owner, query, patch.to_string().into_bytes()).await
+    async fn patch(&self, owner: &Owner, options: PatchParams, patch: &Value) -> Result<Value, AccessError> {
+        let object = answered(self.api(owner).patch(&owner.name, &options, &Patch::Merge(patch))).await?;
+        Ok(json!(object))
     }
 
     async fn check_guard(&self, workload: &Owner) -> Result<(), Obstacle> {
         let forbidden = json!({"metadata": {"labels": {"kubernetes-vault-dry-run": "must-be-refused"}}});
-        match self.patch(workload, &format!("{MANAGER}&dryRun=All"), &forbidden).await {
+        match self.patch(workload, PatchParams::apply(MANAGER).dry_run(), &forbidden).await {
             Ok(_) => Err(Obstacle::NoGuard),
             Err(AccessError::Answered { message, .. }) if message.contains(GUARD_MESSAGE) => Ok(()),
             Err(error) => Err(obstacle(&error)),
@@ -89,7 +80,7 @@ impl Workloads for KubeWorkloads {
             "metadata": {"resourceVersion": *workload.version},
             "spec": {"template": {"metadata": {"annotations": {RESTARTED_AT_ANNOTATION: time.to_string()}}}},
         });
-        match self.patch(reference, MANAGER, &patch).await {
+        match self.patch(reference, PatchParams::apply(MANAGER), &patch).await {
             Ok(object) => Ok(Some(decode::workload(reference, &object))),
             Err(AccessError::Answered { code: 409, .. }) => Ok(None),
             Err(error) => Err(obstacle(&error)),

@@ -2,8 +2,8 @@
 
 use std::path::PathBuf;
 
-use super::injection::ApiVersion;
 use super::one_of::one_of;
+use super::policies::ApiVersion;
 use super::profile::{Mode, Profile};
 
 /// The flags of `kubernetes-vault manifests`.

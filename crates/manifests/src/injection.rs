@@ -4,8 +4,6 @@
 
 use minijinja::{Value, context};
 
-use super::error::{Error, usage};
-use super::flags::Flags;
 use super::image::Image;
 use super::quote::double_quoted;
 use super::settings::{NAME, Settings};
@@ -25,45 +23,6 @@ const RESOURCES: &str = concat!(
     r#"{"limits": dyn({"cpu": dyn("250m"), "memory": dyn("64Mi")}), "#,
     r#""requests": dyn({"cpu": dyn("10m"), "memory": dyn("8Mi")})}"#
 );
-
-/// The API version of the mutating policy.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub enum ApiVersion {
-    #[default]
-    V1,
-    /// Kubernetes 1.34 and 1.35, with a feature gate.
-    V1Beta1,
-}
-
-impl ApiVersion {
-    pub const ALL: [(&str, Self); 2] = [("v1", Self::V1), ("v1beta1", Self::V1Beta1)];
-}
-
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Policies {
-    None,
-    Validating,
-    Both(ApiVersion),
-}
-
-impl Policies {
-    pub(super) fn read(flags: &Flags) -> Result<Self, Error> {
-        match (flags.injection, flags.injection_api_version) {
-            (true, version) => Ok(Self::Both(version.unwrap_or_default())),
-            (false, Some(_)) => usage("--injection-api-version has no effect alone: add --injection, or leave it out"),
-            (false, None) => Ok(if flags.validation { Self::Validating } else { Self::None }),
-        }
-    }
-
-    /// The `apiVersion` of the mutating policy, if there is one.
-    pub(super) fn api_version(self) -> Option<&'static str> {
-        match self {
-            Self::Both(ApiVersion::V1) => Some("admissionregistration.k8s.io/v1"),
-            Self::Both(ApiVersion::V1Beta1) => Some("admissionregistration.k8s.io/v1beta1"),
-            Self::None | Self::Validating => None,
-        }
-    }
-}
 
 pub(super) fn mutating(settings: &Settings) -> Value {
     let variables = [

@@ -10,6 +10,7 @@ mod image;
 mod injection;
 mod one_of;
 mod output;
+mod policies;
 mod profile;
 mod quote;
 mod settings;
@@ -22,8 +23,8 @@ use std::path::PathBuf;
 
 pub use self::error::Error;
 pub use self::flags::Flags;
-pub use self::injection::ApiVersion;
 pub use self::one_of::one_of;
+pub use self::policies::ApiVersion;
 pub use self::profile::{Mode, Profile};
 
 use self::error::usage;

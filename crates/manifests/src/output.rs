@@ -7,7 +7,7 @@ use minijinja::context;
 use super::error::Error;
 use super::files::{File, GENERATED_HEADER};
 use super::image::Images;
-use super::injection::Policies;
+use super::policies::Policies;
 use super::profile::{Mode, Profile};
 use super::settings::{NAME, Settings};
 use super::templates::{DASHBOARD, render};

@@ -6,7 +6,7 @@ use config::{LABEL_ACCEPTED, VaultAddr, WatchNamespace, has_variable, is_dns_lab
 use super::error::{Error, usage};
 use super::flags::Flags;
 use super::image::{self, Image, Images};
-use super::injection::Policies;
+use super::policies::Policies;
 use super::profile::{Mode, Profile};
 
 /// The name of the namespace, the Service and the Secret.
@@ -84,7 +84,7 @@ impl Settings {
     pub(super) fn read(profile: Profile, flags: &Flags) -> Result<Self, Error> {
         reject_unused_flags(profile, flags)?;
         let mut settings = Self::defaults(profile, flags.mode.unwrap_or_default(), image::parse_flags(&flags.images)?);
-        settings.policies = Policies::read(flags)?;
+        settings.policies = policies(flags)?;
         for (image, reference) in &settings.images {
             let is_injected = *image == Image::Init && flags.injection;
             if !is_injected && !image.is_used_by(profile) {
@@ -142,6 +142,14 @@ impl Settings {
     /// The watched namespace, unless a regular expression selects the namespaces.
     pub(super) fn single_namespace(&self) -> Option<&str> {
         Some(self.watch_namespace.as_str()).filter(|watched| !watched.starts_with('~'))
+    }
+}
+
+fn policies(flags: &Flags) -> Result<Policies, Error> {
+    match (flags.injection, flags.injection_api_version) {
+        (true, version) => Ok(Policies::Both(version.unwrap_or_default())),
+        (false, Some(_)) => usage("--injection-api-version has no effect alone: add --injection, or leave it out"),
+        (false, None) => Ok(if flags.validation { Policies::Validating } else { Policies::None }),
     }
 }
 

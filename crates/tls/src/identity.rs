@@ -196,7 +196,8 @@ impl ClusterIdentity {
         let server = server(verifier.clone(), chain.clone(), key.clone_key())?;
         let client = client(Arc::clone(&verifier), chain, key)?;
         let configs = |channel: Channel| {
-            let (mut server, mut client) = (server.clone(), client.clone());
+            let mut server = server.clone();
+            let mut client = client.clone();
             server.alpn_protocols = channel.alpn();
             client.alpn_protocols = channel.alpn();
             ChannelConfigs { server: Arc::new(server), client: Arc::new(client) }

@@ -52,7 +52,8 @@ impl Scope {
     fn is_named_by(&self, certificate: &CertificateDer<'_>, naming: Naming) -> Result<bool, Error> {
         let certificate = webpki::EndEntityCert::try_from(certificate)
             .map_err(|_| Error::InvalidCertificate(CertificateError::BadEncoding))?;
-        let (uri, names) = (self.uri(), self.dns_names());
+        let uri = self.uri();
+        let names = self.dns_names();
         // webpki's own check accepts wildcards.
         let is_accepted = |found: &str| names.iter().any(|name| name.eq_ignore_ascii_case(found));
         let by_uri = certificate.valid_uri_names().any(|found| found == uri);

@@ -29,7 +29,8 @@ impl<K> Default for LogLimit<K> {
 impl<K: Eq + Hash> LogLimit<K> {
     /// If a line about `cause` is due, returns how many were omitted since the last one.
     pub fn admit(&self, cause: impl Into<K>) -> Option<u64> {
-        let (cause, now) = (cause.into(), Instant::now());
+        let cause = cause.into();
+        let now = Instant::now();
         let mut logged = self.logged.lock();
         if logged.len() >= MAX_REMEMBERED && !logged.contains_key(&cause) {
             logged.clear();

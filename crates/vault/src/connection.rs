@@ -124,7 +124,9 @@ impl Connector<'_> {
             Reload::Replaced => {
                 tracing::info!("the TLS settings for Vault have changed and are used from now on");
                 self.session.meter.reloaded(false);
-                (state.files_pending, state.failure_reported, state.old_root_needed) = (false, false, None);
+                state.files_pending = false;
+                state.failure_reported = false;
+                state.old_root_needed = None;
             }
             Reload::BothTrusted => {
                 if state.old_root_needed.is_none() {
@@ -136,8 +138,9 @@ impl Connector<'_> {
                 if state.old_root_needed.is_none() || state.files_pending || state.failure_reported {
                     self.session.meter.reloaded(false);
                 }
-                (state.files_pending, state.failure_reported, state.old_root_needed) =
-                    (false, false, Some(Instant::now()));
+                state.files_pending = false;
+                state.failure_reported = false;
+                state.old_root_needed = Some(Instant::now());
             }
             Reload::Rejected(cause) => {
                 if changed || !state.failure_reported {

@@ -165,7 +165,9 @@ impl Handle {
     ) {
         let session = &self.shared.session;
         let log_limit = LogLimit::<String>::default();
-        let (mut known, mut failures, mut refused) = (String::new(), 0, false);
+        let mut known = String::new();
+        let mut failures = 0;
+        let mut refused = false;
         loop {
             session.usable().await;
             let fetched = fetch_cas(session, key, mounts).await;

@@ -1,4 +1,4 @@
-//! `keep` and `ready`, without a controller. The schedule is tested in src/program/keep/tests/.
+//! `keep` and `ready`, without a controller. The schedule is tested in src/keep/tests/.
 
 use std::os::fd::AsRawFd as _;
 use std::os::unix::fs::{PermissionsExt, chown};

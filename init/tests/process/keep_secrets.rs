@@ -1,5 +1,5 @@
 //! `keep` and `ready` with secrets, after a real run of the init container. The schedule is tested in
-//! src/program/keep/tests/.
+//! src/keep/tests/.
 
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
 use std::path::Path;

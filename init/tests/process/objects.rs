@@ -1,4 +1,4 @@
-//! References in the pod's Secrets and ConfigMaps. Their grammar is tested in src/program/secrets/objects/.
+//! References in the pod's Secrets and ConfigMaps. Their grammar is tested in crates/references/.
 
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::PathBuf;

@@ -1,4 +1,4 @@
-//! ON_CHANGE, and the reports of `keep`. When it sends them is tested in src/program/keep/.
+//! ON_CHANGE, and the reports of `keep`. When it sends them is tested in src/keep/.
 
 use tempfile::TempDir;
 

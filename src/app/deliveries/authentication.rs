@@ -38,7 +38,8 @@ pub(in crate::app) async fn start(
     metrics: &Arc<Metrics>,
     tasks: &Tasks,
 ) -> Result<Authentication, Error> {
-    let (pod_client, calls) = (TlsPodClient::new()?, Calls::default());
+    let pod_client = TlsPodClient::new()?;
+    let calls = Calls::default();
     let reports = Reports::default();
     let restarts = config.restarts.map(|limits| Restarts { workloads: Arc::new(KubeWorkloads(kube.clone())), limits });
     let Some(identity) = identity else {

@@ -46,7 +46,9 @@ impl Deliveries {
     pub(super) fn begin(&mut self, leadership: Leadership) {
         self.metrics.leadership_changed();
         self.current = Some(leadership.ended.clone());
-        let (ports, limits, metrics) = (self.ports.clone(), self.limits, self.metrics.clone());
+        let ports = self.ports.clone();
+        let limits = self.limits;
+        let metrics = self.metrics.clone();
         let queries = self.queries.open();
         let Authentication { calls, reports, restarts, ca, .. } = self.authentication.clone();
         let not_injected = self.not_injected.clone();

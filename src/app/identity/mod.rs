@@ -83,7 +83,8 @@ fn from_files(deps: &Deps<'_>, scope: Scope, files: &PeerFiles) -> Result<Cluste
     let paths = files.clone();
     let watched = WatchedFiles::new([files.cert.clone(), files.key.clone(), files.ca.clone()]);
     let identity = ClusterIdentity::from_files(&scope, &paths, deps.clock.now())?;
-    let (clock, metrics) = (deps.clock.clone(), deps.metrics.clone());
+    let clock = deps.clock.clone();
+    let metrics = deps.metrics.clone();
     metrics.certificate_expires(TlsUse::Peers, identity.validity());
     let own = identity.clone();
     let load = move || {
@@ -169,7 +170,8 @@ async fn from_vault(deps: Deps<'_>, scope: Scope, pki: &PeerPki) -> ClusterIdent
     let (latest, changes) = watch::channel(issued.clone());
     let validity = identity.validity();
     metrics.certificate_expires(TlsUse::Peers, validity);
-    let (issued, new_ca) = (Mutex::new(issued), Notify::new());
+    let issued = Mutex::new(issued);
+    let new_ca = Notify::new();
     let issued_identity =
         IssuedIdentity { scope, issued, identity: identity.clone(), latest, new_ca, metrics, clock: clock.clone() };
     let mounts = pki.cas.clone();
@@ -208,7 +210,8 @@ async fn first_certificate(
 ) -> (IssuedPeer, ClusterIdentity) {
     let Deps { vault, metrics, clock, startup, .. } = deps;
     startup.set_waits_for("Vault, which issues the first certificate for peers");
-    let (mut failures, mut last_logged) = (0, None::<tokio::time::Instant>);
+    let mut failures = 0;
+    let mut last_logged = None::<tokio::time::Instant>;
     loop {
         // Vault's own state is logged elsewhere.
         vault.usable().await;

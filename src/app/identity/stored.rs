@@ -41,7 +41,8 @@ pub(super) async fn write_changes(path: PathBuf, mut issued: watch::Receiver<Iss
         issued.mark_changed();
     }
     while let Ok(()) = issued.changed().await {
-        let (path, issued) = (path.clone(), issued.borrow_and_update().clone());
+        let path = path.clone();
+        let issued = issued.borrow_and_update().clone();
         let _ = tokio::task::spawn_blocking(move || store(&path, &issued)).await;
     }
 }

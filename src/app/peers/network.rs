@@ -43,7 +43,9 @@ impl Acceptor for TlsListener {
         let (stream, from) = self.listener.accept().await?;
         // Send heartbeats immediately.
         stream.set_nodelay(true)?;
-        let (identity, channel, handshakes) = (self.identity.clone(), self.channel, self.handshakes.clone());
+        let identity = self.identity.clone();
+        let channel = self.channel;
+        let handshakes = self.handshakes.clone();
         let handshake = async move {
             let task = handshakes.spawn(async move { identity.accept(channel, stream).await });
             AbortOnDropHandle::new(task).await.map_err(io::Error::other)?.map(connection)

@@ -31,7 +31,8 @@ pub(super) struct ServicePeers {
 
 impl ServicePeers {
     pub(super) fn new(directory: PeerDirectory, own: PodUid) -> Self {
-        let (empty_since, warned) = (Mutex::default(), AtomicBool::new(false));
+        let empty_since = Mutex::default();
+        let warned = AtomicBool::new(false);
         Self { directory, own, empty_since, warned, log: LogLimit::default() }
     }
 

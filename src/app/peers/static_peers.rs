@@ -79,7 +79,8 @@ impl StaticPeers {
 
     /// The resolved peers, and the errors for the others.
     async fn resolve(&self) -> (Vec<Listed>, Vec<String>) {
-        let (mut listed, mut unknown) = (Vec::new(), Vec::new());
+        let mut listed = Vec::new();
+        let mut unknown = Vec::new();
         for (peer, resolved) in self.peers.iter().zip(join_all(self.peers.iter().map(resolve)).await) {
             match resolved {
                 Ok(peer) => listed.push(peer),

@@ -58,7 +58,8 @@ async fn config_maps(kube: &Client, config: &Config, tried: &[&String], is_named
     let writer = options::ca_writer(config, kube);
     let results = join_all(tried.iter().map(|namespace| writer.dry_run(namespace, cas.as_deref()))).await;
     let name = ca_config_map(&config.kubernetes.service);
-    let (mut written, mut findings) = (Vec::new(), Vec::new());
+    let mut written = Vec::new();
+    let mut findings = Vec::new();
     for (&namespace, result) in tried.iter().zip(results) {
         let Err(failure) = result else {
             written.push(namespace.clone());

@@ -40,7 +40,8 @@ pub(super) async fn run(context: &Context, flags: &CheckFlags, view: View) -> Co
 
 /// Checks the configuration and everything that it names.
 async fn check(context: &Context, flags: &CheckFlags) -> Checked {
-    let (source, namespace) = (&context.config, context.namespace.as_deref());
+    let source = &context.config;
+    let namespace = context.namespace.as_deref();
     if let Some(path) = &flags.bindings {
         return bindings::offline(path, flags, namespace);
     }

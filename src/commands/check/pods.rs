@@ -36,7 +36,8 @@ pub(super) async fn service(kube: &Client, config: &Config) -> Option<Finding> {
     if !config.raft.peers.is_empty() {
         return None;
     }
-    let (namespace, name) = (&config.kubernetes.service_namespace, &config.kubernetes.service);
+    let namespace = &config.kubernetes.service_namespace;
+    let name = &config.kubernetes.service;
     let directory = PeerDirectory::new(kube.clone(), namespace, name);
     let what = match directory.count().await {
         Ok(0) => format!("the selector of the service {namespace}/{name} matches no pod"),

@@ -74,7 +74,8 @@ fn finding(level: Level, cause: String) -> Finding {
 pub(super) fn report(checked: &Checked, view: View) -> String {
     let findings = &checked.findings;
     let count = |level: Level| findings.iter().filter(|finding| finding.level == level).count();
-    let (errors, warnings) = (count(Level::Error), count(Level::Warning));
+    let errors = count(Level::Error);
+    let warnings = count(Level::Warning);
     let in_order = || Group::ALL.into_iter().flat_map(|group| findings.iter().filter(move |one| one.group == group));
     match view {
         View::Json => pretty(&Report {

@@ -95,7 +95,8 @@ impl Recovery {
         let verdict = match &found.outcome {
             Err(refusal) => Verdict::Refused { reasons: vec![refusal.to_string()] },
             Ok(epoch) => {
-                let (survivor, unaccounted) = (found.node.to_string(), unaccounted.collect());
+                let survivor = found.node.to_string();
+                let unaccounted = unaccounted.collect();
                 let plan = Plan { survivor, epoch: epoch.0, unaccounted };
                 if confirmed { Verdict::Done(plan) } else { Verdict::Possible(plan) }
             }

@@ -149,7 +149,8 @@ impl Status {
     pub(crate) fn with_leader(mut self, leader: Self) -> Self {
         for member in &mut self.members {
             if let Some(seen) = leader.members.iter().find(|seen| seen.node == member.node) {
-                (member.progress, member.reachable) = (seen.progress, seen.reachable);
+                member.progress = seen.progress;
+                member.reachable = seen.reachable;
             }
         }
         Self { leader_status: Some(Box::new(leader)), ..self }

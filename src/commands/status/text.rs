@@ -17,7 +17,8 @@ pub(super) fn text(of: &Status, paint: Paint) -> String {
     let leader_pod = of.leader_pod().map_or_else(String::new, |pod| format!(", pod {pod}"));
     let cluster = of.cluster.as_ref().map_or_else(|| "none yet".to_owned(), |id| format!("{id}, epoch {}", of.epoch));
     let bound = if of.storage.bound_to_pod { "ephemeral" } else { "persistent" };
-    let (log, ledger) = (&of.log, &of.ledger);
+    let log = &of.log;
+    let ledger = &of.ledger;
     // Without a connection to a majority, it stays Raft's leader until it hears from another one, but it delivers
     // nothing.
     let lease = if of.role == Role::Leader && of.leader.is_none() { " without a lease" } else { "" };

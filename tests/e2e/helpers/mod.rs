@@ -4,7 +4,6 @@ pub(crate) mod audit;
 pub(crate) mod clusters;
 pub(crate) mod commands;
 pub(crate) mod plans;
-pub(crate) mod postgres;
 pub(crate) mod scraper;
 pub(crate) mod secret_pod;
 pub(crate) mod unauthorized_peers;

@@ -11,11 +11,11 @@ use support::installation::cluster::Cluster;
 use support::installation::replicas::{Replicas, read};
 use support::installation::setup::{Plan, Setup};
 use support::installation::workload::{INIT, KEEP};
+use support::postgres::Postgres;
 use testbed::Signal;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::helpers::clusters::cases;
-use crate::helpers::postgres::Postgres;
 use crate::helpers::secret_pod::{SecretPod, allow};
 
 cases! {

@@ -3,9 +3,6 @@
 pub(crate) mod clusters;
 pub(crate) mod helm;
 pub(crate) mod pages;
-#[path = "../../e2e/helpers/postgres.rs"]
-#[expect(dead_code, reason = "the suite e2e uses the rest")]
-pub(crate) mod postgres;
 pub(crate) mod shell;
 
 use std::time::Duration;

@@ -1,6 +1,6 @@
 //! Pods as others' charts and operators write them. Each case is tried as a pod, and as the template of a Deployment.
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result, bail, ensure};
 use serde_json::{Value, json};
 use testbed::Testbed;
 
@@ -91,15 +91,25 @@ async fn backups(release: &Release<'_>) -> Result<()> {
 }
 
 async fn references(release: &Release<'_>) -> Result<()> {
-    let table = include_str!("../../fixtures/references.tsv");
-    for row in table.lines().filter(|line| !line.starts_with('#')).map(|line| line.split('\t').collect::<Vec<_>>()) {
-        let verdict = match dry_run(release.bed, &release.namespace, &pod(&[], with_env(&[("A", row[2])]))).await? {
-            Ok(stored) if init_variable(&stored, "SECRET_ENV").is_null() => "text",
-            Ok(_) => "reference",
-            Err(message) if message.contains("The variable A of the container app") => "refused",
-            Err(message) => anyhow::bail!("{row:?}: {message}"),
-        };
-        ensure!(verdict == row[0], "{row:?}: {verdict}");
+    let table = include_str!("../../../crates/references/cases.tsv");
+    for row in table.lines().filter(|line| !line.starts_with('#')) {
+        let [mutating, validating, .., value] = row.split('\t').collect::<Vec<_>>()[..] else { bail!("{row}") };
+        let labelled = pod(&[], with_env(&[("A", value)]));
+        let mut injected = pod(&[("approle", "a"), ("init-container", "install")], with_env(&[("A", value)]));
+        injected["spec"]["initContainers"] = json!([container("install", &[])]);
+        let found = [verdict(release, &labelled).await?, verdict(release, &injected).await?];
+        ensure!(found == [mutating, validating], "{value}: {found:?}");
     }
     Ok(())
+}
+
+async fn verdict(release: &Release<'_>, pod: &Value) -> Result<&'static str> {
+    let variable = |pod: &Value| named(&pod["spec"]["containers"][0]["env"], "A").clone();
+    Ok(match dry_run(release.bed, &release.namespace, pod).await? {
+        Ok(stored) if !init_variable(&stored, "SECRET_ENV").is_null() => "reference",
+        Ok(stored) if variable(&stored) == variable(pod) => "text",
+        Ok(_) => "escaped",
+        Err(message) if message.contains("The variable A of the container app") => "refused",
+        Err(message) => bail!("{pod}: {message}"),
+    })
 }

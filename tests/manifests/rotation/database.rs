@@ -9,6 +9,7 @@ use anyhow::{Context as _, Result, bail, ensure};
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use jiff::Timestamp;
 use serde_json::{Value, json};
+use support::postgres::Postgres;
 use testbed::network::BRIDGE_IP;
 use testbed::{Signal, Testbed, poll_until};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
@@ -17,7 +18,6 @@ use tokio::time::{Instant, sleep_until, timeout};
 
 use super::{NAMESPACE, SECRET, apply, list, template, with_installation, workload};
 use crate::helpers::LIMIT;
-use crate::helpers::postgres::Postgres;
 use crate::helpers::shell::Shell;
 
 /// Name, login and replicas.

@@ -22,6 +22,7 @@ pub mod installation;
 pub mod kubeconfig;
 pub mod pages;
 pub mod paths;
+pub mod postgres;
 pub mod process;
 pub mod programs;
 pub mod simulated_init_container;

@@ -213,7 +213,8 @@ impl Reader {
             };
             self.texts(file, key, r#"["team-*"]"#, child)
         };
-        let (roles, namespaces) = (list("approles", true), list("namespaces", true));
+        let roles = list("approles", true);
+        let namespaces = list("namespaces", true);
         let service_accounts = list("serviceAccounts", false);
         let roles = roles.into_iter().filter_map(|(node, text)| {
             let accepted = |c: char| c.is_ascii_alphanumeric() || "_-.*{}".contains(c);

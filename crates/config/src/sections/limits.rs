@@ -49,7 +49,8 @@ fn rate(section: &Section<'_>, name: &str, default: Rate, cx: &mut Context<'_>) 
 /// `12.5` is 12500. A sign, an exponent or a fourth decimal is an error.
 fn thousandths(text: &str) -> Option<u64> {
     let (whole, decimals) = text.split_once('.').unwrap_or((text, "0"));
-    let (whole, decimals) = (digits(whole)?, digits(decimals).filter(|decimals| decimals.len() <= 3)?);
+    let whole = digits(whole)?;
+    let decimals = digits(decimals).filter(|decimals| decimals.len() <= 3)?;
     let whole: u64 = whole.parse().ok()?;
     whole.checked_mul(1_000)?.checked_add(format!("{decimals:0<3}").parse().ok()?)
 }

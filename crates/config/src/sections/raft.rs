@@ -215,7 +215,8 @@ fn read_secrets(section: &Section<'_>, cx: &mut Context<'_>) -> Option<(SecretSt
     // If one secret is invalid, use neither: the second one would take the place of the first.
     let secrets: Vec<SecretString> = secrets.into_iter().collect::<Option<_>>()?;
     let mut secrets = secrets.into_iter();
-    let (first, second) = (secrets.next()?, secrets.next());
+    let first = secrets.next()?;
+    let second = secrets.next();
     if second.as_ref().is_some_and(|second| second.expose_secret() == first.expose_secret()) {
         cx.problem(&location, "has the same secret twice: the two must differ");
     }

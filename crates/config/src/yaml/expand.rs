@@ -10,7 +10,8 @@ pub(crate) fn expand(text: &str, lookup: &dyn Fn(&str) -> Option<String>) -> Str
     let mut out = String::with_capacity(text.len());
     let mut rest = text;
     while let Some(dollar) = rest.find('$') {
-        let (before, after) = (&rest[..dollar], &rest[dollar + 1..]);
+        let before = &rest[..dollar];
+        let after = &rest[dollar + 1..];
         out.push_str(before);
         if after.is_empty() {
             rest = "$";
@@ -136,7 +137,9 @@ mod tests {
             }
             (&s[..i], i)
         }
-        let (mut out, mut i, mut j) = (Vec::new(), 0, 0);
+        let mut out = Vec::new();
+        let mut i = 0;
+        let mut j = 0;
         while j < s.len() {
             if s[j] == b'$' && j + 1 < s.len() {
                 out.extend_from_slice(&s[i..j]);

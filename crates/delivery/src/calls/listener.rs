@@ -61,11 +61,13 @@ struct Admitted {
 
 impl CallListener {
     pub async fn run(self, listener: TcpListener) {
-        let (this, limit) = (Arc::new(self), ConnectionLimit::new(MAX_CONNECTIONS));
+        let this = Arc::new(self);
+        let limit = ConnectionLimit::new(MAX_CONNECTIONS);
         loop {
             let Some((stream, from)) = accept::or_pause("calls", listener.accept()).await else { continue };
             let from = SocketAddr::new(from.ip().to_canonical(), from.port());
-            let (this, slot) = (Arc::clone(&this), limit.enter(from.ip()));
+            let this = Arc::clone(&this);
+            let slot = limit.enter(from.ip());
             tokio::spawn(async move {
                 let admitted = tokio::select! {
                     admitted = timeout(ANSWER_LIMIT, this.receive(stream, from.ip())) => admitted.ok().flatten(),

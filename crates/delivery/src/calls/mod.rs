@@ -142,7 +142,8 @@ async fn authorize(ctx: &Context, caller: &ProvenPod, from: IpAddr) -> Result<(P
 impl AdmittedCall {
     /// Pushes one `secret_id` over `connection`, and returns whether the pod accepted it.
     pub async fn deliver(self, connection: Box<dyn PodConnection>) -> bool {
-        let (ctx, job) = (&*self.ctx, &self.job);
+        let ctx = &*self.ctx;
+        let job = &self.job;
         let Turn { before_push, in_flight, asked } = self.turn;
         let mut progress = Progress::default();
         let attempted = worker::attempt(ctx, job, &mut progress, before_push, Some(connection)).await;

@@ -138,7 +138,8 @@ impl Instance {
     pub(super) fn reopen(&mut self, pod: &Pod, ctx: &Context) -> InstanceKey {
         let previous = self.next_generation();
         self.stage = Stage::Waiting;
-        let (pod, generation) = (&pod.reference, self.key.generation);
+        let pod = &pod.reference;
+        let generation = self.key.generation;
         tracing::warn!(%pod, pod.uid = %pod.uid, generation, "the init container accepted a push but still waits; serving it again");
         ctx.ports.metrics.record_incident(Incident::Reopened, 1);
         ctx.announce(pod, Announcement::Reopened);
@@ -212,7 +213,8 @@ impl Instance {
         self.issued |= report.issued;
         self.blocked &= matches!(report.end, AttemptEnd::CircuitOpen);
         announce_failure(pod, &self.role, &progress, &report, ctx);
-        let (failures, jitter) = (progress.attempt_failures, ctx.jitter());
+        let failures = progress.attempt_failures;
+        let jitter = ctx.jitter();
         let is_last = matches!(report.end, AttemptEnd::Settled | AttemptEnd::Closed);
         let wait = match report.end {
             AttemptEnd::Settled => {
@@ -259,7 +261,9 @@ impl Instance {
     }
 
     pub(super) fn describe(&self, ctx: &Context) -> Work {
-        let (now, waits, progress) = (Instant::now(), self.stage == Stage::Waiting, self.progress.as_ref());
+        let now = Instant::now();
+        let waits = self.stage == Stage::Waiting;
+        let progress = self.progress.as_ref();
         let breaker = ctx.breakers().blocked(&self.role, now).filter(|_| waits);
         Work {
             stage: Some(match self.stage {
@@ -313,7 +317,8 @@ impl Instance {
 
 /// Logs and announces the failures that the worker leaves to the leader.
 fn announce_failure(watched: &Pod, role: &RoleName, progress: &Progress, report: &AttemptReport, ctx: &Context) {
-    let (pod, uid) = (&watched.reference, &watched.reference.uid);
+    let pod = &watched.reference;
+    let uid = &watched.reference.uid;
     let attempt = progress.claimed().map(tracing::field::display);
     match &report.end {
         AttemptEnd::Unreachable if progress.dial_failures.is_multiple_of(DIALS_PER_EVENT) => {

@@ -113,7 +113,8 @@ impl Service {
     }
 
     fn route_report(&mut self, report: Report) {
-        let (pods, backlog) = (&mut self.pods, &mut self.backlog);
+        let pods = &mut self.pods;
+        let backlog = &mut self.backlog;
         match report {
             Report::Attempted { job, task, progress, report } => {
                 if !report.asked {

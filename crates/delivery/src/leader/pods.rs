@@ -79,7 +79,10 @@ impl Pods {
     /// Whether pods were dropped for lack of room, and there is room now. The caller then subscribes to all pods
     /// again.
     pub(super) fn should_resync(&mut self) -> bool {
-        self.by_uid.len() <= RESYNC_BELOW && std::mem::take(&mut self.over_capacity)
+        if self.by_uid.len() > RESYNC_BELOW {
+            return false;
+        }
+        std::mem::take(&mut self.over_capacity)
     }
 
     pub(super) fn reconcile_all(&mut self, backlog: &mut Backlog) {
@@ -173,7 +176,8 @@ impl Pods {
 
     fn update(&mut self, pod: Arc<Pod>, backlog: &mut Backlog) {
         let uid = pod.reference.uid.clone();
-        let (known, annotated) = (self.by_uid.get(&uid), pod.role_request.is_some());
+        let known = self.by_uid.get(&uid);
+        let annotated = pod.role_request.is_some();
         if known.is_none() && annotated && self.by_uid.len() >= MAX_TRACKED_PODS {
             self.ctx.ports.metrics.record_incident(Incident::TooManyPods, 1);
             self.over_capacity = true;

@@ -90,7 +90,8 @@ impl TrackedPod {
         ctx: &Context,
         backlog: &mut Backlog,
     ) {
-        (self.pod, self.list) = (pod, list);
+        self.pod = pod;
+        self.list = list;
         // The pod is back in the watch: its instance continues.
         if std::mem::take(&mut self.removed) {
             backlog.cancel_read(&self.pod.reference.uid);
@@ -168,7 +169,10 @@ impl TrackedPod {
         ctx: &Context,
     ) -> Result<Start, RetryAt> {
         // The worker's report schedules what the pod needs next.
-        let instance = self.instance.as_mut().filter(|_| !self.has_worker && !self.removed).ok_or(None)?;
+        if self.has_worker || self.removed {
+            return Err(None);
+        }
+        let instance = self.instance.as_mut().ok_or(None)?;
         let start = instance.start(&self.pod, task, login, addresses, ctx)?;
         self.has_worker = matches!(start, Start::Attempt(..));
         Ok(start)
@@ -196,7 +200,9 @@ impl TrackedPod {
 
     pub(super) fn give_up(&mut self, ctx: &Context, backlog: &mut Backlog) {
         self.has_worker = false;
-        self.instance.iter_mut().for_each(Instance::close);
+        if let Some(instance) = &mut self.instance {
+            instance.close();
+        }
         ctx.announce(&self.pod.reference, Announcement::GivenUp);
         self.catch_up(ctx, backlog);
     }
@@ -226,7 +232,8 @@ impl TrackedPod {
             return None;
         }
         let watched = self.pod.clone();
-        let (pod, uid) = (&watched.reference, &watched.reference.uid);
+        let pod = &watched.reference;
+        let uid = &watched.reference.uid;
         let found = match found {
             Ok(found) => found,
             Err(error) => {
@@ -251,11 +258,15 @@ impl TrackedPod {
     }
 
     pub(super) fn delayed(&mut self, limit: Limit, backlog: &mut Backlog) {
-        self.instance.iter_mut().for_each(|instance| instance.delayed(limit, backlog));
+        if let Some(instance) = &mut self.instance {
+            instance.delayed(limit, backlog);
+        }
     }
 
     pub(super) fn announce_delay(&self, since: Instant, ctx: &Context) {
-        self.instance.iter().for_each(|instance| instance.announce_delay(&self.pod.reference, since, ctx));
+        if let Some(instance) = &self.instance {
+            instance.announce_delay(&self.pod.reference, since, ctx);
+        }
     }
 
     pub(super) fn describe(&self, addresses: &Addresses, ctx: &Context, backlog: &Backlog) -> Work {
@@ -303,7 +314,9 @@ impl TrackedPod {
     }
 
     fn serve(&mut self, candidate: &Candidate, rules: &Rules, ctx: &Context, backlog: &mut Backlog) {
-        let (pod, uid, role) = (&self.pod.reference, &self.pod.reference.uid, &candidate.role);
+        let pod = &self.pod.reference;
+        let uid = &self.pod.reference.uid;
+        let role = &candidate.role;
         // Continue the last generation that an earlier leader left of this start. Older generations are settled when
         // the instance ends.
         let same = |key: &InstanceKey| key.container_id == candidate.container_id;
@@ -331,7 +344,8 @@ impl TrackedPod {
 
     fn update_role(&mut self, role: &RoleName, ctx: &Context, backlog: &mut Backlog) {
         let Some(instance) = &mut self.instance else { return };
-        let (changed, was_refused) = (instance.set_role(role), self.refusal.take().is_some());
+        let changed = instance.set_role(role);
+        let was_refused = self.refusal.take().is_some();
         if changed || was_refused {
             self.past_instances.extend(instance.separate_from_old_role(ctx));
             // The reason for its wait may no longer apply.
@@ -342,7 +356,9 @@ impl TrackedPod {
 
     fn stop_serving(&mut self, backlog: &mut Backlog) {
         backlog.unschedule(&self.pod.reference.uid);
-        self.instance.iter_mut().for_each(Instance::unblock);
+        if let Some(instance) = &mut self.instance {
+            instance.unblock();
+        }
     }
 
     fn refuse(&mut self, refusal: PodError, ctx: &Context) {

@@ -57,7 +57,9 @@ pub(super) struct Workers {
 
 impl Workers {
     pub(super) fn new(ctx: Arc<Context>) -> Self {
-        let (now, attempts, readers) = (Instant::now(), HashMap::new(), HashSet::new());
+        let now = Instant::now();
+        let attempts = HashMap::new();
+        let readers = HashSet::new();
         Self { ctx, tasks: JoinSet::new(), attempts, readers, next_read: now, load_reported_at: now }
     }
 
@@ -70,10 +72,12 @@ impl Workers {
     }
 
     pub(super) fn start(&mut self, start: Start, task: Task) {
-        let (ctx, before_push) = (self.ctx.clone(), self.ctx.before_push.acquire());
+        let ctx = self.ctx.clone();
+        let before_push = self.ctx.before_push.acquire();
         match start {
             Start::Attempt(job, mut progress) => {
-                let (in_flight, reserved) = (ctx.in_flight.acquire(), (job.pod.uid.clone(), job.addresses.clone()));
+                let in_flight = ctx.in_flight.acquire();
+                let reserved = (job.pod.uid.clone(), job.addresses.clone());
                 let worker = self.tasks.spawn(async move {
                     let report = worker::attempt(&ctx, &job, &mut progress, before_push, None).await;
                     drop(in_flight);

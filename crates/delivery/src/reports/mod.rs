@@ -12,6 +12,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, Semaphore};
 use tokio::time::{sleep, sleep_until, timeout};
+use wire::report::Report;
 
 use self::restarts::Restarter;
 pub use self::unrenewed::warn_about_unrenewed_secrets;
@@ -20,10 +21,10 @@ use crate::context::{Ports, permit};
 use crate::ports::{Leadership, Workloads};
 use domain::call::CallError;
 use domain::explain::Fact;
-use domain::ids::{PodUid, Timestamp};
+use domain::ids::PodUid;
 use domain::pod::Pod;
 use domain::proof::ProvenPod;
-use domain::report::{self, Failure, Report, Summary, Table};
+use domain::report::{self, Summary, Table};
 use domain::restart::{Obstacle, Origin, RestartLimits};
 
 /// Reads of the pods that report. Fewer than for calls, which are more urgent.
@@ -34,8 +35,6 @@ const ROUND_PAUSE: Duration = Duration::from_millis(200);
 
 /// The longest time between two rounds, unless no pod reports.
 const ROUND_INTERVAL: Duration = Duration::from_secs(1);
-
-const _: () = assert!(report::REPEAT_INTERVAL.as_millis() == wire::report::REPEAT_INTERVAL.as_millis());
 
 /// With `restarts.enabled`.
 #[derive(Clone)]
@@ -78,11 +77,11 @@ impl Reports {
     }
 
     /// Records a report from the address `from`.
-    pub async fn receive(&self, caller: &ProvenPod, from: IpAddr, sent: wire::report::Report) -> Result<(), CallError> {
+    pub async fn receive(&self, caller: &ProvenPod, from: IpAddr, report: Report) -> Result<(), CallError> {
         let session = self.0.lock().upgrade().ok_or(CallError::NotLeading)?;
         let start = session.pauses.lock().start_of_next(&caller.pod.uid, from);
         sleep_until(start.ok_or_else(|| CallError::Unavailable("the pod reports too often".into()))?).await;
-        let received = session.receive(caller, from, to_report(sent, session.ports.clock.now())).await;
+        let received = session.receive(caller, from, report).await;
         // Not for another address: a stolen token must not withdraw a report.
         if matches!(received, Err(CallError::Gone | CallError::Pod(_))) {
             session.table.lock().remove(&caller.pod.uid);
@@ -151,23 +150,5 @@ impl Session {
     /// FENCING: only a leader with a valid lease may restart a workload.
     fn leads(&self) -> bool {
         self.ports.ledger.holds_lease(self.leadership.author.term)
-    }
-}
-
-fn to_report(sent: wire::report::Report, now: Timestamp) -> Report {
-    use wire::report::Failure as Sent;
-    let at = |seconds: u32| now.plus(Duration::from_secs(seconds.into()));
-    Report {
-        outdated: sent.outdated,
-        failure: sent.failure.map(|failure| match failure {
-            Sent::VaultUnavailable => Failure::VaultUnavailable,
-            Sent::NotWritten => Failure::NotWritten,
-            Sent::NoToken => Failure::NoToken,
-            Sent::Reload => Failure::Reload,
-            _ => Failure::Refused,
-        }),
-        expires: sent.expires_in.map(at),
-        replaced_expires: sent.replaced_expires_in.map(at),
-        recovered: sent.recovered,
     }
 }

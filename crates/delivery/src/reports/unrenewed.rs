@@ -22,16 +22,23 @@ pub async fn warn_about_unrenewed_secrets(ports: &Ports) {
     let mut warned = HashSet::new();
     let mut events = ports.feed.events();
     while let Some(event) = events.next().await {
-        let (pod, is_new) = match &event {
-            PodEvent::Applied(pod) => (pod, expiry(pod).is_some() && warned.insert(pod.reference.uid.clone())),
-            PodEvent::Removed(pod) => (pod, !warned.remove(&pod.reference.uid)),
+        let pod = match &event {
+            PodEvent::Applied(pod) | PodEvent::Removed(pod) => pod,
             PodEvent::Restarted | PodEvent::Synced => {
                 warned.clear();
                 continue;
             }
         };
+        let uid = &pod.reference.uid;
+        let was_warned = warned.contains(uid);
+        if matches!(event, PodEvent::Removed(_)) {
+            warned.remove(uid);
+        } else if expiry(pod).is_some() {
+            warned.insert(uid.clone());
+        }
         let now = ports.clock.now();
-        if let Some(at) = expiry(pod).filter(|_| is_new)
+        if !was_warned
+            && let Some(at) = expiry(pod)
             && bucket.take(now.0).is_ok()
         {
             ports.recorder.announce(&pod.reference, Announcement::SecretNotRenewed(at.since(now)));
@@ -40,7 +47,9 @@ pub async fn warn_about_unrenewed_secrets(ports: &Ports) {
 }
 
 fn expiry(pod: &Pod) -> Option<Timestamp> {
-    let runs_without_keep = !pod.has_keep && !pod.deleting && !pod.phase.is_final();
-    let seconds = wire::report::parse_expiry(pod.success_message().filter(|_| runs_without_keep)?)?;
+    if pod.has_keep || pod.deleting || pod.phase.is_final() {
+        return None;
+    }
+    let seconds = wire::report::parse_expiry(pod.success_message()?)?;
     Some(Timestamp(seconds.saturating_mul(1_000)))
 }

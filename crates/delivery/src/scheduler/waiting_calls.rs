@@ -97,7 +97,8 @@ impl WaitingCalls {
     /// The scheduler has chosen this pod. Without a caller, the turn is kept for its next call.
     pub(crate) fn give_turn(&mut self, pod: &PodUid) {
         let Some(place) = self.places.get_mut(pod) else { return };
-        (place.has_turn, place.limit) = (true, None);
+        place.has_turn = true;
+        place.limit = None;
         if place.caller.as_ref().is_some_and(|caller| !caller.is_closed()) {
             self.ready.put(pod.clone(), Instant::now());
         }

@@ -104,7 +104,8 @@ pub(crate) async fn attempt(
     }
     let wrapped = wrap(ctx, job, &attempt, terms).await;
     // Report the result before the push, which may take long.
-    let (error, random) = (wrapped.as_ref().err(), ctx.jitter());
+    let error = wrapped.as_ref().err();
+    let random = ctx.jitter();
     if ctx.breakers().record_result(&job.role, asked, error, Instant::now(), random) {
         ctx.breaker_closed.notify_one();
     }
@@ -150,7 +151,8 @@ async fn dial(
         Err(DialError::Unreachable(cause)) => {
             progress.dial_failures += 1;
             ctx.ports.metrics.record_incident(Incident::Unreached, 1);
-            let (pod, uid) = (&job.pod, &job.pod.uid);
+            let pod = &job.pod;
+            let uid = &job.pod.uid;
             tracing::debug!(%pod, pod.uid = %uid, %attempt, cause, "the init container does not answer yet");
             Err(AttemptReport { cause: Some(cause), ..AttemptEnd::Unreachable.into() })
         }
@@ -255,7 +257,8 @@ async fn confirm_claim(ctx: &Context, job: &Job, progress: &mut Progress) -> Res
 }
 
 fn new_attempt_id(ctx: &Context) -> AttemptId {
-    let (high, low) = (ctx.ports.random.next_u64(), ctx.ports.random.next_u64());
+    let high = ctx.ports.random.next_u64();
+    let low = ctx.ports.random.next_u64();
     AttemptId::from(format!("{high:016x}{low:016x}").as_str())
 }
 
@@ -275,7 +278,9 @@ async fn wrap(ctx: &Context, job: &Job, attempt: &AttemptId, terms: Terms) -> Re
         if error.may_have_issued() {
             ctx.ports.metrics.record_incident(Incident::AnswerLost, 1);
         }
-        let (pod, uid, role) = (&job.pod, &job.pod.uid, &job.role);
+        let pod = &job.pod;
+        let uid = &job.pod.uid;
+        let role = &job.role;
         tracing::debug!(%pod, pod.uid = %uid, %role, %attempt, cause = %error, "Vault issued no secret_id");
     }
     result

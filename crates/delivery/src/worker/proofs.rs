@@ -13,7 +13,8 @@ pub(super) fn check(
     proof: &Proof,
     required: bool,
 ) -> Result<(), ProofError> {
-    let (pod, uid) = (&job.pod, &job.pod.uid);
+    let pod = &job.pod;
+    let uid = &job.pod.uid;
     let announce = |what| ctx.announce(pod, what);
     ctx.ports.metrics.proof_checked(proof.label(pod));
     let Err(error) = proof.check(pod, &job.service_account, required) else {

@@ -31,13 +31,16 @@ pub(super) async fn by_answer(
 ) -> AttemptEnd {
     // Measured before anything is recorded: recording may take long, and the init container does not wait for it.
     let waited = job.waited + job.made_at.elapsed();
-    let (attempt, accessor) = (request.attempt, request.secret.accessors.wrapping);
+    let attempt = request.attempt;
+    let accessor = request.secret.accessors.wrapping;
     progress.tokens.push(UnsettledToken { attempt: attempt.clone(), token: request.secret.token });
     if let Some(entry) = ctx.ports.ledger.read(&job.key) {
         let settlement = settle_by_answer(&entry, &attempt, answer);
         apply(ctx, &job.key, &entry, settlement, &mut progress.tokens).await;
     }
-    let (pod, uid, role) = (&job.pod, &job.pod.uid, &job.role);
+    let pod = &job.pod;
+    let uid = &job.pod.uid;
+    let role = &job.role;
     let duration_ms = u64::try_from(waited.as_millis()).unwrap_or(u64::MAX);
     let not_delivered = |cause: &Problem| {
         tracing::warn!(%pod, pod.uid = %uid, %role, %attempt, duration_ms, "not delivered: {cause}");
@@ -108,8 +111,10 @@ pub(crate) async fn by_start_outcome(
         return;
     }
     // Only the label: a termination message may contain anything.
-    let (pod, uid, attempt, start_outcome) =
-        (&entry.pod, &entry.pod.uid, Attempts(&settlement.verdicts), start_outcome.label());
+    let pod = &entry.pod;
+    let uid = &entry.pod.uid;
+    let attempt = Attempts(&settlement.verdicts);
+    let start_outcome = start_outcome.label();
     tracing::debug!(%pod, pod.uid = %uid, %attempt, start_outcome, "the init container has exited or is gone; settling its attempts");
     apply(ctx, key, &entry, settlement, tokens).await;
 }
@@ -131,8 +136,10 @@ impl fmt::Display for Attempts<'_> {
 /// attempt that stays open blocks all further ones of its instance. After that, a few tries reach the next leader,
 /// which can also settle the instance itself.
 pub(super) async fn record(ctx: &Context, pod: &PodRef, outcome: Outcome) {
-    let (mut failures, mut left) = (0, TRIES_AFTER_LEADERSHIP);
-    let (uid, attempt) = (&pod.uid, Attempts(&outcome.verdicts));
+    let mut failures = 0;
+    let mut left = TRIES_AFTER_LEADERSHIP;
+    let uid = &pod.uid;
+    let attempt = Attempts(&outcome.verdicts);
     while let Err(error) = ctx.ports.ledger.propose(Command::Outcome(outcome.clone())).await {
         if ctx.leadership.ended.is_cancelled() {
             left -= 1;

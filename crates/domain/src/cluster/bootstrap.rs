@@ -97,7 +97,8 @@ pub struct Bootstrap {
 impl Bootstrap {
     /// For a process that has just started. `node_state` and `log` come from its storage.
     pub fn new(me: LocalNode, node_state: NodeState, log: Option<LogState>) -> Self {
-        let (absent, asked) = (BTreeMap::new(), BTreeSet::new());
+        let absent = BTreeMap::new();
+        let asked = BTreeSet::new();
         Self { me, node_state, log, list: None, absent, asked, promises: Promises::default(), yielded: 0 }
     }
 
@@ -106,7 +107,8 @@ impl Bootstrap {
     }
 
     pub fn set_node_state(&mut self, node_state: NodeState, log: Option<LogState>) {
-        (self.node_state, self.log) = (node_state, log);
+        self.node_state = node_state;
+        self.log = log;
     }
 
     /// Begins a round with a fresh list. Returns the peers to probe: all listed ones, and all receivers of promises.
@@ -186,7 +188,9 @@ impl Bootstrap {
         let mut absent = BTreeMap::new();
         for peer in self.others(round) {
             let Some(ProbeResult::NoAnswer(error, pod)) = round.heard.get(&peer.uid) else { continue };
-            let (peer, error, pod) = (peer.clone(), error.clone(), *pod);
+            let peer = peer.clone();
+            let error = error.clone();
+            let pod = *pod;
             let asked = self.asked.contains(&peer.uid);
             if pod == PodState::Gone || (pod == PodState::NotRunning && !asked) {
                 absent.insert(peer.uid.clone(), pod);
@@ -236,7 +240,8 @@ impl Bootstrap {
             if let Some(ProbeResult::Answer(answer)) = round.heard.get(&peer.uid) {
                 reasons.extend(Reason::of_answer(peer, answer, &list));
             } else if !round.heard.contains_key(&peer.uid) {
-                let (error, pod) = (ProbeError::TimedOut, PodState::Unknown);
+                let error = ProbeError::TimedOut;
+                let pod = PodState::Unknown;
                 reasons.push(Reason::NoAnswer { peer: peer.clone(), error, pod, asked: false });
             }
         }

@@ -191,7 +191,8 @@ fn obstacles(round: &Round<'_>) -> Vec<Missing> {
                 missing.push(Missing::NoAnswer { peer: peer.clone(), error: error.clone(), pod: *pod });
             }
             _ => {
-                let (error, pod) = (ProbeError::OtherPod, PodState::Unknown);
+                let error = ProbeError::OtherPod;
+                let pod = PodState::Unknown;
                 missing.push(Missing::NoAnswer { peer: peer.clone(), error, pod });
             }
         }

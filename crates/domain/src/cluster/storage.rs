@@ -79,7 +79,8 @@ fn kind(mount: &Mount, own: Option<&str>) -> StorageKind {
 
 /// The UID in [`OWN_MOUNT_POINTS`]; without these mounts, the only UID in any mount.
 fn own_uid(mounts: &[Mount]) -> Option<&str> {
-    let (mut own, mut all) = (BTreeSet::new(), BTreeSet::new());
+    let mut own = BTreeSet::new();
+    let mut all = BTreeSet::new();
     for mount in mounts {
         let Some((uid, _)) = in_pod(&mount.root) else { continue };
         all.insert(uid);
@@ -116,9 +117,11 @@ fn is_static(uid: &str) -> bool {
 fn parse(line: &str) -> Option<Mount> {
     // id, parent, device, root, mount point, options, optional fields, "-", type, source, options
     let mut fields = line.split(' ');
-    let (root, point) = (fields.nth(3)?, fields.next()?);
+    let root = fields.nth(3)?;
+    let point = fields.next()?;
     let mut behind = fields.skip_while(|field| *field != "-").skip(1);
-    let (file_system, source) = (behind.next()?, behind.next().unwrap_or_default());
+    let file_system = behind.next()?;
+    let source = behind.next().unwrap_or_default();
     Some(Mount {
         root: unescape(root),
         point: unescape(point),

@@ -26,7 +26,8 @@ pub enum LabelCause {
 }
 
 pub(super) fn cause(facts: &Facts<'_>, general: &Conclusion) -> Option<LabelCause> {
-    let (spec, label) = (&facts.spec, facts.spec.label.as_ref());
+    let spec = &facts.spec;
+    let label = facts.spec.label.as_ref();
     let not_replaced = |has_label| {
         let variables = spec.unreplaced.clone();
         (!variables.is_empty()).then_some(LabelCause::ValueNotReplaced { variables, has_label })

@@ -15,7 +15,10 @@ pub enum LoginState {
 }
 
 pub(super) fn state(facts: &Facts<'_>, pod: &Pod) -> Option<LoginState> {
-    let status = pod.login.as_deref().filter(|_| pod.role_request.is_none())?;
+    if pod.role_request.is_some() {
+        return None;
+    }
+    let status = pod.login.as_deref()?;
     let end = match &status.state {
         ContainerState::Terminated(end) => Some(end),
         ContainerState::Waiting | ContainerState::Running { .. } => status.last.as_ref(),

@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::{Failure, REPEAT_INTERVAL, Report, time_left};
-use crate::announcement::Announcement;
+use wire::report::{Failure, REPEAT_INTERVAL, Report};
+
+use crate::announcement::{Announcement, refresh_problem, time_left};
 use crate::call::CallError;
 use crate::explain::Fact;
 use crate::ids::{PodRef, PodUid, RoleName, Timestamp};
@@ -112,7 +113,8 @@ impl Table {
         }
         // Its Event may still wait.
         let recovered = (report.recovered || entry.report.recovered) && report.failure.is_none();
-        entry.report = Report { recovered, ..report };
+        entry.report = report;
+        entry.report.recovered = recovered;
         entry.reported_at = now;
         Ok(())
     }
@@ -166,7 +168,8 @@ impl Table {
     /// For `explain`.
     pub fn facts(&self, uid: &PodUid, now: Timestamp) -> Vec<Fact> {
         let Some(entry) = self.entries.get(uid) else { return Vec::new() };
-        let Report { outdated, failure, expires, replaced_expires, .. } = entry.report;
+        let Report { outdated, failure, .. } = entry.report;
+        let left = |at: Timestamp| time_left(at.since(now));
         let restart = match &entry.restart {
             None if failure.is_some() => "waits until keep works again".to_owned(),
             None | Some(RestartState::Due) => "waits for its turn".to_owned(),
@@ -175,10 +178,10 @@ impl Table {
             Some(RestartState::Blocked(obstacle)) => format!("not possible: {}", obstacle.problem()),
         };
         let lines = [
-            ("keep", failure.map(|failure| format!("fails: {}", failure.problem()))),
-            ("keep", expires.map(|at| format!("a credential expires {}", time_left(at.since(now))))),
+            ("keep", failure.map(|failure| format!("fails: {}", refresh_problem(failure)))),
+            ("keep", entry.expires().map(|at| format!("a credential expires {}", left(at)))),
             ("keep", outdated.then(|| "has newer values than the application".to_owned())),
-            ("keep", replaced_expires.map(|at| format!("the first credentials expire {}", time_left(at.since(now))))),
+            ("keep", entry.replaced_expires().map(|at| format!("the first credentials expire {}", left(at)))),
             ("restart", outdated.then_some(restart)),
         ];
         lines.into_iter().filter_map(|(name, text)| Some(Fact { name: name.to_owned(), text: text? })).collect()
@@ -186,15 +189,29 @@ impl Table {
 }
 
 impl Entry {
+    fn expires(&self) -> Option<Timestamp> {
+        self.report.expires_in.map(|seconds| self.after_report(seconds))
+    }
+
+    fn replaced_expires(&self) -> Option<Timestamp> {
+        self.report.replaced_expires_in.map(|seconds| self.after_report(seconds))
+    }
+
+    fn after_report(&self, seconds: u32) -> Timestamp {
+        self.reported_at.plus(Duration::from_secs(seconds.into()))
+    }
+
     /// `None` unless the pod is outdated, and its replacement could get its secrets.
     fn request(&self) -> Option<Result<Request, Obstacle>> {
-        let is_due = self.report.outdated && self.report.failure.is_none() && !self.pod.deleting;
-        let (origin, since) = self.origin.as_ref().filter(|_| is_due)?;
+        if !self.report.outdated || self.report.failure.is_some() || self.pod.deleting {
+            return None;
+        }
+        let (origin, since) = self.origin.as_ref()?;
         Some(origin.owner.clone().map(|owner| Request {
             pod: self.pod.reference.clone(),
             owner,
             restarted_at: origin.restarted_at.clone(),
-            expires: self.report.replaced_expires,
+            expires: self.replaced_expires(),
             since: *since,
         }))
     }
@@ -205,11 +222,11 @@ impl Entry {
 
     /// The warning about an expiry that nothing is about to prevent.
     fn expiry(&self, now: Timestamp) -> Option<Announcement> {
-        let Report { outdated, failure, expires, replaced_expires, .. } = self.report;
+        let Report { outdated, failure, .. } = self.report;
         let may_restart = outdated && failure.is_none() && self.obstacle().is_none();
-        let replaced = replaced_expires.filter(|at| !may_restart || *at <= now);
+        let replaced = self.replaced_expires().filter(|at| !may_restart || *at <= now);
         let of_variable = replaced.map(|at| Announcement::ReplacedSecretExpiring(at.since(now)));
-        expires.map(|at| Announcement::SecretExpiring(at.since(now))).or(of_variable)
+        self.expires().map(|at| Announcement::SecretExpiring(at.since(now))).or(of_variable)
     }
 
     fn take_announcement(&mut self, now: Timestamp) -> Option<Announcement> {
@@ -230,7 +247,10 @@ impl Entry {
             self.announced.obstacle = Some(obstacle.clone());
             return Some(Announcement::RestartBlocked(obstacle));
         }
-        let expiry = self.expiry(now).filter(|_| !self.announced.expiry)?;
+        if self.announced.expiry {
+            return None;
+        }
+        let expiry = self.expiry(now)?;
         self.announced.expiry = true;
         Some(expiry)
     }
@@ -242,15 +262,10 @@ mod tests {
     use crate::pod::Target;
     use crate::test_support::mk_pod;
 
-    const FAILING: Report = Report {
-        outdated: false,
-        failure: Some(Failure::Refused),
-        expires: None,
-        replaced_expires: None,
-        recovered: false,
-    };
+    const FAILING: &str = "failure=refused";
 
-    fn record(table: &mut Table, name: &str, report: Report) -> Result<(), CallError> {
+    fn record(table: &mut Table, name: &str, query: &str) -> Result<(), CallError> {
+        let report = Report::parse(query).unwrap();
         let origin = Origin { owner: Err(Obstacle::NoOwner), restarted_at: None };
         let pod = Arc::new(mk_pod("shop", name, name, Target::Missing));
         table.record(pod, None, report.outdated.then_some(origin), report, Timestamp(0))
@@ -265,10 +280,10 @@ mod tests {
     fn failure_and_recovery_are_announced_once() {
         let table = &mut Table::new(Timestamp(0));
         for expected in [&["SecretRefreshFailed", "SecretExpiring"][..], &[]] {
-            record(table, "web", Report { expires: Some(Timestamp(9_000)), ..FAILING }).unwrap();
+            record(table, "web", "failure=refused&expires-in=9").unwrap();
             assert_eq!(reasons(table, 1), expected);
         }
-        record(table, "web", Report { recovered: true, ..Report::default() }).unwrap();
+        record(table, "web", "recovered").unwrap();
         assert_eq!(reasons(table, 2), ["SecretRefreshRecovered"]);
         table.expire(Timestamp(2_000));
         assert!(table.is_empty());
@@ -277,8 +292,7 @@ mod tests {
     #[test]
     fn blocked_restart_makes_the_old_expiry_a_warning() {
         let table = &mut Table::new(Timestamp(0));
-        record(table, "web", Report { outdated: true, replaced_expires: Some(Timestamp(9_000)), ..Report::default() })
-            .unwrap();
+        record(table, "web", "outdated&replaced-expires-in=9").unwrap();
         assert_eq!(table.summary().into_values().next(), Some(Counts { outdated: 1, ..Counts::default() }));
         assert_eq!(reasons(table, 1), ["RestartBlocked", "SecretExpiring"]);
         assert!(table.facts(&"web".into(), Timestamp(0))[2].text.contains("it has no Deployment"));

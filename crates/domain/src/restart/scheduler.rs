@@ -7,10 +7,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use wire::report::REPEAT_INTERVAL;
+
 use super::{Obstacle, Owner, Request, RestartLimits, RestartState, STUCK_AFTER, Workload, decide};
 use crate::fair_queue::FairQueue;
 use crate::ids::Timestamp;
-use crate::report::REPEAT_INTERVAL;
 
 /// Between two reads of a rollout, and before another try after an error.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);

@@ -4,23 +4,21 @@
 //! It reads only metadata, because a team can put 1 MiB into its ConfigMap.
 
 use std::collections::BTreeMap;
-use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::TryStreamExt;
 use k8s_openapi::api::core::v1::ConfigMap;
 use kube::Api;
-use kube::api::{ListParams, WatchEvent, WatchParams};
+use kube::api::{ListParams, WatchParams};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::CaWriter;
 use crate::access::{AccessError, answered};
+use crate::pages::{self, Change};
 use crate::watch::NamespaceFilter;
 use domain::ca_configmap::RETRY;
 use domain::permissions::ca_config_map;
-use util::causes::with_causes;
 use util::log_limit::LogLimit;
 
 /// Between two lists. The API server answers them from its cache.
@@ -102,7 +100,7 @@ impl Observer {
         }
         let was_forbidden = self.next_watch.take().is_some();
         match self.watch_until_interrupted(version).await {
-            Err(kube::Error::Api(status)) if status.code == 403 => {
+            Err(AccessError::Answered { code: 403, .. }) => {
                 self.next_watch = Some(Instant::now() + FORBIDDEN_PAUSE);
                 if !was_forbidden {
                     tracing::info!(
@@ -112,44 +110,33 @@ impl Observer {
                 }
             }
             // The version is too old: the next list has a new one.
-            Err(kube::Error::Api(status)) if status.code == 410 => {}
-            Err(kube::Error::Api(status)) => self.warn("watch", &status.message),
-            Err(error) => self.warn("watch", &with_causes(&error)),
+            Err(AccessError::Answered { code: 410, .. }) => {}
+            Err(error) => self.warn("watch", &error.to_string()),
             Ok(()) => {}
         }
     }
 
-    async fn watch_until_interrupted(&self, mut version: String) -> Result<(), kube::Error> {
+    async fn watch_until_interrupted(&self, mut version: String) -> Result<(), AccessError> {
+        let params = WatchParams::default().fields(&self.selector).timeout(WATCH_SECONDS);
         let length = Duration::from_secs(WATCH_SECONDS.into());
         loop {
             let started = Instant::now();
-            let Ok(ended) = timeout(length + END_GRACE, self.watch(&mut version)).await else { return Ok(()) };
+            let watch = pages::watch_metadata(&self.api, &params, &mut version, |change| self.report_change(change));
+            let Ok(ended) = timeout(length + END_GRACE, watch).await else { return Ok(()) };
             if ended.is_err() || started.elapsed() + END_GRACE < length {
                 return ended;
             }
         }
     }
 
-    /// Advances `version` with each event.
-    async fn watch(&self, version: &mut String) -> Result<(), kube::Error> {
-        let params = WatchParams::default().fields(&self.selector).timeout(WATCH_SECONDS);
-        let mut events = pin!(self.api.watch_metadata(&params, version).await?);
-        while let Some(event) = events.try_next().await? {
-            let (metadata, exists) = match event {
-                WatchEvent::Added(map) | WatchEvent::Modified(map) => (map.metadata, true),
-                WatchEvent::Deleted(map) => (map.metadata, false),
-                WatchEvent::Bookmark(bookmark) => {
-                    *version = bookmark.metadata.resource_version;
-                    continue;
-                }
-                WatchEvent::Error(status) => return Err(kube::Error::Api(status)),
-            };
-            *version = metadata.resource_version.unwrap_or_default();
-            if let Some(namespace) = metadata.namespace.filter(|namespace| self.watched.takes(namespace)) {
-                self.report(Observation::Changed(namespace.into(), exists.then(|| version.clone()))).await;
-            }
+    async fn report_change(&self, change: Change) {
+        let (namespace, version) = match change {
+            Change::Applied(metadata) => (metadata.namespace, Some(metadata.resource_version.unwrap_or_default())),
+            Change::Deleted(metadata) => (metadata.namespace, None),
+        };
+        if let Some(namespace) = namespace.filter(|namespace| self.watched.takes(namespace)) {
+            self.report(Observation::Changed(namespace.into(), version)).await;
         }
-        Ok(())
     }
 
     async fn report(&self, observation: Observation) {
@@ -177,7 +164,8 @@ mod tests {
         seconds: u64,
     ) -> (Vec<Observation>, Vec<RecordedRequest>) {
         let api = FakeApi::new(script, afterwards);
-        let (service_namespace, service) = ("system".into(), "kv".into());
+        let service_namespace = "system".into();
+        let service = "kv".into();
         let writer = CaWriter { client: api.client(), service_namespace, service, labels: BTreeMap::new() };
         let (sender, mut receiver) = mpsc::channel(1_000);
         let observer = Observer::new(&writer, &NamespaceFilter::One("a".into()), sender);

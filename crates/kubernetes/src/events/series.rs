@@ -137,11 +137,14 @@ impl Series {
     fn write(&mut self, now: Instant) -> EventWrite {
         self.last_write = now;
         self.interval = (self.interval * 2).min(LAST_INTERVAL);
-        let (pod, unwritten) = (self.pod.clone(), std::mem::take(&mut self.unwritten));
+        let pod = self.pod.clone();
+        let unwritten = std::mem::take(&mut self.unwritten);
         // An Event's note cannot be changed, so a different text needs a new Event.
         if let Some(pending) = self.pending.take() {
             let PendingAnnouncement { what, suffix, announced_at } = *pending;
-            (self.suffix, self.hash, self.written) = (suffix, hash(&what), 1);
+            self.suffix = suffix;
+            self.hash = hash(&what);
+            self.written = 1;
             return EventWrite::Create { pod, name: self.name(), what, announced_at };
         }
         self.written = self.written.saturating_add(unwritten);

@@ -5,7 +5,7 @@ mod unlisted;
 use std::net::IpAddr;
 
 use serde_json::{Value, json};
-
+use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
 use super::*;
@@ -175,7 +175,7 @@ async fn a_list_is_complete_or_an_error() {
     assert!(text(directory.list().await.unwrap_err()).contains("truncated"));
     let asked = Instant::now();
     assert!(text(directory.list().await.unwrap_err()).contains("no answer within 10 s"));
-    assert_eq!(asked.elapsed(), REQUEST_LIMIT);
+    assert_eq!(asked.elapsed(), Duration::from_secs(10));
 }
 
 #[tokio::test(start_paused = true)]

@@ -7,19 +7,18 @@ use std::collections::BTreeMap;
 
 use k8s_openapi::api::core::v1::Pod;
 use kube::Api;
-use kube::api::{ListParams, ObjectMeta};
+use kube::api::{ListParams, ObjectMeta, PartialObjectMeta};
 
 use super::siblings::{owner, peer};
 use super::{Peer, PeerDirectory, PeersError, Relaxed};
-use crate::NOT_ENDED;
+use crate::access::AccessError;
+use crate::{NOT_ENDED, pages};
 use domain::ids::PodUid;
 use domain::membership::MAX_MEMBERS;
 use domain::peers::PodState;
 
-/// The metadata of a pod has a few KiB.
-const PAGE: u32 = 250;
-/// 10,000 pods take a few seconds.
-const MAX_PAGES: u32 = 40;
+/// So many pods take a few seconds.
+const MAX_PODS: u32 = 10_000;
 
 /// What is kept of each pod in the namespace.
 struct PodName {
@@ -76,33 +75,32 @@ impl PeerDirectory {
 
     /// All pods of the namespace that have not ended. `None` if another try would not get them either.
     async fn pod_names(&self, own: &PodUid) -> Result<Option<BTreeMap<PodUid, PodName>>, PeersError> {
-        let api: Api<Pod> = Api::namespaced(self.client.clone(), &self.namespace);
-        let what = || format!("the pods of the namespace {}", self.namespace);
-        let mut params = ListParams::default().fields(NOT_ENDED).limit(PAGE);
+        let api: &Api<Pod> = &Api::namespaced(self.client.clone(), &self.namespace);
         let mut pods = BTreeMap::new();
-        for _ in 0..MAX_PAGES {
-            let page = match self.ask(what, api.list_metadata(&params)).await {
-                Err(error) if error.is_forbidden() => {
-                    self.warn_of_pods(&error);
-                    return Ok(None);
+        let request = |params| async move { api.list_metadata(&params).await };
+        let add = |pod: PartialObjectMeta<Pod>| pods.extend(PodName::of(pod.metadata));
+        match pages::list(ListParams::default().fields(NOT_ENDED), MAX_PODS, request, add).await {
+            // Otherwise the replicas run in another namespace, and this list says nothing about them.
+            Ok(_) => return Ok(pods.contains_key(own).then_some(pods)),
+            Err(AccessError::TooManyPages(_)) => self.warn_of_size(),
+            Err(error) => {
+                let error = PeersError::new(format!("the pods of the namespace {}", self.namespace), error);
+                if !error.is_forbidden() {
+                    return Err(error);
                 }
-                page => page?,
-            };
-            pods.extend(page.items.into_iter().filter_map(|pod| PodName::of(pod.metadata)));
-            params.continue_token = page.metadata.continue_.filter(|more| !more.is_empty());
-            if params.continue_token.is_none() {
-                // Otherwise the replicas run in another namespace, and this list says nothing about them.
-                return Ok(pods.contains_key(own).then_some(pods));
+                self.warn_of_pods(&error);
             }
         }
+        Ok(None)
+    }
+
+    fn warn_of_size(&self) {
         if !self.shared.warned_size.swap(true, Relaxed) {
             tracing::warn!(
-                "the namespace {} has more than {} pods, so the pods of lost replicas are not searched, and a lost \
+                "the namespace {} has more than {MAX_PODS} pods, so the pods of lost replicas are not searched, and a lost \
                  quorum needs `kubernetes-vault recover` (give the controller a namespace of its own)",
-                self.namespace,
-                PAGE * MAX_PAGES
+                self.namespace
             );
         }
-        Ok(None)
     }
 }

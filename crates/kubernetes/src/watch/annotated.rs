@@ -38,7 +38,8 @@ impl Feed {
         selector: &str,
         mut visit: impl FnMut(Arc<str>) -> ControlFlow<()>,
     ) -> Result<ControlFlow<()>, WatchError> {
-        let (pods, mut more) = (PodApi::new(self.client.clone(), namespace), None);
+        let pods = PodApi::new(self.client.clone(), namespace);
+        let mut more = None;
         for _ in 0..MAX_PAGES {
             let page = pods.metadata_page(selector, more).await?;
             for decoded in page.decoded {

@@ -38,7 +38,8 @@ impl PodApi {
 
     /// `None` if there are too many, or if the table does not name them.
     async fn nodes_of_unready_pods(&self) -> Result<Option<BTreeSet<String>>, WatchError> {
-        let (mut nodes, mut more) = (BTreeSet::new(), None);
+        let mut nodes = BTreeSet::new();
+        let mut more = None;
         loop {
             let table = self.table(more).await?;
             let (Some(ready), Some(node)) = (table.column("Ready"), table.column("Node")) else { return Ok(None) };

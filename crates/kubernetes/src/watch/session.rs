@@ -266,7 +266,8 @@ impl Session {
         };
         match std::mem::replace(&mut self.state, State::Unlisted) {
             State::Watching { version, events, since, .. } => {
-                (self.bad_version_errors, self.version_doubted) = (0, false);
+                self.bad_version_errors = 0;
+                self.version_doubted = false;
                 let version = at.unwrap_or(version);
                 self.state = State::Watching { version, events, since, received_events: true };
             }
@@ -313,10 +314,13 @@ impl Session {
     /// Decides where to continue after `error`. Returns how long to wait before.
     fn recover(&mut self, error: &WatchError) -> Duration {
         self.health.disconnected();
-        let (mut stable, mut had_events, mut full_length) = (false, false, false);
+        let mut stable = false;
+        let mut had_events = false;
+        let mut full_length = false;
         self.state = match std::mem::replace(&mut self.state, State::Unlisted) {
             State::Watching { version, since, received_events, .. } => {
-                (stable, had_events) = (since.elapsed() >= STABLE_AFTER, received_events);
+                stable = since.elapsed() >= STABLE_AFTER;
+                had_events = received_events;
                 full_length = since.elapsed() + END_GRACE >= WATCH_TIMEOUT;
                 State::Disconnected { version }
             }
@@ -331,7 +335,8 @@ impl Session {
         // reaches the watch's version, and a new watch may be silent for hours.
         self.version_doubted |= !full_length;
         if stable {
-            (self.failures, self.relists) = (0, 0);
+            self.failures = 0;
+            self.relists = 0;
         }
         if stable && matches!(error, WatchError::Ended) {
             tracing::debug!("the watch of pods ended as usual; resuming it");

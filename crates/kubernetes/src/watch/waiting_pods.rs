@@ -50,7 +50,8 @@ impl Feed {
         mut read: impl FnMut(Pod) + Send,
     ) -> Result<Rest, ReadError> {
         let pods = PodApi::new(self.client.clone(), self.filter.scope());
-        let (mut rest, mut more) = (Rest::default(), None);
+        let mut rest = Rest::default();
+        let mut more = None;
         for _ in 0..max_pages {
             let page = pods.page(selector, more).await?;
             for decoded in page.decoded {

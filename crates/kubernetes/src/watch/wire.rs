@@ -194,7 +194,8 @@ impl WatchStream {
             if let Some(end) = self.buffer[self.scanned..].iter().position(|&byte| byte == b'\n') {
                 let end = self.scanned + end;
                 let line = decode_event(&self.buffer[self.taken..end]);
-                (self.taken, self.scanned) = (end + 1, end + 1);
+                self.taken = end + 1;
+                self.scanned = end + 1;
                 return line;
             }
             self.make_room();

@@ -19,7 +19,7 @@ pub(super) fn owner(namespace: &str, metadata: &Value, kinds: &[OwnerKind]) -> R
     let mut references = metadata["ownerReferences"].as_array().into_iter().flatten();
     let reference = references.find(|reference| reference["controller"] == true).ok_or(Obstacle::NoOwner)?;
     let written_kind = text(&reference["kind"]).unwrap_or_default();
-    let kind = kinds.iter().find(|kind| reference["apiVersion"] == "apps/v1" && format!("{kind:?}") == written_kind);
+    let kind = kinds.iter().find(|kind| reference["apiVersion"] == "apps/v1" && kind.as_str() == written_kind);
     let kind = *kind.ok_or_else(|| Obstacle::UnknownOwner(written_kind.into()))?;
     // The name becomes part of a URL.
     let name = text(&reference["name"]).filter(|name| is_name(name)).ok_or(Obstacle::OwnerGone)?;

@@ -39,8 +39,7 @@
           'need': dyn(ref.?optional.orValue(false) ? ' optional' : ' required'),
           'key': dyn(ref.?key.orValue(''))
         })[0]))
-  # POD_OBJECTS, or empty if there is nothing to resolve or check. init/src/program/secrets/objects/description.rs has
-  # its format.
+  # POD_OBJECTS, or empty if there is nothing to resolve or check. crates/references/src/description.rs has its format.
   - name: description
     expression: |-
       variables.unresolved == 'ignore' && !variables.resolves || size(variables.objectVolumes) == 0 &&

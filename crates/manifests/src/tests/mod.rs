@@ -203,7 +203,7 @@ fn existing_namespaces_are_not_changed() {
 
 #[test]
 fn init_container_memory_fits_all_connections() {
-    // The limit in init/src/program/receive/connections.rs.
+    // The limit in init/src/login/approle/connections.rs.
     const CONNECTIONS: usize = 32;
     for (_, mode) in Mode::ALL {
         let objects = objects(&text(&Flags { mode: Some(mode), ..flags(Profile::SampleApp) }));

@@ -217,7 +217,8 @@ async fn look_up(
         }
         let there = token.clone().in_namespace(&above);
         if let Ok(response) = client.send(&Request::get(path()).about(&there)).await {
-            (token, found) = (there, Ok(response));
+            token = there;
+            found = Ok(response);
         }
     }
     let info = found?.read::<Data<TokenInfo>>()?.data;

@@ -65,7 +65,8 @@ impl Inspector<'_> {
 
     /// Checks whether the role exists, by the first method that the policy allows. None of them creates anything.
     async fn existence(&self, role: &RoleName, granted: &Capabilities) -> Existence {
-        let (path, destroy) = (role_path(self.mount(), role), destroy_path(self.mount(), role));
+        let path = role_path(self.mount(), role);
+        let destroy = destroy_path(self.mount(), role);
         if grants(granted, path.plain(), "read") {
             return match self.client.exchange(&Request::get(path).with_token(self.token)).await {
                 Ok(response) if response.is_success() => Existence::Exists,

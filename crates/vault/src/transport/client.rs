@@ -195,7 +195,8 @@ impl Client {
             return Ok(ResponseOrRedirect::Redirect(status, to));
         }
         let text = |name: HeaderName| response.headers().get(name)?.to_str().ok().map(str::to_owned);
-        let (index, from_cache) = (text(X_VAULT_INDEX), text(X_CACHE).is_some());
+        let index = text(X_VAULT_INDEX);
+        let from_cache = text(X_CACHE).is_some();
         let retry_after = retry_after(response.headers());
         let body = self.read(response).await?;
         let asked_with = request.token.clone().or_else(|| request.secret.clone());

@@ -39,7 +39,9 @@ fn separators(yaml: &str) -> usize {
 fn misread_alias(yaml: &str) -> Option<usize> {
     // For each name: the offset of its latest definition, unless that is its first.
     let mut anchors: HashMap<&str, Option<usize>> = HashMap::new();
-    let (mut last_anchor, mut first_used, mut is_comment) = (0, None::<usize>, false);
+    let mut last_anchor = 0;
+    let mut first_used = None::<usize>;
+    let mut is_comment = false;
     for (offset, c) in yaml.char_indices() {
         let starts_word = || offset == 0 || yaml[..offset].ends_with(|c| is_blank(c) || "[{,".contains(c));
         let name = || yaml[offset + 1..].split(|c| !is_in_anchor(c)).next().filter(|name| !name.is_empty());
@@ -111,7 +113,8 @@ impl Place {
 /// Only the parser knows whether a bracket outside of all others opens a list, or is a part of a string. So each one
 /// starts a reading of the text that follows. Of readings at the same place only the deepest matters, so there are few.
 fn deeper_than(yaml: &str, limit: usize) -> Option<usize> {
-    let (mut readings, mut next) = (Vec::<(Place, usize)>::new(), Vec::new());
+    let mut readings = Vec::<(Place, usize)>::new();
+    let mut next = Vec::new();
     let mut previous = ' ';
     for (offset, c) in yaml.char_indices() {
         if matches!(c, '[' | '{') {

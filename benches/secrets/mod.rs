@@ -1,0 +1,95 @@
+//! Secrets as files: the init container and `keep`, beside Vault Agent with templates for the same secrets.
+//!
+//! The two take turns, because the machine's speed changes within minutes. Our time includes the controller's push.
+
+pub(crate) mod logins;
+mod runs;
+
+use anyhow::{Result, ensure};
+use serde_json::{Value, json};
+
+use self::runs::{COMPARED, FEW, LINE_BYTES, MANY, NOTHING, Run, Runs, SECTION, Wanted, set_up_vault};
+use crate::helpers::controller::Controller;
+use crate::helpers::report::{Report, Target, quantile};
+use crate::helpers::rig::Rig;
+use crate::helpers::sizes::Sizes;
+use crate::helpers::vault_agent::Login;
+
+/// One for each of the KV secrets and the certificate, and one for each of their two mounts.
+const REQUESTS: usize = FEW + 1 + 2;
+/// The sizes of a ConfigMap's text: one line, 100 KiB and 1 MiB.
+const TEXT_BYTES: [usize; 3] = [LINE_BYTES, 100 << 10, 1 << 20];
+
+pub(crate) async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Result<()> {
+    report.say("secrets as files, beside Vault Agent");
+    set_up_vault(rig).await?;
+    let mut controller = Controller::start(rig, "bench-secrets", SECTION).await?;
+    controller.wait_until_ready().await?;
+    let mut runs = Runs { rig, role_id: rig.role_id(SECTION).await?, login: Login::with_approle(rig)?, count: 0 };
+    let (mut ours, mut agent, mut few, mut many) = (Vec::new(), Vec::new(), Vec::new(), Vec::new());
+    for _ in 0..sizes.init_starts {
+        ours.push(runs.init_container(COMPARED).await?);
+        agent.push(runs.agent().await?);
+        few.push(runs.init_container(Wanted { kv: FEW, ..NOTHING }).await?);
+        many.push(runs.init_container(Wanted { kv: MANY, ..NOTHING }).await?);
+    }
+    let median = |runs: &[Run], of: fn(&Run) -> f64| quantile(&mut runs.iter().map(of).collect::<Vec<_>>(), 0.5);
+    let (time, peak) = (|runs| median(runs, |run| run.until_files_ms), |runs| median(runs, |run| run.peak_mib));
+    let (agent_time, agent_peak) = (time(&agent)?, peak(&agent)?);
+    report.row("secrets_files_p50_ms", time(&ours)?, "ms", Target::AtMost(agent_time / 5.0), "-");
+    report.row("secrets_init_peak_mib", peak(&ours)?, "MiB", Target::AtMost(agent_peak / 40.0), "-");
+    let (few_time, many_time) = (time(&few)?, time(&many)?);
+    report.row("secrets_100_to_10_ratio", many_time / few_time, "", Target::AtMost(10.0), "-");
+    report.note(format!("secrets: {few_time:.1} ms for {FEW} references, {many_time:.1} ms for {MANY}"));
+
+    measure_texts(&mut runs, sizes, report).await?;
+
+    let (requests, for_token) = audited(rig, Box::pin(runs.init_container(COMPARED))).await?;
+    report.row("secrets_vault_requests", requests as f64, "", Target::AtMost(REQUESTS as f64), "-");
+    let (agent_requests, _) = audited(rig, Box::pin(runs.agent())).await?;
+    let (keep, agent_at_rest) = runs.sidecars_at_rest().await?;
+    report.row("secrets_keep_peak_mib", keep, "MiB", Target::AtMost(agent_at_rest / 40.0), "-");
+    report.note(format!(
+        "secrets: Vault Agent takes {agent_time:.0} ms, {agent_peak:.0} MiB ({agent_at_rest:.0} MiB as a sidecar) and \
+         {agent_requests} requests; not counted are requests below auth/, {for_token} with our token"
+    ));
+    controller.stop().await
+}
+
+async fn measure_texts(runs: &mut Runs<'_>, sizes: &Sizes, report: &mut Report) -> Result<()> {
+    let mut times = TEXT_BYTES.map(|_| Vec::new());
+    let mut peak: f64 = 0.0;
+    for _ in 0..sizes.init_starts {
+        for (text_bytes, times) in TEXT_BYTES.into_iter().zip(&mut times) {
+            let run = runs.init_container(Wanted { text_bytes, ..NOTHING }).await?;
+            times.push(run.until_files_ms);
+            peak = peak.max(run.peak_mib);
+        }
+    }
+    let [line, small, large] = times.map(|mut times| quantile(&mut times, 0.5));
+    let (line, small, large) = (line?, small?, large?);
+    let linear = TEXT_BYTES[2] as f64 / TEXT_BYTES[1] as f64;
+    report.row("secrets_text_1_mib_to_100_kib_ratio", large / small, "", Target::AtMost(linear), "-");
+    report.note(format!(
+        "secrets: {line:.1} ms for a text of one line, {small:.1} ms for 100 KiB, {large:.1} ms and {peak:.1} MiB for 1 MiB"
+    ));
+    Ok(())
+}
+
+/// The requests of `run` with a token of the section's AppRole, by Vault's audit log: for secrets, and below `auth/`.
+async fn audited(rig: &Rig, run: impl Future<Output = Result<Run>>) -> Result<(usize, usize)> {
+    let (vault, log) = (rig.bed.vault()?, rig.bed.directory().join("secrets-audit.log"));
+    // Only now, because the log slows Vault down.
+    vault.write("sys/audit/secrets", &json!({"type": "file", "options": {"file_path": log}})).await?;
+    run.await?;
+    vault.delete("sys/audit/secrets").await?;
+    let entries =
+        std::fs::read_to_string(&log)?.lines().map(serde_json::from_str).collect::<Result<Vec<Value>, _>>()?;
+    std::fs::remove_file(&log)?;
+    let requests =
+        entries.iter().filter(|entry| entry["type"] == "request" && entry["auth"]["metadata"]["role_name"] == SECTION);
+    let (for_token, for_secrets): (Vec<_>, Vec<_>) =
+        requests.filter_map(|entry| entry["request"]["path"].as_str()).partition(|path| path.starts_with("auth/"));
+    ensure!(for_secrets.len() > FEW, "the audit log lacks requests: {for_secrets:?}");
+    Ok((for_secrets.len(), for_token.len()))
+}

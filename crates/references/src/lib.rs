@@ -1,0 +1,17 @@
+//! What a reference to a secret is, and where a pod has one. No I/O.
+//!
+//! The admission policies have the same rules in CEL. `cases.tsv` binds both, and lists where they differ.
+
+pub mod description;
+pub mod encoding;
+#[cfg(test)]
+mod fuzz;
+pub mod line;
+mod reference;
+#[cfg(test)]
+mod tests;
+pub mod text;
+pub mod uses;
+pub mod variable;
+
+pub use self::reference::{Reference, ReferenceError, Source, Variables, encode, parse};

@@ -1,0 +1,194 @@
+//! Finds the references in a value: the whole value as `vault:PATH#KEY`, or `${vault:PATH#KEY}` inside a text.
+//!
+//! No search passes the start of the next reference, so the time is linear in the text.
+
+use std::borrow::Cow;
+
+use crate::reference::{self, Reference};
+
+const PREFIX: &str = "vault:";
+const OPENING: &str = "${vault:";
+
+/// It has no `Debug`, because a text may have passwords in it.
+pub enum Piece<'a> {
+    Text(&'a str),
+    /// `words`: the reference and its options, not yet parsed.
+    Reference {
+        line: usize,
+        words: &'a str,
+        position: Position,
+    },
+    Invalid {
+        line: usize,
+        error: TextError,
+    },
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Position {
+    WholeValue,
+    InText,
+    /// All that follows `key: ` or `- ` on its line. Helm's `toYaml` removes the quotes there.
+    UnquotedYamlValue,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum TextError {
+    #[error("it has no closing }}. Write ${{vault:PATH#KEY}}, or $${{vault: for text")]
+    Unclosed,
+    #[error("it contains another ${{...}}. Write ${{vault:PATH#KEY}} without variables")]
+    Nested,
+    #[error("it is only a part of the value. Inside a text, write it as ${{vault:PATH#KEY}}")]
+    WithoutBraces,
+    #[error(
+        ">>vault: is a form of bank-vaults. Write vault:PATH#KEY, or for a certificate \
+         vault:pki/issue/ROLE?common_name=NAME#certificate"
+    )]
+    BankVaultsWrite,
+    #[error(
+        "vault:login is a form of bank-vaults. Write vault:PATH#KEY for a secret. For the token, add the annotation \
+         pod.boostport.com/vault-credentials: token"
+    )]
+    BankVaultsLogin,
+}
+
+pub fn scan(text: &str) -> Vec<Piece<'_>> {
+    whole_value(text).unwrap_or_else(|| {
+        let invalid = line_without_braces(text).map(|line| Piece::Invalid { line, error: TextError::WithoutBraces });
+        invalid.into_iter().chain(inside(text)).collect()
+    })
+}
+
+/// A value that is not borrowed is binary, or text in Latin-1 or UTF-16. Its ASCII characters can still be searched.
+pub fn searchable(value: &[u8]) -> Cow<'_, str> {
+    match str::from_utf8(value) {
+        Ok(text) if !text.contains('\0') => Cow::Borrowed(text),
+        _ => value.iter().filter(|byte| byte.is_ascii() && **byte != 0).map(|byte| char::from(*byte)).collect(),
+    }
+}
+
+/// `None` unless the first word is a valid reference with a key.
+pub fn well_formed(words: &str) -> Option<Reference> {
+    reference::parse(words.split_whitespace().next()?).ok().filter(|reference| reference.key.is_some())
+}
+
+/// Ignores what an editor, `echo` or an env file puts around a value.
+fn whole_value(text: &str) -> Option<Vec<Piece<'_>>> {
+    let trimmed = text.trim_start_matches('\u{feff}').trim();
+    let unquoted = ['"', '\''].into_iter().find_map(|quote| trimmed.strip_prefix(quote)?.strip_suffix(quote));
+    let value = Some(unquoted.unwrap_or(trimmed).trim()).filter(|value| !value.contains('\n'))?;
+    let invalid = |error| Some(vec![Piece::Invalid { line: 1, error }]);
+    if value.starts_with(">>vault:") {
+        return invalid(TextError::BankVaultsWrite);
+    }
+    let (_, words) = value.split_at_checked(PREFIX.len()).filter(|(start, _)| start.eq_ignore_ascii_case(PREFIX))?;
+    if !resembles_reference(words.trim_start_matches(':')) {
+        return None;
+    }
+    if words.starts_with(':') {
+        let (before, after) = text.split_once("::")?;
+        return Some(vec![Piece::Text(before), Piece::Text(":"), Piece::Text(after)]);
+    }
+    if words == "login" {
+        return invalid(TextError::BankVaultsLogin);
+    }
+    Some(vec![Piece::Reference { line: 1, words, position: Position::WholeValue }])
+}
+
+/// Also a malformed one, which must not become a password either.
+fn resembles_reference(words: &str) -> bool {
+    // With a space after `vault:`, it may be YAML.
+    if words.starts_with(char::is_whitespace) {
+        return well_formed(words).is_some();
+    }
+    let first = words.split_whitespace().next().unwrap_or_default();
+    words == "login" || first.contains('#') || first.contains('/') && !is_address(first)
+}
+
+/// Such as `vault:8200/v1` or `vault://host/path`.
+pub(crate) fn is_address(after_prefix: &str) -> bool {
+    let after_port = after_prefix.trim_start_matches(|c: char| c.is_ascii_digit());
+    after_prefix.starts_with("//") || after_port != after_prefix && after_port.starts_with(['/', ',', '?'])
+}
+
+/// A chart may put its password value into a URL or a configuration file, where `vault:PATH#KEY` has no clear end.
+fn line_without_braces(text: &str) -> Option<usize> {
+    let starts_value = |before: &str| {
+        let is_in_word = before.ends_with(|c: char| c.is_alphanumeric() || "-_./@".contains(c));
+        !is_in_word && !before.ends_with("${")
+    };
+    let has_reference = |line: &str| {
+        line.match_indices(PREFIX).zip(line.split(PREFIX).skip(1)).any(|((start, _), rest)| {
+            let is_path = rest.starts_with(|c: char| c.is_alphanumeric() || c == '_') && !is_address(rest);
+            starts_value(&line[..start]) && is_path && well_formed(rest).is_some()
+        })
+    };
+    text.lines().position(|line| !line.trim_start().starts_with('#') && has_reference(line)).map(|index| index + 1)
+}
+
+fn inside(text: &str) -> Vec<Piece<'_>> {
+    let mut pieces = Vec::new();
+    let mut starts = text.match_indices(OPENING).map(|(start, _)| start).peekable();
+    // The end of what `pieces` cover, and of what `line` has counted.
+    let mut copied = 0;
+    let mut counted = 0;
+    let mut line = 1;
+    while let Some(start) = starts.next() {
+        line += text[counted..start].matches('\n').count();
+        counted = start;
+        let body = start + OPENING.len();
+        let Some(words) = closed(&text[body..starts.peek().copied().unwrap_or(text.len())]).transpose() else {
+            continue;
+        };
+        // As for the kubelet, `$$` stands for `$`.
+        let before = &text[copied..start];
+        let text_length = before.trim_end_matches('$').len();
+        let dollars = before.len() - text_length + 1;
+        let kept_dollars = dollars / 2;
+        pieces.push(Piece::Text(&before[..text_length + kept_dollars]));
+        copied = start + 1;
+        if dollars.is_multiple_of(2) {
+            continue;
+        }
+        match words {
+            Ok(words) => {
+                copied = body + words.len() + 1;
+                pieces.push(Piece::Reference { line, words, position: position(before, &text[copied..]) });
+            }
+            Err(error) => pieces.push(Piece::Invalid { line, error }),
+        }
+    }
+    pieces.push(Piece::Text(&text[copied..]));
+    pieces
+}
+
+/// The text up to the closing brace. `None`: it has no `#`, and belongs to another program.
+fn closed(body: &str) -> Result<Option<&str>, TextError> {
+    let mut depth = 1;
+    let end = body.find(|c| {
+        depth += i32::from(c == '{') - i32::from(c == '}');
+        depth == 0
+    });
+    let words = &body[..end.ok_or(TextError::Unclosed)?];
+    // YAML may fold a long line before an option.
+    let mut lines = words.split('\n').map(str::trim_start);
+    let first_line = lines.next().unwrap_or_default();
+    if !lines.all(|line| line.starts_with("encode=") || line.starts_with("decode=")) {
+        return Err(TextError::Unclosed);
+    }
+    match (first_line.contains('#'), words.contains("${")) {
+        (false, _) => Ok(None),
+        (true, true) => Err(TextError::Nested),
+        (true, false) => Ok(Some(words)),
+    }
+}
+
+fn position(before: &str, after: &str) -> Position {
+    let starts_value = before.ends_with(' ') && before.trim_end_matches(' ').ends_with([':', '-']);
+    let rest = after.strip_prefix(',').unwrap_or(after).trim_start_matches(' ');
+    let ends_line = rest.is_empty() || rest.starts_with(['\r', '\n', '#']);
+    if starts_value && ends_line { Position::UnquotedYamlValue } else { Position::InText }
+}
+
+#[cfg(test)]
+mod tests;

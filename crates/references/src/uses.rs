@@ -1,0 +1,97 @@
+//! Which keys reach a container, by the kubelet's rules: a later definition of a variable or a file replaces an earlier
+//! one, and a mount with `subPath` shows only a part of its volume.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::description::{Container, Description, Key};
+
+/// What the kubelet adds to the mode of each file if the pod has an `fsGroup`.
+const FS_GROUP_MODE: u32 = 0o440;
+
+/// The names of the keys of each object. A missing object has none.
+pub type KeyNames = BTreeMap<String, BTreeSet<String>>;
+
+pub struct Use {
+    pub key: Key,
+    pub place: Place,
+}
+
+pub enum Place {
+    /// `index`: in the container's `env`.
+    Variable {
+        container: String,
+        index: usize,
+    },
+    EnvFrom {
+        container: String,
+        name: String,
+    },
+    File {
+        volume: String,
+        path: String,
+        mode: u32,
+    },
+}
+
+/// A required key is listed even if it is missing.
+pub fn uses(description: &Description, names: &KeyNames) -> Vec<Use> {
+    let mut uses = files(description, names);
+    for container in &description.containers {
+        uses.extend(variables(container, names));
+    }
+    uses
+}
+
+fn variables(container: &Container, names: &KeyNames) -> Vec<Use> {
+    let mut by_name = BTreeMap::new();
+    for source in &container.env_from {
+        for key in all_keys(&source.object, names) {
+            let name = format!("{}{}", source.prefix, key.name);
+            let place = Place::EnvFrom { container: container.name.clone(), name: name.clone() };
+            by_name.insert(name, Use { key, place });
+        }
+    }
+    for (index, variable) in container.variables.iter().enumerate() {
+        match &variable.key {
+            Some(key) if is_skipped(key, names) => {}
+            Some(key) => {
+                let place = Place::Variable { container: container.name.clone(), index };
+                by_name.insert(variable.name.clone(), Use { key: key.clone(), place });
+            }
+            None => _ = by_name.remove(&variable.name),
+        }
+    }
+    by_name.into_values().collect()
+}
+
+fn files(description: &Description, names: &KeyNames) -> Vec<Use> {
+    let mut by_path = BTreeMap::new();
+    for source in &description.volume_sources {
+        let volume = &source.volume;
+        let mode = if description.has_fs_group { source.mode | FS_GROUP_MODE } else { source.mode };
+        let items = match &source.item {
+            Some(item) if is_skipped(&item.key, names) => Vec::new(),
+            Some(item) => vec![(item.path.clone(), item.key.clone())],
+            None => all_keys(&source.object, names).map(|key| (key.name.clone(), key)).collect(),
+        };
+        for (path, key) in items.into_iter().filter(|(path, _)| is_mounted(description, volume, path)) {
+            let place = Place::File { volume: volume.clone(), path: path.clone(), mode };
+            by_path.insert((volume, path), Use { key, place });
+        }
+    }
+    by_path.into_values().collect()
+}
+
+fn all_keys(object: &str, names: &KeyNames) -> impl Iterator<Item = Key> {
+    let names = names.get(object).into_iter().flatten();
+    names.map(|name| Key { object: object.to_owned(), name: name.clone(), is_optional: true })
+}
+
+fn is_skipped(key: &Key, names: &KeyNames) -> bool {
+    key.is_optional && !names.get(&key.object).is_some_and(|names| names.contains(&key.name))
+}
+
+fn is_mounted(description: &Description, volume: &str, path: &str) -> bool {
+    let mut mounts = description.mounts.iter().filter(|mount| mount.volume == volume);
+    mounts.any(|mount| std::path::Path::new(path).starts_with(&mount.sub_path))
+}

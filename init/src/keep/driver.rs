@@ -1,0 +1,252 @@
+//! Runs the machine: performs its actions, and brings it the answers, the time and SIGTERM. It decides nothing.
+
+use std::ops::ControlFlow;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::signal::unix::Signal;
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep};
+
+use super::decisions::{Action, Event, Exit, Loss, Machine, Notice, Settings, UNUSABLE_PAUSE};
+use super::notifier::Notifier;
+use super::requests::{self, TokenRequest};
+use super::schedule::{SecretAction, SecretEvent, SecretNotice};
+use super::secret_driver::SecretDriver;
+use super::token::{Answer, Request, TokenId};
+use super::token_store::TokenStore;
+use crate::clock::Clocks;
+use crate::context::Context;
+use crate::exit::{Cause, ExitError};
+use crate::files::token_file;
+use crate::login::Login;
+use crate::{entropy, log};
+
+/// Timers stand still while the node is suspended, so the clocks are read at least this often.
+const SLEEP_MAX: Duration = Duration::from_secs(2);
+
+type End = ControlFlow<Result<(), ExitError>>;
+
+struct Driver {
+    context: Arc<Context>,
+    login: Login,
+    machine: Machine,
+    tokens: TokenStore,
+    secrets: Option<SecretDriver>,
+    notifier: Notifier,
+    requests: JoinSet<Result<Event, ExitError>>,
+    stop: watch::Sender<bool>,
+    now: Clocks,
+}
+
+/// Runs until SIGTERM, or until there is no token and no way to get one.
+pub(crate) async fn run(context: Arc<Context>, login: Login, mut sigterm: Signal) -> Result<(), ExitError> {
+    let config = &context.config;
+    let settings = Settings {
+        can_call: login.can_repeat(),
+        revokes: config.revoke_token,
+        check_interval: config.check_interval,
+        refresh_interval: context.refresh_interval(),
+    };
+    if !settings.can_call {
+        log::debug("There is no volume at IDENTITY_PATH: the token is renewed, but cannot be replaced.");
+    }
+    let now = Clocks::read();
+    let (mut tokens, saved) = TokenStore::open(Arc::clone(&context), now)?;
+    let current = tokens.id_in_file();
+    // Before the secrets, because the init container's token owns their leases.
+    let mut event = tokens.new_token(now.boot).map_or(Event::Tick, Event::NewToken);
+    let secrets = context.plan.clone().map(|plan| SecretDriver::open(&context, plan, &tokens, now)).transpose()?;
+    let (secrets, sources) = secrets.unzip();
+    let seed = entropy::random().unwrap_or(0);
+    let machine = Machine::new(settings, saved, current, sources.unwrap_or_default(), now.boot, seed);
+    let notifier = Notifier::open(Arc::clone(&context), secrets.as_ref().map(SecretDriver::volumes), seed)?;
+    let mut driver = Driver {
+        context,
+        login,
+        machine,
+        tokens,
+        secrets,
+        notifier,
+        requests: JoinSet::new(),
+        stop: watch::Sender::new(false),
+        now,
+    };
+    loop {
+        if let ControlFlow::Break(result) = driver.handle(event) {
+            return result;
+        }
+        event = driver.next_event(&mut sigterm).await?;
+    }
+}
+
+impl Driver {
+    async fn next_event(&mut self, sigterm: &mut Signal) -> Result<Event, ExitError> {
+        let of_notifier = self.notifier.wake_at().filter(|_| !*self.stop.borrow());
+        let wake_at = self.machine.wake_at().into_iter().chain(of_notifier).min().unwrap_or(Duration::MAX);
+        loop {
+            let now = Clocks::read();
+            let earlier = std::mem::replace(&mut self.now, now);
+            if now.wall_jumped_since(earlier) {
+                return Ok(Event::ClockJumped);
+            }
+            let Some(wait) = wake_at.checked_sub(now.boot) else { return Ok(Event::Tick) };
+            tokio::select! {
+                _ = sigterm.recv() => {
+                    self.stop.send_replace(true);
+                    return Ok(Event::Stop);
+                }
+                Some(ended) = self.requests.join_next() => return ended.map_err(|_| ExitError::panicked())?,
+                Some(ended) = async { self.secrets.as_mut()?.next_event().await } => {
+                    return ended.map(Event::Secret).map_err(|_| ExitError::panicked());
+                }
+                Some(ended) = self.notifier.next_answer(|| Clocks::read().boot) => {
+                    return ended.map(|()| Event::Tick).map_err(|_| ExitError::panicked());
+                }
+                () = sleep(wait.min(SLEEP_MAX)) => {}
+            }
+        }
+    }
+
+    fn handle(&mut self, event: Event) -> End {
+        let now = Clocks::read();
+        if let Event::Answered(_, Answer::Renewed { .. } | Answer::Valid(_)) = event {
+            self.copy_vault_cas();
+        }
+        for event in self.tokens.new_token(now.boot).map(Event::NewToken).into_iter().chain([event]) {
+            for action in self.machine.step(event, now.boot) {
+                self.perform(action, now)?;
+            }
+        }
+        if let Event::Secret(SecretEvent::Read(..)) = event {
+            self.notifier.check_version(self.secrets.as_ref().map(SecretDriver::volumes));
+        }
+        if !*self.stop.borrow() {
+            self.notifier.step(&self.machine, now.boot);
+        }
+        End::Continue(())
+    }
+
+    fn perform(&mut self, action: Action, now: Clocks) -> End {
+        match action {
+            Action::Ask(id, Request::Renew, limit) => {
+                self.spawn(id, limit, move |request| async move { Event::Answered(id, request.renew().await) });
+            }
+            Action::Ask(id, Request::Lookup, limit) => {
+                self.spawn(id, limit, move |request| async move { Event::Answered(id, request.lookup().await) });
+            }
+            Action::Revoke(id, limit) => self.spawn(id, limit, move |request| async move {
+                Event::RevokeEnded { id, is_revoked: request.revoke().await }
+            }),
+            Action::Call(limit) => self.spawn_login(limit),
+            Action::Remove(id, loss) => match self.tokens.remove(id) {
+                Ok(true) => log_removal(loss),
+                Ok(false) => {}
+                // `ready` would pass with the dead token, but a container that has exited is not ready.
+                Err(failure) => return End::Break(Err(failure)),
+            },
+            Action::Save(records) => {
+                if let Err(failure) = self.tokens.save(&records, now) {
+                    log::error(&format!("{} If `keep` restarts, replaced tokens will expire.", failure.what));
+                }
+            }
+            Action::Secret(action) => self.perform_for_secrets(action, now),
+            Action::Log(notice) => log_notice(notice),
+            Action::Exit(Exit::Stopped) => return End::Break(Ok(())),
+            Action::Exit(Exit::NoToken) => {
+                let path = self.context.config.credentials_path.join(token_file::NAME);
+                let why = self.tokens.read_file().err().map_or_else(|| "it has expired".to_owned(), |e| e.to_string());
+                return End::Break(Err(ExitError::new(
+                    Cause::NoToken,
+                    format!("Cannot use {}: {why}.", path.display()),
+                )));
+            }
+        }
+        End::Continue(())
+    }
+
+    fn perform_for_secrets(&mut self, action: SecretAction, now: Clocks) {
+        let Some(mut secrets) = self.secrets.take() else { return };
+        match action {
+            SecretAction::Read(source, token, limit) => secrets.read(source, self.request(token, limit)),
+            SecretAction::Renew(source, lease, token, limit) => {
+                secrets.renew(source, lease, self.request(token, limit));
+            }
+            SecretAction::Check(source, lease, token, limit) => {
+                secrets.check(source, lease, self.request(token, limit));
+            }
+            SecretAction::Save(records) => secrets.save(records, &self.context, &self.tokens, now),
+            // Only the controller limits how often a pod gets a token.
+            SecretAction::Log(_, SecretNotice::ShortMaxTtl) if matches!(self.login, Login::ServiceAccount(_)) => {}
+            SecretAction::Log(source, notice) => secrets.log(source, notice),
+        }
+        self.secrets = Some(secrets);
+    }
+
+    fn spawn_login(&mut self, limit: Duration) {
+        match &self.login {
+            Login::AppRole(handler) => {
+                self.requests.spawn(requests::call(Arc::clone(handler), limit, self.stop.subscribe()))
+            }
+            Login::ServiceAccount(login) => self.requests.spawn(Box::pin(requests::log_in(Arc::clone(login), limit))),
+        };
+    }
+
+    fn spawn<F>(&mut self, id: TokenId, limit: Duration, send: impl FnOnce(TokenRequest) -> F)
+    where
+        F: Future<Output = Event> + Send + 'static,
+    {
+        let sent = Box::pin(send(self.request(id, limit)));
+        self.requests.spawn(async move { Ok(sent.await) });
+    }
+
+    fn request(&self, id: TokenId, limit: Duration) -> TokenRequest {
+        TokenRequest {
+            context: Arc::clone(&self.context),
+            vault_addr: self.tokens.vault_addr().to_owned(),
+            token: self.tokens.secret(id).expect("the machine uses only tokens that it has not dropped").clone(),
+            name: if self.machine.current() == Some(id) { "the token" } else { "a replaced token" },
+            deadline: Instant::now() + limit,
+        }
+    }
+
+    /// The application verifies Vault with `ca.crt`, so it must follow a VAULT_CACERT that has just worked.
+    fn copy_vault_cas(&self) {
+        if let Some(pem) = self.context.vault_cas()
+            && token_file::read_cas(&self.context.config.credentials_path).as_ref() != Some(&pem)
+        {
+            match self.context.directory.write(token_file::CA, &pem) {
+                Ok(()) => log::debug("Copied VAULT_CACERT to ca.crt."),
+                Err(failure) => log::error(&failure.what),
+            }
+        }
+    }
+}
+
+fn log_removal(loss: Loss) {
+    let cause = match loss {
+        Loss::Expired => "The token has expired, and there is no new one yet.",
+        Loss::Revoked => "Vault no longer accepts the token: it was revoked, or has expired.",
+        Loss::Unusable => {
+            "Vault does not accept the token from this pod. Either it was revoked, or Vault sees an address that is not \
+             in the binding's tokenCIDRs or the role's token_bound_cidrs, as behind a proxy or NAT."
+        }
+        Loss::Stopped => return,
+    };
+    log::error(&format!("{cause} Removed vault-token."));
+}
+
+fn log_notice(notice: Notice) {
+    match notice {
+        Notice::MayNotRenew => log::error(
+            "The token may not renew itself, so it lasts only for its current lease. It needs the permission `update` on \
+             auth/token/renew-self, which the policy `default` has: check token_no_default_policy of the pod's role.",
+        ),
+        Notice::CallsPaused => log::error(&format!(
+            "A new token does not help, so the next call is in {} minutes. Fix the cause, and delete the pod.",
+            UNUSABLE_PAUSE.as_secs() / 60
+        )),
+        Notice::ReplacedTokenEnded => log::debug("A replaced token has expired or was revoked."),
+    }
+}

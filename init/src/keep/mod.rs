@@ -1,0 +1,32 @@
+//! `keep`: renews the Vault token, replaces it before it expires, and revokes it at the end. It keeps secrets fresh.
+//!
+//! | file | job |
+//! |---|---|
+//! | `decisions.rs` | when to get a new token (`Machine::needs`), and which tokens to renew, remove and revoke |
+//! | `token.rs`, `lease.rs`, `retry.rs` | the schedule of one token. Like `decisions.rs`: no I/O, no clock, no secrets |
+//! | `schedule/` | when to renew leases, and when to read secrets again. Also without I/O |
+//! | `driver.rs`, `requests.rs`, `token_store.rs` | turn actions into requests and files, and answers into events |
+//! | `secret_driver.rs`, `secret_state.rs` | the same for secrets |
+//! | `health.rs`, `reporter.rs`, `reload.rs` | when to report to the controller, and when to tell the application. No I/O |
+//! | `notifier.rs` | sends those requests |
+//! | `tests/` | a model of Vault and the controller that tests the decisions, and bugs that it must find |
+
+mod decisions;
+mod driver;
+mod health;
+mod lease;
+mod notifier;
+mod reload;
+mod reporter;
+mod requests;
+mod retry;
+mod schedule;
+mod secret_driver;
+mod secret_state;
+#[cfg(test)]
+mod tests;
+mod token;
+mod token_store;
+
+pub(crate) use self::driver::run;
+pub(crate) use self::secret_state::{hand_over, secret_problem};

@@ -1,0 +1,49 @@
+//! When to ask the application to reload its files. No I/O, no clock.
+
+use std::time::Duration;
+
+use super::reporter::MERGE_TIME;
+use super::retry::{Jitter, Retry};
+use crate::clock::Time;
+
+/// For one request. Prometheus answers only when it has read all its files.
+const REQUEST_MAX: Duration = Duration::from_secs(30);
+
+pub(super) struct Reload {
+    due: Option<Time>,
+    retry: Retry,
+    jitter: Jitter,
+}
+
+impl Reload {
+    pub(super) fn new(seed: u64) -> Self {
+        Self { due: None, retry: Retry::default(), jitter: Jitter(seed) }
+    }
+
+    /// `outdated`: the files have changed since the start of the last request that the application accepted. Returns the
+    /// time limit of a request that must start now.
+    pub(super) fn step(&mut self, outdated: bool, now: Time) -> Option<Duration> {
+        self.due = outdated.then(|| self.due.unwrap_or(now + MERGE_TIME));
+        if self.wake_at().is_none_or(|at| now < at) {
+            return None;
+        }
+        Some(self.retry.start(now, None, REQUEST_MAX))
+    }
+
+    pub(super) fn answered(&mut self, is_accepted: bool, now: Time) {
+        if is_accepted {
+            self.retry.succeed();
+            self.due = None;
+        } else {
+            self.retry.fail(now, Duration::ZERO, &mut self.jitter);
+        }
+    }
+
+    pub(super) fn is_failing(&self) -> bool {
+        self.retry.is_failing()
+    }
+
+    pub(super) fn wake_at(&self) -> Option<Time> {
+        Some(self.due?.max(self.retry.earliest(None)?))
+    }
+}

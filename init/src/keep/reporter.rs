@@ -1,0 +1,257 @@
+//! When to report to the controller, and what. No I/O, no clock. A healthy pod sends nothing.
+
+use std::time::Duration;
+
+use wire::report::{Failure, REPEAT_INTERVAL, Report};
+
+use super::health::Health;
+use super::retry::{Jitter, Retry};
+use crate::clock::Time;
+
+/// Changes that `keep` notices within this time become one report, or one reload.
+pub(super) const MERGE_TIME: Duration = Duration::from_secs(1);
+
+/// A shorter failure is not reported: the third try of a request comes within it.
+pub(super) const FAILURE_MIN: Duration = Duration::from_secs(5);
+
+/// The shortest time between two equal reports. A restart is urgent if the credentials expire soon.
+const REPEAT_MIN: Duration = Duration::from_secs(2);
+
+/// How long an expired variable is reported. Afterwards its container may have restarted, which `keep` cannot see.
+const EXPIRED_VARIABLE_MAX: Duration = Duration::from_secs(300);
+
+/// The controller has long forgotten a report by then, so its end needs no report.
+const FORGOTTEN_AFTER: Duration = Duration::from_secs(600);
+
+/// For one report, with all replicas.
+pub(super) const REQUEST_MAX: Duration = Duration::from_secs(30);
+
+/// Until a controller that knows no reports is tried again. It may be upgraded.
+const NOT_SUPPORTED_WAIT: Duration = Duration::from_secs(300);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum ReportAnswer {
+    Accepted,
+    Failed { retry_after: Duration },
+    NotSupported,
+}
+
+/// A report without its times, which change each second.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+struct Conditions {
+    outdated: bool,
+    failure: Option<Failure>,
+    expires: bool,
+    replaced_expires: bool,
+}
+
+impl Conditions {
+    fn has_trouble(self) -> bool {
+        self.failure.is_some() || self.expires
+    }
+}
+
+pub(super) struct Reporter {
+    health: Health,
+    failing_since: Option<Time>,
+    /// What holds since the last step.
+    current: Conditions,
+    /// What the leader knows.
+    accepted: Conditions,
+    accepted_at: Time,
+    differs_since: Option<Time>,
+    repeat_at: Time,
+    /// Of the request that is under way, or was last.
+    sent: Conditions,
+    retry: Retry,
+    paused_until: Time,
+    jitter: Jitter,
+}
+
+impl Reporter {
+    pub(super) fn new(seed: u64) -> Self {
+        Self {
+            health: Health::default(),
+            failing_since: None,
+            current: Conditions::default(),
+            accepted: Conditions::default(),
+            accepted_at: Time::ZERO,
+            differs_since: None,
+            repeat_at: Time::ZERO,
+            sent: Conditions::default(),
+            retry: Retry::default(),
+            paused_until: Time::ZERO,
+            jitter: Jitter(seed),
+        }
+    }
+
+    /// Returns the report to send now. `outdated`: the pod has asked for restarts, and its values have changed.
+    pub(super) fn step(&mut self, health: Health, outdated: bool, now: Time) -> Option<Report> {
+        self.health = health;
+        self.failing_since = health.failure.map(|_| self.failing_since.unwrap_or(now));
+        // Any failure must stop a restart.
+        let has_lasted = outdated || self.failing_since.is_some_and(|since| since + FAILURE_MIN <= now);
+        self.current = Conditions {
+            outdated,
+            failure: health.failure.filter(|_| has_lasted),
+            expires: health.expiry.is_some_and(|expiry| expiry.warn_from <= now),
+            replaced_expires: self.variable_warning_ends().is_some_and(|end| outdated || now < end),
+        };
+        if self.accepted_at + FORGOTTEN_AFTER <= now {
+            self.accepted = Conditions::default();
+        }
+        self.differs_since = (self.current != self.accepted).then(|| self.differs_since.unwrap_or(now));
+        if self.send_at().is_none_or(|at| now < at) {
+            return None;
+        }
+        self.retry.start(now, None, REQUEST_MAX);
+        self.sent = self.current;
+        Some(self.report(now))
+    }
+
+    pub(super) fn answered(&mut self, answer: ReportAnswer, now: Time) {
+        match answer {
+            ReportAnswer::Accepted => {
+                self.retry.succeed();
+                self.accepted = self.sent;
+                self.accepted_at = now;
+                self.differs_since = None;
+                let left = self.restart_needed_by().and_then(|expires| expires.checked_sub(now));
+                let wait = left.map_or(REPEAT_INTERVAL, |left| (left / 4).clamp(REPEAT_MIN, REPEAT_INTERVAL));
+                self.repeat_at = now + self.jitter.apply(wait);
+            }
+            ReportAnswer::Failed { retry_after } => self.retry.fail(now, retry_after, &mut self.jitter),
+            ReportAnswer::NotSupported => {
+                self.retry.succeed();
+                self.paused_until = now + NOT_SUPPORTED_WAIT;
+            }
+        }
+    }
+
+    /// When the reporter needs a step, unless the health changes first. `now`: the time of the last step.
+    pub(super) fn wake_at(&self, now: Time) -> Option<Time> {
+        let changes = [
+            self.failing_since.map(|since| since + FAILURE_MIN),
+            self.health.expiry.map(|expiry| expiry.warn_from),
+            self.variable_warning_ends(),
+        ];
+        changes.into_iter().flatten().filter(|at| now < *at).chain(self.send_at()).min()
+    }
+
+    fn send_at(&self) -> Option<Time> {
+        let due = match self.differs_since {
+            Some(since) => since + MERGE_TIME,
+            None if self.current == Conditions::default() => return None,
+            None => self.repeat_at,
+        };
+        Some(due.max(self.retry.earliest(self.restart_needed_by())?).max(self.paused_until))
+    }
+
+    fn restart_needed_by(&self) -> Option<Time> {
+        self.health.replaced.filter(|_| self.current.outdated).map(|replaced| replaced.expires)
+    }
+
+    fn variable_warning_ends(&self) -> Option<Time> {
+        self.health.replaced.map(|replaced| replaced.expires.max(replaced.since) + EXPIRED_VARIABLE_MAX)
+    }
+
+    fn report(&self, now: Time) -> Report {
+        let seconds_until = |at: Time| u32::try_from(at.saturating_sub(now).as_secs()).unwrap_or(u32::MAX);
+        let Health { expiry, replaced, .. } = self.health;
+        let mut report = Report::default();
+        report.outdated = self.current.outdated;
+        report.failure = self.current.failure;
+        report.expires_in = expiry.filter(|_| self.current.expires).map(|expiry| seconds_until(expiry.at));
+        report.replaced_expires_in =
+            replaced.filter(|_| self.current.replaced_expires).map(|replaced| seconds_until(replaced.expires));
+        report.recovered = self.accepted.has_trouble() && !self.current.has_trouble();
+        report
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::keep::health::{Expiry, Replaced};
+
+    const HEALTHY: Health = Health { failure: None, expiry: None, replaced: None };
+    const SEALED: Health = Health { failure: Some(Failure::VaultUnavailable), ..HEALTHY };
+
+    fn secs(count: u64) -> Time {
+        Duration::from_secs(count)
+    }
+
+    /// The reports from the second `from` until before `to`, each with its second.
+    fn run(
+        reporter: &mut Reporter,
+        state: (Health, bool),
+        from: u64,
+        to: u64,
+        answer: ReportAnswer,
+    ) -> Vec<(u64, String)> {
+        let (health, outdated) = state;
+        let mut reports = Vec::new();
+        let mut next = Some(secs(from));
+        while let Some(now) = next.filter(|now| *now < secs(to)) {
+            if let Some(report) = reporter.step(health, outdated, now) {
+                reports.push((now.as_secs(), report.query()));
+                reporter.answered(answer, now);
+            }
+            next = reporter.wake_at(now);
+        }
+        reports
+    }
+
+    #[test]
+    fn short_failure_is_not_reported() {
+        let reporter = &mut Reporter::new(1);
+        assert_eq!(run(reporter, (SEALED, false), 0, 5, ReportAnswer::Accepted), []);
+        assert_eq!(run(reporter, (HEALTHY, false), 5, 9_000, ReportAnswer::Accepted), []);
+    }
+
+    #[test]
+    fn failure_repeats_and_its_end_is_reported_once() {
+        let reporter = &mut Reporter::new(1);
+        let reports = run(reporter, (SEALED, false), 0, 100, ReportAnswer::Accepted);
+        assert_eq!((reports.len(), &reports[0]), (4, &(6, "failure=vault-unavailable".to_owned())));
+        assert_eq!(
+            run(reporter, (HEALTHY, false), 100, 9_000, ReportAnswer::Accepted),
+            [(101, "recovered".to_owned())]
+        );
+    }
+
+    #[test]
+    fn any_failure_is_part_of_a_request_to_restart() {
+        let reports = run(&mut Reporter::new(1), (SEALED, true), 0, 2, ReportAnswer::Accepted);
+        assert_eq!(reports, [(1, "outdated&failure=vault-unavailable".to_owned())]);
+    }
+
+    #[test]
+    fn expiry_is_reported_from_its_warning() {
+        let health = Health { expiry: Some(Expiry { warn_from: secs(80), at: secs(100) }), ..HEALTHY };
+        assert_eq!(
+            run(&mut Reporter::new(1), (health, false), 0, 90, ReportAnswer::Accepted),
+            [(81, "expires-in=19".into())]
+        );
+    }
+
+    #[test]
+    fn expired_variable_is_reported_for_five_minutes() {
+        let health = Health { replaced: Some(Replaced { expires: secs(100), since: secs(0) }), ..HEALTHY };
+        let reports = run(&mut Reporter::new(1), (health, false), 0, 9_000, ReportAnswer::Accepted);
+        assert_eq!(reports[0], (1, "replaced-expires-in=99".to_owned()));
+        assert_eq!(reports.last(), Some(&(401, String::new())));
+    }
+
+    #[test]
+    fn urgent_restart_is_requested_more_often() {
+        let health = Health { replaced: Some(Replaced { expires: secs(20), since: secs(0) }), ..HEALTHY };
+        assert!(run(&mut Reporter::new(1), (health, true), 0, 20, ReportAnswer::Accepted).len() >= 6);
+    }
+
+    #[test]
+    fn released_controller_is_tried_every_five_minutes() {
+        let reports = run(&mut Reporter::new(1), (HEALTHY, true), 0, 700, ReportAnswer::NotSupported);
+        assert_eq!(reports.iter().map(|(second, _)| *second).collect::<Vec<_>>(), [1, 301, 601]);
+    }
+}

@@ -1,0 +1,223 @@
+//! The schedule of the secrets, a part of the machine: no I/O, no clock, no values.
+//!
+//! Dynamic credentials always have a *reserve* of two thirds of their TTL, or of their token's TTL if that is shorter.
+//! A lease and its token are renewed when only the reserve is left. If one of them cannot be extended, the credentials
+//! are replaced then. So an outage of half of the TTL, at any moment, leaves a sixth for a call and a read.
+
+mod secret_lease;
+mod source_schedule;
+
+use std::time::Duration;
+
+pub(super) use self::secret_lease::LeaseId;
+use self::source_schedule::SourceSchedule;
+pub(super) use self::source_schedule::{Outcome, SourceRecord};
+use super::health::Health;
+use super::retry::Jitter;
+use super::token::{Answer, TokenId, Tokens};
+use crate::clock::Time;
+
+/// A sixth of it is the 5 s in which `keep` recovers from an outage.
+pub(super) const TTL_MIN: Duration = Duration::from_secs(30);
+
+/// The controller gives a pod one secret_id in this time.
+pub(super) const CALL_INTERVAL: Duration = Duration::from_secs(60);
+
+/// Reads of values that do not expire, at one time. Each has its own connection. The others never wait for them.
+const READS_MAX: usize = 4;
+
+/// The index of a source.
+pub(super) type SourceId = usize;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum SecretEvent {
+    Read(SourceId, Outcome),
+    /// [`Answer::Unknown`]: the lease or its token does not exist.
+    Renewed(SourceId, LeaseId, Answer),
+    Checked(SourceId, LeaseId, Answer),
+}
+
+/// Each `Duration` is a time limit.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum SecretAction {
+    /// Read the source, and update its files.
+    Read(SourceId, TokenId, Duration),
+    Renew(SourceId, LeaseId, TokenId, Duration),
+    /// Ask whether the lease was revoked.
+    Check(SourceId, LeaseId, TokenId, Duration),
+    /// Store one record for each source, and forget all other leases.
+    Save(Vec<SourceRecord>),
+    Log(SourceId, SecretNotice),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum SecretNotice {
+    Expired,
+    /// The TTL of the lease or of its token is below [`TTL_MIN`].
+    ShortTtl,
+    /// The credentials need a new token within [`CALL_INTERVAL`] of the last one.
+    ShortMaxTtl,
+    /// The credentials need a new token, and the pod cannot call.
+    CannotCall,
+}
+
+pub(super) struct Schedule {
+    sources: Vec<SourceSchedule>,
+    saved: Vec<SourceRecord>,
+    refresh_interval: Duration,
+    /// For the leases in the files: the refresh interval, with this pod's jitter.
+    check_interval: Duration,
+    can_call: bool,
+    /// When the last call brought a token.
+    called: Option<Time>,
+    /// What was logged about the configuration. Each notice is logged once.
+    notices: Vec<SecretNotice>,
+    jitter: Jitter,
+}
+
+impl Schedule {
+    /// `saved`: from the init container, or the last [`SecretAction::Save`] of an earlier start.
+    pub(super) fn new(
+        saved: Vec<SourceRecord>,
+        refresh_interval: Duration,
+        can_call: bool,
+        now: Time,
+        seed: u64,
+    ) -> Self {
+        let mut jitter = Jitter(!seed);
+        let sources = saved.iter().map(|record| SourceSchedule::new(record, now, &mut jitter)).collect();
+        let check_interval = jitter.apply(refresh_interval);
+        Self { sources, saved, refresh_interval, check_interval, can_call, called: None, notices: Vec::new(), jitter }
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.sources.is_empty()
+    }
+
+    /// Whether a lease would end with this token.
+    pub(super) fn depends_on(&self, token: TokenId) -> bool {
+        let mut leases = self.sources.iter().flat_map(SourceSchedule::leases);
+        leases.any(|lease| lease.owner == Some(token))
+    }
+
+    /// Returns whether the tokens need a check: a revocation or a new address of Vault may be the cause of an error.
+    pub(super) fn apply(&mut self, event: SecretEvent, now: Time) -> bool {
+        let answer = match event {
+            SecretEvent::Read(id, outcome) => {
+                self.sources[id].on_read_finished(outcome, now, self.refresh_interval, &mut self.jitter);
+                let Outcome::Failed(answer) = outcome else { return false };
+                answer
+            }
+            SecretEvent::Renewed(id, lease, answer) => {
+                if let Some(lease) = self.sources[id].leases_mut().find(|other| other.id == lease) {
+                    lease.on_renewed(answer, now, &mut self.jitter);
+                }
+                answer
+            }
+            SecretEvent::Checked(id, lease, answer) => {
+                if let Some(lease) = self.sources[id].leases_mut().find(|other| other.id == lease) {
+                    lease.on_checked(answer, now);
+                }
+                answer
+            }
+        };
+        !matches!(answer, Answer::Renewed { .. } | Answer::Valid(_) | Answer::Refused)
+    }
+
+    pub(super) fn retry_after_call(&mut self, now: Time) {
+        self.called = Some(now);
+        self.sources.iter_mut().for_each(SourceSchedule::retry_after_call);
+    }
+
+    pub(super) fn clock_jumped(&mut self, now: Time) {
+        self.sources.iter_mut().for_each(|source| source.clock_jumped(now));
+    }
+
+    /// Each reason to call the controller: from when it applies, and the expiry that the call must prevent.
+    pub(super) fn needs(&self, tokens: Tokens) -> impl Iterator<Item = (Time, Option<Time>)> {
+        self.sources.iter().filter_map(move |source| source.needs_call(tokens))
+    }
+
+    /// `held`: for each source, whether the application keeps the values with which it has started.
+    pub(super) fn health(&self, tokens: Tokens, held: &[bool]) -> Health {
+        let sources = self.sources.iter().zip(held);
+        sources.map(|(source, is_held)| source.health(tokens, *is_held)).fold(Health::default(), Health::merge)
+    }
+
+    pub(super) fn wake_at(&self, tokens: Tokens, now: Time) -> Option<Time> {
+        let has_room = self.reads() < READS_MAX;
+        let of_source = |source: &SourceSchedule| {
+            let renewals = source.leases().filter_map(|lease| Some(lease.renewal()?.0));
+            let read = source.next_read(tokens, now).filter(|_| has_room || source.expires());
+            let check = source.current.as_ref().and_then(|lease| Some(lease.next_check(self.check_interval)?.0));
+            renewals.chain(check).chain(read).chain(source.next_expiry(tokens)).min()
+        };
+        self.sources.iter().filter_map(of_source).min()
+    }
+
+    /// `is_stopping`: only the state is saved, so that `ready` and the next start know of revoked tokens.
+    pub(super) fn step(&mut self, tokens: Tokens, is_stopping: bool, now: Time) -> Vec<SecretAction> {
+        let mut actions = Vec::new();
+        for id in 0..self.sources.len() {
+            let has_expired = self.sources[id].settle(tokens, now);
+            if is_stopping {
+                continue;
+            }
+            let notices =
+                has_expired.then_some(SecretNotice::Expired).into_iter().chain(self.new_notice(id, tokens, now));
+            actions.extend(notices.map(|notice| SecretAction::Log(id, notice)));
+            for lease in self.sources[id].leases_mut() {
+                if let Some((_, token)) = lease.renewal().filter(|(at, _)| *at <= now) {
+                    actions.push(SecretAction::Renew(id, lease.id, token, lease.start_renewal(now)));
+                }
+            }
+            if let Some(lease) = &mut self.sources[id].current
+                && let Some((_, token)) = lease.next_check(self.check_interval).filter(|(at, _)| *at <= now)
+            {
+                actions.push(SecretAction::Check(id, lease.id, token, lease.start_check(now)));
+            }
+        }
+        if let Some(token) = tokens.current.filter(|_| !is_stopping) {
+            for id in self.reads_to_start(tokens, now) {
+                actions.push(SecretAction::Read(id, token, self.sources[id].start_read(token, tokens, now)));
+            }
+        }
+        let records: Vec<_> = self.sources.iter().map(|source| source.record(tokens)).collect();
+        if records != self.saved {
+            self.saved.clone_from(&records);
+            // Before a read, which may replace the files.
+            actions.insert(0, SecretAction::Save(records));
+        }
+        actions
+    }
+
+    fn reads_to_start(&self, tokens: Tokens, now: Time) -> Vec<SourceId> {
+        let due = (0..self.sources.len()).filter(|id| self.sources[*id].next_read(tokens, now) == Some(now));
+        let (urgent, mut others): (Vec<_>, Vec<_>) = due.partition(|id| self.sources[*id].expires());
+        // If the reads take longer than the interval, each source must still get its turn.
+        others.sort_by_key(|id| self.sources[*id].last_read());
+        others.truncate(READS_MAX.saturating_sub(self.reads()));
+        [urgent, others].concat()
+    }
+
+    fn reads(&self) -> usize {
+        self.sources.iter().filter(|source| source.is_reading() && !source.expires()).count()
+    }
+
+    /// Why an outage of half of the TTL may interrupt this pod.
+    fn new_notice(&mut self, id: SourceId, tokens: Tokens, now: Time) -> Option<SecretNotice> {
+        let source = &self.sources[id];
+        let is_short = source.current.as_ref()?.ttl(tokens) < TTL_MIN;
+        let needs_token = tokens.current.is_some() && source.needs_token_from(tokens).is_some_and(|from| from <= now);
+        let is_too_soon = self.called.is_some_and(|called| now < called + CALL_INTERVAL);
+        let (notice, _) = [
+            (SecretNotice::ShortTtl, is_short),
+            (SecretNotice::ShortMaxTtl, needs_token && is_too_soon),
+            (SecretNotice::CannotCall, needs_token && !self.can_call),
+        ]
+        .into_iter()
+        .find(|(notice, applies)| *applies && !self.notices.contains(notice))?;
+        self.notices.push(notice);
+        Some(notice)
+    }
+}

@@ -1,0 +1,230 @@
+//! Performs the machine's actions for secrets. A value exists only in the task that reads it and writes its files.
+
+use std::sync::Arc;
+
+use tokio::task::{JoinError, JoinSet};
+
+use super::requests::{TokenRequest, classify, has_limited_uses};
+use super::schedule::{CALL_INTERVAL, LeaseId, Outcome, SecretEvent, SecretNotice, SourceId, SourceRecord, TTL_MIN};
+use super::secret_state::{LeaseIds, State};
+use super::token::Answer;
+use super::token_store::TokenStore;
+use crate::clock::Clocks;
+use crate::context::Context;
+use crate::exit::{Cause, ExitError};
+use crate::files::SECRET_STATE;
+use crate::log;
+use crate::secrets::plan::Plan;
+use crate::secrets::read_vault::lifetime::Lifetime;
+use crate::secrets::read_vault::{self, Mounts};
+use crate::secrets::write_files::Volumes;
+use crate::vault::VaultError;
+
+/// Vault's errors for a lease that no longer exists, in new and old versions.
+const LEASE_IS_UNKNOWN: [&str; 3] = ["lease not found", "lease expired", "invalid lease"];
+
+/// What the tasks share.
+struct Shared {
+    plan: Arc<Plan>,
+    volumes: Volumes,
+    /// For each source. Those that expire have their own, so that they never wait for a lookup that hangs.
+    mounts: Vec<Arc<Mounts>>,
+}
+
+/// The result of a task.
+enum Completed {
+    /// The `lease_id` must be registered before the machine learns of it.
+    Read {
+        source: SourceId,
+        lifetime: Lifetime,
+        is_written: bool,
+    },
+    Other(SecretEvent),
+}
+
+pub(super) struct SecretDriver {
+    shared: Arc<Shared>,
+    leases: LeaseIds,
+    requests: JoinSet<Completed>,
+}
+
+impl SecretDriver {
+    /// Returns a record for each source too. `tokens` must know the token in the file.
+    pub(super) fn open(
+        context: &Context,
+        plan: Arc<Plan>,
+        tokens: &TokenStore,
+        now: Clocks,
+    ) -> Result<(Self, Vec<SourceRecord>), ExitError> {
+        context.directory.check_replaceable(SECRET_STATE)?;
+        let volumes = Volumes::open(Arc::clone(&plan), &context.directory)?;
+        if let Some(source) = volumes.missing().first() {
+            let what = format!(
+                "The init container has not delivered {}. It needs the same SECRET_FILES, SECRET_ENV and mounts as `keep`.",
+                plan.sources[*source]
+            );
+            return Err(ExitError::new(Cause::Configuration, what));
+        }
+        let state = State::read(&context.config.credentials_path, now).unwrap_or_else(|e| {
+            log::error(&format!("Cannot use {SECRET_STATE}: {e}. Reading all secrets again."));
+            State::default()
+        });
+        let records = plan.sources.iter().map(ToString::to_string).map(|name| {
+            let saved = state.sources.iter().find(|(other, _)| *other == name);
+            let mut record = saved.map_or(SourceRecord::UNKNOWN, |(_, record)| record.clone());
+            for lease in record.leases_mut() {
+                let token = state.owners.iter().find(|(id, _)| Some(*id) == lease.owner);
+                lease.owner = token.and_then(|(_, token)| tokens.id_of(token));
+            }
+            record
+        });
+        let records: Vec<_> = records.collect();
+        let common = Arc::default();
+        let mounts =
+            records.iter().map(|record| record.valid_until.map_or_else(|| Arc::clone(&common), |_| Arc::default()));
+        let shared = Arc::new(Shared { mounts: mounts.collect(), plan, volumes });
+        Ok((Self { shared, leases: state.leases, requests: JoinSet::new() }, records))
+    }
+
+    pub(super) fn volumes(&self) -> &Volumes {
+        &self.shared.volumes
+    }
+
+    /// `None`: no request is under way.
+    pub(super) async fn next_event(&mut self) -> Option<Result<SecretEvent, JoinError>> {
+        Some(self.requests.join_next().await?.map(|completed| match completed {
+            Completed::Read { source, lifetime, is_written } => {
+                let outcome = if is_written { Outcome::Delivered } else { Outcome::Unwritable };
+                SecretEvent::Read(source, outcome(self.leases.register(lifetime)))
+            }
+            Completed::Other(event) => event,
+        }))
+    }
+
+    pub(super) fn read(&mut self, source: SourceId, request: TokenRequest) {
+        let shared = Arc::clone(&self.shared);
+        self.requests.spawn(Box::pin(async move {
+            let failed = |answer| Completed::Other(SecretEvent::Read(source, Outcome::Failed(answer)));
+            shared.read(source, &request).await.unwrap_or_else(failed)
+        }));
+    }
+
+    pub(super) fn renew(&mut self, source: SourceId, lease: LeaseId, request: TokenRequest) {
+        let id = self.lease_id(lease);
+        let shared = Arc::clone(&self.shared);
+        self.requests.spawn(Box::pin(async move {
+            Completed::Other(SecretEvent::Renewed(source, lease, shared.renew(source, &id, &request).await))
+        }));
+    }
+
+    pub(super) fn check(&mut self, source: SourceId, lease: LeaseId, request: TokenRequest) {
+        let id = self.lease_id(lease);
+        let shared = Arc::clone(&self.shared);
+        self.requests.spawn(Box::pin(async move {
+            Completed::Other(SecretEvent::Checked(source, lease, shared.check(source, &id, &request).await))
+        }));
+    }
+
+    fn lease_id(&self, lease: LeaseId) -> String {
+        self.leases.get(lease).expect("the machine uses only leases that it has not dropped").to_owned()
+    }
+
+    pub(super) fn save(&mut self, records: Vec<SourceRecord>, context: &Context, tokens: &TokenStore, now: Clocks) {
+        self.leases.retain(&records);
+        let mut owners: Vec<_> =
+            records.iter().flat_map(SourceRecord::leases).filter_map(|lease| lease.owner).collect();
+        owners.sort_unstable();
+        owners.dedup();
+        let state = State {
+            owners: owners.into_iter().filter_map(|id| Some((id, tokens.secret(id)?.clone()))).collect(),
+            sources: self.shared.plan.sources.iter().map(ToString::to_string).zip(records).collect(),
+            leases: self.leases.clone(),
+        };
+        if let Err(failure) = state.write(&context.directory, now) {
+            log::error(&format!("{} `ready` does not learn of renewals, and may fail.", failure.what));
+        }
+    }
+
+    pub(super) fn log(&self, source: SourceId, notice: SecretNotice) {
+        let source = &self.shared.plan.sources[source];
+        log::error(&match notice {
+            SecretNotice::Expired => {
+                format!("The secret from {source} has expired or was revoked. `ready` fails until there is a new one.")
+            }
+            SecretNotice::ShortTtl => format!(
+                "The lease of {source} or its token has a TTL below {} s, so a short outage of Vault can interrupt the \
+                 application. Raise default_ttl of the secret's role, or token_ttl of the pod's role.",
+                TTL_MIN.as_secs()
+            ),
+            SecretNotice::ShortMaxTtl => format!(
+                "{source} needs a new token, but the controller gives a pod only one in {} s. The credentials may expire \
+                 first. Raise token_max_ttl of the AppRole to five minutes or more, or set token_period.",
+                CALL_INTERVAL.as_secs()
+            ),
+            SecretNotice::CannotCall => format!(
+                "The credentials from {source} will expire with the token, and there is no volume at IDENTITY_PATH to \
+                 get a new one. Add the volume, or set token_period on the AppRole."
+            ),
+        });
+    }
+}
+
+impl Shared {
+    async fn read(&self, id: SourceId, request: &TokenRequest) -> Result<Completed, Answer> {
+        let source = &self.plan.sources[id];
+        let mut vault = request.vault().map_err(|error| failed(&format!("read {source}"), &error, ""))?;
+        let read = read_vault::read(&mut vault, &request.token.0, source, &self.mounts[id], request.deadline).await;
+        let (values, lifetime) = read.map_err(|error| {
+            log::error(&format!("{} The last files stay.", error.text));
+            error.vault.as_ref().map_or(Answer::Refused, classify)
+        })?;
+        let written = self.volumes.update(&[(id, &values)]);
+        match &written {
+            Ok(true) => log::debug(&format!("Updated the files of {source}.")),
+            Ok(false) => {}
+            Err(failure) => log::error(&format!("{} The last files stay.", failure.what)),
+        }
+        Ok(Completed::Read { source: id, lifetime, is_written: written.is_ok() })
+    }
+
+    async fn renew(&self, id: SourceId, lease_id: &str, request: &TokenRequest) -> Answer {
+        let source = &self.plan.sources[id];
+        let lease = request.about_lease(source.namespace(), lease_id);
+        let renewed = async { request.vault()?.renew_lease(&lease).await };
+        let error = match renewed.await {
+            Ok(granted) => {
+                log::debug(&format!("Renewed the lease of {source} for {} s.", granted.as_secs()));
+                return Answer::Renewed { granted, is_capped: false };
+            }
+            Err(error) => error,
+        };
+        let permission = format!("The token needs the permission `update` on {}sys/leases/renew.", source.namespace());
+        let answer = failed(&format!("renew the lease of {source}"), &error, &permission);
+        if error.contains(&LEASE_IS_UNKNOWN) { Answer::Unknown } else { answer }
+    }
+
+    async fn check(&self, id: SourceId, lease_id: &str, request: &TokenRequest) -> Answer {
+        if has_limited_uses() {
+            return Answer::Valid(None);
+        }
+        let source = &self.plan.sources[id];
+        let lease = request.about_lease(source.namespace(), lease_id);
+        let checked = async { request.vault()?.check_lease(&lease).await };
+        match checked.await {
+            Ok(true) => Answer::Valid(None),
+            Ok(false) => Answer::Unknown,
+            Err(error) if error.contains(&LEASE_IS_UNKNOWN) => Answer::Unknown,
+            // A renewal follows, and logs its own error.
+            Err(error) if classify(&error) == Answer::Forbidden => Answer::Forbidden,
+            Err(error) => failed(&format!("check the lease of {source}"), &error, ""),
+        }
+    }
+}
+
+/// Logs the error. `if_forbidden`: the remedy for a 403.
+fn failed(operation: &str, error: &VaultError, if_forbidden: &str) -> Answer {
+    let answer = classify(error);
+    let remedy = if answer == Answer::Forbidden { if_forbidden } else { error.remedy().unwrap_or_default() };
+    log::error(format!("Cannot {operation}: {}. {remedy}", error.text()).trim_end());
+    answer
+}

@@ -1,0 +1,147 @@
+//! The state of the secrets: the init container writes it, `keep` takes it over, and `ready` checks it.
+//!
+//! It has leases, their tokens and times, but no values. Times are in Unix time, because they outlive the process.
+
+use std::io;
+use std::path::Path;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use zeroize::Zeroizing;
+
+use super::schedule::{LeaseId, SourceRecord};
+use super::token::TokenId;
+use crate::clock::{Clocks, FOREVER, Time};
+use crate::context::Context;
+use crate::exit::{Cause, ExitError};
+use crate::files::directory::{Directory, read_file};
+use crate::files::{KNOWN_VERSION, SECRET_STATE, token_file};
+use crate::secrets::deliver::Read;
+use crate::secrets::read_vault::lifetime::Lifetime;
+use crate::vault::Secret;
+
+/// Five leases for each of the most references, with a wide margin.
+const BYTES_MAX: usize = 4 << 20;
+
+/// No time that we write is later, and sums of such times do not overflow.
+const TIME_MAX: Duration = FOREVER.saturating_mul(8);
+
+#[derive(Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct State {
+    /// Each with its path and parameters.
+    pub(super) sources: Vec<(String, SourceRecord)>,
+    pub(super) leases: LeaseIds,
+    pub(super) owners: Vec<(TokenId, Secret)>,
+}
+
+/// The `lease_id` for which each [`LeaseId`] stands.
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub(super) struct LeaseIds {
+    ids: Vec<(LeaseId, String)>,
+    next: u32,
+}
+
+impl LeaseIds {
+    pub(super) fn get(&self, id: LeaseId) -> Option<&str> {
+        self.ids.iter().find(|(other, _)| *other == id).map(|(_, text)| text.as_str())
+    }
+
+    /// Forgets all leases that are not in `records`.
+    pub(super) fn retain(&mut self, records: &[SourceRecord]) {
+        self.ids.retain(|(id, _)| records.iter().flat_map(SourceRecord::leases).any(|lease| lease.id == *id));
+    }
+
+    /// Keeps the `lease_id`, and returns what the machine may know.
+    pub(super) fn register(&mut self, lifetime: Lifetime) -> Lifetime<LeaseId> {
+        match lifetime {
+            Lifetime::Pinned => Lifetime::Pinned,
+            Lifetime::Static => Lifetime::Static,
+            Lifetime::Rotates(left) => Lifetime::Rotates(left.min(FOREVER)),
+            Lifetime::Scheduled(rotation) => Lifetime::Scheduled(rotation),
+            Lifetime::Token(life) => Lifetime::Token(life.min(FOREVER)),
+            Lifetime::Certificate(life) => Lifetime::Certificate(life.min(FOREVER)),
+            Lifetime::Lease { id: text, length, is_renewable } => {
+                let id = LeaseId(self.next);
+                self.next = self.next.wrapping_add(1);
+                self.ids.push((id, text));
+                // A lease without a TTL never expires, but still ends with its token.
+                let length = if length.is_zero() { FOREVER } else { length.min(FOREVER) };
+                Lifetime::Lease { id, length, is_renewable: is_renewable && length != FOREVER }
+            }
+        }
+    }
+}
+
+impl State {
+    /// The times of the result are on the boot clock.
+    pub(super) fn read(directory: &Path, now: Clocks) -> io::Result<Self> {
+        let content = read_file(&directory.join(SECRET_STATE), BYTES_MAX)?;
+        // The parser's error may quote the content.
+        let invalid = || io::Error::other("the init container did not write it");
+        let mut state: Self = serde_json::from_slice(&content).map_err(|_| invalid())?;
+        state.convert_times(|time| (time.min(TIME_MAX) + now.boot).saturating_sub(now.wall));
+        for lease in state.sources.iter_mut().flat_map(|(_, record)| record.leases_mut()) {
+            if lease.length > FOREVER || state.leases.get(lease.id).is_none() {
+                return Err(invalid());
+            }
+            // The wall clock may have been set back since.
+            lease.expires = lease.expires.min(now.boot + lease.length);
+        }
+        Ok(state)
+    }
+
+    pub(super) fn write(mut self, directory: &Directory, now: Clocks) -> Result<(), ExitError> {
+        // Zero means "at once" on both clocks.
+        self.convert_times(|time| if time.is_zero() { time } else { (time + now.wall).saturating_sub(now.boot) });
+        let content = Zeroizing::new(serde_json::to_vec(&self).expect("strings and numbers can be encoded"));
+        directory.write_private(SECRET_STATE, &content)
+    }
+
+    fn convert_times(&mut self, convert: impl Fn(Time) -> Time) {
+        for (_, record) in &mut self.sources {
+            for time in [&mut record.read_at, &mut record.valid_until, &mut record.rotation_due] {
+                *time = time.map(&convert);
+            }
+            record.leases_mut().for_each(|lease| lease.expires = convert(lease.expires));
+        }
+    }
+}
+
+/// Leaves the state for `keep`.
+pub(crate) fn hand_over(context: &Context, reads: Vec<Read>) -> Result<(), ExitError> {
+    // After a restart of the node, the application starts with the new files.
+    context.directory.remove(KNOWN_VERSION)?;
+    let now = Clocks::read();
+    let owner = TokenId(0);
+    let token = token_file::read(&context.config.credentials_path)
+        .map_err(|e| ExitError::new(Cause::Directory, format!("Cannot read {}: {e}.", token_file::NAME)))?;
+    let (_, token_expires) = super::token_store::lease_of(&token, now.boot);
+    let mut state = State::default();
+    for Read { source, lifetime, asked } in reads {
+        let lifetime = state.leases.register(lifetime);
+        let mut record = SourceRecord::new(lifetime, asked.boot, owner, context.refresh_interval());
+        if let Some(lease) = record.current {
+            record.valid_until = Some(lease.expires.min(token_expires));
+        }
+        state.sources.push((source.to_string(), record));
+    }
+    if !state.leases.ids.is_empty() {
+        state.owners.push((owner, token.client_token));
+    }
+    state.write(&context.directory, now)
+}
+
+/// For `ready`: why the secrets in the files cannot be used.
+pub(crate) fn secret_problem(directory: &Path) -> Option<String> {
+    let now = Clocks::read();
+    match State::read(directory, now) {
+        Ok(state) => {
+            let has_expired = |record: &SourceRecord| record.valid_until.is_some_and(|until| until <= now.boot);
+            let (name, _) = state.sources.iter().find(|(_, record)| has_expired(record))?;
+            Some(format!("The secret from {name} has expired or was revoked"))
+        }
+        Err(e) if e.kind() == io::ErrorKind::NotFound => None,
+        Err(e) => Some(format!("Cannot use {}: {e}", directory.join(SECRET_STATE).display())),
+    }
+}

@@ -1,0 +1,174 @@
+//! Says why a login has failed, and which command fixes it. The first sentence is the cause: `explain` relies on that.
+
+use jiff::Timestamp;
+use wire::words;
+
+use super::token::{Claims, TokenError};
+use crate::config::ServiceAccount;
+use crate::exit::{Cause, ExitError};
+use crate::vault::VaultError;
+
+/// Vault accepts a token that is not valid yet, or has expired, by this much.
+const LEEWAY_SECS: i64 = 60;
+
+pub(crate) enum LoginError {
+    /// Another try may work. The failure has the message.
+    Unavailable(ExitError, VaultError),
+    Failed(ExitError),
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct LoginTimes {
+    pub(super) node: Timestamp,
+    /// From the `Date` of its answer.
+    pub(super) vault: Option<Timestamp>,
+}
+
+pub(super) fn of_file(login: &ServiceAccount, error: &TokenError) -> String {
+    format!(
+        "Cannot use {} for the login: {error}. Mount a projected serviceAccountToken for Vault there, or set \
+         VAULT_AUTH_TOKEN_PATH.",
+        login.token_path.display()
+    )
+}
+
+pub(super) fn of_error(login: &ServiceAccount, claims: &Claims, error: VaultError, times: LoginTimes) -> LoginError {
+    let failure = |remedy: &str| {
+        let ServiceAccount { mount, role, .. } = login;
+        let cause = error.text();
+        let what =
+            format!("Cannot log in at auth/{mount} with the role {role}: {}. {remedy}", cause.trim_end_matches('.'));
+        ExitError::new(Cause::Login, what.trim_end())
+    };
+    // First, because older versions of Vault answer 500 for these causes.
+    if let Some(remedy) = named_cause(login, claims, &error) {
+        return LoginError::Failed(failure(&remedy));
+    }
+    match &error {
+        VaultError::Refused { .. } => {
+            LoginError::Failed(failure(&of_times(claims, times).unwrap_or_else(|| checklist(login, claims))))
+        }
+        VaultError::MfaRequired => {
+            LoginError::Failed(failure(&format!("Ask an administrator to {}.", words::mfa_remedy(&login.mount))))
+        }
+        VaultError::Untrusted(_) => LoginError::Failed(failure(
+            "Give the pod the CA of Vault's certificate: the chart's vault.caCert or serviceAccountLogin.caConfigMap, or \
+             VAULT_CACERT. Also check the name in the address, and the node's clock.",
+        )),
+        VaultError::Permanent(_) => LoginError::Failed(failure(error.remedy().unwrap_or_default())),
+        VaultError::Unavailable { .. } => LoginError::Unavailable(failure(error.remedy().unwrap_or_default()), error),
+        VaultError::Unreachable(_) | VaultError::Timeout(_) => {
+            let remedy = format!(
+                "Check the chart's vault.addr or VAULT_ADDR, and that NetworkPolicies let this pod reach it. If only logins \
+                 hang, Vault cannot reach the API server: see kubernetes_host in `vault read auth/{}/config`.",
+                login.mount
+            );
+            LoginError::Unavailable(failure(&remedy), error)
+        }
+    }
+}
+
+/// The remedy, if Vault's error names the cause. Kubernetes auth and JWT auth have different words for it.
+fn named_cause(login: &ServiceAccount, claims: &Claims, error: &VaultError) -> Option<String> {
+    let ServiceAccount { mount, role, .. } = login;
+    let path = format!("auth/{mount}/role/{role}");
+    let (namespace, account) = claims.account();
+    let says = |words: &[&str]| error.contains(words);
+    Some(if says(&["invalid role name", "could not be found"]) {
+        format!("Name one of the roles in `vault list auth/{mount}/role`, or create it with `vault write {path}`.")
+    } else if says(&["namespace not authorized"]) {
+        format!(
+            "The role is for other namespaces. Add {namespace} to those in `vault read {path}`: `vault write {path} \
+             bound_service_account_namespaces=OTHERS,{namespace}`."
+        )
+    } else if says(&["service account name not authorized"]) {
+        format!(
+            "The role is for other service accounts. Set the pod's serviceAccountName to one in `vault read {path}`, or \
+             run `vault write {path} bound_service_account_names=OTHERS,{account}`."
+        )
+    } else if says(&["(sub)", "bound claim", "error validating claims"]) {
+        format!(
+            "The role is not for {}. Compare bound_subject and bound_claims in `vault read {path}` with the pod's \
+             namespace and serviceAccountName.",
+            claims.sub
+        )
+    } else if says(&["audience", "(aud)"]) {
+        format!(
+            "The token has the audience {}. Set the chart's serviceAccountLogin.audience to the one in `vault read \
+             {path}`, or change the role's audience (bound_audiences for JWT auth).",
+            claims.aud.join(", ")
+        )
+    } else if says(&["(iss)", "issuer"]) {
+        format!("The token's issuer is {}. Correct it in the settings of `vault read auth/{mount}/config`.", claims.iss)
+    } else if says(&["signature"]) {
+        format!(
+            "The mount lacks this cluster's keys. Compare `vault read auth/{mount}/config` with `kubectl get --raw \
+             /openid/v1/jwks`. For the mount of install.sh, run that script again."
+        )
+    } else if says(&["could not load backend configuration", "could not load configuration"]) {
+        format!("The mount has no configuration. Write it with `vault write auth/{mount}/config`.")
+    } else if says(&["missing role_id", "no handler for route", "unsupported path"]) {
+        format!(
+            "auth/{mount} is not a mount of Kubernetes auth or JWT auth. Set the chart's serviceAccountLogin.mount to one in \
+             `vault auth list`."
+        )
+    } else {
+        return None;
+    })
+}
+
+/// The remedy, if the token is not valid by Vault's clock.
+fn of_times(claims: &Claims, times: LoginTimes) -> Option<String> {
+    let vault = times.vault?.as_second();
+    let expired_for = claims.exp.map(|exp| vault.saturating_sub(exp)).filter(|seconds| *seconds > 0);
+    let valid_in = claims.nbf.map(|nbf| nbf.saturating_sub(vault)).filter(|seconds| *seconds > LEEWAY_SECS);
+    let node_agrees = claims.exp.is_some_and(|exp| exp < times.node.as_second());
+    match (expired_for, valid_in) {
+        (Some(seconds), _) if node_agrees => Some(format!(
+            "The service account token expired {seconds} s ago. The kubelet does not refresh it if the pod is being deleted, \
+             if the node cannot reach the API server, or behind a subPath mount."
+        )),
+        (Some(seconds), _) => Some(format!(
+            "By Vault's clock the service account token expired {seconds} s ago, but not by this node's. Set the clocks of \
+             Vault and the API server."
+        )),
+        (None, Some(seconds)) => Some(format!(
+            "By Vault's clock the service account token is valid only in {seconds} s. Set the clocks of Vault and the API \
+             server."
+        )),
+        (None, None) => None,
+    }
+}
+
+/// For "permission denied", most likely first.
+fn checklist(login: &ServiceAccount, claims: &Claims) -> String {
+    let mount = &login.mount;
+    let (namespace, account) = claims.account();
+    format!(
+        "Vault names no cause, so check in this order. 1: `vault auth list` must show {mount}/, in the pod's Vault \
+         namespace. 2: Vault must be allowed to review tokens. If it has no reviewer token of its own, leave \
+         serviceAccountLogin.audience empty, and run `kubectl create clusterrolebinding {namespace}-{account}-vault \
+         --clusterrole=system:auth-delegator --serviceaccount={namespace}:{account}`. 3: Vault must reach and trust this \
+         cluster's API server: see kubernetes_host and kubernetes_ca_cert in `vault read auth/{mount}/config`. 4: its \
+         token_reviewer_jwt must not have expired. 5: the role's token_bound_cidrs must include the pod."
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn remedy(node: i64, vault: i64) -> String {
+        let claims = Claims { nbf: Some(1_000), exp: Some(1_600), ..Claims::default() };
+        let at = |second| Timestamp::from_second(second).unwrap();
+        of_times(&claims, LoginTimes { node: at(node), vault: Some(at(vault)) }).unwrap_or_default()
+    }
+
+    #[test]
+    fn old_token_differs_from_a_wrong_clock() {
+        assert_eq!([remedy(1_100, 1_100), remedy(9_000, 950)], ["", ""]);
+        assert!(remedy(1_700, 1_700).contains("expired 100 s ago. The kubelet"));
+        assert!(remedy(1_100, 1_700).contains("but not by this node's"));
+        assert!(remedy(1_100, 700).contains("valid only in 300 s"));
+    }
+}

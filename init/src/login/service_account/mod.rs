@@ -1,0 +1,91 @@
+//! Logs in to Vault with the pod's service account token, without the controller.
+//!
+//! The kubelet replaces the token's file, so it is read for each login. A token for the controller is never used.
+
+mod advice;
+mod token;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep};
+
+pub(crate) use self::advice::LoginError;
+use self::token::AccountToken;
+use crate::clock::{self, FOREVER};
+use crate::config::ServiceAccount;
+use crate::context::Context;
+use crate::exit::{Cause, ExitError};
+use crate::secrets::deliver::Session;
+use crate::secrets::read_vault::reader::open_connections;
+use crate::vault::{Vault, VaultError, VaultOptions, wait_before_retry};
+use crate::{entropy, log};
+
+/// For one try. Kubernetes auth asks the API server, and gives up after 30 s. Only then does Vault answer.
+const TRY_MAX: Duration = Duration::from_secs(35);
+
+/// The time to revoke a token that could not be written.
+const REVOKE_MAX: Duration = Duration::from_secs(3);
+
+pub(crate) struct ServiceAccountLogin {
+    pub(super) context: Arc<Context>,
+    pub(super) account: ServiceAccount,
+}
+
+impl ServiceAccountLogin {
+    /// Tries until `deadline` while Vault is unavailable.
+    pub(super) async fn with_retries(&self, deadline: Option<Instant>) -> Result<Session, ExitError> {
+        let deadline = deadline.unwrap_or_else(|| Instant::now() + FOREVER);
+        let mut earlier = None;
+        let mut tries = 0;
+        loop {
+            let (failure, error) = match (self.once(deadline).await, earlier) {
+                (Ok(session), _) => return Ok(session),
+                (Err(LoginError::Failed(failure)), _) => return Err(failure),
+                // The earlier error says more than a timeout.
+                (Err(LoginError::Unavailable(_, error @ VaultError::Timeout(_))), Some(earlier)) => (earlier, error),
+                (Err(LoginError::Unavailable(failure, error)), _) => (failure, error),
+            };
+            let left = deadline.saturating_duration_since(Instant::now());
+            let Some(wait) = wait_before_retry(&error, tries, entropy::random().unwrap_or(0), left) else {
+                return Err(failure);
+            };
+            // With LOG_LEVEL=error, the log would otherwise be empty until TIMEOUT.
+            let log = if tries == 0 { log::error } else { log::debug };
+            log(&format!("{} Trying again in {wait:?}.", failure.what));
+            sleep(wait).await;
+            earlier = Some(failure);
+            tries = tries.saturating_add(1);
+        }
+    }
+
+    /// Logs in, and writes the token's files.
+    pub(crate) async fn once(&self, deadline: Instant) -> Result<Session, LoginError> {
+        let Self { context, account } = self;
+        let config = &context.config;
+        let failed = |what: String| LoginError::Failed(ExitError::new(Cause::Login, what));
+        let token = AccountToken::read(&account.token_path).map_err(|why| failed(advice::of_file(account, &why)))?;
+        let bundle = context.vault_cas();
+        let options =
+            VaultOptions { namespace: config.vault_namespace.clone(), server_name: config.server_name.clone() };
+        let mut vault = Vault::new(config, account.address.endpoint.clone(), bundle.as_deref(), &options, None)
+            .map_err(|why| failed(format!("Cannot log in: {why}.")))?;
+        open_connections(&mut vault, context.sources_to_read().unwrap_or(0));
+        let limit = deadline.min(Instant::now() + TRY_MAX);
+        let login = match vault.login_with_jwt(&account.mount, &account.role, &token.text, limit).await {
+            Ok(login) => login,
+            Err(answer) => {
+                let times = advice::LoginTimes { node: clock::now(), vault: vault.time };
+                return Err(advice::of_error(account, &token.claims, answer.error, times));
+            }
+        };
+        if let Err(failure) = context.write_token(bundle.as_deref(), &login, &account.address.text, &options) {
+            if vault.revoke_self(&login.client_token.0, Instant::now() + REVOKE_MAX).await.is_err() {
+                log::error(&format!("Cannot revoke the token with the accessor {}.", login.accessor));
+            }
+            return Err(LoginError::Failed(failure));
+        }
+        log::debug(&format!("Logged in at auth/{} with the role {}.", account.mount, account.role));
+        Ok(Session { vault, login, attempt: None })
+    }
+}

@@ -1,0 +1,149 @@
+//! The init container: waits for one push or logs in by itself, writes credentials and secrets to shared volumes, and
+//! exits. With the argument `keep` it is a sidecar that keeps them valid.
+#![forbid(unsafe_code)]
+
+mod clock;
+mod config;
+mod context;
+mod controller;
+mod entropy;
+mod exit;
+mod files;
+mod keep;
+mod log;
+mod login;
+mod net;
+mod secrets;
+mod variables;
+mod vault;
+
+use std::alloc::System;
+use std::process::ExitCode;
+use std::sync::Arc;
+use std::time::Duration;
+
+use rustix::process::{Resource, Rlimit, setrlimit};
+use tokio::signal::unix::{Signal, SignalKind, signal};
+use tokio::time::Instant;
+use zeroizing_alloc::ZeroAlloc;
+
+use crate::config::{Config, Mode};
+use crate::context::Context;
+use crate::exit::{Cause, ExitError};
+use crate::files::token_file;
+use crate::login::Login;
+use crate::secrets::deliver::Delivery;
+use crate::secrets::plan;
+use crate::secrets::write_files::Volumes;
+use crate::variables::Command;
+
+/// Our own types zero their secrets, but the buffers of hyper and rustls hold them too, and `keep` runs for months.
+#[global_allocator]
+static ALLOCATOR: ZeroAlloc<System> = ZeroAlloc(System);
+
+/// The product's version, which `make set-version` writes. The package has that of the library `wire`.
+const VERSION: &str = "0.5.0";
+
+fn main() -> ExitCode {
+    let command = std::env::args().nth(1);
+    match command.as_deref() {
+        Some("version") => {
+            println!("{}", version());
+            return ExitCode::SUCCESS;
+        }
+        Some("ready") => return ready(),
+        // The Go version ignores its arguments.
+        _ => {}
+    }
+    // Memory with secrets must not be written to the node in a core dump. One byte is too small for any file, and if
+    // core dumps are piped to a program, Linux honours only this limit. The call fails if a stricter limit is set.
+    let least = Rlimit { current: Some(1), maximum: Some(1) };
+    let _ = setrlimit(Resource::Core, least);
+    match start(if command.as_deref() == Some("keep") { Command::Keep } else { Command::Init }) {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(failure) => {
+            failure.report();
+            ExitCode::from(failure.cause.code())
+        }
+    }
+}
+
+/// Images omit the commit and the date, so that they are reproducible.
+fn version() -> String {
+    let mut line = format!("Kubernetes-Vault init container {VERSION}");
+    if let Some(commit) = option_env!("KUBERNETES_VAULT_COMMIT").filter(|commit| !commit.is_empty()) {
+        line += &format!(" ({commit})");
+    }
+    if let Some(date) = option_env!("KUBERNETES_VAULT_BUILD_DATE").filter(|date| !date.is_empty()) {
+        line += &format!(" built on {date}");
+    }
+    line
+}
+
+fn variable(name: &str) -> Option<String> {
+    variables::normalized(std::env::var_os(name)?.to_string_lossy().into_owned())
+}
+
+/// For a readiness probe.
+fn ready() -> ExitCode {
+    let directory = config::credentials_path(&variable);
+    let problem = match token_file::read(&directory) {
+        Ok(_) => keep::secret_problem(&directory),
+        Err(e) => Some(format!("Cannot use {}: {e}", directory.join(token_file::NAME).display())),
+    };
+    let Some(problem) = problem else { return ExitCode::SUCCESS };
+    println!("{problem}. The log of `keep` says why.");
+    ExitCode::from(Cause::NoToken.code())
+}
+
+fn start(command: Command) -> Result<(), ExitError> {
+    let started = Instant::now();
+    log::set_debug(config::debug_wanted(&variable)?);
+    let config = Config::read(&variable, command)?;
+    let wanted = plan::read(&variable, command)?;
+    if let Some(warning) = &wanted.unresolved {
+        log::warning(warning);
+    }
+    let context = Arc::new(Context::open(config, wanted)?);
+    let login = Login::new(Arc::clone(&context));
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()
+        .map_err(|e| ExitError::new(Cause::Internal, format!("Cannot start: {e}.")))?;
+    runtime.block_on(async {
+        let sigterm = signal(SignalKind::terminate())
+            .map_err(|e| ExitError::new(Cause::Internal, format!("Cannot listen for signals: {e}.")))?;
+        match command {
+            Command::Init => initialize(&context, &login, sigterm, started).await,
+            Command::Keep => keep_token(context, login, sigterm).await,
+        }
+    })
+}
+
+async fn keep_token(context: Arc<Context>, login: Login, sigterm: Signal) -> Result<(), ExitError> {
+    if context.config.mode != Mode::Token {
+        return Err(ExitError::new(Cause::Configuration, "`keep` needs a token, so RETRIEVE_TOKEN cannot be false."));
+    }
+    if context.discards_token() {
+        return Err(ExitError::new(Cause::Configuration, "`keep` needs a token, so DISCARD_TOKEN cannot be true."));
+    }
+    keep::run(context, login, sigterm).await
+}
+
+async fn initialize(context: &Context, login: &Login, mut sigterm: Signal, started: Instant) -> Result<(), ExitError> {
+    // A TIMEOUT beyond the range of the clock means no deadline.
+    let deadline = started.checked_add(Duration::try_from(context.config.timeout).unwrap_or(Duration::ZERO));
+    // Before it listens, so that a missing volume costs no secret_id.
+    let volumes = context.plan.clone().map(|plan| Volumes::open(plan, &context.directory)).transpose()?;
+    let (logged_in, session) = login.first(&mut sigterm, deadline).await;
+    let (Some(volumes), Some(session)) = (volumes, session) else { return logged_in };
+    // The port is closed by now: the controller serves an init container again if it still listens after 30 s.
+    let mut delivery = Delivery::new(&context.directory, &volumes, session, deadline);
+    let result = async {
+        logged_in?;
+        let reads = delivery.write_secrets(&mut sigterm).await?;
+        if context.discards_token() { Ok(()) } else { keep::hand_over(context, reads) }
+    };
+    let result = result.await;
+    delivery.finish(result).await
+}

@@ -1,0 +1,179 @@
+//! What the init container does after the login: it reads all secrets, and writes them.
+//!
+//! The application gets all secrets or none. After a failure no file stays, and the token and its leases are revoked.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use jiff::{SignedDuration, Timestamp};
+use references::Source;
+use tokio::signal::unix::Signal;
+use tokio::time::Instant;
+use wire::report::expiry_line;
+
+use super::plan::Plan;
+use super::read_vault::ReadError;
+use super::read_vault::lifetime::Lifetime;
+use super::read_vault::reader::{Fetched, Reader};
+use super::revoke::revoke;
+use super::write_files::Volumes;
+use crate::clock::{Clocks, FOREVER};
+use crate::exit::{self, Cause, ExitError};
+use crate::files::directory::Directory;
+use crate::files::{SECRET_STATE, token_file};
+use crate::vault::{LoginAnswer, Vault, seconds};
+use crate::{clock, log};
+
+/// A push may arrive just before TIMEOUT. A working Vault still gets this long.
+const READ_MIN: Duration = Duration::from_secs(2);
+
+/// A login, with which the init container reads the secrets.
+pub(crate) struct Session {
+    pub(crate) vault: Vault,
+    pub(crate) login: LoginAnswer,
+    /// Of the push that has brought it.
+    pub(crate) attempt: Option<String>,
+}
+
+/// What `keep` must know about the read of a source.
+pub(crate) struct Read<'a> {
+    pub(crate) source: &'a Source,
+    pub(crate) lifetime: Lifetime,
+    /// Just before the request.
+    pub(crate) asked: Clocks,
+}
+
+/// Must end with [`Delivery::finish`].
+pub(crate) struct Delivery<'a> {
+    credentials: &'a Directory,
+    volumes: &'a Volumes,
+    login: LoginAnswer,
+    attempt: Option<String>,
+    reader: Reader,
+}
+
+impl<'a> Delivery<'a> {
+    pub(crate) fn new(
+        credentials: &'a Directory,
+        volumes: &'a Volumes,
+        session: Session,
+        deadline: Option<Instant>,
+    ) -> Self {
+        let Session { vault, login, attempt } = session;
+        let deadline = deadline.unwrap_or_else(|| Instant::now() + FOREVER).max(Instant::now() + READ_MIN);
+        let reader = Reader::new(Arc::clone(&volumes.plan), vault, login.client_token.clone(), deadline);
+        Self { credentials, volumes, login, attempt, reader }
+    }
+
+    pub(crate) async fn write_secrets(&mut self, sigterm: &mut Signal) -> Result<Vec<Read<'a>>, ExitError> {
+        let plan = &self.volumes.plan;
+        check_uses(plan, &self.login)?;
+        let answers = tokio::select! {
+            answers = self.reader.read_all() => answers?,
+            _ = sigterm.recv() => return Err(ExitError::new(Cause::Terminated, "Terminated while reading the secrets.")),
+        };
+        write_files(self.volumes, answers)?;
+        let read = |answer: &Fetched| Read {
+            source: &plan.sources[answer.source],
+            lifetime: answer.lifetime.clone(),
+            asked: answer.asked,
+        };
+        Ok(answers.iter().map(read).collect())
+    }
+
+    /// After a failure, removes the files and revokes the token.
+    pub(crate) async fn finish(self, result: Result<(), ExitError>) -> Result<(), ExitError> {
+        let plan = &self.volumes.plan;
+        if result.is_err() {
+            remove_files(self.credentials, self.volumes);
+        }
+        let (answers, mut vault) = self.reader.finish().await;
+        if result.is_ok() {
+            if let Some(first) = log_expiries(plan, &answers, &self.login) {
+                // The controller warns a pod that has no `keep`.
+                exit::leave_message_after(self.attempt.as_deref(), &expiry_line(first.as_second().unsigned_abs()));
+            }
+        } else {
+            log_lost_certificates(plan, &answers);
+        }
+        if result.is_err() || plan.discard_token {
+            revoke(&mut vault, &self.login, plan, &answers).await;
+        }
+        result.map_err(|failure| failure.after(self.attempt))
+    }
+}
+
+/// Vault revokes a token after its last use, and its leases with it.
+fn check_uses(plan: &Plan, login: &LoginAnswer) -> Result<(), ExitError> {
+    let uses = login.num_uses;
+    let reads = plan.sources.len();
+    if uses == 0 || uses > reads {
+        return Ok(());
+    }
+    let what = format!(
+        "The token has {uses} uses, and needs one for each of {reads} paths and one more. Set token_num_uses of the \
+         pod's role to 0, or to at least {}.",
+        reads + 1
+    );
+    Err(ExitError::new(Cause::Secret, what))
+}
+
+fn write_files(volumes: &Volumes, answers: &[Fetched]) -> Result<(), ExitError> {
+    let plan = &volumes.plan;
+    if let Some(leased) = answers.iter().find(|answer| matches!(answer.lifetime, Lifetime::Lease { .. }))
+        && plan.discard_token
+    {
+        let why = "it has a lease, which would end with the token. Remove DISCARD_TOKEN, or this reference";
+        return Err(ExitError::new(Cause::Secret, ReadError::new(&plan.sources[leased.source], why).text));
+    }
+    // The files of an earlier run would take up space, and no container reads them now.
+    volumes.clear()?;
+    volumes.update(&answers.iter().map(|answer| (answer.source, &answer.values)).collect::<Vec<_>>())?;
+    log::debug(&format!("Wrote the secrets of {} paths.", answers.len()));
+    Ok(())
+}
+
+fn remove_files(credentials: &Directory, volumes: &Volumes) {
+    let removals = token_file::NAMES.into_iter().chain([SECRET_STATE]).map(|name| credentials.remove(name));
+    for failure in removals.chain([volumes.clear()]).filter_map(Result::err) {
+        log::error(&failure.what);
+    }
+    log::debug("Removed the files. Revoking the token.");
+}
+
+/// Without `keep`, only these lines tell when the secrets stop working. Returns the first such time.
+fn log_expiries(plan: &Plan, answers: &[Fetched], login: &LoginAnswer) -> Option<Timestamp> {
+    let token_lease = seconds(login.lease_duration);
+    let mut times = Vec::new();
+    for answer in answers {
+        let source = &plan.sources[answer.source];
+        let (event, after) = match answer.lifetime {
+            Lifetime::Pinned | Lifetime::Static => continue,
+            Lifetime::Rotates(after) => (format!("Vault rotates {source}"), after),
+            Lifetime::Scheduled(rotation) => (format!("Vault rotates {source}"), rotation.left),
+            Lifetime::Token(after) => (format!("The token from {source} expires"), after),
+            Lifetime::Certificate(after) => (format!("The certificate of {source} expires"), after),
+            // A token with a lease of zero never expires.
+            Lifetime::Lease { length, .. } if !token_lease.is_zero() && token_lease < length => {
+                (format!("The lease of {source} expires with its token"), token_lease)
+            }
+            Lifetime::Lease { length, .. } if length.is_zero() => continue,
+            Lifetime::Lease { length, .. } => (format!("The lease of {source} expires"), length),
+        };
+        let after = SignedDuration::try_from(after).unwrap_or_default();
+        let at = Timestamp::from_second(clock::now().as_second() + after.as_secs()).unwrap_or_default();
+        log::debug(&format!(
+            "{event} in {}, at {at}. Without `keep`, it stops working then.",
+            wire::duration::format(after)
+        ));
+        times.push(at);
+    }
+    times.into_iter().min()
+}
+
+fn log_lost_certificates(plan: &Plan, answers: &[Fetched]) {
+    for answer in answers.iter().filter(|answer| matches!(answer.lifetime, Lifetime::Certificate(_))) {
+        let source = &plan.sources[answer.source];
+        log::error(&format!("The certificate of {source} has no lease, and is not revoked. Its key is discarded."));
+    }
+}

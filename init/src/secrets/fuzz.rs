@@ -1,0 +1,46 @@
+//! Fuzz targets for the lines of a plan, and for the values of variables.
+
+use references::line::{Target, is_file_name};
+
+use super::plan::tests::lines::plan;
+use super::write_files::env_file;
+
+#[test]
+fn secret_files() {
+    let seeds = ["a=kv/a#k mode=0440\r\n\tb/c=kv/a format=json # d\n\nb/d/=kv/b decode=base64\n"];
+    fuzzing::text(&seeds, |text| {
+        let plan = plan(text, "").ok()?;
+        let name = |target: &Target| match target {
+            Target::File(name) | Target::Directory(name) => std::path::PathBuf::from(name),
+            Target::Variable { .. } | Target::Part { .. } => unreachable!(),
+        };
+        let names: Vec<_> = plan.entries.iter().map(|entry| name(&entry.target)).collect();
+        for name in &names {
+            assert!(name.is_relative() && name.iter().all(|part| !part.as_encoded_bytes().starts_with(b"..")));
+            assert_eq!(names.iter().filter(|other| other.starts_with(name)).count(), 1);
+        }
+        assert!((0..plan.sources.len()).all(|source| plan.entries.iter().any(|entry| entry.source == source)));
+        Some(())
+    });
+}
+
+#[test]
+fn secret_env() {
+    fuzzing::text(&["app/A_b.c-1=kv/a#k decode=base64\nweb-2/_=kv/b?version=1#k\n"], |text| {
+        for entry in plan("", text).ok()?.entries {
+            let Target::Variable { container, name } = entry.target else { unreachable!() };
+            assert!(is_file_name(&env_file::file_name(&container)) && entry.key.is_some());
+            assert!(!name.contains(|c: char| "='#".contains(c) || !c.is_ascii_graphic()));
+        }
+        Some(())
+    });
+}
+
+#[test]
+fn value_defines_one_variable() {
+    fuzzing::bytes(&["a\nB=\"b\" $(C) # d\r"], |value| {
+        let definition = env_file::definition("A", value).ok()?;
+        assert_eq!(env_file::variables(&definition).collect::<Vec<_>>(), [(&b"A"[..], value)]);
+        Some(())
+    });
+}

@@ -1,0 +1,12 @@
+//! Reads secrets with the pod's token, and writes them as files and as variables for `fileKeyRef`.
+//!
+//! A value never appears in a log or an error, and no reference can change a secret in Vault.
+
+pub(crate) mod deliver;
+#[cfg(test)]
+mod fuzz;
+pub(crate) mod plan;
+pub(crate) mod read_vault;
+mod revoke;
+mod tree;
+pub(crate) mod write_files;

@@ -1,0 +1,210 @@
+//! What the pod asks for: the lines of SECRET_FILES and SECRET_ENV, and the objects of SECRET_RESOLVE.
+//!
+//! In a plan, no name leaves its directory, and no two entries write to the same place.
+
+mod check;
+mod objects;
+pub(super) mod snapshot;
+pub(super) mod template;
+#[cfg(test)]
+pub(super) mod tests;
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use references::Source;
+use references::encoding::Encoding;
+use references::line::{self, Line, LineError, Options, REFERENCES_MAX, Target, TargetParser};
+use references::text::{self, Piece, Position};
+
+use self::objects::PodObjects;
+use self::snapshot::{Destination, Snapshot, Text};
+use self::template::{Resolved, Segment, Template};
+use crate::exit::{Cause, ExitError};
+use crate::variables::{Command, Get, flag, interval, invalid};
+
+const SECRETS_PATH: &str = "/vault/secrets";
+const SECRET_ENV_PATH: &str = "/vault/env";
+
+/// The default of Vault Agent, too.
+const REFRESH_INTERVAL: Duration = Duration::from_secs(300);
+
+/// How much of an invalid line is quoted, so that the remedy fits into the log line.
+const QUOTED_BYTES_MAX: usize = 200;
+
+pub(crate) struct Wanted {
+    /// `None`: the pod has no references, and no objects to resolve.
+    pub(crate) plan: Option<Plan>,
+    /// With UNRESOLVED_REFERENCES=warn: which references the pod reads as text.
+    pub(crate) unresolved: Option<String>,
+}
+
+/// What to read from Vault, and where to write it.
+pub(crate) struct Plan {
+    /// In the order of their first use.
+    pub(crate) sources: Vec<Source>,
+    /// SECRET_REFRESH_INTERVAL: how often `keep` reads a static secret again.
+    pub(crate) refresh_interval: Duration,
+    /// DISCARD_TOKEN: the token is never written, and is revoked after the last read.
+    pub(crate) discard_token: bool,
+    pub(super) entries: Vec<Entry>,
+    /// `None` without SECRET_RESOLVE.
+    pub(super) resolved: Option<Resolved>,
+    pub(super) files_path: PathBuf,
+    pub(super) env_path: PathBuf,
+}
+
+/// A [`Line`] whose source is an index into [`Plan::sources`].
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct Entry {
+    pub(super) target: Target,
+    pub(super) source: usize,
+    pub(super) key: Option<String>,
+    pub(super) options: Options,
+}
+
+pub(crate) fn read(get: Get<'_>, command: Command) -> Result<Wanted, ExitError> {
+    // The kubelet updates the objects, so `keep` reads what the init container has saved.
+    let objects = (command == Command::Init).then(|| PodObjects::read(get));
+    let unresolved = match &objects {
+        Some(objects) => check::unnamed_objects(get, objects.as_ref())?,
+        None => None,
+    };
+    let mut plan = Plan::from_lines(get)?;
+    if get("SECRET_RESOLVE").is_some() {
+        plan.add_objects(objects.transpose()?.as_ref(), get)?;
+    }
+    let is_empty = plan.entries.is_empty() && plan.resolved.is_none();
+    if is_empty && plan.discard_token {
+        return Err(invalid("DISCARD_TOKEN needs SECRET_FILES or SECRET_ENV: the pod would get nothing."));
+    }
+    Ok(Wanted { plan: (!is_empty).then_some(plan), unresolved })
+}
+
+impl Plan {
+    fn from_lines(get: Get<'_>) -> Result<Self, ExitError> {
+        let path = |name, default: &str| PathBuf::from(get(name).as_deref().unwrap_or(default));
+        let mut plan = Self {
+            sources: Vec::new(),
+            refresh_interval: interval(get, "SECRET_REFRESH_INTERVAL", REFRESH_INTERVAL)?,
+            discard_token: flag(get, "DISCARD_TOKEN", false)?,
+            entries: Vec::new(),
+            resolved: None,
+            files_path: path("SECRETS_PATH", SECRETS_PATH),
+            env_path: path("SECRET_ENV_PATH", SECRET_ENV_PATH),
+        };
+        for (variable, target) in [("SECRET_FILES", line::file as TargetParser), ("SECRET_ENV", line::variable)] {
+            let text = get(variable).unwrap_or_default();
+            // A file from a Windows editor may start with a byte order mark.
+            let lines = text.trim_start_matches('\u{feff}').lines().flat_map(|line| line.split('\r'));
+            for (index, line) in lines.enumerate() {
+                let failed = |why: LineError| {
+                    let quoted = line[..line.floor_char_boundary(QUOTED_BYTES_MAX)].trim();
+                    invalid(format!("Invalid {variable}, line {} ({quoted}): {why}.", index + 1))
+                };
+                if let Some(line) = Line::parse(line, target, get).map_err(failed)? {
+                    plan.add(line).map_err(failed)?;
+                }
+            }
+        }
+        Ok(plan)
+    }
+
+    /// Whether a container gets a file, and not only variables.
+    pub(crate) fn has_files(&self) -> bool {
+        let has_copies = self.resolved.as_ref().is_some_and(|resolved| !resolved.volumes.is_empty());
+        has_copies || self.entries.iter().any(|entry| entry.target.is_file())
+    }
+
+    /// For each source, whether a variable has one of its values.
+    pub(crate) fn sources_of_variables(&self) -> Vec<bool> {
+        let mut found = vec![false; self.sources.len()];
+        for entry in self.entries.iter().filter(|entry| matches!(entry.target, Target::Variable { .. })) {
+            found[entry.source] = true;
+        }
+        let templates = self.resolved.iter().flat_map(|resolved| &resolved.templates);
+        for template in templates.filter(|template| matches!(template.destination, Destination::Variable { .. })) {
+            for segment in &template.segments {
+                if let Segment::Part { number, .. } = segment {
+                    found[self.entries[*number].source] = true;
+                }
+            }
+        }
+        found
+    }
+
+    /// `objects`: `None` in `keep`.
+    fn add_objects(&mut self, objects: Option<&PodObjects>, get: Get<'_>) -> Result<(), ExitError> {
+        let (snapshot, start_files) = match objects {
+            Some(objects) => Snapshot::take(objects).map(|(snapshot, files)| (snapshot, Some(files)))?,
+            None => (Snapshot::load(&self.env_path)?, None),
+        };
+        let mut templates = Vec::new();
+        for text in snapshot.texts {
+            let segments = self.add_text(&text, get)?;
+            templates.push(Template { origin: text.origin, destination: text.destination, segments });
+        }
+        let volumes = snapshot.volumes.iter().map(|volume| objects::copy_path(get, volume)).collect();
+        self.resolved = Some(Resolved { volumes, containers: snapshot.containers, templates, start_files });
+        Ok(())
+    }
+
+    /// An error does not quote the text, which may have passwords in it.
+    fn add_text(&mut self, text: &Text, get: Get<'_>) -> Result<Vec<Segment>, ExitError> {
+        let origin = |line: usize| format!("{}, line {line}", text.origin);
+        let failed = |line: usize, why: &dyn std::fmt::Display| {
+            ExitError::new(Cause::Reference, format!("Invalid reference in {}: {why}.", origin(line)))
+        };
+        let is_file = matches!(text.destination, Destination::File { .. });
+        let mut segments = Vec::new();
+        for piece in text::scan(&text.content.0) {
+            match piece {
+                Piece::Text(text) => segments.push(Segment::Text(text.to_owned().into())),
+                Piece::Invalid { line, error } => return Err(failed(line, &error)),
+                Piece::Reference { line, words, position } => {
+                    let is_in_file = is_file && position != Position::WholeValue;
+                    let target = Target::Part { number: self.entries.len(), origin: origin(line), is_in_file };
+                    let added = Line::new(target, words.split_whitespace(), get).and_then(|line| self.add(line));
+                    let number = added.map_err(|why| failed(line, &why))?;
+                    let is_json = self.entries[number].options.encoding == Some(Encoding::Json);
+                    let adds_quotes = is_file && is_json && position == Position::UnquotedYamlValue;
+                    segments.push(Segment::Part { number, adds_quotes });
+                }
+            }
+        }
+        Ok(segments)
+    }
+
+    /// Returns the index of the new entry, or of an equal one.
+    fn add(&mut self, line: Line) -> Result<usize, LineError> {
+        let Line { target, source, key, options } = line;
+        let source_index = self.sources.iter().position(|other| *other == source).unwrap_or(self.sources.len());
+        let entry = Entry { target, source: source_index, key, options };
+        for (index, other) in self.entries.iter().enumerate() {
+            // An admission policy that runs twice may repeat a line.
+            if *other == entry || other.is_same_part(&entry) {
+                return Ok(index);
+            }
+            if other.target.overlaps(&entry.target) {
+                return Err(LineError::Conflict(other.target.to_string()));
+            }
+        }
+        if self.entries.len() == REFERENCES_MAX {
+            return Err(LineError::TooMany);
+        }
+        self.entries.push(entry);
+        if source_index == self.sources.len() {
+            self.sources.push(source);
+        }
+        Ok(self.entries.len() - 1)
+    }
+}
+
+impl Entry {
+    /// Whether both are parts of texts, and always have the same value.
+    fn is_same_part(&self, other: &Self) -> bool {
+        let Target::Part { is_in_file, .. } = self.target else { return false };
+        let is_same_kind = matches!(other.target, Target::Part { is_in_file: same, .. } if same == is_in_file);
+        is_same_kind && self.source == other.source && self.key == other.key && self.options == other.options
+    }
+}

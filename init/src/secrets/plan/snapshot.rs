@@ -1,0 +1,155 @@
+//! The objects in SECRET_RESOLVE, as they are at the pod's start.
+//!
+//! The init container saves the texts with references in SECRET_ENV_PATH, which no container of the application mounts.
+
+use std::borrow::Cow;
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use references::text::{self, Piece};
+use references::uses::{Place, Use};
+use serde::{Deserialize, Serialize};
+
+use super::check;
+use super::objects::PodObjects;
+use crate::exit::{Cause, ExitError};
+use crate::files::directory::read_file;
+use crate::secrets::tree::{FILES_MAX, File, TOTAL_BYTES_MAX, Tree};
+use crate::vault::Secret;
+
+pub(crate) const SNAPSHOT_FILE: &str = "objects.json";
+
+/// Only this user can read the file. A copy gets at least this mode, because `keep` reads it back.
+pub(crate) const PRIVATE_MODE: u32 = 0o400;
+
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Snapshot {
+    /// The volumes that the policy has replaced with copies.
+    pub(crate) volumes: Vec<String>,
+    /// The containers that take a variable from a named object.
+    pub(crate) containers: Vec<String>,
+    pub(crate) texts: Vec<Text>,
+}
+
+/// A value with a reference or an escape.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Text {
+    /// The object and the key.
+    pub(crate) origin: String,
+    pub(crate) destination: Destination,
+    pub(crate) content: Secret,
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) enum Destination {
+    /// `volume`: an index into [`Snapshot::volumes`].
+    File { volume: usize, path: String, mode: u32 },
+    /// `key`: that of the `fileKeyRef` which the policy has added after the variable.
+    Variable { container: String, key: String },
+}
+
+/// The files that never change.
+pub(crate) struct StartFiles {
+    pub(crate) snapshot: File,
+    /// For each of [`Snapshot::volumes`], the values without a reference.
+    pub(crate) copies: Vec<Tree>,
+}
+
+impl Snapshot {
+    pub(super) fn take(pod: &PodObjects) -> Result<(Self, StartFiles), ExitError> {
+        check::env_from(pod)?;
+        let mut snapshot = Self::without_texts(pod);
+        let mut copies = vec![Tree::new(); snapshot.volumes.len()];
+        let uses: Vec<&Use> = pod.uses.iter().filter(|used| pod.is_named(&used.key.object)).collect();
+        if uses.iter().filter(|used| matches!(used.place, Place::File { .. })).count() > FILES_MAX {
+            return Err(too_large(&format!("{FILES_MAX} files")));
+        }
+        let mut bytes = 0;
+        for used in uses {
+            let Some(destination) = snapshot.destination(used) else { continue };
+            let origin = used.key.origin();
+            let missing = || failed(format!("There is no {origin}. Add the key, or make its use optional."));
+            let value = pod.value(&used.key)?.ok_or_else(missing)?;
+            bytes += value.len();
+            if bytes > TOTAL_BYTES_MAX {
+                return Err(too_large(&format!("{} MiB", TOTAL_BYTES_MAX >> 20)));
+            }
+            match (as_template(&origin, &value)?, destination) {
+                (Some(content), destination) => snapshot.texts.push(Text { origin, destination, content }),
+                (None, Destination::File { volume, path, mode }) => {
+                    copies[volume].insert(path, File { mode, content: value });
+                }
+                // The kubelet skips our `fileKeyRef`, so the pod's own definition stays.
+                (None, Destination::Variable { .. }) => {}
+            }
+        }
+        let content = serde_json::to_vec(&snapshot).expect("strings and numbers can be encoded").into();
+        Ok((snapshot, StartFiles { snapshot: File { mode: PRIVATE_MODE, content }, copies }))
+    }
+
+    pub(super) fn load(env_path: &Path) -> Result<Self, ExitError> {
+        let content = read_file(&env_path.join(SNAPSHOT_FILE), TOTAL_BYTES_MAX);
+        // The parser's error may quote the content.
+        let snapshot = content.ok().and_then(|content| serde_json::from_slice(&content).ok()).filter(Self::is_valid);
+        snapshot.ok_or_else(|| {
+            let what = "The init container has not resolved the objects. It needs the same SECRET_RESOLVE, mounts and user as `keep`.";
+            ExitError::new(Cause::Configuration, what)
+        })
+    }
+
+    fn without_texts(pod: &PodObjects) -> Self {
+        let sources = pod.description.volume_sources.iter().filter(|source| pod.is_named(&source.object));
+        let volumes: BTreeSet<String> = sources.map(|source| source.volume.clone()).collect();
+        let containers = pod.description.containers.iter();
+        let containers = containers.filter(|container| container.keys().any(|key| pod.is_named(&key.object)));
+        Self {
+            volumes: volumes.into_iter().collect(),
+            containers: containers.map(|container| container.name.clone()).collect(),
+            texts: Vec::new(),
+        }
+    }
+
+    /// `None` for `envFrom`, which cannot be resolved.
+    fn destination(&self, used: &Use) -> Option<Destination> {
+        match &used.place {
+            Place::File { volume, path, mode } => {
+                let volume = self.volumes.iter().position(|other| other == volume)?;
+                Some(Destination::File { volume, path: path.clone(), mode: mode | PRIVATE_MODE })
+            }
+            Place::Variable { container, index } => {
+                Some(Destination::Variable { container: container.clone(), key: format!("VAULT_KEY_{index}") })
+            }
+            Place::EnvFrom { .. } => None,
+        }
+    }
+
+    fn is_valid(&self) -> bool {
+        self.texts.iter().all(|text| match text.destination {
+            Destination::File { volume, .. } => volume < self.volumes.len(),
+            Destination::Variable { .. } => true,
+        })
+    }
+}
+
+/// `None`: the value stays as it is.
+fn as_template(origin: &str, value: &[u8]) -> Result<Option<Secret>, ExitError> {
+    match text::searchable(value) {
+        Cow::Borrowed(text) if matches!(text::scan(text)[..], [Piece::Text(_)]) => Ok(None),
+        Cow::Borrowed(text) => Ok(Some(Secret(text.to_owned().into()))),
+        Cow::Owned(ascii) => check::first_reference(&ascii).map_or(Ok(None), |found| {
+            let line = found.line;
+            Err(failed(format!("Cannot resolve {origin}, line {line}: the value is not UTF-8 text. Save it as UTF-8.")))
+        }),
+    }
+}
+
+fn too_large(limit: &str) -> ExitError {
+    failed(format!(
+        "The pod reads more than {limit} from the objects in vault-resolve. Move the references to a smaller one."
+    ))
+}
+
+fn failed(what: String) -> ExitError {
+    ExitError::new(Cause::Reference, what)
+}

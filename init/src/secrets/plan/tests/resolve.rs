@@ -1,0 +1,131 @@
+use references::line::REFERENCES_MAX;
+
+use super::{Contents, MOUNTED, Mounted};
+use crate::secrets::plan::read;
+use crate::secrets::read_vault::values::Values;
+use crate::secrets::tree::Tree;
+use crate::secrets::write_files::render::{Trees, render};
+use crate::variables::Command;
+
+/// Everything that has a meaning in some format.
+const HOSTILE: &str = "a\"b'c\\d\ne: ${vault:kv/other#k} <&> é\u{85}#";
+
+/// Resolves `secret/a`. Each path in Vault has the key `k` with this value.
+fn resolved(description: &str, contents: Contents<'_>, value: &str) -> Result<Trees, String> {
+    let variables = [("POD_OBJECTS", description), ("SECRET_RESOLVE", "secret/a")];
+    let plan = read(&Mounted::new(contents).get(&variables), Command::Init).map_err(|e| e.what)?.plan.unwrap();
+    let values = Values::parse(&serde_json::json!({"k": value}).to_string()).unwrap();
+    let answers: Vec<_> = (0..plan.sources.len()).map(|source| (source, &values)).collect();
+    render(&plan, &answers, &Trees::default()).map_err(|failure| failure.what)
+}
+
+/// The copy of a file with this text.
+fn file(text: &str, value: &str) -> Result<String, String> {
+    let trees = resolved(MOUNTED, &[("secret/a/f", text.as_bytes())], value)?;
+    Ok(String::from_utf8(trees.copies[0]["f"].content.to_vec()).unwrap())
+}
+
+fn shown(tree: &Tree) -> Vec<String> {
+    tree.iter().map(|(path, file)| format!("{path} {:o} {}", file.mode, file.content.escape_ascii())).collect()
+}
+
+#[test]
+fn copy_has_the_same_names_and_modes() {
+    let contents: Contents<'_> = &[
+        ("secret/a/whole", b"vault:kv/a#k\n"),
+        ("secret/a/text", b"\xef\xbb\xbfa=${vault:kv/a#k}\r\nb"),
+        ("secret/a/binary", b"\xff\0"),
+        ("secret/a/empty", b""),
+        ("secret/a/..data/whole", b"the kubelet's"),
+    ];
+    let description = "secret/a required volume v 256\nsecret/a required volume w 493 whole ./d/p\n\
+                       secret/a optional volume w 420 missing m\nmount v\nmount w d";
+    let copies = resolved(description, contents, "v").unwrap().copies;
+    let expected = [r"binary 400 \xff\x00", "empty 400 ", r"text 400 \xef\xbb\xbfa=v\r\nb", "whole 400 v"];
+    assert_eq!(shown(&copies[0]), expected);
+    assert_eq!(shown(&copies[1]), ["d/p 755 v"]);
+}
+
+#[test]
+fn fs_group_can_read_the_copy() {
+    let trees = resolved("fsGroup\nsecret/a required volume v 256\nmount v", &[("secret/a/f", b"a")], "v").unwrap();
+    assert_eq!(shown(&trees.copies[0]), ["f 440 a"]);
+}
+
+#[test]
+fn only_a_variable_with_a_reference_is_written() {
+    let description = "container app\nenv A\nenv B\nenv C\nenv D\nsecret/a required key 0 quote\n\
+                       secret/a optional key 1 missing\nsecret/a required key 2 url\nsecret/a required key 3 escape\n\
+                       container other\nenv A\nsecret/a required key 0 quote";
+    let contents: Contents<'_> = &[
+        ("secret/a/quote", b"it's"),
+        ("secret/a/url", b"p://${vault:kv/a#k encode=url}@$(B)"),
+        ("secret/a/escape", b"vault::kv/a#k"),
+    ];
+    let env = resolved(description, contents, "'@").unwrap().env;
+    assert_eq!(*env["app.env"].content, b"VAULT_KEY_2='p://%27%40@$(B)'\nVAULT_KEY_3='vault:kv/a#k'\n");
+    assert_eq!(*env["other.env"].content, b"", "the kubelet needs the file");
+}
+
+#[test]
+fn value_from_vault_is_never_searched() {
+    assert_eq!(file("vault:kv/a#k", HOSTILE).unwrap(), HOSTILE);
+    assert_eq!(file("[${vault:kv/a#k encode=none}]", HOSTILE).unwrap(), format!("[{HOSTILE}]"));
+}
+
+#[test]
+fn json_parser_reads_the_encoded_value() {
+    for text in [r#"{"a": "${vault:kv/a#k encode=json}"}"#, "{\"a\": ${vault:kv/a#k encode=json}\n}"] {
+        let parsed: serde_json::Value = serde_json::from_str(&file(text, HOSTILE).unwrap()).unwrap();
+        assert_eq!(parsed, serde_json::json!({"a": HOSTILE}));
+    }
+}
+
+#[test]
+fn special_character_in_a_file_needs_an_encoding() {
+    for value in ["CANARY\n", "CANARY\r", "CANARY\"", "CANARY'", "CANARY\\"] {
+        let error = file("a\nb=${vault:kv/a#k}", value).unwrap_err();
+        let expected = "Cannot write the value in secret/a, key f, line 2 from kv/a#k: the value has a line break";
+        assert!(error.starts_with(expected) && error.contains("encode=json") && !error.contains("CANARY"), "{error}");
+    }
+}
+
+#[test]
+fn error_names_object_key_and_line_but_no_text() {
+    for (text, expected) in [
+        ("CANARY\n${vault:kv/a#k", "line 2: it has no closing }"),
+        ("vault:CANARY/a", "line 1: it takes one key"),
+        ("\n\n${vault:kv/a#k CANARY}", "line 3: an option is unknown"),
+        ("${vault:sys/CANARY#k}", "line 1: sys/ and auth/"),
+    ] {
+        let error = file(text, "v").unwrap_err();
+        let start = format!("Invalid reference in secret/a, key f, {expected}");
+        assert!(error.starts_with(&start) && !error.contains("CANARY"), "{error}");
+    }
+}
+
+#[test]
+fn reference_that_cannot_be_resolved_is_refused() {
+    for (description, value, expected) in [
+        (MOUNTED, &b"\n\xe9=${vault:kv/a#k}"[..], "secret/a, key k, line 2: the value is not UTF-8"),
+        ("container app\nsecret/a required envFrom", b"vault:kv/a#k", "the line `app/k=kv/a#k`"),
+        ("container app\nenv A\nsecret/a required key 0 other", b"", "There is no secret/a, key other"),
+        ("container app\nenv A\nsecret/a required key 0 k", b"'${vault:kv/a#k}", "key k: the value contains a single"),
+    ] {
+        let error = resolved(description, &[("secret/a/k", value)], "v").err().unwrap();
+        assert!(error.contains(expected), "{error}");
+    }
+}
+
+#[test]
+fn only_distinct_references_count_for_the_limit() {
+    let distinct = |count| (0..count).map(|n| format!("${{vault:kv/{n}#k}}\n")).collect::<String>();
+    assert_eq!(file(&distinct(REFERENCES_MAX).repeat(2), "v").unwrap(), "v\n".repeat(2 * REFERENCES_MAX));
+    assert!(file(&distinct(REFERENCES_MAX + 1), "v").unwrap_err().contains("line 257: there are more than 256"));
+}
+
+#[test]
+fn repeated_large_value_is_limited() {
+    let error = file(&"${vault:kv/a#k}".repeat(10_000), &"x".repeat(1 << 20)).unwrap_err();
+    assert!(error.contains("secret/a, key f: the files have more than 8 MiB"), "{error}");
+}

@@ -1,0 +1,14 @@
+//! Reads the sources of a plan from Vault: one with `source.rs`, or all side by side with `reader.rs`.
+
+mod error;
+mod json;
+pub(crate) mod lifetime;
+mod mounts;
+pub(crate) mod reader;
+mod request;
+mod source;
+pub(super) mod values;
+
+pub(crate) use self::error::ReadError;
+pub(crate) use self::mounts::Mounts;
+pub(crate) use self::source::read;

@@ -1,0 +1,115 @@
+//! The values of one secret, as they are written. They are wiped when dropped.
+
+use std::collections::BTreeMap;
+
+use zeroize::Zeroizing;
+
+use super::json::{self, Object};
+
+/// The seconds until the rotation of a static role.
+pub(crate) const COUNTDOWN: &str = "ttl";
+
+const CERTIFICATE_START: &str = "-----BEGIN CERTIFICATE-----";
+const CERTIFICATE_END: &str = "-----END CERTIFICATE-----";
+
+pub(crate) struct Values {
+    /// The whole secret, as Vault sent it.
+    pub(crate) json: Zeroizing<String>,
+    /// The content of a string, or the JSON of any other value.
+    pub(crate) keys: BTreeMap<String, Zeroizing<String>>,
+    /// The key [`COUNTDOWN`] changes with each read, also if the credential does not.
+    pub(crate) counts_down: bool,
+}
+
+impl Values {
+    /// `None`: `text` is not a JSON object.
+    pub(crate) fn parse(text: &str) -> Option<Self> {
+        let mut keys = BTreeMap::new();
+        for (key, value) in Object::parse(text)?.0 {
+            let value = value.get();
+            keys.insert(key, if value.starts_with('"') { json::string(value)? } else { value.to_owned().into() });
+        }
+        Some(Self { json: text.to_owned().into(), keys, counts_down: false })
+    }
+
+    pub(crate) fn parts(&self) -> Vec<(&str, &[u8])> {
+        self.keys.iter().map(|(key, value)| (key.as_str(), value.as_bytes())).collect()
+    }
+
+    /// For an issued certificate. TLS servers read a chain as PEM and not as a JSON list, and most of them expect it in
+    /// one file with the certificate.
+    pub(crate) fn add_chains(&mut self) {
+        let issuers = self.keys.get("ca_chain").map(|list| json::strings(list)).unwrap_or_default();
+        let chain: Vec<&str> = issuers.iter().flat_map(|pem| [pem.trim_end(), "\n"]).collect();
+        let chain = chain.concat();
+        if let Some(certificate) = self.keys.get("certificate") {
+            let full_chain = Zeroizing::new([first_certificate(certificate).trim_end(), "\n", &chain].concat());
+            self.keys.insert("full_chain".to_owned(), full_chain);
+        }
+        if !chain.is_empty() {
+            self.keys.insert("ca_chain".to_owned(), chain.into());
+        }
+    }
+}
+
+/// With format=pem_bundle, Vault's `certificate` also has the private key and the issuers.
+fn first_certificate(pem: &str) -> &str {
+    match (pem.find(CERTIFICATE_START), pem.find(CERTIFICATE_END)) {
+        (Some(start), Some(end)) if start < end => &pem[start..end + CERTIFICATE_END.len()],
+        _ => pem,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn strings_are_decoded_and_the_rest_stays_json() {
+        let text = r#" { "s" : "a\"\\\/\n\u0000\u003c\ud83d\ude00é", "big":123456789012345678901234567890,
+            "f":1.10,"b":false,"n":null,"l":[1,"]"],"o":{"a":{}} , "":""}"#;
+        let values = Values::parse(text).unwrap();
+        for (key, value) in [
+            ("s", "a\"\\/\n\0<😀é"),
+            ("big", "123456789012345678901234567890"),
+            ("f", "1.10"),
+            ("b", "false"),
+            ("n", "null"),
+            ("l", r#"[1,"]"]"#),
+            ("o", r#"{"a":{}}"#),
+            ("", ""),
+        ] {
+            assert_eq!(*values.keys[key], value);
+        }
+        assert_eq!(values.keys.len(), 8);
+    }
+
+    #[test]
+    fn only_a_valid_object_has_values() {
+        for text in ["", "null", "[]", r#"{"a":1"#, r#"{"a":1,}"#, r#"{"a":"\ud83d"}"#, r#"{"a":"\ude00\ud83d"}"#] {
+            assert!(Values::parse(text).is_none(), "{text}");
+        }
+    }
+
+    #[test]
+    fn full_chain_of_a_bundle_has_no_key() {
+        let [leaf, issuer] = ["LEAF", "ISSUER"].map(|name| format!("{CERTIFICATE_START}\n{name}\n{CERTIFICATE_END}"));
+        let bundle = format!("-----BEGIN EC PRIVATE KEY-----\nKEY\n-----END EC PRIVATE KEY-----\n{leaf}\n{issuer}");
+        let text = serde_json::json!({"certificate": bundle, "ca_chain": [issuer]}).to_string();
+        let mut values = Values::parse(&text).unwrap();
+        values.add_chains();
+        assert_eq!(*values.keys["full_chain"], format!("{leaf}\n{issuer}\n"));
+    }
+
+    #[test]
+    fn chains_are_pem() {
+        let text = r#"{"certificate":"LEAF","ca_chain":["ISSUER","ROOT\n"]}"#;
+        let mut values = Values::parse(text).unwrap();
+        values.add_chains();
+        assert_eq!(
+            [&*values.keys["ca_chain"], &*values.keys["full_chain"]],
+            ["ISSUER\nROOT\n", "LEAF\nISSUER\nROOT\n"]
+        );
+        assert_eq!([&*values.keys["certificate"], &*values.json], ["LEAF", text]);
+    }
+}

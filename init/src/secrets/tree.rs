@@ -1,0 +1,20 @@
+//! The files of a volume in memory, and their limits.
+
+use std::collections::BTreeMap;
+
+use zeroize::Zeroizing;
+
+/// For all answers together, and for all files together. Both count against the container's memory limit.
+pub(crate) const TOTAL_BYTES_MAX: usize = 8 << 20;
+
+/// In a memory volume each file takes at least one page, so this many take 4 MiB.
+pub(crate) const FILES_MAX: usize = 1024;
+
+#[derive(Clone)]
+pub(crate) struct File {
+    pub(crate) mode: u32,
+    pub(crate) content: Zeroizing<Vec<u8>>,
+}
+
+/// Files by their paths.
+pub(crate) type Tree = BTreeMap<String, File>;

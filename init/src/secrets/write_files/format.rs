@@ -1,0 +1,85 @@
+//! `format=`: a whole secret as one file.
+
+use references::encoding::properties;
+use references::line::Format;
+use zeroize::Zeroizing;
+
+use crate::secrets::read_vault::values::{COUNTDOWN, Values};
+
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub(super) enum FormatError {
+    #[error(
+        "the key {0:?} is not a name of a variable. Use letters, digits and _ without a digit at the start, or use \
+         format=properties or format=json"
+    )]
+    Name(String),
+    #[error("the value of the key {0} contains NUL, which no variable can hold. Use format=json")]
+    Nul(String),
+}
+
+/// How much of a key an error shows, so that the remedy fits into the log line.
+const KEY_CHARS_MAX: usize = 200;
+
+pub(super) fn write(format: Format, values: &Values) -> Result<Zeroizing<Vec<u8>>, FormatError> {
+    // With the countdown, each read would change the file.
+    let pairs = values.keys.iter().filter(|(key, _)| !values.counts_down || *key != COUNTDOWN);
+    let text = match format {
+        Format::Json => values.json.to_string(),
+        Format::Env => pairs.map(|(key, value)| assignment(key, value)).collect::<Result<String, _>>()?,
+        Format::Properties => pairs.map(|(key, value)| properties(key) + "=" + &properties(value) + "\n").collect(),
+    };
+    Ok(text.into_bytes().into())
+}
+
+fn assignment(key: &str, value: &str) -> Result<String, FormatError> {
+    let shown = || key.chars().take(KEY_CHARS_MAX).collect();
+    let is_name = key.starts_with(|c: char| c.is_ascii_alphabetic() || c == '_')
+        && key.chars().all(|c| c.is_ascii_alphanumeric() || c == '_');
+    if !is_name {
+        return Err(FormatError::Name(shown()));
+    }
+    if value.contains('\0') {
+        return Err(FormatError::Nul(shown()));
+    }
+    Ok(format!("{key}='{}'\n", value.replace('\'', r"'\''")))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::process::Command;
+
+    use super::*;
+
+    fn written(format: Format, json: &str) -> Result<String, FormatError> {
+        write(format, &Values::parse(json).unwrap()).map(|content| String::from_utf8(content.to_vec()).unwrap())
+    }
+
+    #[test]
+    fn a_shell_reads_the_env_format_unchanged() {
+        let value = "it's \"$(id)\" `id` \\\nB='x'\r\n";
+        let file = written(Format::Env, &serde_json::json!({"A": value, "n": 1, "E": ""}).to_string()).unwrap();
+        let script = file + r#"printf %s "$A|$n|$E|${B-unset}""#;
+        let output = Command::new("sh").args(["-c", &script]).output().unwrap();
+        assert_eq!(String::from_utf8(output.stdout).unwrap(), format!("{value}|1||unset"));
+    }
+
+    #[test]
+    fn env_format_refuses_what_a_shell_cannot_hold() {
+        for key in ["a-b", "1a", "", "a;id"] {
+            assert_eq!(written(Format::Env, &format!(r#"{{"{key}":"v"}}"#)), Err(FormatError::Name(key.to_owned())));
+        }
+        assert_eq!(written(Format::Env, r#"{"a":"\u0000"}"#), Err(FormatError::Nul("a".to_owned())));
+    }
+
+    #[test]
+    fn properties_have_one_line_for_each_key() {
+        let file = written(Format::Properties, r##"{"db.user":"a\nb=c","#a b":"é"}"##);
+        assert_eq!(file.unwrap(), "\\#a\\ b=\\u00e9\ndb.user=a\\nb\\=c\n");
+    }
+
+    #[test]
+    fn the_countdown_of_a_static_role_is_left_out() {
+        let values = Values { counts_down: true, ..Values::parse(r#"{"password":"a","ttl":59}"#).unwrap() };
+        assert_eq!(*write(Format::Env, &values).unwrap(), b"password='a'\n");
+    }
+}

@@ -1,0 +1,11 @@
+//! Computes the content of the files in `render.rs`, and writes them in `volumes.rs`, so that they change together.
+
+pub(super) mod env_file;
+mod format;
+mod generations;
+mod links;
+mod nofollow;
+pub(super) mod render;
+mod volumes;
+
+pub(crate) use self::volumes::Volumes;

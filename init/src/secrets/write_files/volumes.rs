@@ -1,0 +1,146 @@
+//! The volumes for files, for variables and for copies of objects. If new values cannot be written to all, all keep their
+//! files.
+
+use std::io;
+use std::path::Path;
+use std::sync::Arc;
+
+use super::generations::Generations;
+use super::render::{Trees, render};
+use crate::exit::{Cause, ExitError};
+use crate::files::directory::Directory;
+use crate::log;
+use crate::secrets::plan::Plan;
+use crate::secrets::read_vault::values::Values;
+use crate::secrets::tree::Tree;
+
+/// A volume is `None` if the plan has nothing for it.
+pub(crate) struct Volumes {
+    pub(crate) plan: Arc<Plan>,
+    files: Option<Directory>,
+    env: Option<Directory>,
+    copies: Vec<Directory>,
+}
+
+struct Update<'a> {
+    directory: &'a Directory,
+    current: &'a Tree,
+    new: &'a Tree,
+}
+
+impl Volumes {
+    /// Keeps the current files, and repairs them if a process was killed while it wrote.
+    pub(crate) fn open(plan: Arc<Plan>, credentials: &Directory) -> Result<Self, ExitError> {
+        let open = |variable, path: &Path| {
+            Directory::open_as(variable, path).map_err(|failure| ExitError::new(Cause::Volume, failure.what))
+        };
+        let has_files = plan.entries.iter().any(|entry| entry.target.is_file());
+        let has_env = plan.entries.iter().any(|entry| !entry.target.is_file()) || plan.resolved.is_some();
+        let files = has_files.then(|| open("SECRETS_PATH", &plan.files_path)).transpose()?;
+        let env = has_env.then(|| open("SECRET_ENV_PATH", &plan.env_path)).transpose()?;
+        let copy_paths = plan.resolved.iter().flat_map(|resolved| &resolved.volumes);
+        let copies = copy_paths.map(|path| open("the copy of a volume", path)).collect::<Result<_, _>>()?;
+        let volumes = Self { plan, files, env, copies };
+        for (index, directory) in volumes.directories().enumerate() {
+            if volumes.directories().take(index).chain([credentials]).any(|other| directory.is_same(other)) {
+                let what = "CREDENTIALS_PATH, SECRETS_PATH and SECRET_ENV_PATH must be different directories.";
+                return Err(ExitError::new(Cause::Configuration, what));
+            }
+        }
+        volumes.for_each(Generations::repair)?;
+        Ok(volumes)
+    }
+
+    /// Writes these sources, and takes all others from the current files. Returns whether a file has changed.
+    pub(crate) fn update(&self, answers: &[(usize, &Values)]) -> Result<bool, ExitError> {
+        let current = self.read()?;
+        let new = render(&self.plan, answers, &current)?;
+        let mut changed = Vec::new();
+        for ((directory, current), new) in self.directories().zip(self.trees(&current)).zip(self.trees(&new)) {
+            if !contents(current).eq(contents(new)) {
+                changed.push(Update { directory, current, new });
+            }
+        }
+        if let Err(failure) = write(&changed) {
+            if let Err(second) = self.for_each(Generations::repair) {
+                log::error(&second.what);
+            }
+            return Err(failure);
+        }
+        Ok(!changed.is_empty())
+    }
+
+    /// The sources that [`Volumes::update`] needs, because the volumes do not have all of their values.
+    pub(crate) fn missing(&self) -> Vec<usize> {
+        let current = self.read().unwrap_or_default();
+        let is_missing = |source: &usize| {
+            self.plan.entries.iter().any(|entry| entry.source == *source && current.parts(entry).is_none())
+        };
+        (0..self.plan.sources.len()).filter(is_missing).collect()
+    }
+
+    /// Changes whenever a file does, and says nothing about the content. `with_variables`: they count too.
+    pub(crate) fn version(&self, with_variables: bool) -> Result<String, ExitError> {
+        let env = self.env.iter().filter(|_| with_variables);
+        let mut version = String::new();
+        for directory in self.files.iter().chain(env).chain(&self.copies) {
+            version.extend(apply(directory, Generations::current)?);
+        }
+        Ok(version)
+    }
+
+    /// Removes all secrets.
+    pub(crate) fn clear(&self) -> Result<(), ExitError> {
+        self.for_each(Generations::clear)
+    }
+
+    fn read(&self) -> Result<Trees, ExitError> {
+        let read = |directory: &Option<Directory>| {
+            directory.as_ref().map_or_else(|| Ok(Tree::new()), |directory| apply(directory, Generations::read))
+        };
+        let copies = self.copies.iter().map(|directory| apply(directory, Generations::read));
+        Ok(Trees { files: read(&self.files)?, env: read(&self.env)?, copies: copies.collect::<Result<_, _>>()? })
+    }
+
+    fn directories(&self) -> impl Iterator<Item = &Directory> {
+        self.files.iter().chain(&self.env).chain(&self.copies)
+    }
+
+    /// In the order of [`Volumes::directories`].
+    fn trees<'a>(&self, trees: &'a Trees) -> impl Iterator<Item = &'a Tree> {
+        let files = self.files.is_some().then_some(&trees.files);
+        let env = self.env.is_some().then_some(&trees.env);
+        files.into_iter().chain(env).chain(&trees.copies)
+    }
+
+    /// An error in one volume does not skip the others.
+    fn for_each<'a>(&'a self, step: fn(Generations<'a>) -> io::Result<()>) -> Result<(), ExitError> {
+        let results: Vec<_> = self.directories().map(|directory| apply(directory, step)).collect();
+        results.into_iter().collect()
+    }
+}
+
+fn contents(tree: &Tree) -> impl Iterator<Item = (&String, &[u8])> {
+    tree.iter().map(|(path, file)| (path, file.content.as_slice()))
+}
+
+/// Prepares all volumes before it changes one, because only preparing needs space.
+fn write(changed: &[Update]) -> Result<(), ExitError> {
+    let mut prepared = Vec::new();
+    for Update { directory, current, new } in changed {
+        prepared.push((directory, apply(directory, |generations| generations.prepare(new, current))?));
+    }
+    prepared.iter().try_for_each(|(directory, new)| apply(directory, |generations| generations.activate(new)))
+}
+
+fn apply<'a, T>(directory: &'a Directory, step: impl FnOnce(Generations<'a>) -> io::Result<T>) -> Result<T, ExitError> {
+    step(Generations(directory.fd())).map_err(|e| {
+        let why = match e.kind() {
+            io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => {
+                "the volume is full. Raise its sizeLimit: an update needs room for two copies of all files".to_owned()
+            }
+            _ => e.to_string(),
+        };
+        ExitError::new(Cause::Volume, directory.unwritable(&why).what)
+    })
+}

@@ -1,0 +1,43 @@
+//! Parses environment variables of a common type: texts, flags and intervals.
+
+use std::time::Duration;
+
+use wire::duration;
+
+use crate::exit::{Cause, ExitError};
+
+/// A shorter interval would only load Vault.
+const INTERVAL_MIN: Duration = Duration::from_secs(1);
+
+/// Returns the value of an environment variable.
+pub(crate) type Get<'a> = &'a dyn Fn(&str) -> Option<String>;
+
+/// What this process runs as. Both get the same variables.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Command {
+    Init,
+    Keep,
+}
+
+/// An empty variable counts as unset. A trailing line end is removed: a Secret made with `echo` has one.
+pub(crate) fn normalized(mut value: String) -> Option<String> {
+    value.truncate(value.trim_end_matches(['\r', '\n']).len());
+    (!value.is_empty()).then_some(value)
+}
+
+/// Stricter than the Go version's variables: `REVOKE_TOKEN=no` must not mean true.
+pub(crate) fn flag(get: Get<'_>, name: &str, default: bool) -> Result<bool, ExitError> {
+    let parsed = get(name).map_or(Ok(default), |value| value.to_ascii_lowercase().parse());
+    parsed.map_err(|_| invalid(format!("Invalid {name}. Valid values are \"true\" and \"false\".")))
+}
+
+pub(crate) fn interval(get: Get<'_>, name: &str, default: Duration) -> Result<Duration, ExitError> {
+    let Some(text) = get(name) else { return Ok(default) };
+    let interval = duration::parse(&text).map_err(|e| invalid(format!("Invalid {name} ({text}): {e}.")))?;
+    let interval = Duration::try_from(interval).ok().filter(|interval| *interval >= INTERVAL_MIN);
+    interval.ok_or_else(|| invalid(format!("Invalid {name} ({text}): it must be 1s or more.")))
+}
+
+pub(crate) fn invalid(what: impl Into<String>) -> ExitError {
+    ExitError::new(Cause::Configuration, what)
+}
