@@ -97,7 +97,7 @@ test-old-servers: ## the main cases with the oldest Kubernetes and Vault
 test-old-label: ## the label on the oldest Kubernetes that has it
 test-updates: ## each released version upgrades and rolls back under load
 test-seeds: ## 200 more seeds of the simulation
-test-seeded-bugs: ## the simulation and the model of `keep` find each seeded bug
+test-seeded-bugs: ## the simulation and the models of `keep` and of restarts find each seeded bug
 test-install: ## `cargo install --git`
 test-arm64: ## the arm64 init container, in an emulator
 test-images: ## builds the images, and tests their init container

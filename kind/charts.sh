@@ -68,6 +68,8 @@ check_charts() {
         vault kv put secret/shop/charts password="$DB_PASSWORD" token=first
         kubectl -n shop apply -f "$KIND_DIR/charts.yaml"
     } >>"$log" 2>&1
+    # shellcheck disable=SC2034 # For restarts.sh.
+    has_servers=1
     check_postgresql
     check_nginx
     await '`pod.boostport.com/vault-resolve: secret/db-postgresql`' kubectl -n shop describe pod unnamed

@@ -9,6 +9,8 @@ pub(crate) struct Sizes {
     pub(crate) burst: u16,
     pub(crate) running: u32,
     pub(crate) pending: u16,
+    /// That one secret restarts.
+    pub(crate) workloads: u16,
     pub(crate) init_starts: u16,
     /// Fail-overs of each kind.
     pub(crate) fail_overs: u16,
@@ -44,6 +46,7 @@ impl Sizes {
             burst: 2_000,
             running: 20_000,
             pending: 5_000,
+            workloads: 500,
             init_starts: 30,
             fail_overs: 20,
             idle: Duration::from_secs(120),
@@ -76,6 +79,7 @@ impl Sizes {
                     sizes.burst /= 10;
                     sizes.running /= 10;
                     sizes.pending /= 10;
+                    sizes.workloads /= 10;
                     sizes.init_starts /= 3;
                     sizes.fail_overs /= 4;
                     sizes.idle = Duration::from_secs(10);

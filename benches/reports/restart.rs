@@ -51,24 +51,31 @@ async fn add_guard(rig: &Rig) -> Result<()> {
     let mut policy: Value = serde_yaml::from_str(&text)?;
     policy["variables"].as_array_mut().context("no variables")?.push(json!({"name": "watched", "expression": "true"}));
     policy["matchConditions"] = json!([{"name": "a", "expression": format!("request.userInfo.username == '{USER}'")}]);
-    let binding = json!({"policyName": USER, "validationActions": ["Deny"]});
+    add_policy(rig, USER, policy).await
+}
+
+pub(super) async fn add_policy(rig: &Rig, name: &str, policy: Value) -> Result<()> {
+    let binding = json!({"policyName": name, "validationActions": ["Deny"]});
     for (kind, spec) in [("ValidatingAdmissionPolicy", policy), ("ValidatingAdmissionPolicyBinding", binding)] {
         let version = "admissionregistration.k8s.io/v1";
-        apply(rig, &json!({"apiVersion": version, "kind": kind, "metadata": {"name": USER}, "spec": spec})).await?;
+        apply(rig, &json!({"apiVersion": version, "kind": kind, "metadata": {"name": name}, "spec": spec})).await?;
     }
     Ok(())
 }
 
-/// Creates a Deployment, and returns its pod.
-async fn deploy(rig: &Rig, name: &str) -> Result<FakePod> {
+pub(super) fn deployment(name: &str) -> Value {
     let annotations =
         json!({"pod.boostport.com/vault-on-change": "restart", "pod.boostport.com/vault-login-container": "init"});
     let container = |name| json!([{"name": name, "image": "simulated"}]);
-    let spec = json!({"nodeName": NODE, "initContainers": container("init"), "containers": container("app")});
+    let spec = json!({"nodeName": NODE, "terminationGracePeriodSeconds": 0, "initContainers": container("init"), "containers": container("app")});
     let template = json!({"metadata": {"labels": {"app": name}, "annotations": annotations}, "spec": spec});
     let spec = json!({"selector": {"matchLabels": {"app": name}}, "template": template});
-    apply(rig, &json!({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": name}, "spec": spec}))
-        .await?;
+    json!({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": name}, "spec": spec})
+}
+
+/// Creates a Deployment, and returns its pod.
+async fn deploy(rig: &Rig, name: &str) -> Result<FakePod> {
+    apply(rig, &deployment(name)).await?;
     let selector = format!("--selector=app={name}");
     poll_until("the Deployment's pod", LIMIT, || async {
         let pod =
@@ -83,7 +90,7 @@ async fn until_patch(rig: &Rig, controller: &Controller, account_token: &Path, n
     let (pod, directory) = (deploy(rig, &name).await?, rig.bed.directory().join(&name));
     fake_pods::set_running(&rig.client, &pod, ip, "containerd://a").await?;
     let (cas, audience) = rig.controller_identity()?;
-    std::fs::create_dir_all(directory.join("files"))?;
+    std::fs::create_dir_all(directory.join("env"))?;
     std::fs::create_dir(directory.join("credentials"))?;
     std::fs::write(directory.join("ca.crt"), cas)?;
     std::fs::write(directory.join("token"), fake_pods::token(&rig.client, &pod, &audience).await?)?;
@@ -97,7 +104,7 @@ async fn until_patch(rig: &Rig, controller: &Controller, account_token: &Path, n
             .env("VAULT_AUTH_ROLE", SECTION)
             .env("VAULT_AUTH_TOKEN_PATH", account_token);
         command.env("IDENTITY_PATH", &directory).env("CREDENTIALS_PATH", directory.join("credentials"));
-        command.env("SECRET_FILES", "a=secret/restart#a").env("SECRETS_PATH", directory.join("files"));
+        command.env("SECRET_ENV", "app/A=secret/restart#a").env("SECRET_ENV_PATH", directory.join("env"));
         command.env("SECRET_REFRESH_INTERVAL", "1s").env("ON_CHANGE", "restart");
         command.current_dir(&directory).stdout(Stdio::null()).stderr(Stdio::null()).kill_on_drop(true);
         command
@@ -112,7 +119,7 @@ async fn until_patch(rig: &Rig, controller: &Controller, account_token: &Path, n
     vault.write_secret("restart", &json!({"a": "new"})).await?;
     let deployments: Api<Deployment> = Api::namespaced(rig.client.clone(), SECTION);
     let waiting = async {
-        while std::fs::read(directory.join("files/a"))? != b"new" {
+        while !std::fs::read_to_string(directory.join("env/app.env"))?.contains("new") {
             tokio::time::sleep(POLL).await;
         }
         let changed = Instant::now();
@@ -124,7 +131,7 @@ async fn until_patch(rig: &Rig, controller: &Controller, account_token: &Path, n
     tokio::time::timeout(LIMIT, waiting).await.context("the Deployment is not restarted")?
 }
 
-fn is_restarted(template: &k8s_openapi::api::core::v1::PodTemplateSpec) -> bool {
+pub(super) fn is_restarted(template: &k8s_openapi::api::core::v1::PodTemplateSpec) -> bool {
     let annotations = template.metadata.as_ref().and_then(|metadata| metadata.annotations.as_ref());
     annotations.is_some_and(|all| all.contains_key(domain::restart::RESTARTED_AT_ANNOTATION))
 }

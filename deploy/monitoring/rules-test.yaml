@@ -1422,7 +1422,7 @@ tests:
               approle: shop.web
             exp_annotations:
               summary: 'Credentials of running pods are about to expire.'
-              description: '3 pods in shop have credentials that nothing replaces. Their SecretExpiring Events give the time.'
+              description: '3 pods in shop have credentials that nothing replaces. Their SecretExpiring or RestartBlocked Events say more.'
               runbook_url: 'docs/runbooks.md#kubernetesvaultsecretsexpiring'
   - name: 'KubernetesVaultSecretsExpiring does not fire: it lasts only a minute'
     interval: 1m
@@ -1432,6 +1432,32 @@ tests:
     alert_rule_test:
       - alertname: KubernetesVaultSecretsExpiring
         eval_time: 70m
+        exp_alerts: []
+  - name: 'KubernetesVaultRestartsTooOften fires: two workloads keep restarting'
+    interval: 1m
+    input_series:
+      - series: 'kubernetesvault_often_restarted_workloads{namespace="vault",job="kubernetes-vault",instance="a"}'
+        values: '2x20'
+    alert_rule_test:
+      - alertname: KubernetesVaultRestartsTooOften
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels:
+              severity: warning
+              namespace: vault
+              job: kubernetes-vault
+            exp_annotations:
+              summary: 'Workloads are restarted again and again.'
+              description: '2 workloads were restarted seven times or more within an hour. Each has WorkloadRestarted Events.'
+              runbook_url: 'docs/runbooks.md#kubernetesvaultrestartstoooften'
+  - name: 'KubernetesVaultRestartsTooOften does not fire: it lasts only a minute'
+    interval: 1m
+    input_series:
+      - series: 'kubernetesvault_often_restarted_workloads{namespace="vault",job="kubernetes-vault",instance="a"}'
+        values: '0x8 1 0x10'
+    alert_rule_test:
+      - alertname: KubernetesVaultRestartsTooOften
+        eval_time: 9m
         exp_alerts: []
   - name: 'KubernetesVaultRestartsPending fires: three pods keep reporting'
     interval: 1m

@@ -436,7 +436,7 @@ groups:
           severity: critical
         annotations:
           summary: Credentials of running pods are about to expire.
-          description: '{{ $value }} pods in {{ $labels.pod_namespace }} have credentials that nothing replaces. Their SecretExpiring Events give the time.'
+          description: '{{ $value }} pods in {{ $labels.pod_namespace }} have credentials that nothing replaces. Their SecretExpiring or RestartBlocked Events say more.'
           runbook_url: docs/runbooks.md#kubernetesvaultsecretsexpiring
 
       - alert: KubernetesVaultRestartsPending
@@ -449,6 +449,16 @@ groups:
           summary: Pods still run with outdated secrets.
           description: '{{ $value }} pods in {{ $labels.pod_namespace }} have waited for their restart for an hour. Their RestartBlocked Events give the cause.'
           runbook_url: docs/runbooks.md#kubernetesvaultrestartspending
+
+      - alert: KubernetesVaultRestartsTooOften
+        expr: max by (namespace, job) (kubernetesvault_often_restarted_workloads) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: Workloads are restarted again and again.
+          description: '{{ $value }} workloads were restarted seven times or more within an hour. Each has WorkloadRestarted Events.'
+          runbook_url: docs/runbooks.md#kubernetesvaultrestartstoooften
 
   - name: kubernetes-vault-security
     rules:

@@ -87,6 +87,8 @@ pub(crate) enum VaultCas {
 pub(crate) enum OnChange {
     /// The controller restarts the pod's workload.
     Restart,
+    /// `keep` exits, and the kubelet restarts all containers of the pod.
+    RestartContainers,
     Reload(ReloadUrl),
 }
 
@@ -256,12 +258,13 @@ fn parse_vault_addr(text: String) -> Result<Address, ExitError> {
 }
 
 fn parse_on_change(text: &str) -> Result<OnChange, ExitError> {
-    if text == "restart" {
-        return Ok(OnChange::Restart);
+    match text {
+        "restart" => Ok(OnChange::Restart),
+        "restart-containers" => Ok(OnChange::RestartContainers),
+        url => ReloadUrl::parse(url).map(OnChange::Reload).ok_or_else(|| {
+            invalid("Invalid ON_CHANGE. Write restart, restart-containers, or a URL on loopback such as http://127.0.0.1:9090/-/reload.")
+        }),
     }
-    ReloadUrl::parse(text).map(OnChange::Reload).ok_or_else(|| {
-        invalid("Invalid ON_CHANGE. Write restart, or a URL on loopback such as http://127.0.0.1:9090/-/reload.")
-    })
 }
 
 #[cfg(test)]

@@ -9,7 +9,8 @@ use crate::exit::ExitError;
 use crate::files::ca_file::CaFile;
 use crate::files::directory::Directory;
 use crate::files::token_file;
-use crate::secrets::plan::{Plan, Wanted};
+use crate::secrets::plan::{Plan, Usage, Wanted};
+use crate::secrets::read_vault::lifetime::Lifetime;
 use crate::variables::{Command, invalid};
 use crate::vault::{LoginAnswer, VaultOptions};
 
@@ -47,7 +48,7 @@ impl Context {
             return Err(invalid("SECRET_FILES and SECRET_ENV need a token, so RETRIEVE_TOKEN cannot be false."));
         }
         if let Some(on_change) = &config.on_change {
-            check_on_change(on_change, wanted.plan.as_ref(), identity_volume.is_some())?;
+            check_on_change(on_change, &config.login, wanted.plan.as_ref(), identity_volume.is_some())?;
         }
         Ok(Self {
             directory: Directory::open(&config.credentials_path)?,
@@ -61,6 +62,19 @@ impl Context {
 
     pub(crate) fn discards_token(&self) -> bool {
         self.plan.as_ref().is_some_and(|plan| plan.discard_token)
+    }
+
+    pub(crate) fn restarts_on_change(&self) -> bool {
+        matches!(self.config.on_change, Some(OnChange::Restart | OnChange::RestartContainers))
+    }
+
+    /// Each read of a token gives a new one. Where that costs a restart or a reload, `keep` replaces it like a certificate.
+    pub(crate) fn scheduled_lifetime(&self, source: usize, lifetime: Lifetime) -> Lifetime {
+        let is_fixed = self.plan.as_ref().is_some_and(|plan| plan.usages[source] == Usage::Fixed);
+        match lifetime {
+            Lifetime::Token(life) if is_fixed || self.config.on_change.is_some() => Lifetime::Certificate(life),
+            other => other,
+        }
     }
 
     /// How many sources this process reads after its login. `None` without secrets, and in `keep`.
@@ -99,15 +113,23 @@ impl Context {
     }
 }
 
-fn check_on_change(on_change: &OnChange, plan: Option<&Plan>, has_identity: bool) -> Result<(), ExitError> {
+fn check_on_change(
+    on_change: &OnChange,
+    login: &LoginMethod,
+    plan: Option<&Plan>,
+    has_identity: bool,
+) -> Result<(), ExitError> {
     let plan = plan.ok_or_else(|| invalid("ON_CHANGE has no effect without secrets. Remove it."))?;
     match on_change {
         OnChange::Restart if !has_identity => {
             Err(invalid("ON_CHANGE=restart needs the volume at IDENTITY_PATH: see docs/authentication.md."))
         }
+        OnChange::RestartContainers if !has_identity && matches!(login, LoginMethod::AppRole(_)) => Err(invalid(
+            "With an AppRole, ON_CHANGE=restart-containers needs the volume at IDENTITY_PATH: see docs/authentication.md.",
+        )),
         OnChange::Reload(_) if !plan.has_files() => {
             Err(invalid("A URL in ON_CHANGE needs files, because variables cannot be reloaded. Write restart."))
         }
-        OnChange::Restart | OnChange::Reload(_) => Ok(()),
+        OnChange::Restart | OnChange::RestartContainers | OnChange::Reload(_) => Ok(()),
     }
 }

@@ -14,6 +14,7 @@
 //! | 9 | Vault does not accept the token from the pod's address |
 //! | 10 | the login has worked, but a secret cannot be delivered |
 //! | 11 | the login with the service account has failed |
+//! | 12 | `keep` asks the kubelet to restart all containers |
 //! | 143 | SIGTERM |
 //!
 //! The termination message never contains a secret: every user who may read the pod can read it.
@@ -47,6 +48,8 @@ pub(crate) enum Cause {
     TokenAddress,
     Secret,
     Login,
+    /// No failure: ON_CHANGE=restart-containers.
+    Restart,
     Terminated,
 }
 
@@ -64,6 +67,7 @@ impl Cause {
             Self::TokenAddress => 9,
             Self::Secret => 10,
             Self::Login => 11,
+            Self::Restart => 12,
             // 128 + SIGTERM, as a shell reports it.
             Self::Terminated => 143,
         }
@@ -84,6 +88,7 @@ impl Cause {
             Self::TokenAddress => "token-address",
             Self::Secret => "secret",
             Self::Login => "login",
+            Self::Restart => "restart",
             Self::Terminated => "terminated",
         }
     }
@@ -109,6 +114,7 @@ impl Cause {
             }
             Self::Secret => "No secret was written.",
             Self::Login => "See docs/service-account-login.md.",
+            Self::Restart => "Exiting, so that the kubelet restarts all containers of the pod.",
             Self::Listen => "Another process of this pod (or of the node, with hostNetwork) uses the port. Stop it.",
             Self::RoleId => {
                 "Compare VAULT_ROLE_ID with `vault read auth/<mount>/role/<role>/role-id`; the annotation \
@@ -162,7 +168,7 @@ impl ExitError {
         // the advice.
         let message = if matches!(self.cause, Cause::Timeout | Cause::Volume) { &text } else { &self.what };
         leave_message_after(self.attempt.as_deref(), &format!("{}: {message}", self.cause.word()));
-        log::fatal(&text);
+        if self.cause == Cause::Restart { log::warning(&text) } else { log::fatal(&text) }
     }
 }
 

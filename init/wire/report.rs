@@ -11,6 +11,9 @@ pub const PATH: &str = "/v1/report";
 /// The leader's answer to a report that it accepts.
 pub const ACCEPTED: u16 = 204;
 
+/// A header of [`ACCEPTED`]: a restart will replace the pod, as far as the leader knows. Version 0.4.0 never sends it.
+pub const RESTART_HEADER: &str = "kubernetes-vault-restart";
+
 /// The answer of a controller that knows no reports.
 pub const NOT_SUPPORTED: u16 = 400;
 
@@ -33,10 +36,13 @@ pub enum Failure {
     NoToken,
     /// The application does not accept the request to reload its files.
     Reload,
+    /// The kubelet has restarted only `keep`, and not all containers. Version 0.4.0 refuses this code.
+    NotRestarted,
 }
 
 impl Failure {
-    const ALL: [Self; 5] = [Self::VaultUnavailable, Self::Refused, Self::NotWritten, Self::NoToken, Self::Reload];
+    const ALL: [Self; 6] =
+        [Self::VaultUnavailable, Self::Refused, Self::NotWritten, Self::NoToken, Self::Reload, Self::NotRestarted];
 
     /// Part of the protocol: never changes.
     const fn code(self) -> &'static str {
@@ -46,6 +52,7 @@ impl Failure {
             Self::NotWritten => "not-written",
             Self::NoToken => "no-token",
             Self::Reload => "reload",
+            Self::NotRestarted => "not-restarted",
         }
     }
 }

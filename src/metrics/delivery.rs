@@ -247,6 +247,10 @@ impl ports::DeliveryMetrics for Metrics {
         self.reports.rollouts.set(whole(rollouts as u64));
     }
 
+    fn often_restarted(&self, workloads: usize) {
+        self.reports.often_restarted.set(whole(workloads as u64));
+    }
+
     fn restart_tried(&self, result: &'static str) {
         self.reports.restarts.with_label_values(&[result]).inc();
     }

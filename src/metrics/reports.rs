@@ -22,7 +22,10 @@ const POD_LABELS: &[Label] = &[
     Label {
         name: "condition",
         values: Values::Known(&[
-            ("expiring", "a credential expires soon, and neither `keep` nor a restart is replacing it"),
+            (
+                "expiring",
+                "a credential expires soon and is not replaced in time, or an outdated pod keeps its StatefulSet down",
+            ),
             ("failing", "`keep` cannot refresh a secret or the token, or the application does not reload"),
             ("outdated", "the pod waits for a restart"),
         ]),
@@ -45,6 +48,7 @@ pub(super) struct ReportMetrics {
     pub(super) reports: IntCounterVec,
     pub(super) restarts: IntCounterVec,
     pub(super) rollouts: IntGauge,
+    pub(super) often_restarted: IntGauge,
     pods: IntGaugeVec,
     /// Copied to `pods` for each scrape, so that none sees half of an update.
     pub(super) summary: Mutex<Summary>,
@@ -60,6 +64,10 @@ impl ReportMetrics {
             restarts: metrics
                 .counters(metric("restarts_total", "Attempts to restart a workload.").by(RESTART_RESULTS))?,
             rollouts: metrics.gauge(metric("restarts_in_flight", "On the leader: rollouts that have not finished."))?,
+            often_restarted: metrics.gauge(metric(
+                "often_restarted_workloads",
+                "On the leader: workloads that it has restarted seven times or more in the last hour.",
+            ))?,
             summary: Mutex::default(),
         })
     }

@@ -104,3 +104,11 @@ validations:
       !variables.watched || !object.spec.?hostNetwork.orValue(false) ||
         !variables.annotations[?'pod.boostport.com/vault-on-change'].orValue('').startsWith('http')
     message: With hostNetwork, the URL in vault-on-change would reach the node. Write restart. See docs/label.md
+  # An API server without the feature drops the rule after the mutating policy has added it.
+  - expression: |-
+      !variables.watched || variables.annotations[?'pod.boostport.com/vault-on-change'].orValue('') != 'restart-containers' ||
+        object.spec.?initContainers.orValue([]).exists(c,
+          dyn(c).?restartPolicyRules.orValue([]).exists(rule, rule.action == 'RestartAllContainers'))
+    message: >-
+      vault-on-change: restart-containers needs Kubernetes 1.36, and the rule RestartAllContainers on the sidecar. Write
+      restart. See docs/rotation.md

@@ -31,7 +31,7 @@ variables:
         [
           dyn(object.metadata.?annotations.orValue({})),
           dyn(oldObject.metadata.?annotations.orValue({})),
-          dyn(['deprecated.daemonset.template.generation'])
+          dyn(request.kind.kind == 'DaemonSet' ? ['deprecated.daemonset.template.generation'] : [])
         ],
         [dyn(object.spec), dyn(oldObject.spec), dyn(['template'])],
         [dyn(object.spec.template), dyn(oldObject.spec.template), dyn(['metadata'])],

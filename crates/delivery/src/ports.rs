@@ -56,10 +56,9 @@ pub struct ReadError(pub String);
 /// The Deployments, StatefulSets and DaemonSets. Each request has a time limit.
 #[async_trait]
 pub trait Workloads: Send + Sync {
-    /// `None` if the pod is gone.
+    /// `None` if the pod is gone, or is being deleted.
     async fn origin(&self, pod: &PodRef) -> Result<Option<Origin>, Problem>;
 
-    /// Reads the workload that is `owner`, or that controls it.
     async fn read(&self, owner: &Owner) -> Result<Workload, Obstacle>;
 
     /// Sets the timestamp in the pod template. `None` if the workload has changed since it was read.
@@ -220,6 +219,7 @@ pub struct Leadership {
 /// Tells a pod's author with a Kubernetes Event. Never blocks: announcements beyond its limit are dropped and
 /// counted.
 pub trait EventRecorder: Send + Sync {
+    /// With [`Announcement::Restarted`], `pod` may also name the workload.
     fn announce(&self, pod: &PodRef, what: Announcement);
 }
 
@@ -238,6 +238,8 @@ pub trait DeliveryMetrics: Send + Sync {
     fn reported(&self, _result: &'static str) {}
     /// The pods whose report holds, and the rollouts that have a place.
     fn reports_changed(&self, _pods: &Summary, _rollouts: usize) {}
+    /// The workloads that are restarted so often that it may be a loop.
+    fn often_restarted(&self, _workloads: usize) {}
     /// `result`: "restarted" or "failed".
     fn restart_tried(&self, _result: &'static str) {}
     fn revoked(&self, how: Revocation);

@@ -146,7 +146,7 @@ impl Announcement {
             Self::RefreshFailed(failure) => format!("keep cannot refresh this pod's secrets: {}", sentences(&refresh_problem(*failure))),
             Self::RefreshRecovered => "keep refreshes this pod's secrets again.".into(),
             Self::SecretExpiring(left) => format!("The token or a secret of this pod expires {}, and keep has no new one. The log of keep has the cause.", time_left(*left)),
-            Self::ReplacedSecretExpiring(left) => format!("The application has started with credentials that expire {}. keep has new ones, but a variable changes only in a restart. Restart the pod, and see docs/rotation.md.", time_left(*left)),
+            Self::ReplacedSecretExpiring(left) => format!("The application still has credentials that expire {}. keep has new ones, but they reach it only in a restart or a reload. Delete the pod if neither comes in time, and see docs/rotation.md.", time_left(*left)),
             Self::SecretNotRenewed(left) => format!("A secret of this pod expires {}, and nothing renews it. If the pod runs that long, add the annotation pod.boostport.com/vault-on-change: restart, or keep (docs/rotation.md).", time_left(*left)),
             Self::Restarted(workload, None) => format!("The controller has restarted the {workload}, because a secret has changed."),
             Self::Restarted(workload, Some(left)) => format!("The controller has restarted the {workload}, because its credentials expire {}.", time_left(*left)),
@@ -183,6 +183,10 @@ pub(super) fn refresh_problem(failure: Failure) -> Problem {
         Failure::Reload => {
             ("the application does not accept the request to reload", "check the URL in vault-on-change")
         }
+        Failure::NotRestarted => (
+            "the kubelet has not restarted the containers",
+            "delete the pod, and run it on a node with Kubernetes 1.36 or later",
+        ),
         // `Refused`. The enum is open only for programs outside of this workspace.
         _ => ("Vault refuses a secret, or has none at its path", "check the secret and the policy"),
     };

@@ -1,4 +1,4 @@
-//! Writes Kubernetes Events on pods: [`KubeEventRecorder`] implements [`EventRecorder`].
+//! Writes Kubernetes Events on pods and workloads: [`KubeEventRecorder`] implements [`EventRecorder`].
 //!
 //! Needs `create` and `patch` on events of `events.k8s.io`. Without these it logs one warning and drops the Events.
 //! It never blocks the workflow, and its memory is bounded.
@@ -318,6 +318,12 @@ impl EventWriter {
     }
 
     fn event(&self, name: String, pod: &PodRef, what: &Announcement, announced_at: Instant) -> Event {
+        let (api_version, kind) = match what {
+            Announcement::Restarted(workload, _) if *workload.uid == *pod.uid.as_str() => {
+                ("apps/v1", workload.kind.as_str())
+            }
+            _ => ("v1", "Pod"),
+        };
         Event {
             metadata: ObjectMeta {
                 namespace: Some(pod.namespace.to_string()),
@@ -332,8 +338,8 @@ impl EventWriter {
             type_: Some(if what.is_warning() { "Warning" } else { "Normal" }.into()),
             note: Some(truncate(&what.note(), NOTE_BYTES).into()),
             regarding: Some(ObjectReference {
-                api_version: Some("v1".into()),
-                kind: Some("Pod".into()),
+                api_version: Some(api_version.into()),
+                kind: Some(kind.into()),
                 namespace: Some(pod.namespace.to_string()),
                 name: Some(pod.name.to_string()),
                 uid: Some(pod.uid.to_string()),

@@ -42,8 +42,17 @@ impl KubeWorkloads {
         Ok(json!(object))
     }
 
+    /// The Deployment of a ReplicaSet. Any other owner is the workload itself.
+    async fn workload_of(&self, owner: Owner) -> Result<Owner, Obstacle> {
+        if owner.kind != OwnerKind::ReplicaSet {
+            return Ok(owner);
+        }
+        decode::owner(&owner.namespace, &self.get(&owner).await?["metadata"], &[OwnerKind::Deployment])
+    }
+
     async fn check_guard(&self, workload: &Owner) -> Result<(), Obstacle> {
-        let forbidden = json!({"metadata": {"labels": {"kubernetes-vault-dry-run": "must-be-refused"}}});
+        // The same field as in a restart, so that no other policy has a reason of its own to refuse it.
+        let forbidden = json!({"spec": template_with("must-be-refused")});
         match self.patch(workload, PatchParams::apply(MANAGER).dry_run(), &forbidden).await {
             Ok(_) => Err(Obstacle::NoGuard),
             Err(AccessError::Answered { message, .. }) if message.contains(GUARD_MESSAGE) => Ok(()),
@@ -57,19 +66,23 @@ impl Workloads for KubeWorkloads {
     async fn origin(&self, pod: &PodRef) -> Result<Option<Origin>, Problem> {
         // The controller may list pods, but not get them.
         let by_name = ListParams::default().fields(&format!("metadata.name={}", pod.name));
-        let list = answered(pod_api(&self.0, Some(&pod.namespace)).list_metadata(&by_name)).await;
-        let mut found = list.map_err(|error| error.problem())?.items.into_iter().map(|item| json!(item.metadata));
-        let metadata = found.find(|metadata| metadata["uid"] == pod.uid.as_str());
-        Ok(metadata.map(|metadata| decode::origin(&pod.namespace, &metadata)))
+        let list = answered(pod_api(&self.0, Some(&pod.namespace)).list(&by_name)).await;
+        let mut found = list.map_err(|error| error.problem())?.items.into_iter();
+        let Some(object) = found.find(|other| other.metadata.uid.as_deref() == Some(pod.uid.as_str())) else {
+            return Ok(None);
+        };
+        if object.metadata.deletion_timestamp.is_some() {
+            return Ok(None);
+        }
+        let mut origin = decode::origin(&pod.namespace, &json!({"metadata": object.metadata, "status": object.status}));
+        if let Ok(owner) = origin.owner {
+            origin.owner = self.workload_of(owner).await;
+        }
+        Ok(Some(origin))
     }
 
     async fn read(&self, owner: &Owner) -> Result<Workload, Obstacle> {
-        let object = self.get(owner).await?;
-        if owner.kind != OwnerKind::ReplicaSet {
-            return Ok(decode::workload(owner, &object));
-        }
-        let deployment = decode::owner(&owner.namespace, &object["metadata"], &[OwnerKind::Deployment])?;
-        Ok(decode::workload(&deployment, &self.get(&deployment).await?))
+        Ok(decode::workload(owner, &self.get(owner).await?))
     }
 
     async fn restart(&self, workload: &Workload, now: Timestamp) -> Result<Option<Workload>, Obstacle> {
@@ -78,7 +91,7 @@ impl Workloads for KubeWorkloads {
         let time = jiff::Timestamp::from_millisecond(now.0.cast_signed()).unwrap_or_default();
         let patch = json!({
             "metadata": {"resourceVersion": *workload.version},
-            "spec": {"template": {"metadata": {"annotations": {RESTARTED_AT_ANNOTATION: time.to_string()}}}},
+            "spec": template_with(&time.to_string()),
         });
         match self.patch(reference, PatchParams::apply(MANAGER), &patch).await {
             Ok(object) => Ok(Some(decode::workload(reference, &object))),
@@ -88,11 +101,19 @@ impl Workloads for KubeWorkloads {
     }
 }
 
+fn template_with(restarted_at: &str) -> Value {
+    json!({"template": {"metadata": {"annotations": {RESTARTED_AT_ANNOTATION: restarted_at}}}})
+}
+
 fn obstacle(error: &AccessError) -> Obstacle {
     let remedy = match error {
         AccessError::Answered { code: 404, .. } => return Obstacle::OwnerGone,
         AccessError::Answered { message, .. } if message.contains(GUARD_MESSAGE) => {
             "another policy or webhook changes the workload in the same request: exempt the controller from it"
+        }
+        // The message names the policy or the webhook.
+        AccessError::Answered { message, .. } if message.contains("denied") => {
+            "let the workload pass that policy or webhook, or exempt the controller from it"
         }
         AccessError::Answered { code: 403, .. } => "run kubernetes-vault check, which tests the permissions",
         _ => return Obstacle::ApiServer(error.problem()),

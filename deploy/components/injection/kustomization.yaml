@@ -79,6 +79,9 @@ patches:
   - target: {annotationSelector: "vault-pending, pod.boostport.com/vault-on-change=restart", labelSelector: pod.boostport.com/vault-role}
     patch: |
       - {op: test, value: a, path: "/the component does not support restarts with vault-role: write the pod out"}
+  - target: {annotationSelector: "vault-pending, pod.boostport.com/vault-on-change=restart-containers"}
+    patch: |
+      - {op: test, value: a, path: "/the component does not support restart-containers: use the chart"}
   - target: {annotationSelector: "vault-pending, pod.boostport.com/vault-on-change, !pod.boostport.com/vault-secret-files"}
     patch: |
       - {op: test, value: a, path: "/vault-on-change has no effect without vault-secret-files: remove it"}

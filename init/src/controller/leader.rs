@@ -47,6 +47,9 @@ const ADDRESSES_MAX: usize = 20;
 /// The controller gives a pod one secret_id a minute, so a longer wait gains nothing.
 pub(crate) const RETRY_WAIT_MAX: Duration = Duration::from_secs(60);
 
+/// For one report, with all replicas.
+pub(crate) const REPORT_MAX: Duration = Duration::from_secs(30);
+
 #[derive(Clone, Copy)]
 pub(crate) enum Purpose<'a> {
     Call,
@@ -70,6 +73,13 @@ enum ReplicaError {
         why: String,
         wait: Duration,
     },
+}
+
+/// Returns whether the leader says that a restart of the pod is under way.
+pub(crate) async fn report(identity: &IdentityVolume, report: &Report) -> Result<bool, LeaderError> {
+    let late = |_| LeaderError::Unreachable { causes: "no answer in time".to_owned(), remedy: CALL_REMEDY };
+    let (response, _) = timeout(REPORT_MAX, send(identity, Purpose::Report(report))).await.map_err(late)??;
+    Ok(response.headers().contains_key(report::RESTART_HEADER))
 }
 
 /// Tries each replica. Returns the answer with which the leader accepts the request, and its address.

@@ -9,9 +9,10 @@ use wire::report::Failure;
 
 use super::health::Health;
 use super::retry::{Jitter, Retry};
-use super::schedule::{Schedule, SecretAction, SecretEvent, SourceRecord};
+use super::schedule::{Schedule, SecretAction, SecretEvent, SourceId, SourceRecord};
 use super::token::{Answer, Finding, Record, Request, Token, TokenId, Tokens};
 use crate::clock::Time;
+use crate::secrets::plan::Usage;
 
 /// The tokens that are revoked at the end. Beyond them, the oldest one that is no longer renewed is left to expire.
 const TOKENS_MAX: usize = 8;
@@ -59,6 +60,10 @@ pub(super) enum Event {
         is_revoked: bool,
     },
     Secret(SecretEvent),
+    /// Read each secret that does not expire, unless it was read since this time.
+    ReadAgain(Time),
+    /// The application has the latest values of this source.
+    Reloaded(SourceId),
     Stop,
 }
 
@@ -152,10 +157,20 @@ impl Machine {
         self.current
     }
 
-    /// `held`: for each source, whether the application keeps the values with which it has started.
-    pub(super) fn health(&self, held: &[bool]) -> Health {
+    /// When a call has last brought a token.
+    pub(super) fn called(&self) -> Option<Time> {
+        self.secrets.called
+    }
+
+    /// Each secret that does not expire has been read since this time, with or without success.
+    pub(super) fn read_since(&self) -> Time {
+        self.secrets.read_since()
+    }
+
+    /// `usages`: for each source.
+    pub(super) fn health(&self, usages: &[Usage]) -> Health {
         let no_token = Health { failure: Some(Failure::NoToken), ..Health::default() };
-        self.tokens().current().map_or(no_token, Token::health).merge(self.secrets.health(self.tokens(), held))
+        self.tokens().current().map_or(no_token, Token::health).merge(self.secrets.health(self.tokens(), usages))
     }
 
     pub(super) fn step(&mut self, event: Event, now: Time) -> Vec<Action> {
@@ -205,6 +220,8 @@ impl Machine {
                     self.tokens.iter_mut().for_each(|token| token.check_now(now));
                 }
             }
+            Event::ReadAgain(since) => self.secrets.read_again(since, now),
+            Event::Reloaded(source) => self.secrets.reloaded(source),
             Event::NewToken(record) => self.add(record, now),
             Event::Answered(id, answer) => self.answered(id, answer, now),
             // Also after a success: `start_requests` resets the back-off if no further token is needed.

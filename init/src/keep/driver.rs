@@ -9,14 +9,17 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
+use super::application::has_just_started;
 use super::decisions::{Action, Event, Exit, Loss, Machine, Notice, Settings, UNUSABLE_PAUSE};
-use super::notifier::Notifier;
+use super::notifier::{Need, Notifier};
 use super::requests::{self, TokenRequest};
+use super::restart_requests;
 use super::schedule::{SecretAction, SecretEvent, SecretNotice};
 use super::secret_driver::SecretDriver;
 use super::token::{Answer, Request, TokenId};
 use super::token_store::TokenStore;
 use crate::clock::Clocks;
+use crate::config::OnChange;
 use crate::context::Context;
 use crate::exit::{Cause, ExitError};
 use crate::files::token_file;
@@ -53,10 +56,15 @@ pub(crate) async fn run(context: Arc<Context>, login: Login, mut sigterm: Signal
         log::debug("There is no volume at IDENTITY_PATH: the token is renewed, but cannot be replaced.");
     }
     let now = Clocks::read();
-    let (mut tokens, saved) = TokenStore::open(Arc::clone(&context), now)?;
+    let (mut tokens, mut saved) = TokenStore::open(Arc::clone(&context), now)?;
     let current = tokens.id_in_file();
+    let mut earlier = Vec::new();
+    if matches!(config.on_change, Some(OnChange::RestartContainers)) && has_just_started(&context) {
+        earlier.extend(saved.extract_if(.., |record| Some(record.id) != current));
+    }
     // Before the secrets, because the init container's token owns their leases.
     let mut event = tokens.new_token(now.boot).map_or(Event::Tick, Event::NewToken);
+    restart_requests::revoke_earlier_tokens(&context, &tokens, earlier).await;
     let secrets = context.plan.clone().map(|plan| SecretDriver::open(&context, plan, &tokens, now)).transpose()?;
     let (secrets, sources) = secrets.unzip();
     let seed = entropy::random().unwrap_or(0);
@@ -99,7 +107,11 @@ impl Driver {
                 }
                 Some(ended) = self.requests.join_next() => return ended.map_err(|_| ExitError::panicked())?,
                 Some(ended) = async { self.secrets.as_mut()?.next_event().await } => {
-                    return ended.map(Event::Secret).map_err(|_| ExitError::panicked());
+                    let (event, observation) = ended.map_err(|_| ExitError::panicked())?;
+                    if let SecretEvent::Read(..) = event {
+                        self.notifier.on_read(observation, self.secrets.as_ref().map(SecretDriver::volumes));
+                    }
+                    return Ok(Event::Secret(event));
                 }
                 Some(ended) = self.notifier.next_answer(|| Clocks::read().boot) => {
                     return ended.map(|()| Event::Tick).map_err(|_| ExitError::panicked());
@@ -115,17 +127,23 @@ impl Driver {
             self.copy_vault_cas();
         }
         for event in self.tokens.new_token(now.boot).map(Event::NewToken).into_iter().chain([event]) {
-            for action in self.machine.step(event, now.boot) {
-                self.perform(action, now)?;
+            self.step_machine(event, now)?;
+        }
+        if *self.stop.borrow() {
+            return End::Continue(());
+        }
+        for need in self.notifier.step(&self.machine, now.boot) {
+            match need {
+                Need::Event(event) => self.step_machine(event, now)?,
+                Need::CheckLogin(limit) => self.check_login(limit),
+                Need::Exit(exit) => return End::Break(Err(exit)),
             }
         }
-        if let Event::Secret(SecretEvent::Read(..)) = event {
-            self.notifier.check_version(self.secrets.as_ref().map(SecretDriver::volumes));
-        }
-        if !*self.stop.borrow() {
-            self.notifier.step(&self.machine, now.boot);
-        }
         End::Continue(())
+    }
+
+    fn step_machine(&mut self, event: Event, now: Clocks) -> End {
+        self.machine.step(event, now.boot).into_iter().try_for_each(|action| self.perform(action, now))
     }
 
     fn perform(&mut self, action: Action, now: Clocks) -> End {
@@ -169,7 +187,9 @@ impl Driver {
     fn perform_for_secrets(&mut self, action: SecretAction, now: Clocks) {
         let Some(mut secrets) = self.secrets.take() else { return };
         match action {
-            SecretAction::Read(source, token, limit) => secrets.read(source, self.request(token, limit)),
+            SecretAction::Read(source, token, limit) => {
+                secrets.read(source, self.request(token, limit), self.notifier.holds_back(now.boot));
+            }
             SecretAction::Renew(source, lease, token, limit) => {
                 secrets.renew(source, lease, self.request(token, limit));
             }
@@ -182,6 +202,20 @@ impl Driver {
             SecretAction::Log(source, notice) => secrets.log(source, notice),
         }
         self.secrets = Some(secrets);
+    }
+
+    fn check_login(&mut self, limit: Duration) {
+        match (&self.login, self.machine.current()) {
+            (Login::ServiceAccount(login), _) => {
+                self.notifier.check_login(restart_requests::account_can_log_in(Arc::clone(login), limit));
+            }
+            (Login::AppRole(_), Some(id)) => {
+                let check =
+                    restart_requests::controller_would_serve(self.request(id, limit), self.notifier.current_report());
+                self.notifier.check_login(check);
+            }
+            (Login::AppRole(_), None) => unreachable!("a pod without a token has a failure, which stops the restart"),
+        }
     }
 
     fn spawn_login(&mut self, limit: Duration) {

@@ -1,5 +1,6 @@
 //! What the machine knows about failures and expiries, for reports.
 
+use serde::{Deserialize, Serialize};
 use wire::report::Failure;
 
 use crate::clock::Time;
@@ -20,8 +21,8 @@ pub(super) struct Expiry {
     pub(super) at: Time,
 }
 
-/// The credentials with which `keep` has started, once there are newer ones.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+/// The credentials that the application has got last, once there are newer ones.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(super) struct Replaced {
     pub(super) expires: Time,
     pub(super) since: Time,

@@ -8,17 +8,23 @@
 //! | `driver.rs`, `requests.rs`, `token_store.rs` | turn actions into requests and files, and answers into events |
 //! | `secret_driver.rs`, `secret_state.rs` | the same for secrets |
 //! | `health.rs`, `reporter.rs`, `reload.rs` | when to report to the controller, and when to tell the application. No I/O |
-//! | `notifier.rs` | sends those requests |
+//! | `hold.rs`, `container_restart.rs` | how long new files wait for a restart, and when the kubelet must restart the pod. No I/O |
+//! | `notifier.rs`, `restart_requests.rs` | send those requests |
+//! | `application.rs` | whether the application has the latest values |
 //! | `tests/` | a model of Vault and the controller that tests the decisions, and bugs that it must find |
 
+mod application;
+mod container_restart;
 mod decisions;
 mod driver;
 mod health;
+mod hold;
 mod lease;
 mod notifier;
 mod reload;
 mod reporter;
 mod requests;
+mod restart_requests;
 mod retry;
 mod schedule;
 mod secret_driver;

@@ -1,49 +1,62 @@
-//! Sends the reports to the controller, and the requests that make the application reload its files.
-//!
-//! The application is outdated if the volumes have another version than the one in [`KNOWN_VERSION`]. So a change is not
-//! lost if `keep` is killed, and no value is hashed.
+//! Reports to the controller, and does what ON_CHANGE asks for: a reload, or a restart.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::task::{JoinError, JoinSet};
-use tokio::time::{Instant, timeout};
+use tokio::time::Instant;
 use wire::proof::CALL_PORT;
 use wire::report::{Failure, Report};
 
-use super::decisions::Machine;
+use super::application::{Application, Observation};
+use super::container_restart::{ContainerRestart, INTERVAL_AFTER_MISS, INTERVAL_MIN, Situation, Step};
+use super::decisions::{Event, Machine};
+use super::health::Health;
+use super::hold::{FIRST_ANSWER_MAX, HOLD_MAX, Hold};
 use super::reload::Reload;
-use super::reporter::{REQUEST_MAX, ReportAnswer, Reporter};
-use crate::clock::Time;
-use crate::config::OnChange;
+use super::reporter::{ReportAnswer, Reporter};
+use super::restart_requests;
+use crate::clock::{Clocks, Time};
+use crate::config::{LoginMethod, OnChange};
 use crate::context::Context;
 use crate::controller::identity_volume::IdentityVolume;
-use crate::controller::leader::{self, CALL_REMEDY, LeaderError, Purpose};
-use crate::exit::ExitError;
-use crate::files::KNOWN_VERSION;
-use crate::files::directory::read_file;
+use crate::controller::leader::{self, LeaderError};
+use crate::exit::{Cause, ExitError};
 use crate::log;
+use crate::secrets::plan::Usage;
 use crate::secrets::write_files::Volumes;
 
-/// 29 bytes for each volume, with a wide margin.
-const VERSION_BYTES_MAX: usize = 64 << 10;
+/// While the pod waits for a restart, so that a read comes before each repeated report. The new value may be deleted.
+const READ_AGAIN_AFTER: Duration = Duration::from_secs(25);
+
+/// What the driver must do for the notifier.
+pub(super) enum Need {
+    Event(Event),
+    /// With [`Notifier::check_login`], within this time.
+    CheckLogin(Duration),
+    Exit(ExitError),
+}
 
 enum Completed {
-    Report(Result<(), LeaderError>),
+    /// Whether a restart is under way.
+    Report(Report, Result<bool, LeaderError>),
     /// With the version that the files had at the start of the request.
     Reload(String, Result<(), String>),
+    LoginCheck(Result<(), String>),
 }
 
 pub(super) struct Notifier {
     context: Arc<Context>,
-    /// For each source, whether the application keeps the values with which it has started.
-    held: Vec<bool>,
-    /// Of the volumes. Empty without ON_CHANGE.
-    version: String,
-    /// The version that the application has.
-    known_version: String,
+    application: Application,
     reporter: Reporter,
     reload: Reload,
+    /// The application has accepted a reload, and has the latest files.
+    has_reloaded: bool,
+    hold: Hold,
+    container_restart: Option<ContainerRestart>,
+    /// Secrets that were last read before it are read again.
+    read_since: Time,
+    read_again_at: Option<Time>,
     requests: JoinSet<Completed>,
     /// The time of the last step.
     now: Time,
@@ -54,85 +67,193 @@ pub(super) struct Notifier {
 impl Notifier {
     /// Before the first read.
     pub(super) fn open(context: Arc<Context>, volumes: Option<&Volumes>, seed: u64) -> Result<Self, ExitError> {
-        let config = &context.config;
-        let mut held = context.plan.as_ref().map(|plan| plan.sources_of_variables()).unwrap_or_default();
-        if matches!(config.on_change, Some(OnChange::Restart)) {
-            held.fill(true);
-        }
-        let version = read_version(&context, volumes)?;
-        let known_version = match read_file(&config.credentials_path.join(KNOWN_VERSION), VERSION_BYTES_MAX) {
-            _ if config.on_change.is_none() => String::new(),
-            Ok(known) => String::from_utf8_lossy(&known).into_owned(),
-            Err(_) => {
-                context.directory.write_private(KNOWN_VERSION, version.as_bytes())?;
-                version.clone()
+        let application = Application::open(Arc::clone(&context), volumes)?;
+        let mut first_wait = FIRST_ANSWER_MAX;
+        let mut container_restart = None;
+        if matches!(context.config.on_change, Some(OnChange::RestartContainers)) {
+            let mut interval = INTERVAL_MIN;
+            first_wait = HOLD_MAX;
+            if application.has_missed_restart() {
+                log::error(
+                    "The kubelet has restarted only this container. The node needs Kubernetes 1.36, and this container the \
+                     rule RestartAllContainers for exit code 12. Delete the pod, so that it gets the new secrets.",
+                );
+                interval = INTERVAL_AFTER_MISS;
+                first_wait = Duration::ZERO;
             }
-        };
+            let not_before = restart_requests::after_last_restart(&context, interval, Clocks::read());
+            container_restart = Some(ContainerRestart::new(not_before, seed));
+        }
         Ok(Self {
             context,
-            held,
-            version,
-            known_version,
+            application,
             reporter: Reporter::new(seed),
             reload: Reload::new(seed),
+            has_reloaded: false,
+            hold: Hold::new(first_wait),
+            container_restart,
+            read_since: Time::ZERO,
+            read_again_at: None,
             requests: JoinSet::new(),
             now: Time::ZERO,
             has_logged: false,
         })
     }
 
-    /// After a read, which may have changed the files.
-    pub(super) fn check_version(&mut self, volumes: Option<&Volumes>) {
-        match read_version(&self.context, volumes) {
-            Ok(version) => self.version = version,
-            Err(failure) => log::error(&failure.what),
-        }
+    /// Whether a read that starts now must keep new KV values out of the files.
+    pub(super) fn holds_back(&self, now: Time) -> bool {
+        self.context.restarts_on_change() && self.hold.is_active(now)
+    }
+
+    pub(super) fn on_read(&mut self, observation: Option<Observation>, volumes: Option<&Volumes>) {
+        self.application.on_read(observation, volumes);
     }
 
     /// Starts the requests that are due.
-    pub(super) fn step(&mut self, machine: &Machine, now: Time) {
+    pub(super) fn step(&mut self, machine: &Machine, now: Time) -> Vec<Need> {
         self.now = now;
-        let config = &self.context.config;
-        let is_outdated = self.version != self.known_version;
-        if let Some(OnChange::Reload(url)) = &config.on_change
-            && let Some(limit) = self.reload.step(is_outdated, now)
-        {
+        let mut needs = self.step_reload(now);
+        let mut health = machine.health(&self.usages());
+        if self.context.restarts_on_change() {
+            self.step_reads(now);
+            needs.extend(self.step_container_restart(machine, health, now));
+        }
+        if machine.read_since() < self.read_since {
+            needs.push(Need::Event(Event::ReadAgain(self.read_since)));
+        }
+        if self.container_restart.as_ref().is_some_and(|restart| !restart.is_late(now)) {
+            health.replaced = None;
+        }
+        self.step_report(health, now);
+        needs
+    }
+
+    /// Until its restart or reload, the application also keeps the values of files.
+    fn usages(&self) -> Vec<Usage> {
+        let keeps_files = self.context.restarts_on_change() || self.reload.is_failing();
+        let usages = self.context.plan.iter().flat_map(|plan| &plan.usages);
+        usages.map(|usage| if *usage == Usage::Updated && keeps_files { Usage::Fixed } else { *usage }).collect()
+    }
+
+    fn step_reload(&mut self, now: Time) -> Vec<Need> {
+        let Some(OnChange::Reload(url)) = &self.context.config.on_change else { return Vec::new() };
+        if let Some(limit) = self.reload.step(self.application.is_outdated(), now) {
             let posted = url.clone().post(Instant::now() + limit);
-            let version = self.version.clone();
+            let version = self.application.version().to_owned();
             self.requests.spawn(Box::pin(async move { Completed::Reload(version, posted.await) }));
         }
-        if self.context.identity_volume.is_none() {
-            return;
+        if !self.has_reloaded {
+            return Vec::new();
         }
-        let mut health = machine.health(&self.held);
-        health.failure = health.failure.or(self.reload.is_failing().then_some(Failure::Reload));
-        let needs_restart = is_outdated && matches!(config.on_change, Some(OnChange::Restart));
-        if let Some(report) = self.reporter.step(health, needs_restart, now) {
-            let context = Arc::clone(&self.context);
-            self.requests.spawn(Box::pin(async move { Completed::Report(send(&context, &report).await) }));
+        self.has_reloaded = false;
+        let updated = self.usages().into_iter().enumerate().filter(|(_, usage)| *usage == Usage::Updated);
+        updated.map(|(source, _)| Need::Event(Event::Reloaded(source))).collect()
+    }
+
+    fn step_reads(&mut self, now: Time) {
+        let is_outdated = self.application.is_outdated();
+        self.hold.step(is_outdated, now);
+        if !is_outdated {
+            self.read_again_at = None;
+        } else if self.read_again_at.is_none_or(|at| at <= now) {
+            if self.read_again_at.is_some() {
+                self.read_since = now;
+            }
+            self.read_again_at = Some(now + READ_AGAIN_AFTER);
+        }
+        // `keep` holds no values, so it must read them again to write them.
+        if let Some(end) = self.hold.end().filter(|end| *end <= now && self.application.has_held_back_values()) {
+            self.read_since = self.read_since.max(end);
         }
     }
 
+    fn step_container_restart(&mut self, machine: &Machine, health: Health, now: Time) -> Option<Need> {
+        let may_call = matches!(&self.context.config.login, LoginMethod::AppRole(role) if role.call_after.is_some());
+        let situation = Situation {
+            is_outdated: self.application.is_outdated(),
+            health,
+            called: machine.called().filter(|_| may_call),
+            read_since: machine.read_since(),
+        };
+        match self.container_restart.as_mut()?.step(situation, now)? {
+            Step::Read(since) => {
+                self.read_since = self.read_since.max(since);
+                None
+            }
+            Step::CheckLogin(limit) => Some(Need::CheckLogin(limit)),
+            Step::Exit => Some(Need::Exit(self.prepare_exit())),
+        }
+    }
+
+    /// Without the files, the restarts could become a loop. Their error has another exit code.
+    fn prepare_exit(&self) -> ExitError {
+        let saved =
+            restart_requests::save_restart_time(&self.context).and_then(|()| self.application.announce_restart());
+        saved.err().unwrap_or_else(|| ExitError::new(Cause::Restart, "A secret has changed."))
+    }
+
+    fn step_report(&mut self, mut health: Health, now: Time) {
+        if self.context.identity_volume.is_none() {
+            return;
+        }
+        let own_failure = if self.application.has_missed_restart() {
+            Some(Failure::NotRestarted)
+        } else {
+            self.reload.is_failing().then_some(Failure::Reload)
+        };
+        health.failure = health.failure.or(own_failure);
+        let needs_rollout = matches!(self.context.config.on_change, Some(OnChange::Restart));
+        if let Some(report) = self.reporter.step(health, needs_rollout && self.application.is_outdated(), now) {
+            let context = Arc::clone(&self.context);
+            let sent = async move { Completed::Report(report, leader::report(identity(&context), &report).await) };
+            self.requests.spawn(Box::pin(sent));
+        }
+    }
+
+    /// What the leader knows already. Sending it again changes nothing.
+    pub(super) fn current_report(&self) -> Report {
+        self.reporter.report(self.now)
+    }
+
+    pub(super) fn check_login(&mut self, check: impl Future<Output = Result<(), String>> + Send + 'static) {
+        self.requests.spawn(Box::pin(async move { Completed::LoginCheck(check.await) }));
+    }
+
     pub(super) fn wake_at(&self) -> Option<Time> {
-        self.reporter.wake_at(self.now).into_iter().chain(self.reload.wake_at()).min()
+        let times = [
+            self.reporter.wake_at(self.now),
+            self.reload.wake_at(),
+            self.read_again_at,
+            self.hold.end().filter(|end| self.now < *end),
+            self.container_restart.as_ref().and_then(|restart| restart.wake_at(self.now)),
+        ];
+        times.into_iter().flatten().min()
     }
 
     /// Waits for the end of a request. `None`: none is under way.
     pub(super) async fn next_answer(&mut self, clock: fn() -> Time) -> Option<Result<(), JoinError>> {
         Some(self.requests.join_next().await?.map(|completed| match completed {
-            Completed::Report(result) => self.on_report_finished(result, clock()),
+            Completed::Report(report, result) => self.on_report_finished(&report, result, clock()),
             Completed::Reload(version, result) => self.on_reload_finished(version, result, clock()),
+            Completed::LoginCheck(result) => self.on_login_checked(result, clock()),
         }))
     }
 
-    fn on_report_finished(&mut self, result: Result<(), LeaderError>, now: Time) {
+    fn on_report_finished(&mut self, report: &Report, result: Result<bool, LeaderError>, now: Time) {
         let (answer, why) = match result {
-            Ok(()) => {
+            Ok(is_under_way) => {
                 log::debug("Reported to the controller.");
                 self.has_logged = false;
+                // After a failure the leader knows of no restart, although a rollout may go on.
+                if report.outdated && report.failure.is_none() {
+                    self.hold.answered(is_under_way, now);
+                }
                 return self.reporter.answered(ReportAnswer::Accepted, now);
             }
             Err(LeaderError::ReportsNotSupported) => {
+                if report.outdated {
+                    self.hold.answered(false, now);
+                }
                 (ReportAnswer::NotSupported, "it is too old. Upgrade it, for Events and restarts.".to_owned())
             }
             Err(LeaderError::Refused { why, wait }) => (ReportAnswer::Failed { retry_after: wait }, format!("{why}.")),
@@ -157,25 +278,20 @@ impl Notifier {
             ));
         }
         log::debug("The application has reloaded its files.");
-        if let Err(failure) = self.context.directory.write_private(KNOWN_VERSION, version.as_bytes()) {
-            log::error(&format!("{} If `keep` restarts, it repeats the request.", failure.what));
-        }
-        self.known_version = version;
+        self.application.set_known_version(version);
+        self.has_reloaded = !self.application.is_outdated();
     }
-}
 
-fn read_version(context: &Context, volumes: Option<&Volumes>) -> Result<String, ExitError> {
-    match (&context.config.on_change, volumes) {
-        (Some(on_change), Some(volumes)) => volumes.version(matches!(on_change, OnChange::Restart)),
-        _ => Ok(String::new()),
+    fn on_login_checked(&mut self, result: Result<(), String>, now: Time) {
+        if let Some(restart) = &mut self.container_restart {
+            restart.on_login_checked(result.is_ok(), now);
+        }
+        if let Err(why) = result {
+            log::error(&format!("The containers are not restarted yet, because the next login may fail. {why}"));
+        }
     }
 }
 
 fn identity(context: &Context) -> &IdentityVolume {
     context.identity_volume.as_ref().expect("only a pod with this volume reports")
-}
-
-async fn send(context: &Context, report: &Report) -> Result<(), LeaderError> {
-    let late = |_| LeaderError::Unreachable { causes: "no answer in time".to_owned(), remedy: CALL_REMEDY };
-    timeout(REQUEST_MAX, leader::send(identity(context), Purpose::Report(report))).await.map_err(late)?.map(drop)
 }

@@ -7,6 +7,7 @@ use wire::report::{Failure, REPEAT_INTERVAL, Report};
 use super::health::Health;
 use super::retry::{Jitter, Retry};
 use crate::clock::Time;
+use crate::controller::leader::REPORT_MAX;
 
 /// Changes that `keep` notices within this time become one report, or one reload.
 pub(super) const MERGE_TIME: Duration = Duration::from_secs(1);
@@ -17,14 +18,14 @@ pub(super) const FAILURE_MIN: Duration = Duration::from_secs(5);
 /// The shortest time between two equal reports. A restart is urgent if the credentials expire soon.
 const REPEAT_MIN: Duration = Duration::from_secs(2);
 
+/// The leader answers the first report of a change before it has read the workload. The second answer is the real one.
+const SECOND_REPORT_AFTER: Duration = Duration::from_secs(5);
+
 /// How long an expired variable is reported. Afterwards its container may have restarted, which `keep` cannot see.
 const EXPIRED_VARIABLE_MAX: Duration = Duration::from_secs(300);
 
 /// The controller has long forgotten a report by then, so its end needs no report.
 const FORGOTTEN_AFTER: Duration = Duration::from_secs(600);
-
-/// For one report, with all replicas.
-pub(super) const REQUEST_MAX: Duration = Duration::from_secs(30);
 
 /// Until a controller that knows no reports is tried again. It may be upgraded.
 const NOT_SUPPORTED_WAIT: Duration = Duration::from_secs(300);
@@ -104,7 +105,7 @@ impl Reporter {
         if self.send_at().is_none_or(|at| now < at) {
             return None;
         }
-        self.retry.start(now, None, REQUEST_MAX);
+        self.retry.start(now, None, REPORT_MAX);
         self.sent = self.current;
         Some(self.report(now))
     }
@@ -113,11 +114,13 @@ impl Reporter {
         match answer {
             ReportAnswer::Accepted => {
                 self.retry.succeed();
+                let is_first = self.sent.outdated && !self.accepted.outdated;
+                let wait_max = if is_first { SECOND_REPORT_AFTER } else { REPEAT_INTERVAL };
                 self.accepted = self.sent;
                 self.accepted_at = now;
                 self.differs_since = None;
                 let left = self.restart_needed_by().and_then(|expires| expires.checked_sub(now));
-                let wait = left.map_or(REPEAT_INTERVAL, |left| (left / 4).clamp(REPEAT_MIN, REPEAT_INTERVAL));
+                let wait = left.map_or(wait_max, |left| (left / 4).clamp(REPEAT_MIN, wait_max));
                 self.repeat_at = now + self.jitter.apply(wait);
             }
             ReportAnswer::Failed { retry_after } => self.retry.fail(now, retry_after, &mut self.jitter),
@@ -155,7 +158,7 @@ impl Reporter {
         self.health.replaced.map(|replaced| replaced.expires.max(replaced.since) + EXPIRED_VARIABLE_MAX)
     }
 
-    fn report(&self, now: Time) -> Report {
+    pub(super) fn report(&self, now: Time) -> Report {
         let seconds_until = |at: Time| u32::try_from(at.saturating_sub(now).as_secs()).unwrap_or(u32::MAX);
         let Health { expiry, replaced, .. } = self.health;
         let mut report = Report::default();

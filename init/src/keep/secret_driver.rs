@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use tokio::task::{JoinError, JoinSet};
 
+use super::application::Observation;
 use super::requests::{TokenRequest, classify, has_limited_uses};
 use super::schedule::{CALL_INTERVAL, LeaseId, Outcome, SecretEvent, SecretNotice, SourceId, SourceRecord, TTL_MIN};
 use super::secret_state::{LeaseIds, State};
@@ -14,8 +15,9 @@ use crate::context::Context;
 use crate::exit::{Cause, ExitError};
 use crate::files::SECRET_STATE;
 use crate::log;
-use crate::secrets::plan::Plan;
+use crate::secrets::plan::{Plan, Usage};
 use crate::secrets::read_vault::lifetime::Lifetime;
+use crate::secrets::read_vault::values::Values;
 use crate::secrets::read_vault::{self, Mounts};
 use crate::secrets::write_files::Volumes;
 use crate::vault::VaultError;
@@ -38,6 +40,7 @@ enum Completed {
         source: SourceId,
         lifetime: Lifetime,
         is_written: bool,
+        observation: Option<Observation>,
     },
     Other(SecretEvent),
 }
@@ -91,21 +94,22 @@ impl SecretDriver {
     }
 
     /// `None`: no request is under way.
-    pub(super) async fn next_event(&mut self) -> Option<Result<SecretEvent, JoinError>> {
+    pub(super) async fn next_event(&mut self) -> Option<Result<(SecretEvent, Option<Observation>), JoinError>> {
         Some(self.requests.join_next().await?.map(|completed| match completed {
-            Completed::Read { source, lifetime, is_written } => {
+            Completed::Read { source, lifetime, is_written, observation } => {
                 let outcome = if is_written { Outcome::Delivered } else { Outcome::Unwritable };
-                SecretEvent::Read(source, outcome(self.leases.register(lifetime)))
+                (SecretEvent::Read(source, outcome(self.leases.register(lifetime))), observation)
             }
-            Completed::Other(event) => event,
+            Completed::Other(event) => (event, None),
         }))
     }
 
-    pub(super) fn read(&mut self, source: SourceId, request: TokenRequest) {
+    /// `holds_back`: new KV values must stay out of the files.
+    pub(super) fn read(&mut self, source: SourceId, request: TokenRequest, holds_back: bool) {
         let shared = Arc::clone(&self.shared);
         self.requests.spawn(Box::pin(async move {
             let failed = |answer| Completed::Other(SecretEvent::Read(source, Outcome::Failed(answer)));
-            shared.read(source, &request).await.unwrap_or_else(failed)
+            shared.read(source, &request, holds_back).await.unwrap_or_else(failed)
         }));
     }
 
@@ -170,7 +174,7 @@ impl SecretDriver {
 }
 
 impl Shared {
-    async fn read(&self, id: SourceId, request: &TokenRequest) -> Result<Completed, Answer> {
+    async fn read(&self, id: SourceId, request: &TokenRequest, holds_back: bool) -> Result<Completed, Answer> {
         let source = &self.plan.sources[id];
         let mut vault = request.vault().map_err(|error| failed(&format!("read {source}"), &error, ""))?;
         let read = read_vault::read(&mut vault, &request.token.0, source, &self.mounts[id], request.deadline).await;
@@ -178,13 +182,39 @@ impl Shared {
             log::error(&format!("{} The last files stay.", error.text));
             error.vault.as_ref().map_or(Answer::Refused, classify)
         })?;
-        let written = self.volumes.update(&[(id, &values)]);
-        match &written {
-            Ok(true) => log::debug(&format!("Updated the files of {source}.")),
-            Ok(false) => {}
-            Err(failure) => log::error(&format!("{} The last files stay.", failure.what)),
+        let lifetime = request.context.scheduled_lifetime(id, lifetime);
+        let expires = matches!(lifetime, Lifetime::Lease { .. } | Lifetime::Certificate(_));
+        // An init container may have passed other values on to the application.
+        let needs_restart =
+            request.context.restarts_on_change() && !(expires && self.plan.usages[id] == Usage::Finished);
+        let may_hold_back = holds_back && lifetime == Lifetime::Static && self.plan.is_in_file(id);
+        let written = if needs_restart {
+            self.observe_and_write(id, &values, may_hold_back).map(Some)
+        } else {
+            self.write(id, &values).map(|()| None)
+        };
+        if let Err(failure) = &written {
+            log::error(&format!("{} The last files stay.", failure.what));
         }
-        Ok(Completed::Read { source: id, lifetime, is_written: written.is_ok() })
+        Ok(Completed::Read { source: id, lifetime, is_written: written.is_ok(), observation: written.ok().flatten() })
+    }
+
+    fn observe_and_write(&self, id: SourceId, values: &Values, may_hold_back: bool) -> Result<Observation, ExitError> {
+        let comparison = self.volumes.compare(id, values)?;
+        let is_held_back = may_hold_back && comparison.new != comparison.current;
+        if is_held_back {
+            log::debug(&format!("The new values of {} wait for the restart.", self.plan.sources[id]));
+        } else {
+            self.write(id, values)?;
+        }
+        Ok(Observation { source: id, comparison, is_held_back })
+    }
+
+    fn write(&self, id: SourceId, values: &Values) -> Result<(), ExitError> {
+        if self.volumes.update(&[(id, values)])? {
+            log::debug(&format!("Updated the files of {}.", self.plan.sources[id]));
+        }
+        Ok(())
     }
 
     async fn renew(&self, id: SourceId, lease_id: &str, request: &TokenRequest) -> Answer {

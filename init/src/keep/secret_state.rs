@@ -104,6 +104,10 @@ impl State {
                 *time = time.map(&convert);
             }
             record.leases_mut().for_each(|lease| lease.expires = convert(lease.expires));
+            if let Some((first, _)) = &mut record.first_replaced {
+                first.expires = convert(first.expires);
+                first.since = convert(first.since);
+            }
         }
     }
 }
@@ -118,8 +122,8 @@ pub(crate) fn hand_over(context: &Context, reads: Vec<Read>) -> Result<(), ExitE
         .map_err(|e| ExitError::new(Cause::Directory, format!("Cannot read {}: {e}.", token_file::NAME)))?;
     let (_, token_expires) = super::token_store::lease_of(&token, now.boot);
     let mut state = State::default();
-    for Read { source, lifetime, asked } in reads {
-        let lifetime = state.leases.register(lifetime);
+    for Read { id, source, lifetime, asked } in reads {
+        let lifetime = state.leases.register(context.scheduled_lifetime(id, lifetime));
         let mut record = SourceRecord::new(lifetime, asked.boot, owner, context.refresh_interval());
         if let Some(lease) = record.current {
             record.valid_until = Some(lease.expires.min(token_expires));

@@ -37,6 +37,8 @@ pub(crate) struct Session {
 
 /// What `keep` must know about the read of a source.
 pub(crate) struct Read<'a> {
+    /// Its index in the plan.
+    pub(crate) id: usize,
     pub(crate) source: &'a Source,
     pub(crate) lifetime: Lifetime,
     /// Just before the request.
@@ -74,6 +76,7 @@ impl<'a> Delivery<'a> {
         };
         write_files(self.volumes, answers)?;
         let read = |answer: &Fetched| Read {
+            id: answer.source,
             source: &plan.sources[answer.source],
             lifetime: answer.lifetime.clone(),
             asked: answer.asked,

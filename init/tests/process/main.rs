@@ -21,6 +21,7 @@ mod objects;
 mod on_change;
 mod proxies;
 mod pushes;
+mod restarts;
 mod secret_failures;
 mod secrets;
 mod service_account;

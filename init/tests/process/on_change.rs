@@ -61,6 +61,7 @@ sandboxed_test!(released_controller_is_named_in_the_log, async {
     let mut keep = keep(&volumes, credentials, &[variable(&controller.identity), ("ON_CHANGE", "restart")]);
     controller.report("400 Bad Request\r\ncontent-length: 0").await;
     keep.wait_for_log("it is too old").await;
+    keep.wait_for_log("Updated the files").await;
     assert_eq!((volumes.file("a").as_str(), keep.stop().await.code), ("CANARY-2", Some(0)));
 });
 

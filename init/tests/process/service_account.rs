@@ -8,28 +8,28 @@ use crate::support::harness::{CLIENT_TOKEN, Init, sandboxed_test};
 use crate::support::identity::{AUDIENCE, token, variable};
 use crate::support::secrets::{SecretVolumes, engines};
 
-const LOGIN: &str = "auth/team/k8s/login";
+pub(crate) const LOGIN: &str = "auth/team/k8s/login";
 
 fn logs_in(path: &str) -> Answer {
     if path == LOGIN { good("auth/approle/login") } else { engines(path) }
 }
 
 /// A pod whose token has the audience `vault`.
-struct Pod {
+pub(crate) struct Pod {
     address: String,
     token_path: String,
     _volume: TempDir,
 }
 
 impl Pod {
-    fn new(vault: &FakeVault) -> Self {
+    pub(crate) fn new(vault: &FakeVault) -> Self {
         let volume = tempfile::tempdir().unwrap();
         let token_path = volume.path().join("token").display().to_string();
         std::fs::write(&token_path, token("vault") + "\n").unwrap();
         Self { address: vault.address(), token_path, _volume: volume }
     }
 
-    fn run(&self, credentials: TempDir, more: &[(&str, &str)], args: &[&str]) -> Init {
+    pub(crate) fn run(&self, credentials: TempDir, more: &[(&str, &str)], args: &[&str]) -> Init {
         let env = [
             ("VAULT_ROLE_ID", ""),
             ("VAULT_AUTH_ROLE", "we\"b"),

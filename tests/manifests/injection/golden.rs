@@ -21,6 +21,7 @@ const VALUES: &str = "--set=injection.image.tag=golden,calls.enabled=true,restar
                       serviceAccountLogin.rolesHaveAudience=true";
 /// The only namespace that a pod may name. All other pods are created in a watched one.
 const UNWATCHED: &str = "unwatched";
+const NEEDS_1_36: &str = "on-change-restart-containers.yaml";
 
 /// The content of each file, by its name.
 type Files = BTreeMap<String, String>;
@@ -33,7 +34,11 @@ pub(super) async fn unchanged(bed: &Testbed) -> Result<()> {
         wait_for_role_policies(release, &pods).await?;
         let mut results = Files::new();
         for (name, pod) in &pods {
-            let result = admit(release, pod).await.with_context(|| name.clone())?;
+            let mut result = admit(release, pod).await.with_context(|| name.clone())?;
+            if name == NEEDS_1_36 && bed.control_plane().minor_version() < 36 {
+                ensure!(result.starts_with("refused:") && result.contains("RestartAllContainers"), "{result}");
+                result = fs::read_to_string(directory.join("results").join(name))?;
+            }
             ensure!(result.starts_with("refused:") == name.starts_with("refused-"), "{name} gives {result}");
             results.insert(name.clone(), result);
         }

@@ -41,7 +41,10 @@ async fn try_patches(bed: &Testbed) -> Result<()> {
         .await?;
         patch(bed, "guard", &format!("{kind}/a"), &restart).await?;
         ensure!(refusal("default", "guard", &restart).await.is_some(), "a namespace that is not watched");
-        for change in forbidden() {
+        let generation = json!({"metadata": {"annotations": {"deprecated.daemonset.template.generation": "text"}}});
+        // The API server itself refuses it for a DaemonSet.
+        let generation = (kind != "DaemonSet").then(|| with_timestamp(generation));
+        for change in forbidden().into_iter().chain(generation) {
             let message = refusal("guard", "a", &change).await.with_context(|| format!("{kind} accepts {change}"))?;
             ensure!(message.contains(REFUSED), "{kind}, {change}: {message}");
         }

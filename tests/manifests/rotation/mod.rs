@@ -1,7 +1,9 @@
-//! `vault-on-change: restart` with the chart, the real controller manager and a real PostgreSQL server.
+//! `vault-on-change` with the chart, the real controller manager and a real PostgreSQL server.
 
+mod containers;
 mod database;
 mod guard;
+mod rollouts;
 mod workloads;
 
 use anyhow::Result;
@@ -16,6 +18,8 @@ use crate::helpers::shell::Shell;
 cases! {
     Cluster: rotation_fails_no_call_to_the_database = database::no_call_fails,
     Cluster: rotation_restarts_each_kind_or_says_why_not = workloads::kinds,
+    Cluster: rotation_restarts_containers_in_place = containers::recover,
+    ApiServer: rotation_model_has_the_real_rollouts = rollouts::are_as_in_the_model,
     ApiServer: rotation_may_change_only_the_timestamp = guard::holds,
 }
 

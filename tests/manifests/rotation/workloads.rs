@@ -11,11 +11,28 @@ use crate::helpers::shell::Shell;
 const COMMAND: [&str; 3] = ["sh", "-c", "trap exit TERM; echo $COLOUR; sleep 600 & wait"];
 const COMMAND_IN_REPLICA: &str = "kubectl -n kubernetes-vault exec kubernetes-vault-0 -- kubernetes-vault";
 const GUARD: &str = "validatingadmissionpolicybinding kubernetes-vault-kubernetes-vault-restarts";
+/// It allows no new label on any workload, and no restart of one.
+const OTHER_POLICY: &str = r#"
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata: {name: other}
+spec:
+  matchConstraints:
+    resourceRules: [{apiGroups: [apps], apiVersions: [v1], operations: [UPDATE], resources: [daemonsets, deployments, statefulsets]}]
+  validations:
+    - expression: "!has(object.metadata.labels) || request.namespace != 'rotation'"
+    - expression: "object.metadata.name != 'frozen' || object.spec.template == oldObject.spec.template"
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata: {name: other}
+spec: {policyName: other, validationActions: [Deny]}"#;
 
 pub(super) async fn kinds(bed: &Testbed) -> Result<()> {
     with_installation(bed, async |shell| {
         apply(bed, &objects()).await?;
-        for name in ["set", "daemon", "recreate", "on-delete", "bare", "job"] {
+        shell.one(&format!("kubectl apply -f - <<'END'\n{OTHER_POLICY}\nEND")).await?;
+        for name in ["set", "daemon", "frozen", "recreate", "on-delete", "bare", "job"] {
             wait_for_colour(bed, name, "red").await?;
         }
         failure_is_visible(bed, shell).await?;
@@ -28,16 +45,25 @@ pub(super) async fn kinds(bed: &Testbed) -> Result<()> {
             wait_for_colour(bed, name, "green").await?;
             wait_for_event(bed, name, "WorkloadRestarted", name).await?;
         }
-        for (name, words) in
-            [("recreate", "Recreate"), ("on-delete", "OnDelete"), ("bare", "no Deployment"), ("job", "Job")]
-        {
+        for (name, words) in [
+            ("frozen", "Policy 'other'"),
+            ("recreate", "Recreate"),
+            ("on-delete", "OnDelete"),
+            ("bare", "no Deployment"),
+            ("job", "Job"),
+        ] {
             wait_for_event(bed, name, "RestartBlocked", words).await?;
             wait_for_colour(bed, name, "red").await?;
+        }
+        for workload in ["statefulset/set", "daemonset/daemon"] {
+            let events = format!("kubectl -n {NAMESPACE} events --for={workload} | grep WorkloadRestarted");
+            poll_until(&events, LIMIT, || async { Ok(shell.one(&events).await.ok()) }).await?;
         }
         let generations =
             format!("kubectl -n {NAMESPACE} get statefulset/set daemonset/daemon -o jsonpath='{{..generation}}'");
         let generations = shell.one(&generations).await?;
         ensure!(generations == "2 2", "one change has led to the generations {generations}");
+        shell.one("kubectl delete validatingadmissionpolicy/other validatingadmissionpolicybinding/other").await?;
         shell.one(&format!("{COMMAND_IN_REPLICA} check | grep 'RBAC allows restarting'")).await.map(drop)
     })
     .await
@@ -50,6 +76,7 @@ fn objects() -> Vec<Value> {
     job["spec"]["restartPolicy"] = json!("Never");
     vec![
         workload("StatefulSet", &of("set"), json!({"replicas": 2})),
+        workload("Deployment", &of("frozen"), json!({})),
         workload("DaemonSet", &of("daemon"), json!({})),
         workload("Deployment", &of("recreate"), json!({"strategy": {"type": "Recreate"}})),
         workload("StatefulSet", &of("on-delete"), json!({"updateStrategy": {"type": "OnDelete"}})),

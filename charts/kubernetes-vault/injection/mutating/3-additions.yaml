@@ -46,6 +46,19 @@
     expression: |-
       !variables.resolves && !(variables.secretEnv + variables.options[?'secret-files'].orValue('')).contains('(POD_') ? [] :
         [['POD_NAME', 'metadata.name'], ['POD_NAMESPACE', 'metadata.namespace'], ['POD_IP', 'status.podIP']]
+  # With these two, `keep` knows which credentials the application still holds. Most pods need neither.
+  - name: exitingContainers
+    expression: |-
+      !variables.keep ? '' :
+        variables.ownInitContainers.map(c, c.?restartPolicy.orValue('') != 'Always', c.?name.orValue('')).join(',')
+  - name: fileMounts
+    expression: |-
+      !variables.keep ? [] : variables.containers.transformList(i, c, (dyn(c.mounts) + dyn(variables.newMounts[i]))
+        .filter(m, m.name == 'vault-secrets' || m.name in variables.copies)
+        .map(m, c.name + ':' + m.name + ':' + m.?subPath.orValue('')).join('\n')).filter(lines, lines != '')
+  - name: hasPartialMounts
+    expression: |-
+      variables.exitingContainers != '' || variables.fileMounts.exists(lines, lines.matches('(?m)[^:]$'))
   # The kubelet expands nothing in the value of a fieldRef.
   - name: podEnv
     expression: |-
@@ -63,7 +76,9 @@
         ['UNWRAP_SECRET', variables.credentials == 'wrapped-secret-id' ? 'false' : ''],
         ['DISCARD_TOKEN', variables.discardToken ? 'true' : ''],
         ['SECRET_REFRESH_INTERVAL', string(variables.options[?'refresh-interval'].orValue(''))],
-        ['ON_CHANGE', variables.onChange.replace('$', '$$')]
+        ['ON_CHANGE', variables.onChange.replace('$', '$$')],
+        ['INIT_CONTAINERS', string(variables.exitingContainers)],
+        ['POD_MOUNTS', variables.hasPartialMounts ? variables.fileMounts.join('\n').replace('$', '$$') : '']
       ].filter(pair, pair[1] != '').map(pair, {'name': dyn(pair[0]), 'value': dyn(pair[1])})
   - name: podLevel
     expression: |-
@@ -140,7 +155,14 @@
     expression: |-
       (
         [{'name': dyn('vault-init')}] +
-        (variables.keep ? [{'name': dyn('vault-keep'), 'args': dyn(['keep']), 'restartPolicy': dyn('Always')}] : [])
+        (!variables.keep ? [] : [{
+          'name': dyn('vault-keep'),
+          'args': dyn(['keep']),
+          'restartPolicy': dyn('Always'),
+          ?'restartPolicyRules': variables.onChange != 'restart-containers' ? optional.none() : optional.of(dyn([
+            {'action': dyn('RestartAllContainers'), 'exitCodes': dyn({'operator': dyn('In'), 'values': dyn([12])})}
+          ]))
+        }])
       ).map(own, [own, variables.container].transformMapEntry(i, part, part))
   # For each container, its patches in order, each as [op, path, value]. A variable stays in its place, because $(NAME)
   # only refers to earlier ones.

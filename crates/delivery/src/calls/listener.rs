@@ -128,9 +128,13 @@ impl CallListener {
         let received =
             async { self.reports.receive(&self.authenticate(token(request), from).await?, from, report).await };
         match in_time(received).await {
-            Ok(()) => {
+            Ok(is_restart_under_way) => {
                 self.metrics.reported("accepted");
-                response(report::ACCEPTED, "close", String::new())
+                let mut response = response(report::ACCEPTED, "close", String::new());
+                if is_restart_under_way {
+                    response.headers_mut().insert(report::RESTART_HEADER, HeaderValue::from_static("under-way"));
+                }
+                response
             }
             Err(error) => {
                 if error != CallError::NotLeading {

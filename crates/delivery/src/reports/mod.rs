@@ -9,6 +9,8 @@ use std::net::IpAddr;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use futures::FutureExt as _;
+use futures::stream::{FuturesUnordered, StreamExt as _};
 use parking_lot::Mutex;
 use tokio::sync::{Notify, Semaphore};
 use tokio::time::{sleep, sleep_until, timeout};
@@ -19,13 +21,15 @@ pub use self::unrenewed::warn_about_unrenewed_secrets;
 use crate::calls::pauses::Pauses;
 use crate::context::{Ports, permit};
 use crate::ports::{Leadership, Workloads};
+use domain::announcement::Announcement;
 use domain::call::CallError;
 use domain::explain::Fact;
-use domain::ids::PodUid;
+use domain::ids::{PodRef, PodUid};
 use domain::pod::Pod;
 use domain::proof::ProvenPod;
 use domain::report::{self, Summary, Table};
-use domain::restart::{Obstacle, Origin, RestartLimits};
+use domain::restart::{Obstacle, Origin, RestartLimits, Scheduler};
+use util::log_limit::LogLimit;
 
 /// Reads of the pods that report. Fewer than for calls, which are more urgent.
 const MAX_READS: usize = 8;
@@ -35,6 +39,9 @@ const ROUND_PAUSE: Duration = Duration::from_millis(200);
 
 /// The longest time between two rounds, unless no pod reports.
 const ROUND_INTERVAL: Duration = Duration::from_secs(1);
+
+/// For the read of a pod before its Event. Afterwards the pod gets the Event anyway.
+const CONFIRM_MAX: Duration = Duration::from_secs(5);
 
 /// With `restarts.enabled`.
 #[derive(Clone)]
@@ -55,8 +62,8 @@ struct Session {
     table: Mutex<Table>,
     pauses: Mutex<Pauses>,
     reads: Semaphore,
-    /// Notified when a pod has been read for its report.
-    new_report: Notify,
+    /// Notified when a pod has been read for its report, or a step of a restart has ended.
+    changed: Notify,
 }
 
 impl Reports {
@@ -69,15 +76,16 @@ impl Reports {
             restarts,
             pauses: Mutex::default(),
             reads: Semaphore::new(MAX_READS),
-            new_report: Notify::new(),
+            changed: Notify::new(),
         });
         *self.0.lock() = Arc::downgrade(&session);
         session.leadership.ended.run_until_cancelled(session.run_rounds()).await;
         session.ports.metrics.reports_changed(&Summary::new(), 0);
+        session.ports.metrics.often_restarted(0);
     }
 
-    /// Records a report from the address `from`.
-    pub async fn receive(&self, caller: &ProvenPod, from: IpAddr, report: Report) -> Result<(), CallError> {
+    /// Records a report from the address `from`. Returns whether a restart of the pod is under way.
+    pub async fn receive(&self, caller: &ProvenPod, from: IpAddr, report: Report) -> Result<bool, CallError> {
         let session = self.0.lock().upgrade().ok_or(CallError::NotLeading)?;
         let start = session.pauses.lock().start_of_next(&caller.pod.uid, from);
         sleep_until(start.ok_or_else(|| CallError::Unavailable("the pod reports too often".into()))?).await;
@@ -97,58 +105,102 @@ impl Reports {
 }
 
 impl Session {
-    async fn receive(&self, caller: &ProvenPod, from: IpAddr, report: Report) -> Result<(), CallError> {
+    async fn receive(&self, caller: &ProvenPod, from: IpAddr, report: Report) -> Result<bool, CallError> {
         let now = self.ports.clock.now();
         let known = self.table.lock().known_pod(&caller.pod.uid, &report, now);
         let is_new = known.is_none();
         let pod = match known {
             Some(pod) => pod,
-            None => self.read_pod(caller).await?,
+            None => self.read_pod(&caller.pod).await?,
         };
         let role = report::authorize(caller, from, &pod, &self.ports.rules.borrow(), now)?;
         let origin = if is_new && report.outdated { Some(self.read_origin(caller).await?) } else { None };
-        self.table.lock().record(pod, role, origin, report, now)?;
+        let is_under_way = self.table.lock().record(pod, role, origin, report, now)?;
         if is_new {
-            self.new_report.notify_one();
+            self.changed.notify_one();
         }
-        Ok(())
+        Ok(is_under_way)
     }
 
-    async fn read_pod(&self, caller: &ProvenPod) -> Result<Arc<Pod>, CallError> {
+    async fn read_pod(&self, pod: &PodRef) -> Result<Arc<Pod>, CallError> {
         let _reading = permit(&self.reads).await;
-        let found = self.ports.feed.read(&caller.pod.namespace, &caller.pod.name).await;
+        let found = self.ports.feed.read(&pod.namespace, &pod.name).await;
         found.map_err(|error| CallError::Unavailable(error.to_string().into()))?.map(Arc::new).ok_or(CallError::Gone)
     }
 
     async fn read_origin(&self, caller: &ProvenPod) -> Result<Origin, CallError> {
         let Some(restarts) = &self.restarts else {
-            return Ok(Origin { owner: Err(Obstacle::Disabled), restarted_at: None });
+            return Ok(Origin::blocked(Obstacle::Disabled));
         };
         let _reading = permit(&self.reads).await;
         restarts.workloads.origin(&caller.pod).await.map_err(CallError::Unavailable)?.ok_or(CallError::Gone)
     }
 
     async fn run_rounds(&self) {
-        let Ports { clock, metrics, recorder, .. } = &self.ports;
-        let mut restarter = Restarter::new(self);
+        let Ports { clock, metrics, .. } = &self.ports;
+        let limits = self.restarts.as_ref().map_or_else(RestartLimits::default, |restarts| restarts.limits);
+        let scheduler = Mutex::new(Scheduler::new(limits, clock.now()));
+        let restarter = self.restarts.as_ref().map(|restarts| Restarter {
+            ports: &self.ports,
+            term: self.leadership.author.term,
+            workloads: &*restarts.workloads,
+            table: &self.table,
+            scheduler: &scheduler,
+            log_limit: LogLimit::default(),
+        });
+        // Side by side, so that a request that hangs delays no other.
+        let mut tasks = FuturesUnordered::new();
         loop {
-            self.table.lock().expire(clock.now());
-            let rollouts = restarter.run_round().await;
-            let announcements = self.table.lock().take_announcements(clock.now());
-            announcements.into_iter().for_each(|(pod, what)| recorder.announce(&pod, what));
-            let summary = self.table.lock().summary();
-            metrics.reports_changed(&summary, rollouts);
-            sleep(ROUND_PAUSE).await;
-            if summary.is_empty() && rollouts == 0 {
-                self.new_report.notified().await;
-            } else {
-                let _or_in_time = timeout(ROUND_INTERVAL - ROUND_PAUSE, self.new_report.notified()).await;
+            let now = clock.now();
+            let is_idle = {
+                let mut table = self.table.lock();
+                let mut scheduler = scheduler.lock();
+                table.expire(now);
+                if let Some(restarter) = &restarter {
+                    for step in scheduler.start_steps(&table.requests(), now) {
+                        tasks.push(restarter.run(step).map(|()| self.changed.notify_one()).boxed());
+                    }
+                }
+                table.set_restart_states(|request| scheduler.state(request, now));
+                for (pod, what) in table.take_announcements(now) {
+                    tasks.push(self.announce(pod, what).boxed());
+                }
+                metrics.reports_changed(&table.summary(), scheduler.in_flight(now));
+                metrics.often_restarted(scheduler.often_restarted(now));
+                table.is_empty() && scheduler.is_empty()
+            };
+            let mut pause = std::pin::pin!(self.pause(is_idle));
+            loop {
+                tokio::select! {
+                    biased;
+                    Some(()) = tasks.next() => {}
+                    () = &mut pause => break,
+                }
             }
         }
     }
 
-    /// FENCING: only a leader with a valid lease may restart a workload.
-    fn leads(&self) -> bool {
-        self.ports.ledger.holds_lease(self.leadership.author.term)
+    /// Between two rounds.
+    async fn pause(&self, is_idle: bool) {
+        sleep(ROUND_PAUSE).await;
+        if is_idle {
+            self.changed.notified().await;
+        } else {
+            let _or_in_time = timeout(ROUND_INTERVAL - ROUND_PAUSE, self.changed.notified()).await;
+        }
+    }
+
+    /// A report outlives its pod, and a pod that is gone needs no Event.
+    async fn announce(&self, pod: PodRef, what: Announcement) {
+        let is_gone = match timeout(CONFIRM_MAX, self.read_pod(&pod)).await {
+            Ok(Ok(found)) => found.deleting || found.reference.uid != pod.uid,
+            Ok(Err(error)) => error == CallError::Gone,
+            Err(_) => false,
+        };
+        if is_gone {
+            self.table.lock().remove(&pod.uid);
+        } else {
+            self.ports.recorder.announce(&pod, what);
+        }
     }
 }

@@ -1,77 +1,95 @@
-//! Sends the requests that [`Scheduler`] asks for, one at a time.
+//! Sends the requests of the steps that [`Scheduler`] starts.
 
-use super::Session;
+use parking_lot::Mutex;
+
+use crate::context::Ports;
 use crate::ports::Workloads;
 use domain::announcement::Announcement;
-use domain::ids::Timestamp;
-use domain::restart::{Obstacle, Request, RestartLimits, Scheduler};
+use domain::ids::{PodRef, Term};
+use domain::report::Table;
+use domain::restart::{Obstacle, Owner, Request, Scheduler, Step};
 use util::log_limit::LogLimit;
 
-/// In one round. The next one has the newer reports.
-const MAX_TURNS: usize = 16;
-
 pub(super) struct Restarter<'a> {
-    session: &'a Session,
-    scheduler: Scheduler,
-    log_limit: LogLimit,
+    pub(super) ports: &'a Ports,
+    pub(super) term: Term,
+    pub(super) workloads: &'a dyn Workloads,
+    pub(super) table: &'a Mutex<Table>,
+    pub(super) scheduler: &'a Mutex<Scheduler>,
+    pub(super) log_limit: LogLimit,
 }
 
-impl<'a> Restarter<'a> {
-    pub(super) fn new(session: &'a Session) -> Self {
-        let limits = session.restarts.as_ref().map_or_else(RestartLimits::default, |restarts| restarts.limits);
-        Self { session, scheduler: Scheduler::new(limits, session.ports.clock.now()), log_limit: LogLimit::default() }
-    }
-
-    /// Returns the number of rollouts that have a place.
-    pub(super) async fn run_round(&mut self) -> usize {
-        let session = self.session;
-        if let Some(restarts) = &session.restarts {
-            self.read_and_restart(&*restarts.workloads).await;
-        }
-        let now = self.now();
-        session.table.lock().set_restart_states(|request| self.scheduler.state(request, now));
-        self.scheduler.in_flight(now)
-    }
-
-    async fn read_and_restart(&mut self, workloads: &dyn Workloads) {
-        let requests = self.session.table.lock().requests();
-        for owner in self.scheduler.due_reads(&requests, self.now()) {
-            let result = workloads.read(&owner).await;
-            self.scheduler.on_read(&owner, result, self.now());
-        }
-        // The reads may have taken long, and a pod may have withdrawn its request.
-        let requests = self.session.table.lock().requests();
-        for _ in 0..MAX_TURNS {
-            let Some(request) = self.scheduler.take_turn(&requests, self.now()) else { return };
-            let Err(obstacle) = self.restart(workloads, request).await else { continue };
-            self.session.ports.metrics.restart_tried("failed");
-            if let Some(omitted) = self.log_limit.admit("restart") {
-                tracing::warn!(pod = %request.pod, omitted, "cannot restart the workload of a pod: {}", obstacle.problem());
+impl Restarter<'_> {
+    pub(super) async fn run(&self, step: Step) {
+        let owner = match step {
+            Step::Read(owner) => {
+                let _in_the_scheduler = self.read(&owner).await;
+                owner
             }
-            // The next workload would probably fail, too.
-            return self.scheduler.on_read(&request.owner, Err(obstacle), self.now());
-        }
+            Step::Restart(request) => {
+                if let Err(obstacle) = self.restart(&request).await {
+                    self.log_failure(&request, &obstacle);
+                    self.scheduler.lock().on_failed(&request.owner, Some(obstacle), self.ports.clock.now());
+                }
+                request.owner
+            }
+        };
+        self.scheduler.lock().on_step_ended(&owner);
     }
 
-    async fn restart(&mut self, workloads: &dyn Workloads, request: &Request) -> Result<(), Obstacle> {
-        let ports = &self.session.ports;
-        ports.issuer.probe().await.map_err(Obstacle::VaultUnavailable)?;
-        let result = workloads.read(&request.owner).await;
-        let now = self.now();
-        self.scheduler.on_read(&request.owner, result, now);
-        let Some(workload) = self.scheduler.due_workload(request, now).filter(|_| self.session.leads()) else {
+    async fn read(&self, owner: &Owner) -> Result<(), Obstacle> {
+        let result = self.workloads.read(owner).await;
+        self.scheduler.lock().on_read(owner, result.clone(), self.ports.clock.now());
+        result.map(drop)
+    }
+
+    async fn restart(&self, request: &Request) -> Result<(), Obstacle> {
+        let Ports { clock, issuer, ledger, .. } = self.ports;
+        let vault_error = issuer.probe().await.err();
+        self.scheduler.lock().on_vault_answered(vault_error.clone(), clock.now());
+        if let Some(cause) = vault_error {
+            self.log_failure(request, &Obstacle::VaultUnavailable(cause));
             return Ok(());
-        };
-        let Some(restarted) = workloads.restart(workload, now).await? else { return Ok(()) };
-        let left = request.expires.map(|expires| expires.since(now));
-        tracing::info!(pod = %request.pod, workload = %restarted.reference, "restarted a workload with outdated secrets");
-        ports.recorder.announce(&request.pod, Announcement::Restarted(restarted.reference.clone(), left));
-        ports.metrics.restart_tried("restarted");
-        self.scheduler.on_restarted(&request.owner, restarted, now);
+        }
+        self.read(&request.owner).await?;
+        // After the workload, because a rollout that has just ended may have replaced the pod.
+        let origin = self.workloads.origin(&request.pod).await.map_err(Obstacle::ApiServer)?;
+        let current = self.table.lock().refresh(&request.pod.uid, origin);
+        let Some(request) = current.filter(|current| current.owner == request.owner) else { return Ok(()) };
+        let now = clock.now();
+        let Some(workload) = self.scheduler.lock().due_workload(&request, now).cloned() else { return Ok(()) };
+        // FENCING: only a leader with a valid lease may restart a workload.
+        if !ledger.holds_lease(self.term) {
+            self.scheduler.lock().on_failed(&request.owner, None, now);
+            return Ok(());
+        }
+        match self.workloads.restart(&workload, now).await? {
+            Some(restarted) => {
+                self.scheduler.lock().on_restarted(restarted, now);
+                self.announce(&request);
+            }
+            None => self.scheduler.lock().on_failed(&request.owner, None, now),
+        }
         Ok(())
     }
 
-    fn now(&self) -> Timestamp {
-        self.session.ports.clock.now()
+    /// Also on the workload, because the pod is about to be deleted.
+    fn announce(&self, request: &Request) {
+        let Request { pod, owner, .. } = request;
+        tracing::info!(%pod, workload = %owner, "restarted a workload with outdated secrets");
+        let left = request.expires.map(|expires| expires.since(self.ports.clock.now()));
+        let workload =
+            PodRef { namespace: owner.namespace.clone(), name: owner.name.clone(), uid: (*owner.uid).into() };
+        for object in [pod, &workload] {
+            self.ports.recorder.announce(object, Announcement::Restarted(owner.clone(), left));
+        }
+        self.ports.metrics.restart_tried("restarted");
+    }
+
+    fn log_failure(&self, request: &Request, obstacle: &Obstacle) {
+        self.ports.metrics.restart_tried("failed");
+        if let Some(omitted) = self.log_limit.admit("restart") {
+            tracing::warn!(pod = %request.pod, omitted, "cannot restart the workload of a pod: {}", obstacle.problem());
+        }
     }
 }

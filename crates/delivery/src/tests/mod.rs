@@ -10,6 +10,6 @@ pub(super) mod fixtures;
 mod limits;
 mod pod_changes;
 mod proofs;
-mod reports;
+mod restarts;
 mod settlement;
 mod shutdown;

@@ -1,6 +1,7 @@
 //! The pods whose report holds, and their Events. A healthy pod has no entry.
 
 use std::collections::BTreeMap;
+use std::ops::Bound;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -12,7 +13,7 @@ use crate::explain::Fact;
 use crate::ids::{PodRef, PodUid, RoleName, Timestamp};
 use crate::limits::{Bucket, Rate};
 use crate::pod::Pod;
-use crate::restart::{Obstacle, Origin, Request, RestartState};
+use crate::restart::{Obstacle, Origin, OwnerKind, Request, RestartState};
 
 /// About 1 KiB each. More pods are refused, and report again.
 const MAX_PODS: usize = 20_000;
@@ -43,6 +44,8 @@ pub type Summary = BTreeMap<(Arc<str>, Option<RoleName>), Counts>;
 pub struct Table {
     entries: BTreeMap<PodUid, Entry>,
     events: Bucket,
+    /// The pod of the last Event. The search continues after it, so that each pod gets its turn.
+    last_announced: Option<PodUid>,
 }
 
 struct Entry {
@@ -51,6 +54,8 @@ struct Entry {
     role: Option<RoleName>,
     report: Report,
     reported_at: Timestamp,
+    /// The first `replaced_expires_in`.
+    first_time_left: Option<u32>,
     /// Of an outdated pod, with the time of its first such report.
     origin: Option<(Origin, Timestamp)>,
     restart: Option<RestartState>,
@@ -67,7 +72,11 @@ struct Announced {
 
 impl Table {
     pub fn new(now: Timestamp) -> Self {
-        Self { entries: BTreeMap::new(), events: Bucket::with_burst(EVENT_RATE, EVENT_BURST, now.0) }
+        Self {
+            entries: BTreeMap::new(),
+            events: Bucket::with_burst(EVENT_RATE, EVENT_BURST, now.0),
+            last_announced: None,
+        }
     }
 
     pub fn is_empty(&self) -> bool {
@@ -78,10 +87,15 @@ impl Table {
     pub fn known_pod(&self, uid: &PodUid, report: &Report, now: Timestamp) -> Option<Arc<Pod>> {
         let entry = self.entries.get(uid)?;
         let is_recent = now < entry.read_at.plus(READ_AGAIN_AFTER);
-        (is_recent && (entry.origin.is_some() || !report.outdated)).then(|| entry.pod.clone())
+        let knows_origin = entry.origin.as_ref().is_some_and(|(origin, _)| match &origin.owner {
+            // Its restart depends on whether the pod is ready now.
+            Ok(owner) => owner.kind != OwnerKind::StatefulSet,
+            Err(obstacle) => !matches!(obstacle, Obstacle::ApiServer(_)),
+        });
+        (is_recent && (knows_origin || !report.outdated)).then(|| entry.pod.clone())
     }
 
-    /// `origin`: of an outdated pod that was read for this report.
+    /// `origin`: of an outdated pod that was read for this report. Returns whether its restart is under way.
     pub fn record(
         &mut self,
         pod: Arc<Pod>,
@@ -89,7 +103,7 @@ impl Table {
         origin: Option<Origin>,
         report: Report,
         now: Timestamp,
-    ) -> Result<(), CallError> {
+    ) -> Result<bool, CallError> {
         let uid = pod.reference.uid.clone();
         if self.entries.len() >= MAX_PODS && !self.entries.contains_key(&uid) {
             return Err(CallError::Unavailable(format!("{MAX_PODS} other pods report already").into()));
@@ -100,6 +114,7 @@ impl Table {
             role,
             report,
             reported_at: now,
+            first_time_left: None,
             origin: None,
             restart: None,
             announced: Announced::default(),
@@ -116,10 +131,23 @@ impl Table {
         entry.report = report;
         entry.report.recovered = recovered;
         entry.reported_at = now;
-        Ok(())
+        entry.first_time_left = report.replaced_expires_in.map(|left| entry.first_time_left.unwrap_or(left));
+        Ok(matches!(entry.request(), Some(Ok(_))) && entry.obstacle().is_none())
     }
 
-    /// The report of a pod that may no longer report must not cause a restart.
+    /// Just before a restart. `origin`: `None` if the pod is gone. Returns its request, if that still holds.
+    pub fn refresh(&mut self, uid: &PodUid, origin: Option<Origin>) -> Option<Request> {
+        let Some(origin) = origin else {
+            self.remove(uid);
+            return None;
+        };
+        let entry = self.entries.get_mut(uid)?;
+        let (known, _) = entry.origin.as_mut()?;
+        *known = origin;
+        entry.request()?.ok()
+    }
+
+    /// The report of a pod that is gone, or may not report, must cause nothing.
     pub fn remove(&mut self, uid: &PodUid) {
         self.entries.remove(uid);
     }
@@ -143,12 +171,21 @@ impl Table {
     /// The Events that are due, within their rate. The others follow in later calls.
     pub fn take_announcements(&mut self, now: Timestamp) -> Vec<(PodRef, Announcement)> {
         let mut all = Vec::new();
-        for entry in self.entries.values_mut() {
-            while self.events.wait(now.0).is_none()
-                && let Some(what) = entry.take_announcement(now)
-            {
-                let _has_one = self.events.take(now.0);
-                all.push((entry.pod.reference.clone(), what));
+        let ranges = match self.last_announced.clone() {
+            Some(last) => {
+                vec![(Bound::Excluded(last.clone()), Bound::Unbounded), (Bound::Unbounded, Bound::Included(last))]
+            }
+            None => vec![(Bound::Unbounded, Bound::Unbounded)],
+        };
+        for range in ranges {
+            for (uid, entry) in self.entries.range_mut(range) {
+                while self.events.wait(now.0).is_none()
+                    && let Some(what) = entry.take_announcement(now)
+                {
+                    let _has_one = self.events.take(now.0);
+                    self.last_announced = Some(uid.clone());
+                    all.push((entry.pod.reference.clone(), what));
+                }
             }
         }
         all
@@ -159,7 +196,9 @@ impl Table {
         for entry in self.entries.values() {
             let counts = summary.entry((entry.pod.reference.namespace.clone(), entry.role.clone())).or_default();
             counts.failing += u64::from(entry.report.failure.is_some());
-            counts.expiring += u64::from(entry.expiry(entry.reported_at).is_some());
+            // Such a pod stays down until an operator acts, so it needs the same alert.
+            let is_down = entry.obstacle() == Some(&Obstacle::Unready);
+            counts.expiring += u64::from(is_down || entry.expiry(entry.reported_at).is_some());
             counts.outdated += u64::from(entry.report.outdated);
         }
         summary
@@ -173,7 +212,7 @@ impl Table {
         let restart = match &entry.restart {
             None if failure.is_some() => "waits until keep works again".to_owned(),
             None | Some(RestartState::Due) => "waits for its turn".to_owned(),
-            Some(RestartState::TooSoon) => "waits for the last rollout, or for restarts.interval".to_owned(),
+            Some(RestartState::TooSoon) => "waits for the end of a rollout, or for restarts.interval".to_owned(),
             Some(RestartState::Started) => "a rollout is replacing the pod".to_owned(),
             Some(RestartState::Blocked(obstacle)) => format!("not possible: {}", obstacle.problem()),
         };
@@ -211,6 +250,8 @@ impl Entry {
             pod: self.pod.reference.clone(),
             owner,
             restarted_at: origin.restarted_at.clone(),
+            created: origin.created,
+            is_ready: origin.is_ready,
             expires: self.replaced_expires(),
             since: *since,
         }))
@@ -224,7 +265,9 @@ impl Entry {
     fn expiry(&self, now: Timestamp) -> Option<Announcement> {
         let Report { outdated, failure, .. } = self.report;
         let may_restart = outdated && failure.is_none() && self.obstacle().is_none();
-        let replaced = self.replaced_expires().filter(|at| !may_restart || *at <= now);
+        // A restart has half of the time. The other half is for an operator.
+        let half = Duration::from_secs(self.first_time_left.unwrap_or(0).into()) / 2;
+        let replaced = self.replaced_expires().filter(|at| !may_restart || at.since(now) <= half);
         let of_variable = replaced.map(|at| Announcement::ReplacedSecretExpiring(at.since(now)));
         self.expires().map(|at| Announcement::SecretExpiring(at.since(now))).or(of_variable)
     }
@@ -264,11 +307,21 @@ mod tests {
 
     const FAILING: &str = "failure=refused";
 
-    fn record(table: &mut Table, name: &str, query: &str) -> Result<(), CallError> {
+    fn record(table: &mut Table, name: &str, query: &str) -> Result<bool, CallError> {
+        record_at(table, name, query, Obstacle::NoOwner, 0)
+    }
+
+    fn record_at(
+        table: &mut Table,
+        name: &str,
+        query: &str,
+        obstacle: Obstacle,
+        seconds: u64,
+    ) -> Result<bool, CallError> {
         let report = Report::parse(query).unwrap();
-        let origin = Origin { owner: Err(Obstacle::NoOwner), restarted_at: None };
+        let origin = Origin::blocked(obstacle);
         let pod = Arc::new(mk_pod("shop", name, name, Target::Missing));
-        table.record(pod, None, report.outdated.then_some(origin), report, Timestamp(0))
+        table.record(pod, None, report.outdated.then_some(origin), report, Timestamp(seconds * 1_000))
     }
 
     fn reasons(table: &mut Table, seconds: u64) -> Vec<&'static str> {
@@ -299,9 +352,25 @@ mod tests {
     }
 
     #[test]
+    fn unready_pod_counts_for_the_critical_alert() {
+        let table = &mut Table::new(Timestamp(0));
+        record_at(table, "web", "outdated", Obstacle::Unready, 0).unwrap();
+        assert_eq!(reasons(table, 0), ["RestartBlocked"]);
+        assert_eq!(table.summary().into_values().next(), Some(Counts { outdated: 1, expiring: 1, failing: 0 }));
+    }
+
+    #[test]
+    fn each_of_many_pods_gets_its_event() {
+        let table = &mut Table::new(Timestamp(0));
+        assert!((0..7_000).all(|n| record(table, &n.to_string(), FAILING).is_ok()));
+        let rounds = (0..1_400).step_by(20).flat_map(|seconds| table.take_announcements(Timestamp(seconds * 1_000)));
+        assert_eq!(rounds.map(|(pod, _)| pod.uid).collect::<std::collections::BTreeSet<_>>().len(), 7_000);
+    }
+
+    #[test]
     fn pods_and_their_events_are_limited() {
         let table = &mut Table::new(Timestamp(0));
-        (0..MAX_PODS).for_each(|n| record(table, &n.to_string(), FAILING).unwrap());
+        assert!((0..MAX_PODS).all(|n| record(table, &n.to_string(), FAILING).is_ok()));
         assert!(record(table, "one-more", FAILING).is_err() && record(table, "0", FAILING).is_ok());
         assert_eq!([0, 10].map(|seconds| reasons(table, seconds).len()), [200, 50]);
         table.expire(Timestamp(0).plus(FORGET_AFTER));

@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
-use super::{ON_CHANGE_ANNOTATION, STUCK_AFTER};
 use crate::problem::Problem;
 
-const BY_HAND: &str = "replace the pod yourself";
+pub const ON_CHANGE_ANNOTATION: &str = "pod.boostport.com/vault-on-change";
+
+const IN_PLACE: &str = "set vault-on-change: restart-containers";
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Obstacle {
@@ -17,11 +18,15 @@ pub enum Obstacle {
     OwnerGone,
     /// The pod template lacks the annotation.
     NotRequested,
-    Recreate,
-    OnDelete,
+    /// With its name. Any but `RollingUpdate`.
+    Strategy(Arc<str>),
     Paused,
     Partition,
     Stuck,
+    /// The pod is not ready, and its StatefulSet has `OrderedReady`.
+    Unready,
+    /// With the owner of the workload, if it has one.
+    Undone(Option<Arc<str>>),
     NoGuard,
     VaultUnavailable(Problem),
     /// The API server has not answered, or has refused a request.
@@ -29,43 +34,49 @@ pub enum Obstacle {
 }
 
 impl Obstacle {
-    /// Whether it may be gone within seconds, although the workload stays the same.
-    pub(super) fn is_transient(&self) -> bool {
-        matches!(self, Self::NoGuard | Self::VaultUnavailable(_) | Self::ApiServer(_))
-    }
-
     pub fn problem(&self) -> Problem {
+        let by_hand = || format!("replace the pod yourself, or {IN_PLACE}");
         match self {
-            Self::Disabled => {
-                Problem::new("this installation does not restart workloads", "set restarts.enabled=true in the chart")
+            Self::Disabled => Problem::new(
+                "this installation does not restart workloads",
+                format!("set restarts.enabled=true in the chart, or {IN_PLACE}"),
+            ),
+            Self::NoOwner => Problem::new("it has no Deployment, StatefulSet or DaemonSet", by_hand()),
+            // Its pods have a restartPolicy that allows no restart in place.
+            Self::UnknownOwner(kind) if &**kind == "Job" => {
+                Problem::new("it belongs to a Job", "replace the pod yourself, or remove vault-on-change")
             }
-            Self::NoOwner => Problem::new("it has no Deployment, StatefulSet or DaemonSet", BY_HAND),
             Self::UnknownOwner(kind) => Problem::new(
                 format!("it belongs to a {kind:?}, and not to a Deployment, StatefulSet or DaemonSet"),
-                BY_HAND,
+                by_hand(),
             ),
-            Self::OwnerGone => Problem::new("its owner does not exist", BY_HAND),
+            Self::OwnerGone => Problem::new("its owner does not exist", "replace the pod yourself"),
             Self::NotRequested => Problem::new(
                 format!("the pod template of its workload lacks the annotation {ON_CHANGE_ANNOTATION}: restart"),
                 "add it there",
             ),
-            Self::Recreate => Problem::new(
-                "its Deployment has the strategy Recreate, which stops all pods at once",
-                "use RollingUpdate, or run kubectl rollout restart",
-            ),
-            Self::OnDelete => Problem::new(
-                "its workload has the update strategy OnDelete",
-                "use RollingUpdate, or replace the pod yourself",
+            Self::Strategy(name) => Problem::new(
+                format!("its workload has the strategy {name}, which does not replace one pod after another"),
+                format!("use RollingUpdate, {}", by_hand()),
             ),
             Self::Paused => Problem::new("its Deployment is paused", "run kubectl rollout resume"),
             Self::Partition => Problem::new(
                 "its StatefulSet has a partition, which keeps some pods as they are",
-                "set the partition to 0",
+                format!("set the partition to 0, or {IN_PLACE}"),
             ),
             Self::Stuck => Problem::new(
-                format!("its rollout has not finished within {} minutes", STUCK_AFTER.as_secs() / 60),
-                "find out why the new pods are not ready, with kubectl rollout status and kubectl describe pod",
+                "the rollout of its workload makes no progress",
+                "find the pods that are not ready with kubectl get pods, and repair them or run kubectl rollout undo",
             ),
+            Self::Unready => Problem::new(
+                "it is not ready, and a StatefulSet with OrderedReady then replaces no pod",
+                format!("delete the pod. For the next time, add a liveness probe, or {IN_PLACE}"),
+            ),
+            Self::Undone(operator) => {
+                let client =
+                    operator.as_ref().map_or("another client".into(), |name| format!("its owner, the {name},"));
+                Problem::new(format!("the workload was restarted twice, and {client} has undone both"), by_hand())
+            }
             Self::NoGuard => Problem::new(
                 "the admission policy that limits the controller to one annotation is not active",
                 "install the chart again with restarts.enabled=true",

@@ -1,4 +1,4 @@
-//! Decides which workloads the leader reads, and which one it restarts next.
+//! The queue of workloads: which ones the leader reads, and which ones it restarts next.
 //!
 //! Namespaces take turns. Within a namespace, the credentials that expire first go first. So a pod that lies about its
 //! expiry delays only its own namespace.
@@ -9,49 +9,68 @@ use std::time::Duration;
 
 use wire::report::REPEAT_INTERVAL;
 
-use super::{Obstacle, Owner, Request, RestartLimits, RestartState, STUCK_AFTER, Workload, decide};
+use super::entry::{Entry, RestartState};
+use super::obstacle::Obstacle;
+use super::workload::{Owner, Request, Workload};
 use crate::fair_queue::FairQueue;
 use crate::ids::Timestamp;
+use crate::problem::Problem;
 
-/// Between two reads of a rollout, and before another try after an error.
-const POLL_INTERVAL: Duration = Duration::from_secs(2);
-
-/// Between two reads of any other workload with an outdated pod. 500 of them cost 33 requests a second.
-const READ_INTERVAL: Duration = Duration::from_secs(30);
-
-/// In one round, apart from the rollouts. They run one after another, and must not delay a restart for long.
+/// At the same time.
 const MAX_READS: usize = 16;
 
-/// A timestamp that is further ahead was set by hand, or by a wrong clock. It must not delay a restart.
-const MAX_CLOCK_DIFFERENCE: Duration = Duration::from_secs(60);
+/// Attempts for workloads whose last one has failed, at the same time. They may hang, and must leave places for others.
+const MAX_RETRIES: usize = 2;
+
+/// While Vault is unavailable, one attempt in this time asks it for all workloads.
+const VAULT_PAUSE: Duration = Duration::from_secs(2);
+
+/// The section `restarts` of the configuration.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct RestartLimits {
+    /// `restarts.inFlight`: rollouts at the same time.
+    pub in_flight: usize,
+    /// `restarts.interval`: the least time between two restarts of one workload.
+    pub interval: Duration,
+}
+
+impl RestartLimits {
+    /// The leader reads each rollout every two seconds.
+    pub const MAX_IN_FLIGHT: usize = 100;
+}
+
+impl Default for RestartLimits {
+    /// Ten surges fit into most clusters, and 500 workloads of a minute each are done within an hour.
+    fn default() -> Self {
+        Self { in_flight: 10, interval: Duration::from_secs(60) }
+    }
+}
+
+/// A workload has one step at a time, until [`Scheduler::on_step_ended`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Step {
+    Read(Owner),
+    /// Ask Vault, read the workload and the pod again, and patch what [`Scheduler::due_workload`] returns.
+    Restart(Request),
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Running {
+    Read,
+    FirstAttempt,
+    Retry,
+}
 
 pub struct Scheduler {
     limits: RestartLimits,
     leading_since: Timestamp,
-    /// By the owner that pods name.
-    reads: BTreeMap<Owner, Read>,
-    /// By workload: those that this leader has started, or found running.
-    rollouts: BTreeMap<Owner, Rollout>,
+    entries: BTreeMap<Owner, Entry>,
+    running: BTreeMap<Owner, Running>,
     /// For each namespace with requests, the number of its last turn.
     last_turns: BTreeMap<Arc<str>, u64>,
     turns: u64,
-}
-
-struct Read {
-    result: Result<Workload, Obstacle>,
-    at: Timestamp,
-}
-
-struct Rollout {
-    started: Timestamp,
-    is_finished: bool,
-    read_at: Timestamp,
-}
-
-impl Rollout {
-    fn has_place(&self, now: Timestamp) -> bool {
-        !self.is_finished && now < self.started.plus(STUCK_AFTER)
-    }
+    /// Why Vault was unavailable, and when.
+    vault_error: Option<(Problem, Timestamp)>,
 }
 
 impl Scheduler {
@@ -59,119 +78,143 @@ impl Scheduler {
         Self {
             limits,
             leading_since: now,
-            reads: BTreeMap::new(),
-            rollouts: BTreeMap::new(),
+            entries: BTreeMap::new(),
+            running: BTreeMap::new(),
             last_turns: BTreeMap::new(),
             turns: 0,
+            vault_error: None,
         }
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.entries.is_empty()
     }
 
     pub fn in_flight(&self, now: Timestamp) -> usize {
-        self.rollouts.values().filter(|rollout| rollout.has_place(now)).count()
+        self.entries.values().filter(|entry| entry.has_place(now)).count()
     }
 
-    /// Starts a round: forgets what no request needs, and returns what to read.
-    pub fn due_reads(&mut self, requests: &[Request], now: Timestamp) -> Vec<Owner> {
+    /// The workloads that are restarted so often that it may be a loop.
+    pub fn often_restarted(&self, now: Timestamp) -> usize {
+        self.entries.values().filter(|entry| entry.restarts_often(now)).count()
+    }
+
+    /// `requests`: all that hold now.
+    pub fn start_steps(&mut self, requests: &[Request], now: Timestamp) -> Vec<Step> {
         let owners: BTreeSet<&Owner> = requests.iter().map(|request| &request.owner).collect();
         let namespaces: BTreeSet<&str> = owners.iter().map(|owner| &*owner.namespace).collect();
-        let remembered = self.limits.interval.max(STUCK_AFTER);
-        self.reads.retain(|owner, _| owners.contains(owner));
-        self.rollouts.retain(|_, rollout| now < rollout.started.plus(remembered));
         self.last_turns.retain(|namespace, _| namespaces.contains(&**namespace));
-
-        let mut due: Vec<_> = owners.into_iter().filter(|owner| self.needs_read(owner, now)).collect();
-        due.sort_by_key(|owner| self.reads.get(*owner).map(|read| read.at));
-        let mut queue = FairQueue::default();
-        for owner in due {
-            queue.push(&owner.namespace, owner);
+        self.entries.retain(|owner, entry| {
+            if owners.contains(owner) || entry.has_place(now) || self.running.contains_key(owner) {
+                return true;
+            }
+            entry.keep_only_restarts(self.limits.interval, now)
+        });
+        for owner in &owners {
+            self.entries.entry((*owner).clone()).or_default();
         }
-        let is_due = |rollout: &Rollout| rollout.has_place(now) && rollout.read_at.plus(POLL_INTERVAL) <= now;
-        let rollouts = self.rollouts.iter().filter(|(_, rollout)| is_due(rollout)).map(|(workload, _)| workload);
-        rollouts.chain(std::iter::from_fn(|| queue.pop()).take(MAX_READS)).cloned().collect()
+        let mut steps = self.start_restarts(requests, now);
+        steps.extend(self.start_reads(&owners, now));
+        steps
     }
 
-    fn needs_read(&self, owner: &Owner, now: Timestamp) -> bool {
-        let Some(read) = self.reads.get(owner) else { return true };
-        let may_change_soon = match &read.result {
-            Ok(workload) => self.is_within(workload, STUCK_AFTER, now) && !workload.is_rolled_out,
-            Err(obstacle) => obstacle.is_transient(),
-        };
-        read.at.plus(if may_change_soon { POLL_INTERVAL } else { READ_INTERVAL }) <= now
-    }
-
-    /// Also for an attempt to restart it that has failed.
-    pub fn on_read(&mut self, owner: &Owner, result: Result<Workload, Obstacle>, now: Timestamp) {
-        match &result {
-            Ok(workload) => self.follow_rollout(workload, now),
-            Err(obstacle) => {
-                if let Some(rollout) = self.rollouts.get_mut(owner) {
-                    rollout.is_finished |= *obstacle == Obstacle::OwnerGone;
-                    rollout.read_at = now;
-                }
+    fn start_reads(&mut self, owners: &BTreeSet<&Owner>, now: Timestamp) -> Vec<Step> {
+        let idle = self.entries.iter().filter(|(owner, _)| !self.running.contains_key(*owner));
+        let mut due: Vec<_> = idle.filter(|(_, entry)| entry.needs_read(now)).collect();
+        due.sort_by_key(|(_, entry)| entry.read_at);
+        let mut rollouts = Vec::new();
+        let mut others = FairQueue::default();
+        for (owner, entry) in due {
+            if entry.has_place(now) {
+                rollouts.push(owner);
+            } else if owners.contains(owner) {
+                others.push(&owner.namespace, owner);
             }
         }
-        self.reads.insert(owner.clone(), Read { result, at: now });
+        let free = MAX_READS - self.count(Running::Read);
+        let next = rollouts.into_iter().chain(std::iter::from_fn(|| others.pop()));
+        let next: Vec<Owner> = next.take(free).cloned().collect();
+        self.running.extend(next.iter().map(|owner| (owner.clone(), Running::Read)));
+        next.into_iter().map(Step::Read).collect()
     }
 
-    fn follow_rollout(&mut self, workload: &Workload, now: Timestamp) {
-        if let Some(rollout) = self.rollouts.get_mut(&workload.reference) {
-            rollout.is_finished |= workload.is_rolled_out;
-            rollout.read_at = now;
-            return;
-        }
-        // One of the previous leader. Later timestamps take no place: a namespace could take all places with them.
-        if let Some(started) = workload.restart_time.filter(|time| *time <= self.leading_since) {
-            let rollout = Rollout { started, is_finished: workload.is_rolled_out, read_at: now };
-            self.rollouts.insert(workload.reference.clone(), rollout);
-        }
-    }
-
-    /// `workload`: the API server's answer to the patch.
-    pub fn on_restarted(&mut self, owner: &Owner, workload: Workload, now: Timestamp) {
-        self.rollouts.insert(workload.reference.clone(), Rollout { started: now, is_finished: false, read_at: now });
-        self.reads.insert(owner.clone(), Read { result: Ok(workload), at: now });
-    }
-
-    /// Takes the turn of the request that comes next, if a place is free. Its workload must then be read again.
-    pub fn take_turn<'a>(&mut self, requests: &'a [Request], now: Timestamp) -> Option<&'a Request> {
-        if self.in_flight(now) >= self.limits.in_flight {
-            return None;
-        }
+    fn start_restarts(&mut self, requests: &[Request], now: Timestamp) -> Vec<Step> {
         // Until each outdated pod has reported once, rollouts of the previous leader may be unknown.
         let knows_rollouts = self.leading_since.plus(REPEAT_INTERVAL) <= now;
-        let due = requests.iter().filter(|request| knows_rollouts || request.expires.is_some());
-        let next = due.filter(|request| self.state(request, now) == RestartState::Due).min_by_key(|request| {
+        let urgent_enough = requests.iter().filter(|request| knows_rollouts || request.expires.is_some());
+        let due: Vec<&Request> = urgent_enough.filter(|request| self.due_workload(request, now).is_some()).collect();
+        if due.is_empty() {
+            self.vault_error = None;
+        }
+        let mut steps = Vec::new();
+        for _ in 0..self.free_places(now) {
+            let Some(next) = self.next_turn(&due) else { break };
+            let is_retry = self.entries[&next.owner].failures > 0;
+            self.running.insert(next.owner.clone(), if is_retry { Running::Retry } else { Running::FirstAttempt });
+            self.turns += 1;
+            self.last_turns.insert(next.owner.namespace.clone(), self.turns);
+            steps.push(Step::Restart(next.clone()));
+        }
+        steps
+    }
+
+    fn free_places(&self, now: Timestamp) -> usize {
+        let attempts = self.count(Running::FirstAttempt) + self.count(Running::Retry);
+        let free = self.limits.in_flight.saturating_sub(self.in_flight(now) + attempts);
+        match &self.vault_error {
+            None => free,
+            Some((_, at)) if attempts == 0 && at.plus(VAULT_PAUSE) <= now => free.min(1),
+            Some(_) => 0,
+        }
+    }
+
+    fn next_turn<'a>(&self, due: &[&'a Request]) -> Option<&'a Request> {
+        let may_retry = self.count(Running::Retry) < MAX_RETRIES;
+        let failures = |request: &Request| self.entries[&request.owner].failures;
+        let idle = due.iter().copied().filter(|request| !self.running.contains_key(&request.owner));
+        idle.filter(|request| may_retry || failures(request) == 0).min_by_key(|request| {
             let last_turn = self.last_turns.get(&request.owner.namespace);
-            (last_turn, request.expires.unwrap_or(Timestamp(u64::MAX)), request.since)
-        })?;
-        self.turns += 1;
-        self.last_turns.insert(next.owner.namespace.clone(), self.turns);
-        Some(next)
+            (last_turn, failures(request), request.expires.unwrap_or(Timestamp(u64::MAX)), request.since)
+        })
+    }
+
+    fn count(&self, kind: Running) -> usize {
+        self.running.values().filter(|other| **other == kind).count()
     }
 
     /// The workload to patch, if its last read allows the restart.
     pub fn due_workload(&self, request: &Request, now: Timestamp) -> Option<&Workload> {
-        let workload = self.reads.get(&request.owner)?.result.as_ref().ok()?;
-        (self.state(request, now) == RestartState::Due).then_some(workload)
+        let entry = self.entries.get(&request.owner)?;
+        entry.workload().filter(|_| entry.is_due(request, self.limits.interval, now))
     }
 
     pub fn state(&self, request: &Request, now: Timestamp) -> RestartState {
-        match self.reads.get(&request.owner).map(|read| &read.result) {
-            None => RestartState::Due,
-            Some(Err(obstacle)) => RestartState::Blocked(obstacle.clone()),
-            Some(Ok(workload)) => {
-                decide(request, workload, self.last_restart(workload, now), self.limits.interval, now)
-            }
+        let Some(entry) = self.entries.get(&request.owner) else { return RestartState::Due };
+        match (entry.state(request, self.limits.interval, now), &self.vault_error) {
+            (RestartState::Due, Some((cause, _))) => RestartState::Blocked(Obstacle::VaultUnavailable(cause.clone())),
+            (state, _) => state,
         }
     }
 
-    /// The memory counts too, because `kubectl rollout undo` brings an older timestamp back.
-    fn last_restart(&self, workload: &Workload, now: Timestamp) -> Option<Timestamp> {
-        let of_template = workload.restart_time.filter(|time| *time <= now.plus(MAX_CLOCK_DIFFERENCE));
-        of_template.max(self.rollouts.get(&workload.reference).map(|rollout| rollout.started))
+    pub fn on_vault_answered(&mut self, error: Option<Problem>, now: Timestamp) {
+        self.vault_error = error.map(|error| (error, now));
     }
 
-    fn is_within(&self, workload: &Workload, time: Duration, now: Timestamp) -> bool {
-        self.last_restart(workload, now).is_some_and(|at| now < at.plus(time))
+    pub fn on_read(&mut self, owner: &Owner, result: Result<Workload, Obstacle>, now: Timestamp) {
+        self.entries.entry(owner.clone()).or_default().on_read(result, self.leading_since, now);
+    }
+
+    /// `workload`: the API server's answer to the patch.
+    pub fn on_restarted(&mut self, workload: Workload, now: Timestamp) {
+        self.entries.entry(workload.reference.clone()).or_default().on_restarted(workload, now);
+    }
+
+    /// `refusal`: `None` if the workload has changed since it was read.
+    pub fn on_failed(&mut self, owner: &Owner, refusal: Option<Obstacle>, now: Timestamp) {
+        self.entries.entry(owner.clone()).or_default().on_failed(refusal, now);
+    }
+
+    pub fn on_step_ended(&mut self, owner: &Owner) {
+        self.running.remove(owner);
     }
 }

@@ -1,6 +1,9 @@
-//! The decision for one workload, and the order of several. `delivery` tests them over time, with faults.
+//! What the model in `delivery` cannot show: clocks, deadlines, and the order of turns.
+
+use std::time::Duration;
 
 use super::*;
+use crate::ids::{PodRef, Timestamp};
 
 const LIMITS: RestartLimits = RestartLimits { in_flight: 1, interval: Duration::from_secs(60) };
 
@@ -13,60 +16,100 @@ fn request(namespace: &str, name: &str, expires: Option<u64>) -> Request {
         pod: PodRef { namespace: namespace.into(), name: name.into(), uid: name.into() },
         owner: Owner { namespace: namespace.into(), kind: OwnerKind::DaemonSet, name: name.into(), uid: name.into() },
         restarted_at: None,
+        created: at(0),
+        is_ready: true,
         expires: expires.map(at),
         since: at(0),
     }
 }
 
-fn workload(request: &Request, restarted: Option<u64>, is_rolled_out: bool) -> Workload {
+fn workload(request: &Request, restarted: Option<u64>, old_pods: u64) -> Workload {
     Workload {
         reference: request.owner.clone(),
         version: "1".into(),
+        template: restarted.unwrap_or(0),
         restarted_at: restarted.map(|seconds| seconds.to_string().into()),
         restart_time: restarted.map(at),
         obstacle: None,
-        is_rolled_out,
+        operator: None,
+        is_ordered: false,
+        min_ready: Duration::ZERO,
+        status: Status { is_current: true, has_completed: true, old_pods, ..Status::default() },
     }
 }
 
-fn state(request: &Request, workload: &Workload, now: u64) -> RestartState {
+/// It has read the workloads in its first second.
+fn scheduler(workloads: impl IntoIterator<Item = Workload>) -> Scheduler {
     let mut scheduler = Scheduler::new(LIMITS, at(0));
-    scheduler.on_read(&request.owner, Ok(workload.clone()), at(now));
-    scheduler.state(request, at(now))
-}
-
-#[test]
-fn pod_from_before_the_restart_causes_no_other() {
-    let old = request("a", "web", None);
-    assert_eq!(state(&old, &workload(&old, None, false), 0), RestartState::Due);
-    assert_eq!(state(&old, &workload(&old, Some(1), false), 300), RestartState::Started);
-    assert_eq!(state(&old, &workload(&old, Some(1), false), 301), RestartState::Blocked(Obstacle::Stuck));
-    assert_eq!(state(&old, &workload(&old, Some(1), true), 9_000), RestartState::Started);
-}
-
-#[test]
-fn second_change_waits_for_rollout_and_interval() {
-    let new = Request { restarted_at: Some("1".into()), ..request("a", "web", None) };
-    for (is_rolled_out, due_at) in [(true, 61), (false, 301)] {
-        let workload = workload(&new, Some(1), is_rolled_out);
-        assert_eq!(state(&new, &workload, due_at - 1), RestartState::TooSoon);
-        assert_eq!(state(&new, &workload, due_at), RestartState::Due);
+    for workload in workloads {
+        scheduler.on_read(&workload.reference.clone(), Ok(workload), at(0));
     }
+    scheduler
+}
+
+fn next_restart(scheduler: &mut Scheduler, requests: &[Request], now: u64) -> Option<Request> {
+    match scheduler.start_steps(requests, at(now)).into_iter().next()? {
+        Step::Restart(request) => Some(request),
+        Step::Read(_) => None,
+    }
+}
+
+#[test]
+fn stuck_is_the_deadline_or_ten_minutes_and_min_ready() {
+    let pod = request("a", "web", None);
+    let stuck = RestartState::Blocked(Obstacle::Stuck);
+    let mut slow = Workload { min_ready: Duration::from_secs(100), ..workload(&pod, None, 1) };
+    let states = [699, 700].map(|now| scheduler([slow.clone()]).state(&pod, at(now)));
+    assert_eq!(states, [RestartState::TooSoon, stuck.clone()]);
+    slow.status.is_past_deadline = true;
+    assert_eq!(scheduler([slow]).state(&pod, at(0)), stuck);
+}
+
+#[test]
+fn pods_that_come_and_go_are_no_progress() {
+    let pod = request("a", "web", None);
+    let mut scheduler = scheduler([]);
+    for (old_pods, now) in [(2, 0), (3, 200), (2, 400)] {
+        scheduler.on_read(&pod.owner, Ok(workload(&pod, None, old_pods)), at(now));
+    }
+    assert_eq!(scheduler.state(&pod, at(600)), RestartState::Blocked(Obstacle::Stuck));
+}
+
+#[test]
+fn failed_read_does_not_end_a_rollout() {
+    let pod = request("a", "web", None);
+    let mut scheduler = scheduler([workload(&pod, Some(0), 1)]);
+    scheduler.on_read(&pod.owner, Err(Obstacle::ApiServer("no answer".into())), at(2));
+    assert_eq!((scheduler.state(&pod, at(2)), scheduler.in_flight(at(2))), (RestartState::Started, 1));
 }
 
 #[test]
 fn timestamp_far_in_the_future_delays_nothing() {
     let pod = Request { restarted_at: Some("9000".into()), ..request("a", "web", None) };
-    assert_eq!(state(&pod, &workload(&pod, Some(9_000), true), 0), RestartState::Due);
+    assert_eq!(scheduler([workload(&pod, Some(9_000), 0)]).state(&pod, at(0)), RestartState::Due);
 }
 
 #[test]
 fn undone_timestamp_does_not_shorten_the_interval() {
     let pod = request("a", "web", None);
-    let mut scheduler = Scheduler::new(LIMITS, at(0));
-    scheduler.on_restarted(&pod.owner, workload(&pod, Some(40), false), at(40));
-    scheduler.on_read(&pod.owner, Ok(workload(&pod, None, true)), at(41));
+    let mut scheduler = scheduler([]);
+    scheduler.on_restarted(workload(&pod, Some(40), 1), at(40));
+    scheduler.on_read(&pod.owner, Ok(workload(&pod, None, 0)), at(41));
     assert_eq!([99, 100].map(|now| scheduler.state(&pod, at(now))), [RestartState::TooSoon, RestartState::Due]);
+}
+
+#[test]
+fn seven_restarts_in_an_hour_are_often() {
+    let pod = request("a", "web", None);
+    let mut scheduler = scheduler([]);
+    for now in (0..=1_800).step_by(300) {
+        assert_eq!(scheduler.often_restarted(at(now)), 0);
+        scheduler.on_restarted(workload(&pod, Some(now), 0), at(now));
+        scheduler.start_steps(&[], at(now));
+    }
+    assert_eq!([3_599, 3_600].map(|now| scheduler.often_restarted(at(now))), [1, 0]);
+    scheduler.start_steps(&[], at(5_400));
+    assert!(scheduler.is_empty());
 }
 
 #[test]
@@ -77,31 +120,36 @@ fn namespaces_take_turns_and_expiry_goes_first() {
         request("a", "soon", Some(800)),
         request("b", "b", None),
     ];
-    let mut scheduler = Scheduler::new(LIMITS, at(0));
+    let mut scheduler = scheduler([]);
+    for request in &requests {
+        scheduler.on_read(&request.owner, Ok(workload(request, None, 0)), at(30));
+    }
     let mut order = Vec::new();
-    while let Some(next) = scheduler.take_turn(&requests, at(30)) {
-        scheduler.on_restarted(&next.owner, workload(next, Some(30), false), at(30));
-        assert_eq!(scheduler.take_turn(&requests, at(30)), None, "the only place is taken");
-        scheduler.on_read(&next.owner, Ok(workload(next, Some(30), true)), at(30));
-        order.push(&*next.pod.name);
+    while let Some(next) = next_restart(&mut scheduler, &requests, 30) {
+        assert_eq!(next_restart(&mut scheduler, &requests, 30), None, "the attempt has the only place");
+        scheduler.on_restarted(workload(&next, Some(30), 1), at(30));
+        scheduler.on_step_ended(&next.owner);
+        assert_eq!(next_restart(&mut scheduler, &requests, 30), None, "the rollout has the only place");
+        scheduler.on_read(&next.owner, Ok(workload(&next, Some(30), 0)), at(30));
+        order.push(next.pod.name.to_string());
     }
     assert_eq!(order, ["soon", "b", "late", "static"]);
 }
 
 #[test]
 fn new_leader_first_restarts_only_what_expires() {
-    let mut scheduler = Scheduler::new(LIMITS, at(0));
-    assert!(scheduler.take_turn(&[request("a", "a", None)], at(29)).is_none());
-    assert!(scheduler.take_turn(&[request("a", "a", Some(60))], at(0)).is_some());
+    for (expires, is_restarted) in [(None, false), (Some(60), true)] {
+        let pod = request("a", "a", expires);
+        assert_eq!(next_restart(&mut scheduler([workload(&pod, None, 0)]), &[pod], 29).is_some(), is_restarted);
+    }
 }
 
 #[test]
-fn only_our_rollouts_take_a_place_until_stuck() {
+fn only_rollouts_of_an_earlier_leader_take_a_place() {
     let pod = request("a", "web", None);
-    for (restarted, places) in [(9, [1, 0]), (11, [0, 0])] {
-        let mut scheduler = Scheduler::new(LIMITS, at(10));
-        scheduler.on_read(&pod.owner, Ok(workload(&pod, Some(restarted), false)), at(20));
-        assert_eq!([308, 309].map(|now| scheduler.in_flight(at(now))), places);
+    for (restarted, places) in [(0, [1, 0]), (1, [0, 0])] {
+        let scheduler = scheduler([workload(&pod, Some(restarted), 1)]);
+        assert_eq!([299, 300].map(|now| scheduler.in_flight(at(now))), places);
     }
 }
 
@@ -109,6 +157,6 @@ fn only_our_rollouts_take_a_place_until_stuck() {
 fn large_namespace_does_not_delay_the_read_of_another() {
     let mut requests: Vec<_> = (0..1_000).map(|n| request("a", &n.to_string(), None)).collect();
     requests.push(request("b", "web", None));
-    let reads = Scheduler::new(LIMITS, at(0)).due_reads(&requests, at(0));
-    assert_eq!((reads.len(), &*reads[1].name), (16, "web"));
+    let reads = scheduler([]).start_steps(&requests, at(0));
+    assert_eq!((reads.len(), &reads[1]), (16, &Step::Read(requests[1_000].owner.clone())));
 }

@@ -1,23 +1,32 @@
 //! Reads owners and rollouts from the JSON of pods and workloads.
 
+use std::hash::{DefaultHasher, Hash as _, Hasher as _};
+use std::time::Duration;
+
 use serde_json::Value;
 
 use crate::truncate;
 use domain::ids::Timestamp;
-use domain::restart::{ON_CHANGE_ANNOTATION, Obstacle, Origin, Owner, OwnerKind, RESTARTED_AT_ANNOTATION, Workload};
+use domain::restart::{
+    ON_CHANGE_ANNOTATION, Obstacle, Origin, Owner, OwnerKind, RESTARTED_AT_ANNOTATION, Status, Workload,
+};
 
 /// Of a name in Kubernetes. A pod's author can write longer text into an owner or an annotation.
 const MAX_TEXT_BYTES: usize = 253;
 
-pub(super) fn origin(namespace: &str, metadata: &Value) -> Origin {
-    let kinds = [OwnerKind::ReplicaSet, OwnerKind::StatefulSet, OwnerKind::DaemonSet];
-    Origin { owner: owner(namespace, metadata, &kinds), restarted_at: restarted_at(metadata).map(Into::into) }
+pub(super) fn origin(namespace: &str, pod: &Value) -> Origin {
+    let metadata = &pod["metadata"];
+    Origin {
+        owner: owner(namespace, metadata, &[OwnerKind::ReplicaSet, OwnerKind::StatefulSet, OwnerKind::DaemonSet]),
+        restarted_at: restarted_at(metadata).map(Into::into),
+        created: text(&metadata["creationTimestamp"]).and_then(time).unwrap_or_default(),
+        is_ready: condition(pod, "Ready").is_some_and(|ready| ready["status"] == "True"),
+    }
 }
 
 /// The controlling owner, if it is one of `kinds`.
 pub(super) fn owner(namespace: &str, metadata: &Value, kinds: &[OwnerKind]) -> Result<Owner, Obstacle> {
-    let mut references = metadata["ownerReferences"].as_array().into_iter().flatten();
-    let reference = references.find(|reference| reference["controller"] == true).ok_or(Obstacle::NoOwner)?;
+    let reference = controller(metadata).ok_or(Obstacle::NoOwner)?;
     let written_kind = text(&reference["kind"]).unwrap_or_default();
     let kind = kinds.iter().find(|kind| reference["apiVersion"] == "apps/v1" && kind.as_str() == written_kind);
     let kind = *kind.ok_or_else(|| Obstacle::UnknownOwner(written_kind.into()))?;
@@ -28,46 +37,77 @@ pub(super) fn owner(namespace: &str, metadata: &Value, kinds: &[OwnerKind]) -> R
 }
 
 pub(super) fn workload(reference: &Owner, object: &Value) -> Workload {
-    let restarted_at = restarted_at(&object["spec"]["template"]["metadata"]);
-    let time = restarted_at.and_then(|text| text.parse::<jiff::Timestamp>().ok());
+    let spec = &object["spec"];
+    let restarted_at = restarted_at(&spec["template"]["metadata"]);
+    let mut template = DefaultHasher::new();
+    spec["template"].hash(&mut template);
+    let describe = |owner: &Value| Some(format!("{} {}", text(&owner["kind"])?, text(&owner["name"])?).into());
     Workload {
         reference: reference.clone(),
         version: text(&object["metadata"]["resourceVersion"]).unwrap_or_default().into(),
+        template: template.finish(),
         restarted_at: restarted_at.map(Into::into),
-        restart_time: time.and_then(|time| time.as_millisecond().try_into().ok()).map(Timestamp),
-        obstacle: obstacle(&object["spec"]),
-        is_rolled_out: is_rolled_out(reference.kind, object),
+        restart_time: restarted_at.and_then(time),
+        obstacle: obstacle(spec),
+        operator: controller(&object["metadata"]).and_then(describe),
+        is_ordered: spec["podManagementPolicy"] == "OrderedReady",
+        min_ready: Duration::from_secs(number(&spec["minReadySeconds"])),
+        status: status(reference.kind, object),
     }
 }
 
 fn obstacle(spec: &Value) -> Option<Obstacle> {
-    let partition = spec["updateStrategy"]["rollingUpdate"]["partition"].as_i64().unwrap_or(0);
+    let strategy = text(&spec["strategy"]["type"]).or(text(&spec["updateStrategy"]["type"]));
     if spec["template"]["metadata"]["annotations"][ON_CHANGE_ANNOTATION] != "restart" {
         Some(Obstacle::NotRequested)
-    } else if spec["strategy"]["type"] == "Recreate" {
-        Some(Obstacle::Recreate)
-    } else if spec["updateStrategy"]["type"] == "OnDelete" {
-        Some(Obstacle::OnDelete)
+    } else if let Some(other) = strategy.filter(|name| *name != "RollingUpdate") {
+        Some(Obstacle::Strategy(other.into()))
     } else if spec["paused"] == true {
         Some(Obstacle::Paused)
     } else {
-        (partition > 0).then_some(Obstacle::Partition)
+        (number(&spec["updateStrategy"]["rollingUpdate"]["partition"]) > 0).then_some(Obstacle::Partition)
     }
 }
 
-/// By the rules of `kubectl rollout status`.
-fn is_rolled_out(kind: OwnerKind, object: &Value) -> bool {
-    let number = |value: &Value| value.as_i64().unwrap_or(0);
+fn status(kind: OwnerKind, object: &Value) -> Status {
     let status = &object["status"];
-    let (wanted, counts) = match kind {
-        OwnerKind::DaemonSet => (&status["desiredNumberScheduled"], &["updatedNumberScheduled", "numberAvailable"][..]),
-        OwnerKind::StatefulSet => (&object["spec"]["replicas"], &["updatedReplicas", "readyReplicas"][..]),
-        OwnerKind::Deployment | OwnerKind::ReplicaSet => {
-            (&object["spec"]["replicas"], &["replicas", "updatedReplicas", "availableReplicas"][..])
-        }
+    let is_daemon_set = kind == OwnerKind::DaemonSet;
+    let count =
+        |of_daemon_set: &str, of_others: &str| number(&status[if is_daemon_set { of_daemon_set } else { of_others }]);
+    let new_pods = count("updatedNumberScheduled", "updatedReplicas");
+    // Only a Deployment has it, and only with a deadline.
+    let progress = condition(object, "Progressing").filter(|_| kind == OwnerKind::Deployment);
+    let has_completed = if kind == OwnerKind::StatefulSet {
+        status["currentRevision"] == status["updateRevision"]
+    } else {
+        let is_first = object["metadata"]["annotations"]["deployment.kubernetes.io/revision"] == "1";
+        is_first || progress.is_none_or(|progress| progress["reason"] == "NewReplicaSetAvailable")
     };
-    let is_observed = number(&status["observedGeneration"]) >= number(&object["metadata"]["generation"]);
-    is_observed && counts.iter().all(|count| number(&status[count]) == number(wanted))
+    Status {
+        is_current: number(&status["observedGeneration"]) >= number(&object["metadata"]["generation"]),
+        wanted: number(if is_daemon_set { &status["desiredNumberScheduled"] } else { &object["spec"]["replicas"] }),
+        old_pods: count("currentNumberScheduled", "replicas").saturating_sub(new_pods),
+        new_pods,
+        available: count("numberAvailable", "availableReplicas"),
+        has_completed,
+        is_past_deadline: progress.is_some_and(|progress| progress["reason"] == "ProgressDeadlineExceeded"),
+    }
+}
+
+fn controller(metadata: &Value) -> Option<&Value> {
+    metadata["ownerReferences"].as_array()?.iter().find(|reference| reference["controller"] == true)
+}
+
+fn condition<'a>(object: &'a Value, name: &str) -> Option<&'a Value> {
+    object["status"]["conditions"].as_array()?.iter().find(|condition| condition["type"] == name)
+}
+
+fn number(value: &Value) -> u64 {
+    value.as_u64().unwrap_or(0)
+}
+
+fn time(text: &str) -> Option<Timestamp> {
+    text.parse::<jiff::Timestamp>().ok()?.as_millisecond().try_into().ok().map(Timestamp)
 }
 
 fn restarted_at(metadata: &Value) -> Option<&str> {

@@ -9,7 +9,8 @@ fn owned_by(version: &str, kind: &str, name: &str) -> Value {
 }
 
 fn owner(kind: &str) -> Owner {
-    decode::origin("shop", &owned_by("apps/v1", kind, "web")).owner.unwrap()
+    let kinds = [OwnerKind::Deployment, OwnerKind::StatefulSet, OwnerKind::DaemonSet];
+    decode::owner("shop", &owned_by("apps/v1", kind, "web"), &kinds).unwrap()
 }
 
 fn workload(mut spec: Value, status: &Value) -> Value {
@@ -19,7 +20,7 @@ fn workload(mut spec: Value, status: &Value) -> Value {
 
 #[test]
 fn forged_owner_never_becomes_a_path() {
-    let obstacle = |metadata: Value| decode::origin("shop", &metadata).owner.unwrap_err();
+    let obstacle = |metadata: Value| decode::origin("shop", &json!({"metadata": metadata})).owner.unwrap_err();
     assert_eq!(obstacle(json!({})), Obstacle::NoOwner);
     assert_eq!(obstacle(owned_by("batch/v1", "Job", "a")), Obstacle::UnknownOwner("Job".into()));
     assert_eq!(obstacle(owned_by("other/v1", "StatefulSet", "a")), Obstacle::UnknownOwner("StatefulSet".into()));
@@ -35,8 +36,9 @@ fn spec_can_forbid_a_restart() {
     for (spec, expected) in [
         (json!({"updateStrategy": {"rollingUpdate": {"partition": 0}}}), None),
         (json!({"updateStrategy": {"rollingUpdate": {"partition": 1}}}), Some(Obstacle::Partition)),
-        (json!({"updateStrategy": {"type": "OnDelete"}}), Some(Obstacle::OnDelete)),
-        (json!({"strategy": {"type": "Recreate"}}), Some(Obstacle::Recreate)),
+        (json!({"updateStrategy": {"type": "OnDelete"}}), Some(Obstacle::Strategy("OnDelete".into()))),
+        (json!({"strategy": {"type": "Recreate"}}), Some(Obstacle::Strategy("Recreate".into()))),
+        (json!({"updateStrategy": {"type": "Recreate"}}), Some(Obstacle::Strategy("Recreate".into()))),
         (json!({"paused": true}), Some(Obstacle::Paused)),
     ] {
         assert_eq!(obstacle(workload(spec, &Value::Null)), expected);
@@ -44,34 +46,41 @@ fn spec_can_forbid_a_restart() {
 }
 
 #[test]
-fn rollout_ends_when_all_pods_are_new_and_ready() {
-    for (kind, done) in [
-        ("ReplicaSet", json!({"observedGeneration": 2, "replicas": 3, "updatedReplicas": 3, "availableReplicas": 3})),
-        ("StatefulSet", json!({"observedGeneration": 2, "updatedReplicas": 3, "readyReplicas": 3})),
-        (
-            "DaemonSet",
-            json!({"observedGeneration": 2, "desiredNumberScheduled": 3, "updatedNumberScheduled": 3, "numberAvailable": 3}),
-        ),
-    ] {
-        let is_done =
-            |status: &Value| decode::workload(&owner(kind), &workload(json!({"replicas": 3}), status)).is_rolled_out;
-        assert!(is_done(&done), "{kind}");
-        for key in done.as_object().unwrap().keys() {
-            let mut status = done.clone();
-            status[key] = json!(1);
-            assert!(!is_done(&status), "{kind}: {key}");
-        }
+fn daemon_set_rolls_out_while_it_has_old_pods() {
+    for (generation, updated, expected) in [(2, 3, false), (2, 2, true), (1, 3, true)] {
+        let status =
+            json!({"observedGeneration": generation, "currentNumberScheduled": 3, "updatedNumberScheduled": updated});
+        let status = decode::workload(&owner("DaemonSet"), &workload(json!({}), &status)).status;
+        assert_eq!(status.is_rolling_out(false), expected);
     }
 }
 
+#[test]
+fn deployment_tells_of_its_deadline_and_its_operator() {
+    let status = json!({"conditions": [{"type": "Progressing", "reason": "ProgressDeadlineExceeded"}]});
+    let mut object = workload(json!({"minReadySeconds": 9}), &status);
+    object["metadata"] = owned_by("a.example/v1", "Database", "main");
+    let read = decode::workload(&owner("Deployment"), &object);
+    assert!(read.status.is_past_deadline && !read.status.has_completed);
+    assert_eq!((read.operator.as_deref(), read.min_ready.as_secs()), (Some("Database main"), 9));
+}
+
 #[tokio::test]
-async fn replica_set_leads_to_the_deployment_with_its_uid() {
-    for (uid, expected) in [("uid", Ok(OwnerKind::Deployment)), ("other", Err(Obstacle::OwnerGone))] {
-        let replica_set = Answer::Json(200, json!({"metadata": owned_by("apps/v1", "Deployment", "web")}));
-        let api = FakeApi::new([replica_set], Answer::Json(200, json!({"metadata": {"uid": uid}})));
-        let read = KubeWorkloads(api.client()).read(&owner("ReplicaSet")).await;
-        assert_eq!(read.map(|workload| workload.reference.kind), expected);
-        assert_eq!(api.requests()[1].path, "/apis/apps/v1/namespaces/shop/deployments/web");
+async fn pod_leads_to_its_deployment_until_it_is_deleted() {
+    let pod = PodRef { namespace: "shop".into(), name: "a".into(), uid: "uid".into() };
+    for (uid, deleted, expected) in [
+        ("uid", None, Some(Ok(OwnerKind::Deployment))),
+        ("other", None, Some(Err(Obstacle::OwnerGone))),
+        ("uid", Some("2030-01-01T00:00:00Z"), None),
+    ] {
+        let mut metadata = owned_by("apps/v1", "ReplicaSet", "web-1");
+        metadata["deletionTimestamp"] = json!(deleted);
+        let mut replica_set = owned_by("apps/v1", "Deployment", "web");
+        replica_set["uid"] = json!(uid);
+        let pods = Answer::Json(200, json!({"metadata": {}, "items": [{"metadata": metadata}]}));
+        let api = FakeApi::new([pods], Answer::Json(200, json!({"metadata": replica_set})));
+        let origin = KubeWorkloads(api.client()).origin(&pod).await.unwrap();
+        assert_eq!(origin.map(|origin| origin.owner.map(|owner| owner.kind)), expected);
     }
 }
 
@@ -81,6 +90,7 @@ async fn only_a_refused_dry_run_is_followed_by_a_patch() {
     let unguarded = FakeApi::new([], Answer::Json(200, json!({})));
     assert_eq!(KubeWorkloads(unguarded.client()).restart(&workload, Timestamp(0)).await, Err(Obstacle::NoGuard));
     assert!(unguarded.requests().iter().all(|request| request.query.contains("dryRun=All")));
+    assert_eq!(unguarded.requests()[0].body, json!({"spec": template_with("must-be-refused")}));
 
     let refusal = Answer::Json(403, status(403, "Forbidden", GUARD_MESSAGE));
     let guarded = FakeApi::new([refusal], Answer::Json(409, status(409, "Conflict", "")));

@@ -27,14 +27,16 @@
         : name == 'secrets-path' && !variables.hasFiles
           ? name + ' has no effect without vault-secret-files: add that annotation, or remove this one'
         : name == 'on-change' && !value.matches(
-            r'^(restart|http://(127\.0\.0\.[0-9]{1,2}|localhost|\[::1\])(:[1-9][0-9]{0,4})?(/[\w./?=&%~+:@,$-]*)?)$')
-          ? name + ' must be restart, or a URL on loopback such as http://127.0.0.1:9090/-/reload'
+            r'^(restart|restart-containers|http://(127\.0\.0\.[0-9]{1,2}|localhost|\[::1\])(:[1-9][0-9]{0,4})?(/[\w./?=&%~+:@,$-]*)?)$')
+          ? name + ' must be restart, restart-containers, or a URL on loopback such as http://127.0.0.1:9090/-/reload'
         : name == 'on-change' && variables.options.?keep.orValue('') == 'false'
           ? name + ' needs the container that vault-keep: "false" leaves out: remove one of these annotations'
         : name == 'on-change' && !variables.hasSecrets
           ? name + ' has no effect without a secret: add one, or remove this annotation'
-        : name == 'on-change' && value != 'restart' && !variables.hasFiles && size(variables.copies) == 0
+        : name == 'on-change' && value.startsWith('http') && !variables.hasFiles && size(variables.copies) == 0
           ? name + ' has a URL, but only files can be reloaded: write restart'
+        : name == 'on-change' && value == 'restart-containers' && object.spec.?restartPolicy.orValue('Always') != 'Always'
+          ? name + ' would run containers again that have finished: remove it, or set restartPolicy: Always'
         : name == variables.login.marker && value != 'vault-init'
           ? name + ' names no init container of this pod: correct it, or remove it'
         : ''

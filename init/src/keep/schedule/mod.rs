@@ -16,6 +16,7 @@ use super::health::Health;
 use super::retry::Jitter;
 use super::token::{Answer, TokenId, Tokens};
 use crate::clock::Time;
+use crate::secrets::plan::Usage;
 
 /// A sixth of it is the 5 s in which `keep` recovers from an outage.
 pub(super) const TTL_MIN: Duration = Duration::from_secs(30);
@@ -69,7 +70,7 @@ pub(super) struct Schedule {
     check_interval: Duration,
     can_call: bool,
     /// When the last call brought a token.
-    called: Option<Time>,
+    pub(super) called: Option<Time>,
     /// What was logged about the configuration. Each notice is logged once.
     notices: Vec<SecretNotice>,
     jitter: Jitter,
@@ -138,10 +139,21 @@ impl Schedule {
         self.sources.iter().filter_map(move |source| source.needs_call(tokens))
     }
 
-    /// `held`: for each source, whether the application keeps the values with which it has started.
-    pub(super) fn health(&self, tokens: Tokens, held: &[bool]) -> Health {
-        let sources = self.sources.iter().zip(held);
-        sources.map(|(source, is_held)| source.health(tokens, *is_held)).fold(Health::default(), Health::merge)
+    pub(super) fn read_since(&self) -> Time {
+        self.sources.iter().filter_map(SourceSchedule::last_finished_read).min().unwrap_or(Time::MAX)
+    }
+
+    pub(super) fn read_again(&mut self, since: Time, now: Time) {
+        self.sources.iter_mut().for_each(|source| source.read_again(since, now));
+    }
+
+    pub(super) fn reloaded(&mut self, id: SourceId) {
+        self.sources[id].first_replaced = None;
+    }
+
+    pub(super) fn health(&self, tokens: Tokens, usages: &[Usage]) -> Health {
+        let sources = self.sources.iter().zip(usages);
+        sources.map(|(source, usage)| source.health(tokens, *usage)).fold(Health::default(), Health::merge)
     }
 
     pub(super) fn wake_at(&self, tokens: Tokens, now: Time) -> Option<Time> {

@@ -11,6 +11,7 @@ use crate::keep::health::{Expiry, Health, Replaced};
 use crate::keep::lease::ROUNDING;
 use crate::keep::retry::{Jitter, Retry};
 use crate::keep::token::{Answer, Token, TokenId, Tokens};
+use crate::secrets::plan::Usage;
 use crate::secrets::read_vault::lifetime::Lifetime;
 
 /// For one read. A database must create a user, or Vault an RSA key, and a request that is given up still does that.
@@ -56,12 +57,21 @@ pub(in crate::keep) struct SourceRecord {
     /// The first scheduled rotation that has not been seen yet. Commit 43b6d7f ignores it, and does not write it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(in crate::keep) rotation_due: Option<Time>,
+    /// The values that were replaced first, if they expire, and their lease. Version 0.4.0 ignores it, and does not write it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(in crate::keep) first_replaced: Option<(Replaced, Option<LeaseId>)>,
 }
 
 impl SourceRecord {
     /// The state file does not have the source.
-    pub(in crate::keep) const UNKNOWN: Self =
-        Self { read_at: Some(Time::ZERO), valid_until: None, current: None, replaced: Vec::new(), rotation_due: None };
+    pub(in crate::keep) const UNKNOWN: Self = Self {
+        read_at: Some(Time::ZERO),
+        valid_until: None,
+        current: None,
+        replaced: Vec::new(),
+        rotation_due: None,
+        first_replaced: None,
+    };
 
     pub(in crate::keep) fn leases(&self) -> impl Iterator<Item = &LeaseRecord> {
         self.replaced.iter().chain(&self.current)
@@ -115,8 +125,9 @@ pub(super) struct SourceSchedule {
     has_expired: bool,
     /// Why the last read has delivered nothing.
     failure: Option<Failure>,
-    /// The values that were replaced first, if they expire, and their lease.
-    first_replaced: Option<(Replaced, Option<LeaseId>)>,
+    pub(super) first_replaced: Option<(Replaced, Option<LeaseId>)>,
+    /// The start of the last read that has ended.
+    last_finished_read: Time,
 }
 
 impl SourceSchedule {
@@ -136,7 +147,8 @@ impl SourceSchedule {
             paused_until: Time::ZERO,
             has_expired: false,
             failure: None,
-            first_replaced: None,
+            first_replaced: record.first_replaced,
+            last_finished_read: Time::ZERO,
         }
     }
 
@@ -149,6 +161,7 @@ impl SourceSchedule {
             current: self.current.as_ref().map(SecretLease::record),
             replaced: self.replaced.iter().map(SecretLease::record).collect(),
             rotation_due: self.rotation_due,
+            first_replaced: self.first_replaced,
         }
     }
 
@@ -158,6 +171,17 @@ impl SourceSchedule {
 
     pub(super) fn last_read(&self) -> Time {
         self.retry.started()
+    }
+
+    /// `None` for values that expire or never change: reading those again would only create credentials, or cost requests.
+    pub(super) fn last_finished_read(&self) -> Option<Time> {
+        (self.read_at.is_some() && !self.expires()).then_some(self.last_finished_read)
+    }
+
+    pub(super) fn read_again(&mut self, since: Time, now: Time) {
+        if self.last_finished_read().is_some_and(|at| at < since) {
+            self.read_at = self.read_at.min(Some(now));
+        }
     }
 
     pub(super) fn expires(&self) -> bool {
@@ -241,14 +265,13 @@ impl SourceSchedule {
         }
     }
 
-    /// `is_held`: the application keeps the values with which it has started.
-    pub(super) fn health(&self, tokens: Tokens, is_held: bool) -> Health {
+    pub(super) fn health(&self, tokens: Tokens, usage: Usage) -> Health {
         let renewal_fails = self.current.as_ref().is_some_and(|lease| lease.retry.is_failing());
         let expiry = |at: Time| Some(Expiry { warn_from: at.saturating_sub(self.last_part(at, tokens)?), at });
         Health {
             failure: self.failure.or(renewal_fails.then_some(Failure::VaultUnavailable)),
-            expiry: self.valid_until(tokens).and_then(expiry),
-            replaced: self.first_replaced.filter(|_| is_held).map(|(first, _)| first),
+            expiry: self.valid_until(tokens).filter(|_| usage != Usage::Finished).and_then(expiry),
+            replaced: self.first_replaced.filter(|_| usage == Usage::Fixed).map(|(first, _)| first),
         }
     }
 
@@ -261,6 +284,7 @@ impl SourceSchedule {
     pub(super) fn on_read_finished(&mut self, outcome: Outcome, now: Time, interval: Duration, jitter: &mut Jitter) {
         let Some(token) = self.reading_with.take() else { return };
         let interval = jitter.apply(interval);
+        self.last_finished_read = self.retry.started();
         self.failure = match outcome {
             Outcome::Delivered(_) => None,
             Outcome::Unwritable(_) => Some(Failure::NotWritten),

@@ -11,6 +11,7 @@ use super::scenario::{Scenario, secs};
 use crate::clock::Time;
 use crate::keep::reporter::{MERGE_TIME, ReportAnswer, Reporter};
 use crate::keep::retry::GAP;
+use crate::secrets::plan::Usage;
 
 /// From a change until its report, if the last one has just been sent.
 const DELAY_MAX: Duration = MERGE_TIME.saturating_add(GAP);
@@ -71,7 +72,7 @@ impl Pod {
 
     pub(super) fn report_at(&mut self, now: Time) -> Result<(), Violation> {
         let Some(machine) = self.machine.as_ref().filter(|_| self.is_reporting()) else { return Ok(()) };
-        let health = machine.health(&vec![true; self.values.len()]);
+        let health = machine.health(&vec![Usage::Fixed; self.values.len()]);
         let reports = &mut self.reports;
         let is_outdated = self.values != reports.first_values || reports.outdated_since.is_some();
         reports.outdated_since = is_outdated.then(|| reports.outdated_since.unwrap_or(now));

@@ -4,6 +4,7 @@
 
 mod check;
 mod objects;
+mod readers;
 pub(super) mod snapshot;
 pub(super) mod template;
 #[cfg(test)]
@@ -18,6 +19,8 @@ use references::line::{self, Line, LineError, Options, REFERENCES_MAX, Target, T
 use references::text::{self, Piece, Position};
 
 use self::objects::PodObjects;
+use self::readers::Readers;
+pub(crate) use self::readers::Usage;
 use self::snapshot::{Destination, Snapshot, Text};
 use self::template::{Resolved, Segment, Template};
 use crate::exit::{Cause, ExitError};
@@ -25,6 +28,9 @@ use crate::variables::{Command, Get, flag, interval, invalid};
 
 const SECRETS_PATH: &str = "/vault/secrets";
 const SECRET_ENV_PATH: &str = "/vault/env";
+
+/// The name that the policy gives the volume at SECRETS_PATH.
+const SECRETS_VOLUME: &str = "vault-secrets";
 
 /// The default of Vault Agent, too.
 const REFRESH_INTERVAL: Duration = Duration::from_secs(300);
@@ -43,6 +49,8 @@ pub(crate) struct Wanted {
 pub(crate) struct Plan {
     /// In the order of their first use.
     pub(crate) sources: Vec<Source>,
+    /// For each source.
+    pub(crate) usages: Vec<Usage>,
     /// SECRET_REFRESH_INTERVAL: how often `keep` reads a static secret again.
     pub(crate) refresh_interval: Duration,
     /// DISCARD_TOKEN: the token is never written, and is revoked after the last read.
@@ -74,6 +82,7 @@ pub(crate) fn read(get: Get<'_>, command: Command) -> Result<Wanted, ExitError> 
     if get("SECRET_RESOLVE").is_some() {
         plan.add_objects(objects.transpose()?.as_ref(), get)?;
     }
+    plan.usages = plan.find_usages(&Readers::read(get));
     let is_empty = plan.entries.is_empty() && plan.resolved.is_none();
     if is_empty && plan.discard_token {
         return Err(invalid("DISCARD_TOKEN needs SECRET_FILES or SECRET_ENV: the pod would get nothing."));
@@ -86,6 +95,7 @@ impl Plan {
         let path = |name, default: &str| PathBuf::from(get(name).as_deref().unwrap_or(default));
         let mut plan = Self {
             sources: Vec::new(),
+            usages: Vec::new(),
             refresh_interval: interval(get, "SECRET_REFRESH_INTERVAL", REFRESH_INTERVAL)?,
             discard_token: flag(get, "DISCARD_TOKEN", false)?,
             entries: Vec::new(),
@@ -116,21 +126,39 @@ impl Plan {
         has_copies || self.entries.iter().any(|entry| entry.target.is_file())
     }
 
-    /// For each source, whether a variable has one of its values.
-    pub(crate) fn sources_of_variables(&self) -> Vec<bool> {
-        let mut found = vec![false; self.sources.len()];
-        for entry in self.entries.iter().filter(|entry| matches!(entry.target, Target::Variable { .. })) {
-            found[entry.source] = true;
-        }
-        let templates = self.resolved.iter().flat_map(|resolved| &resolved.templates);
-        for template in templates.filter(|template| matches!(template.destination, Destination::Variable { .. })) {
-            for segment in &template.segments {
-                if let Segment::Part { number, .. } = segment {
-                    found[self.entries[*number].source] = true;
-                }
+    /// Whether a value of this source is in a file, and not only in variables.
+    pub(crate) fn is_in_file(&self, source: usize) -> bool {
+        let mut templates = self.resolved.iter().flat_map(|resolved| &resolved.templates);
+        self.entries.iter().any(|entry| entry.source == source && entry.target.is_file())
+            || templates.any(|template| {
+                matches!(template.destination, Destination::File { .. })
+                    && template.parts().any(|number| self.entries[number].source == source)
+            })
+    }
+
+    fn find_usages(&self, readers: &Readers) -> Vec<Usage> {
+        let mut usages = vec![Usage::Finished; self.sources.len()];
+        let mut add = |entry: &Entry, usage: Usage| usages[entry.source] = usages[entry.source].max(usage);
+        for entry in &self.entries {
+            match &entry.target {
+                Target::File(path) | Target::Directory(path) => add(entry, readers.of_file(SECRETS_VOLUME, path)),
+                Target::Variable { container, .. } => add(entry, readers.of_variable(container)),
+                Target::Part { .. } => {}
             }
         }
-        found
+        if let Some(resolved) = &self.resolved {
+            for template in &resolved.templates {
+                let usage = match &template.destination {
+                    Destination::Variable { container, .. } => readers.of_variable(container),
+                    Destination::File { volume, path, .. } => {
+                        let name = resolved.volumes[*volume].file_name().unwrap_or_default();
+                        readers.of_file(&name.to_string_lossy(), path)
+                    }
+                };
+                template.parts().for_each(|number| add(&self.entries[number], usage));
+            }
+        }
+        usages
     }
 
     /// `objects`: `None` in `keep`.

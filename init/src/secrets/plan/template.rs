@@ -36,6 +36,14 @@ pub(crate) enum Segment {
 }
 
 impl Template {
+    /// The indexes of its entries in the plan.
+    pub(crate) fn parts(&self) -> impl Iterator<Item = usize> {
+        self.segments.iter().filter_map(|segment| match segment {
+            Segment::Part { number, .. } => Some(*number),
+            Segment::Text(_) => None,
+        })
+    }
+
     /// The pieces of the content, in order. `part` returns the value of an entry.
     pub(crate) fn pieces<'a>(&'a self, part: impl Fn(usize) -> &'a [u8]) -> Vec<&'a [u8]> {
         let mut pieces = Vec::new();

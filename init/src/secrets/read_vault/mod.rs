@@ -7,7 +7,7 @@ mod mounts;
 pub(crate) mod reader;
 mod request;
 mod source;
-pub(super) mod values;
+pub(crate) mod values;
 
 pub(crate) use self::error::ReadError;
 pub(crate) use self::mounts::Mounts;

@@ -8,4 +8,4 @@ mod nofollow;
 pub(super) mod render;
 mod volumes;
 
-pub(crate) use self::volumes::Volumes;
+pub(crate) use self::volumes::{Comparison, Digest, Volumes};

@@ -5,6 +5,8 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
+use ring::digest::{Context, SHA256, SHA256_OUTPUT_LEN};
+
 use super::generations::Generations;
 use super::render::{Trees, render};
 use crate::exit::{Cause, ExitError};
@@ -20,6 +22,16 @@ pub(crate) struct Volumes {
     files: Option<Directory>,
     env: Option<Directory>,
     copies: Vec<Directory>,
+}
+
+/// Of the values of one source that the pod uses. It must not be stored or logged: a weak password can be guessed from it.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Digest([u8; SHA256_OUTPUT_LEN]);
+
+pub(crate) struct Comparison {
+    /// In the files.
+    pub(crate) current: Digest,
+    pub(crate) new: Digest,
 }
 
 struct Update<'a> {
@@ -68,6 +80,25 @@ impl Volumes {
             return Err(failure);
         }
         Ok(!changed.is_empty())
+    }
+
+    /// Writes nothing.
+    pub(crate) fn compare(&self, source: usize, values: &Values) -> Result<Comparison, ExitError> {
+        let current = self.read()?;
+        let new = render(&self.plan, &[(source, values)], &current)?;
+        Ok(Comparison { current: self.digest(source, &current), new: self.digest(source, &new) })
+    }
+
+    fn digest(&self, source: usize, trees: &Trees) -> Digest {
+        let mut hash = Context::new(&SHA256);
+        let entries = self.plan.entries.iter().filter(|entry| entry.source == source);
+        for (key, value) in entries.filter_map(|entry| trees.parts(entry)).flatten() {
+            for bytes in [key.as_bytes(), value] {
+                hash.update(&bytes.len().to_le_bytes());
+                hash.update(bytes);
+            }
+        }
+        Digest(hash.finish().as_ref().try_into().expect("the length of SHA-256"))
     }
 
     /// The sources that [`Volumes::update`] needs, because the volumes do not have all of their values.

@@ -15,7 +15,7 @@ use domain::ids::{PodRef, Timestamp};
 use domain::pod::{Phase, Pod};
 use domain::problem::Problem;
 use domain::proof::ProvenPod;
-use domain::restart::{Obstacle, Origin, Owner, OwnerKind, RestartLimits, Workload};
+use domain::restart::{Obstacle, Origin, Owner, OwnerKind, RestartLimits, Status, Workload};
 use futures::stream::{self, BoxStream, StreamExt};
 use tokio::time::sleep;
 
@@ -122,7 +122,16 @@ fn workload(reference: &Owner, env: &Environment) -> Workload {
         restarted_at: timestamp(restarts.len()),
         restart_time: restarts.last().map(|at| Timestamp(super::EPOCH + at)),
         obstacle: None,
-        is_rolled_out: env.deployment.generation(env.now) == restarts.len(),
+        template: restarts.len() as u64,
+        operator: None,
+        is_ordered: false,
+        min_ready: Duration::ZERO,
+        status: Status {
+            is_current: true,
+            has_completed: true,
+            old_pods: u64::from(env.deployment.generation(env.now) < restarts.len()),
+            ..Status::default()
+        },
     }
 }
 
@@ -142,7 +151,9 @@ impl Workloads for Api {
         self.reach().await.map_err(|obstacle| obstacle.problem())?;
         let name: Arc<str> = "web".into();
         let owner = Owner { namespace: pod.namespace.clone(), kind: OwnerKind::Deployment, uid: name.clone(), name };
-        Ok(Some(Origin { owner: Ok(owner), restarted_at: timestamp(numbers(&pod.name).0.into()) }))
+        let restarted_at = timestamp(numbers(&pod.name).0.into());
+        // No client undoes a restart here, so the pod's age does not matter.
+        Ok(Some(Origin { owner: Ok(owner), restarted_at, created: Timestamp(u64::MAX), is_ready: true }))
     }
 
     async fn read(&self, owner: &Owner) -> Result<Workload, Obstacle> {

@@ -16,6 +16,7 @@ const HEARTBEAT: Duration = Duration::from_secs(10);
 const LEASE_SECONDS: i32 = 40;
 const LEASE_NAMESPACE: &str = "kube-node-lease";
 const MAX_PODS: &str = "2000";
+const RESTART_ALL_SINCE: u32 = 36;
 const MANAGER: &str = "testbed-node";
 
 /// Registers a node as ready, or updates an existing one.
@@ -37,6 +38,8 @@ pub(crate) async fn register(client: &Client, name: &str, ip: IpAddr, minor_vers
         "capacity": resources,
         "allocatable": resources,
         "addresses": [{"type": "InternalIP", "address": ip.to_string()}, {"type": "Hostname", "address": name}],
+        // The scheduler places a pod with such a rule only on these nodes.
+        "declaredFeatures": if minor_version >= RESTART_ALL_SINCE { &["RestartAllContainersOnContainerExits"][..] } else { &[] },
         "conditions": [
             condition("Ready", "True"), condition("MemoryPressure", "False"),
             condition("DiskPressure", "False"), condition("PIDPressure", "False"),

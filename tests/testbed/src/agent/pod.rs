@@ -3,9 +3,11 @@
 //! Only this task writes the pod's status, after each change, so that updates stay in order.
 
 mod end;
+mod restart_rules;
 mod start;
 mod status;
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::{Arc, Once};
 use std::time::Duration;
@@ -80,6 +82,9 @@ pub(crate) struct PodTask {
     sender: mpsc::Sender<Message>,
     receiver: mpsc::Receiver<Message>,
     gone: bool,
+    restart_rules: BTreeSet<(usize, i64)>,
+    /// A container has exited with a code of these rules.
+    restarts_all: bool,
 }
 
 impl PodTask {
@@ -116,6 +121,8 @@ impl PodTask {
             sender,
             receiver,
             gone: false,
+            restart_rules: BTreeSet::new(),
+            restarts_all: false,
             context,
             pod,
             uid,
@@ -130,10 +137,15 @@ impl PodTask {
     ) {
         self.refuse_unknown_fields().await;
         self.warn_about_run_as_user();
+        self.restart_rules = self.read_restart_rules().await;
         while !self.gone {
             if self.pod.metadata.deletion_timestamp.is_some() {
                 self.end(&mut updates).await;
                 break;
+            }
+            if self.restarts_all {
+                self.restart_all(&mut updates).await;
+                continue;
             }
             let written = self.publish().await;
             let (changed, wake) = if self.failure.is_some() { (false, FOREVER) } else { self.advance().await };
@@ -230,6 +242,7 @@ impl PodTask {
                 let current = self.live[index].as_ref().is_some_and(|live| live.start == start);
                 if let (true, Some(live)) = (current, self.live[index].take()) {
                     live.probes.inspect(AbortHandle::abort);
+                    self.restarts_all |= self.restart_rules.contains(&(index, end.exit_code.into()));
                     plan::ended(&mut self.records[index], end, self.context.restart_base);
                     self.context.note(&self.uid, |entry| {
                         if let Some(container) = entry.containers.get_mut(&self.records[index].name) {

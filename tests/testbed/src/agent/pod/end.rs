@@ -4,7 +4,7 @@ use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use anyhow::{Result, bail};
-use k8s_openapi::api::core::v1::Pod;
+use k8s_openapi::api::core::v1::{ContainerStateTerminated, Pod};
 use kube::Api;
 use kube::api::{DeleteParams, Preconditions};
 use rustix::process::Signal;
@@ -21,6 +21,9 @@ use crate::network::{PodNetwork, next_pod_ip};
 const DEFAULT_GRACE_SECONDS: i64 = 30;
 /// SIGKILL takes effect at once, except during an uninterruptible system call.
 const KILL_LIMIT: Duration = Duration::from_secs(10);
+/// The kubelet's shortest grace period, which is all that `RestartAllContainers` gives.
+const RESTART_GRACE: Duration = Duration::from_secs(2);
+const RESTARTING: &str = "RestartingAllContainers";
 
 impl PodTask {
     fn grace(&self) -> Duration {
@@ -56,6 +59,28 @@ impl PodTask {
             sleep(RETRY).await;
         }
         self.delete_object().await;
+    }
+
+    /// Removes all containers, and keeps the network and the volumes. As with a kubelet, the status then has no exit code
+    /// or ID of theirs, and no back-off follows.
+    pub(super) async fn restart_all(&mut self, updates: &mut watch::Receiver<Option<Pod>>) {
+        let all = [Kind::Init, Kind::Main, Kind::Sidecar];
+        self.signal_kinds(&all, Signal::TERM);
+        self.wait_for_ends(&all, Instant::now() + RESTART_GRACE, updates).await;
+        self.kill_groups();
+        self.wait_for_ends(&all, Instant::now() + KILL_LIMIT, updates).await;
+        for record in &mut self.records {
+            record.state = State::Waiting { reason: RESTARTING.to_owned(), message: String::new() };
+            record.last = Some(ContainerStateTerminated {
+                exit_code: 137,
+                reason: Some(RESTARTING.to_owned()),
+                ..Default::default()
+            });
+            record.crashes = 0;
+            record.due = None;
+            record.id = None;
+        }
+        self.restarts_all = false;
     }
 
     fn signal_kinds(&self, kinds: &[Kind], kind_of_signal: Signal) {

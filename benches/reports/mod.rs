@@ -1,0 +1,77 @@
+//! What the reports of sidecars, and restarts, cost the controller.
+
+mod many;
+mod restart;
+mod sidecars;
+
+use std::net::IpAddr;
+use std::time::Duration;
+
+use anyhow::{Result, ensure};
+use serde_json::json;
+use testbed::fake_pods::{self, simulated_ip};
+use wire::proof::CALL_PORT;
+use wire::report::REPEAT_INTERVAL;
+
+use self::restart::{ADDRESSES, USER};
+use self::sidecars::report_forever;
+use crate::delivery;
+use crate::helpers::controller::{Controller, Settings};
+use crate::helpers::receivers::container_id;
+use crate::helpers::report::{Report, Target};
+use crate::helpers::rig::Rig;
+use crate::helpers::sizes::Sizes;
+
+const SECTION: &str = "pending";
+const DELIVERIES: &str = "random";
+
+pub(crate) async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Result<()> {
+    report.say("reports of sidecars");
+    let controller = start(rig).await?;
+    let sidecars = running_pods(rig, sizes.pending).await?;
+    let healthy = delivery::latencies(rig, DELIVERIES, 0, sizes).await?.p50;
+    Box::pin(restart::measure(rig, &controller, report)).await?;
+
+    let before = controller.rss_kib()?;
+    let measured = async {
+        // Each pod has then been read once.
+        tokio::time::sleep(REPEAT_INTERVAL + Duration::from_secs(5)).await;
+        let counted = controller.metric("kubernetesvault_reporting_pods", "failing").await?;
+        ensure!(counted >= f64::from(sizes.pending), "only {counted} pods report");
+        Ok((delivery::latencies(rig, DELIVERIES, 1, sizes).await?.p50, controller.rss_kib()?))
+    };
+    let (failing, after) = tokio::select! {
+        measured = measured => measured?,
+        failed = report_forever(&sidecars, "failure=refused") => return failed,
+    };
+    report.row("reports_rss_mib", (after - before) / 1_024.0, "MiB", Target::AtMost(20.0), "-");
+    report.row("reports_slowdown", failing / healthy, "", Target::AtMost(1.2), "-");
+    report.note(format!("reports: a delivery takes {healthy:.1} ms without them, and {failing:.1} ms with them"));
+
+    // A new leader, which has no Events of the failing sidecars to write.
+    controller.stop().await?;
+    report.say("restarts of many workloads");
+    let controller = start(rig).await?;
+    let deliver = async { Ok(delivery::latencies(rig, DELIVERIES, 2, sizes).await?.p50) };
+    Box::pin(many::measure(rig, &controller, sizes.workloads, healthy, deliver, report)).await?;
+    controller.stop().await
+}
+
+async fn start(rig: &Rig) -> Result<Controller> {
+    let sections = vec![("calls", json!({"address": format!(":{CALL_PORT}")})), ("restarts", json!({"enabled": true}))];
+    let settings = Settings { sections, ..Settings::default() };
+    let mut controller = Controller::start_with(rig, USER.to_owned(), "~.*", settings).await?;
+    controller.wait_until_ready().await?;
+    Ok(controller)
+}
+
+/// Returns the address and the token of each.
+async fn running_pods(rig: &Rig, count: u16) -> Result<Vec<(IpAddr, String)>> {
+    let (pods, (_, audience)) = (rig.create_pods(SECTION, "failing", count.into()).await?, rig.controller_identity()?);
+    fake_pods::for_all(&pods, async |n, pod| {
+        let ip = simulated_ip(ADDRESSES + u16::try_from(n)?);
+        fake_pods::set_running(&rig.client, pod, ip, &container_id(pod)).await?;
+        Ok((ip, fake_pods::token(&rig.client, pod, &audience).await?))
+    })
+    .await
+}

@@ -1,0 +1,57 @@
+//! Who may report, and the answer.
+
+use super::application::Spec;
+use super::{Rig, api};
+use crate::tests::env::TestEnv;
+use crate::tests::fixtures::{pod, token_of, with_status};
+use domain::pod::{ContainerState, Pod, Termination};
+use domain::restart::Obstacle;
+
+#[tokio::test(start_paused = true)]
+async fn forged_owner_and_other_address_restart_nothing() {
+    let rig = Rig::changed(Spec { replicas: 2, ..Spec::HEALTHY }).await;
+    let (own, report) = rig.due_reports().remove(0);
+    // It names the Deployment of another namespace.
+    let forger = api::pod("bank", 0, 1);
+    rig.reports.receive(&token_of(&forger), forger.ips[0], report).await.unwrap();
+    assert!(rig.reports.receive(&token_of(&own), "10.9.9.9".parse().unwrap(), report).await.is_err());
+    rig.env.advance(60).await;
+    assert_eq!((rig.restarts("shop").len(), rig.env.announced("RestartBlocked")), (0, 1));
+}
+
+#[tokio::test(start_paused = true)]
+async fn flood_of_reports_is_refused() {
+    let rig = Rig::changed(Spec::HEALTHY).await;
+    let (pod, report) = rig.due_reports().remove(0);
+    let token = token_of(&pod);
+    let answers = futures::future::join_all((0..1_000).map(|_| rig.reports.receive(&token, pod.ips[0], report))).await;
+    assert!(answers.iter().filter(|answer| answer.is_ok()).count() < 50);
+    rig.env.advance(5).await;
+    assert_eq!(rig.restarts("shop").len(), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn answer_says_whether_a_restart_is_under_way() {
+    for (obstacle, expected) in [(None, true), (Some(Obstacle::Paused), false)] {
+        let rig = Rig::changed(Spec::HEALTHY).await;
+        rig.api.with(0, |application| application.obstacle = obstacle);
+        rig.run_for(10).await;
+        let (pod, report) = rig.due_reports().remove(0);
+        assert_eq!(rig.reports.receive(&token_of(&pod), pod.ips[0], report).await, Ok(expected));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn expiring_secret_without_keep_gets_one_warning() {
+    let env = TestEnv::new();
+    let ports = env.ports();
+    tokio::spawn(async move { crate::reports::warn_about_unrenewed_secrets(&ports).await });
+    let message = Some(format!("attempt=a\n{}", wire::report::expiry_line(3_600)).into());
+    let state = ContainerState::Terminated(Termination { id: None, exit_code: 0, at: None, message });
+    let done = |name| with_status(pod(name, "10.0.0.1"), state.clone());
+    for pod in [done("a"), done("a"), Pod { has_keep: true, ..done("b") }, pod("c", "10.0.0.3")] {
+        env.apply(&pod).await;
+    }
+    env.advance(1).await;
+    assert_eq!(env.announced("SecretNotRenewed"), 1);
+}

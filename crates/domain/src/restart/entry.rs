@@ -1,0 +1,214 @@
+//! One workload in the scheduler's queue: what the leader remembers of it, and the decision for each of its pods.
+
+use std::time::Duration;
+
+use super::obstacle::Obstacle;
+use super::workload::{Request, Workload};
+use crate::backoff::Backoff;
+use crate::ids::Timestamp;
+
+/// The default `progressDeadlineSeconds` of a Deployment. The other kinds have no deadline.
+const STUCK_AFTER: Duration = Duration::from_secs(600);
+
+/// A rollout that takes longer frees its place. Credentials with a TTL of an hour can wait for eight of them.
+const PLACE_MAX: Duration = Duration::from_secs(300);
+
+/// Between two reads of a rollout that has a place.
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
+
+/// Between two reads of any other workload with an outdated pod. 500 of them cost 17 requests a second.
+const READ_INTERVAL: Duration = Duration::from_secs(30);
+
+/// An attempt is a dry run and a patch, so a refused workload costs one patch a minute.
+const RETRY: Backoff = Backoff { initial: Duration::from_secs(5), max: Duration::from_secs(120) };
+
+/// A timestamp that is further ahead was set by hand, or by a wrong clock. It must not delay a restart.
+const MAX_CLOCK_DIFFERENCE: Duration = Duration::from_secs(60);
+
+/// One undone restart may be a rollback. Two are a client that will undo each.
+const UNDONE_MAX: usize = 2;
+
+/// This many restarts within [`MEMORY`] cause an alert. Credentials that last a quarter of an hour need fewer.
+const OFTEN: usize = 7;
+
+/// How long a workload without outdated pods stays in the queue after its last restart.
+const MEMORY: Duration = Duration::from_secs(3_600);
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum RestartState {
+    /// It waits for a free place.
+    Due,
+    /// A rollout is under way, or the last restart is too recent.
+    TooSoon,
+    /// A rollout replaces the pod.
+    Started,
+    Blocked(Obstacle),
+}
+
+#[derive(Default)]
+pub(super) struct Entry {
+    /// `None` until it is read.
+    workload: Option<Result<Workload, Obstacle>>,
+    pub(super) read_at: Option<Timestamp>,
+    /// Of the rollout that is under way.
+    progress: Option<Progress>,
+    /// By this leader. The newest first, and at most [`OFTEN`].
+    restarts: Vec<Timestamp>,
+    /// After the last of them.
+    own_template: Option<u64>,
+    place_until: Timestamp,
+    /// Failed attempts in a row.
+    pub(super) failures: u32,
+    refusal: Option<Obstacle>,
+    retry_at: Timestamp,
+}
+
+/// The best that a rollout has reached. Pods that come and go are no progress.
+struct Progress {
+    template: u64,
+    most_new_pods: u64,
+    fewest_old_pods: u64,
+    at: Timestamp,
+}
+
+impl Entry {
+    pub(super) fn workload(&self) -> Option<&Workload> {
+        self.workload.as_ref()?.as_ref().ok()
+    }
+
+    pub(super) fn has_place(&self, now: Timestamp) -> bool {
+        now < self.place_until
+    }
+
+    pub(super) fn needs_read(&self, now: Timestamp) -> bool {
+        let interval = if self.has_place(now) { POLL_INTERVAL } else { READ_INTERVAL };
+        self.read_at.is_none_or(|at| at.plus(interval) <= now)
+    }
+
+    pub(super) fn restarts_often(&self, now: Timestamp) -> bool {
+        self.restarts.get(OFTEN - 1).is_some_and(|at| now < at.plus(MEMORY))
+    }
+
+    /// It has no outdated pod and no place. Returns whether its restarts still matter.
+    pub(super) fn keep_only_restarts(&mut self, interval: Duration, now: Timestamp) -> bool {
+        *self =
+            Self { restarts: std::mem::take(&mut self.restarts), own_template: self.own_template, ..Self::default() };
+        self.restarts.first().is_some_and(|at| now < at.plus(MEMORY.max(interval)))
+    }
+
+    /// `leading_since`: a rollout with an earlier timestamp is that of the previous leader.
+    pub(super) fn on_read(&mut self, result: Result<Workload, Obstacle>, leading_since: Timestamp, now: Timestamp) {
+        self.read_at = Some(now);
+        match &result {
+            // A short outage must not look like the end of a rollout.
+            Err(Obstacle::ApiServer(_)) if self.workload().is_some() => return,
+            Err(_) => self.place_until = now,
+            Ok(workload) => {
+                // Later timestamps take no place: a namespace could take all places with them.
+                if let Some(started) = workload.restart_time.filter(|time| *time <= leading_since)
+                    && self.workload().is_none()
+                {
+                    self.place_until = started.plus(PLACE_MAX);
+                }
+                self.follow_rollout(workload, now);
+            }
+        }
+        self.workload = Some(result);
+    }
+
+    fn follow_rollout(&mut self, workload: &Workload, now: Timestamp) {
+        let status = workload.status;
+        if !status.is_rolling_out(workload.is_ordered) {
+            self.progress = None;
+            self.place_until = now;
+            return;
+        }
+        // Until then the numbers are those of the previous template.
+        let new_pods = if status.is_current { status.new_pods } else { 0 };
+        let old_pods = if status.is_current { status.old_pods } else { u64::MAX };
+        let mut best =
+            Progress { template: workload.template, most_new_pods: new_pods, fewest_old_pods: old_pods, at: now };
+        if let Some(earlier) = self.progress.as_ref().filter(|earlier| earlier.template == workload.template) {
+            if new_pods <= earlier.most_new_pods && old_pods >= earlier.fewest_old_pods {
+                best.at = earlier.at;
+            }
+            best.most_new_pods = new_pods.max(earlier.most_new_pods);
+            best.fewest_old_pods = old_pods.min(earlier.fewest_old_pods);
+        }
+        self.progress = Some(best);
+    }
+
+    /// `workload`: the API server's answer to the patch.
+    pub(super) fn on_restarted(&mut self, workload: Workload, now: Timestamp) {
+        let mut restarts = std::mem::take(&mut self.restarts);
+        restarts.insert(0, now);
+        restarts.truncate(OFTEN);
+        *self = Self { restarts, own_template: Some(workload.template), read_at: Some(now), ..Self::default() };
+        self.place_until = now.plus(PLACE_MAX);
+        self.follow_rollout(&workload, now);
+        self.workload = Some(Ok(workload));
+    }
+
+    /// `refusal`: `None` after a conflict, which needs no Event.
+    pub(super) fn on_failed(&mut self, refusal: Option<Obstacle>, now: Timestamp) {
+        self.failures = self.failures.saturating_add(1);
+        self.retry_at = now.plus(RETRY.wait(self.failures, 1.0));
+        self.refusal = refusal;
+    }
+
+    /// Whether an attempt for this pod may start.
+    pub(super) fn is_due(&self, request: &Request, interval: Duration, now: Timestamp) -> bool {
+        let decision = self.workload().map(|workload| self.decide(request, workload, interval, now));
+        decision == Some(RestartState::Due) && self.retry_at <= now
+    }
+
+    pub(super) fn state(&self, request: &Request, interval: Duration, now: Timestamp) -> RestartState {
+        let state = match &self.workload {
+            None => RestartState::Due,
+            Some(Err(obstacle)) => RestartState::Blocked(obstacle.clone()),
+            Some(Ok(workload)) => self.decide(request, workload, interval, now),
+        };
+        match (state, &self.refusal) {
+            (RestartState::Due, Some(refusal)) => RestartState::Blocked(refusal.clone()),
+            (state, _) => state,
+        }
+    }
+
+    fn decide(&self, request: &Request, workload: &Workload, interval: Duration, now: Timestamp) -> RestartState {
+        if let Some(obstacle) = &workload.obstacle {
+            return RestartState::Blocked(obstacle.clone());
+        }
+        let is_older = request.restarted_at != workload.restarted_at;
+        let is_stuck = self.is_stuck(workload, now);
+        // During a rollout, the pod may be a new one that is still starting.
+        let may_be_starting = !is_older && !workload.status.has_completed && !is_stuck;
+        if workload.is_ordered && !request.is_ready && !may_be_starting {
+            return RestartState::Blocked(Obstacle::Unready);
+        }
+        if is_stuck {
+            let is_own_rollout = self.own_template == Some(workload.template);
+            let needs_repeating = is_own_rollout && !is_older && !request.is_ready;
+            if !needs_repeating {
+                return RestartState::Blocked(Obstacle::Stuck);
+            }
+        } else if is_older {
+            return RestartState::Started;
+        } else if self.progress.is_some() {
+            return RestartState::TooSoon;
+        }
+        // The pod has the current timestamp, although it is older than these restarts.
+        if self.restarts.get(UNDONE_MAX - 1).is_some_and(|at| request.created < *at) {
+            return RestartState::Blocked(Obstacle::Undone(workload.operator.clone()));
+        }
+        // The memory counts too, because `kubectl rollout undo` brings an older timestamp back.
+        let of_template = workload.restart_time.filter(|time| *time <= now.plus(MAX_CLOCK_DIFFERENCE));
+        let last_restart = of_template.max(self.restarts.first().copied());
+        if last_restart.is_some_and(|at| now < at.plus(interval)) { RestartState::TooSoon } else { RestartState::Due }
+    }
+
+    fn is_stuck(&self, workload: &Workload, now: Timestamp) -> bool {
+        let Some(progress) = &self.progress else { return false };
+        let has_given_up = workload.status.is_current && workload.status.is_past_deadline;
+        has_given_up || progress.at.plus(STUCK_AFTER + workload.min_ready) <= now
+    }
+}

@@ -1,0 +1,126 @@
+//! What the leader reads about outdated pods and their workloads.
+
+use std::fmt;
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::obstacle::Obstacle;
+use crate::ids::{PodRef, Timestamp};
+
+/// In the pod template. `kubectl rollout restart` sets the same one, so tools and operators already accept it.
+pub const RESTARTED_AT_ANNOTATION: &str = "kubectl.kubernetes.io/restartedAt";
+
+/// A controlling owner, as the object that it owns claims it.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Owner {
+    pub namespace: Arc<str>,
+    pub kind: OwnerKind,
+    pub name: Arc<str>,
+    pub uid: Arc<str>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum OwnerKind {
+    ReplicaSet,
+    Deployment,
+    StatefulSet,
+    DaemonSet,
+}
+
+impl OwnerKind {
+    /// The `kind` of the object.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::ReplicaSet => "ReplicaSet",
+            Self::Deployment => "Deployment",
+            Self::StatefulSet => "StatefulSet",
+            Self::DaemonSet => "DaemonSet",
+        }
+    }
+}
+
+impl fmt::Display for Owner {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} {}", self.kind.as_str(), self.name)
+    }
+}
+
+/// What a restart needs to know about a pod.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Origin {
+    /// Its Deployment, StatefulSet or DaemonSet.
+    pub owner: Result<Owner, Obstacle>,
+    /// The pod's copy of [`RESTARTED_AT_ANNOTATION`].
+    pub restarted_at: Option<Arc<str>>,
+    pub created: Timestamp,
+    pub is_ready: bool,
+}
+
+impl Origin {
+    /// Of a pod that gets no restart.
+    pub fn blocked(obstacle: Obstacle) -> Self {
+        Self { owner: Err(obstacle), restarted_at: None, created: Timestamp::default(), is_ready: true }
+    }
+}
+
+/// A pod that is outdated, and whose replacement could get its secrets.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Request {
+    pub pod: PodRef,
+    pub owner: Owner,
+    pub restarted_at: Option<Arc<str>>,
+    pub created: Timestamp,
+    pub is_ready: bool,
+    /// Of the credentials with which the application has started.
+    pub expires: Option<Timestamp>,
+    /// Of its first report.
+    pub since: Timestamp,
+}
+
+/// A Deployment, StatefulSet or DaemonSet.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Workload {
+    pub reference: Owner,
+    /// `resourceVersion`.
+    pub version: Arc<str>,
+    /// A hash of the pod template.
+    pub template: u64,
+    /// [`RESTARTED_AT_ANNOTATION`], as written.
+    pub restarted_at: Option<Arc<str>>,
+    /// The same, if it is a time.
+    pub restart_time: Option<Timestamp>,
+    /// Why its spec allows no restart.
+    pub obstacle: Option<Obstacle>,
+    /// The kind and name of its own controlling owner.
+    pub operator: Option<Arc<str>>,
+    /// A StatefulSet with `OrderedReady`. It replaces no pod while one is not ready.
+    pub is_ordered: bool,
+    /// `minReadySeconds`.
+    pub min_ready: Duration,
+    pub status: Status,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Status {
+    /// The controller manager has seen the current spec.
+    pub is_current: bool,
+    pub wanted: u64,
+    /// The pods with an earlier template.
+    pub old_pods: u64,
+    pub new_pods: u64,
+    pub available: u64,
+    /// All pods of the current template have once been available, or there is no earlier revision.
+    pub has_completed: bool,
+    /// `ProgressDeadlineExceeded`.
+    pub is_past_deadline: bool,
+}
+
+impl Status {
+    /// A pod with the current template holds up nothing, unless Kubernetes itself waits for it.
+    pub fn is_rolling_out(&self, is_ordered: bool) -> bool {
+        // `kubectl rollout undo` must still lead to the last release that worked.
+        let may_have_failed = !self.has_completed && self.available == 0;
+        let waits_for_a_pod = is_ordered && self.available < self.wanted;
+        !self.is_current || self.old_pods > 0 || may_have_failed || waits_for_a_pod
+    }
+}
