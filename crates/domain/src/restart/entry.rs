@@ -69,6 +69,8 @@ struct Progress {
     most_new_pods: u64,
     fewest_old_pods: u64,
     at: Timestamp,
+    /// Of the last read. Only a read shows that there was no progress since.
+    seen_at: Timestamp,
 }
 
 impl Entry {
@@ -126,8 +128,13 @@ impl Entry {
         // Until then the numbers are those of the previous template.
         let new_pods = if status.is_current { status.new_pods } else { 0 };
         let old_pods = if status.is_current { status.old_pods } else { u64::MAX };
-        let mut best =
-            Progress { template: workload.template, most_new_pods: new_pods, fewest_old_pods: old_pods, at: now };
+        let mut best = Progress {
+            template: workload.template,
+            most_new_pods: new_pods,
+            fewest_old_pods: old_pods,
+            at: now,
+            seen_at: now,
+        };
         if let Some(earlier) = self.progress.as_ref().filter(|earlier| earlier.template == workload.template) {
             if new_pods <= earlier.most_new_pods && old_pods >= earlier.fewest_old_pods {
                 best.at = earlier.at;
@@ -179,7 +186,7 @@ impl Entry {
             return RestartState::Blocked(obstacle.clone());
         }
         let is_older = request.restarted_at != workload.restarted_at;
-        let is_stuck = self.is_stuck(workload, now);
+        let is_stuck = self.is_stuck(workload);
         // During a rollout, the pod may be a new one that is still starting.
         let may_be_starting = !is_older && !workload.status.has_completed && !is_stuck;
         if workload.is_ordered && !request.is_ready && !may_be_starting {
@@ -206,9 +213,9 @@ impl Entry {
         if last_restart.is_some_and(|at| now < at.plus(interval)) { RestartState::TooSoon } else { RestartState::Due }
     }
 
-    fn is_stuck(&self, workload: &Workload, now: Timestamp) -> bool {
+    fn is_stuck(&self, workload: &Workload) -> bool {
         let Some(progress) = &self.progress else { return false };
         let has_given_up = workload.status.is_current && workload.status.is_past_deadline;
-        has_given_up || progress.at.plus(STUCK_AFTER + workload.min_ready) <= now
+        has_given_up || progress.at.plus(STUCK_AFTER + workload.min_ready) <= progress.seen_at
     }
 }

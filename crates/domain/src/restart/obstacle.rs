@@ -70,7 +70,7 @@ impl Obstacle {
             ),
             Self::Unready => Problem::new(
                 "it is not ready, and a StatefulSet with OrderedReady then replaces no pod",
-                format!("delete the pod. For the next time, add a liveness probe, or {IN_PLACE}"),
+                format!("to recover now, delete the pod. For the next time, add a liveness probe, or {IN_PLACE}"),
             ),
             Self::Undone(operator) => {
                 let client =

@@ -59,7 +59,11 @@ fn stuck_is_the_deadline_or_ten_minutes_and_min_ready() {
     let pod = request("a", "web", None);
     let stuck = RestartState::Blocked(Obstacle::Stuck);
     let mut slow = Workload { min_ready: Duration::from_secs(100), ..workload(&pod, None, 1) };
-    let states = [699, 700].map(|now| scheduler([slow.clone()]).state(&pod, at(now)));
+    let states = [699, 700].map(|now| {
+        let mut scheduler = scheduler([slow.clone()]);
+        scheduler.on_read(&pod.owner, Ok(slow.clone()), at(now));
+        scheduler.state(&pod, at(now + 29))
+    });
     assert_eq!(states, [RestartState::TooSoon, stuck.clone()]);
     slow.status.is_past_deadline = true;
     assert_eq!(scheduler([slow]).state(&pod, at(0)), stuck);
@@ -69,7 +73,7 @@ fn stuck_is_the_deadline_or_ten_minutes_and_min_ready() {
 fn pods_that_come_and_go_are_no_progress() {
     let pod = request("a", "web", None);
     let mut scheduler = scheduler([]);
-    for (old_pods, now) in [(2, 0), (3, 200), (2, 400)] {
+    for (old_pods, now) in [(2, 0), (3, 200), (2, 600)] {
         scheduler.on_read(&pod.owner, Ok(workload(&pod, None, old_pods)), at(now));
     }
     assert_eq!(scheduler.state(&pod, at(600)), RestartState::Blocked(Obstacle::Stuck));

@@ -100,7 +100,7 @@ async fn rollout_with_a_wrong_value_is_repeated() {
 async fn unready_stateful_set_is_told_at_once() {
     let rig = Rig::changed(Spec { kind: Kind::OrderedReady, fault: Some(Fault::Unready), ..THREE }).await;
     rig.run_for(20).await;
-    for remedy in ["elete the pod", "liveness probe", "restart-containers"] {
+    for remedy in ["delete the pod", "liveness probe", "restart-containers"] {
         rig.ensure_blocked(remedy);
     }
     for _ in 0..2 {
