@@ -15,7 +15,7 @@ load_servers() {
         copy_libraries "$program" "$root"
     done
     mkdir -p "$root"/{etc,run,var/lib/nginx}
-    cp --parents --recursive --dereference "/usr/share/postgresql/${1##*/}" "$root"
+    cp --parents --recursive --dereference "/usr/share/postgresql/${1##*/}" /usr/share/zoneinfo/UTC "$root"
     printf '%s\n' root:x:0:0::/:/bin/sh postgres:x:1001:1001::/:/bin/sh >"$root/etc/passwd"
     echo root:x:0: >"$root/etc/group"
     chmod -R a+rX "$root"
