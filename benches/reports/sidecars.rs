@@ -26,7 +26,8 @@ pub(super) async fn report_forever(sidecars: &[(IpAddr, String)], query: &str) -
         .with_no_client_auth();
     config.alpn_protocols = vec![PROTOCOL.into()];
     config.resumption = rustls::client::Resumption::disabled();
-    let (connector, start) = (TlsConnector::from(Arc::new(config)), Instant::now());
+    let connector = TlsConnector::from(Arc::new(config));
+    let start = Instant::now();
     let pace = REPEAT_INTERVAL / u32::try_from(sidecars.len())?;
     let due = stream::iter((0..).zip(sidecars.iter().cycle())).then(async |(n, sidecar)| {
         sleep_until(start + pace * n).await;

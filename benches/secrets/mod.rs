@@ -34,11 +34,14 @@ pub(crate) async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Re
         many.push(runs.init_container(Wanted { kv: MANY, ..NOTHING }).await?);
     }
     let median = |runs: &[Run], of: fn(&Run) -> f64| quantile(&mut runs.iter().map(of).collect::<Vec<_>>(), 0.5);
-    let (time, peak) = (|runs| median(runs, |run| run.until_files_ms), |runs| median(runs, |run| run.peak_mib));
-    let (agent_time, agent_peak) = (time(&agent)?, peak(&agent)?);
+    let time = |runs| median(runs, |run| run.until_files_ms);
+    let peak = |runs| median(runs, |run| run.peak_mib);
+    let agent_time = time(&agent)?;
+    let agent_peak = peak(&agent)?;
     report.row("secrets_files_p50_ms", time(&ours)?, "ms", Target::AtMost(agent_time / 5.0), "-");
     report.row("secrets_init_peak_mib", peak(&ours)?, "MiB", Target::AtMost(agent_peak / 40.0), "-");
-    let (few_time, many_time) = (time(&few)?, time(&many)?);
+    let few_time = time(&few)?;
+    let many_time = time(&many)?;
     report.row("secrets_100_to_10_ratio", many_time / few_time, "", Target::AtMost(10.0), "-");
     report.note(format!("secrets: {few_time:.1} ms for {FEW} references, {many_time:.1} ms for {MANY}"));
 
@@ -67,7 +70,9 @@ async fn measure_texts(runs: &mut Runs<'_>, sizes: &Sizes, report: &mut Report) 
         }
     }
     let [line, small, large] = times.map(|mut times| quantile(&mut times, 0.5));
-    let (line, small, large) = (line?, small?, large?);
+    let line = line?;
+    let small = small?;
+    let large = large?;
     let linear = TEXT_BYTES[2] as f64 / TEXT_BYTES[1] as f64;
     report.row("secrets_text_1_mib_to_100_kib_ratio", large / small, "", Target::AtMost(linear), "-");
     report.note(format!(
@@ -78,7 +83,8 @@ async fn measure_texts(runs: &mut Runs<'_>, sizes: &Sizes, report: &mut Report) 
 
 /// The requests of `run` with a token of the section's AppRole, by Vault's audit log: for secrets, and below `auth/`.
 async fn audited(rig: &Rig, run: impl Future<Output = Result<Run>>) -> Result<(usize, usize)> {
-    let (vault, log) = (rig.bed.vault()?, rig.bed.directory().join("secrets-audit.log"));
+    let vault = rig.bed.vault()?;
+    let log = rig.bed.directory().join("secrets-audit.log");
     // Only now, because the log slows Vault down.
     vault.write("sys/audit/secrets", &json!({"type": "file", "options": {"file_path": log}})).await?;
     run.await?;

@@ -69,6 +69,16 @@ async fn failed_release_gets_no_revision() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn failed_release_without_old_pods_gets_no_revision() {
+    let rig = Rig::with(Spec { kind: Kind::Parallel, ..Spec::HEALTHY }).await;
+    rig.api.with(0, |application| application.release(true, rig.env.now()));
+    rig.run_for(10).await;
+    rig.change_secret(false);
+    rig.run_for(700).await;
+    rig.ensure(0, 1);
+}
+
+#[tokio::test(start_paused = true)]
 async fn release_that_replaces_the_pods_needs_no_restart() {
     let rig = Rig::changed(THREE).await;
     rig.api.with(0, |application| application.release(false, rig.env.now()));

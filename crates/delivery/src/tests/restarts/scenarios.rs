@@ -8,7 +8,7 @@ use super::application::{Fault, Spec};
 use super::kubernetes::Kind;
 use super::{Rig, STEP};
 
-/// Enough to find each seeded bug. `KV_SCENARIOS` sets another number.
+/// About ten seconds. `KV_SCENARIOS` sets another number.
 const SCENARIOS: u32 = 150;
 
 /// After the last event: the slowest rollout twice, and the time until it counts as stuck.
