@@ -126,7 +126,14 @@ async fn same_pods(bed: &Testbed) -> Result<()> {
     let release = Release::install(bed, NAMESPACE, &[]).await?;
     let compared = async {
         for (workload, built) in workloads.iter().zip(&built) {
-            let (expected, found) = (admitted(&release, workload).await?, admitted(&release, built).await?);
+            let mut expected = admitted(&release, workload).await?;
+            let found = admitted(&release, built).await?;
+            // A patch cannot list containers or mounts, so only the policy has these two.
+            for container in expected[2]["initContainers"].as_array_mut().into_iter().flatten() {
+                if let Some(env) = container.get_mut("env").and_then(Value::as_array_mut) {
+                    env.retain(|variable| variable["name"] != "INIT_CONTAINERS" && variable["name"] != "POD_MOUNTS");
+                }
+            }
             ensure!(found == expected, "the component makes {found}\n\nand the policy {expected}");
         }
         Ok(())

@@ -37,7 +37,7 @@ pub(super) fn agree() -> Result<()> {
     selected.retain(|name| !MARKERS.contains(&name.as_str()));
 
     let manual = read("docs/label.md")?;
-    let documented = names(between(&manual, "| annotation |", "\n\n")?, r"(?m)(?:^\| |`, )`vault-([a-z-]+)`")?;
+    let documented = names(between(&manual, "| annotation |", "\n\n")?, r"(?m)(?:^\| |, )`vault-([a-z-]+)`")?;
 
     for (place, listed) in
         [("validating.yaml", accepted), ("mutating/", used), ("the component", selected), ("label.md", documented)]

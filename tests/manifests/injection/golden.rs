@@ -62,7 +62,11 @@ async fn admit(release: &Release<'_>, text: &str) -> Result<String> {
     let namespace = pod["metadata"]["namespace"].as_str().unwrap_or(&release.namespace);
     let mut stored = match dry_run(release.bed, namespace, &pod).await? {
         Ok(stored) => stored,
-        Err(message) => return Ok(format!("refused: |-\n  {message}\n")),
+        Err(message) => {
+            // If two policies refuse a pod, the API server names either.
+            let cause = message.split_once("denied request: ").map_or(message.as_str(), |(_, cause)| cause);
+            return Ok(format!("refused: |-\n  {cause}\n"));
+        }
     };
     let metadata = stored["metadata"].as_object_mut().context("no metadata")?;
     metadata.retain(|name, _| ["name", "labels", "annotations"].contains(&name.as_str()));

@@ -1,2 +1,2 @@
 refused: |-
-  pods "web" is forbidden: ValidatingAdmissionPolicy 'golden-kubernetes-vault-validation' with binding 'golden-kubernetes-vault-validation' denied request: The annotation pod.boostport.com/vault-on-change has a URL, but only files can be reloaded: write restart. With hostNetwork, the URL in vault-on-change would reach the node: write restart. See docs/label.md
+  The annotation pod.boostport.com/vault-on-change has a URL, but only files can be reloaded: write restart. With hostNetwork, the URL in vault-on-change would reach the node: write restart. See docs/label.md

@@ -1,2 +1,2 @@
 refused: |-
-  pods "web" is forbidden: ValidatingAdmissionPolicy 'golden-kubernetes-vault-validation' with binding 'golden-kubernetes-vault-validation' denied request: vault-on-change: restart-containers needs Kubernetes 1.36, and the rule RestartAllContainers on the sidecar. Write restart. See docs/rotation.md
+  vault-on-change: restart-containers needs Kubernetes 1.36, and the rule RestartAllContainers on the sidecar. Write restart. See docs/rotation.md
