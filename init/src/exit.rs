@@ -31,6 +31,9 @@ const TERMINATION_LOG: &str = "/dev/termination-log";
 /// The kubelet truncates longer messages.
 const TERMINATION_BYTES_MAX: usize = 4096;
 
+/// The rest of the message is for the attempt, the advice, and the number of further errors.
+const ERRORS_BYTES_MAX: usize = TERMINATION_BYTES_MAX - 512;
+
 /// Kubernetes replaces no pod of a StatefulSet that has never been ready, so a corrected template would have no effect.
 pub(crate) const STATEFUL_SET_ADVICE: &str = "After a change of a StatefulSet, also delete this pod.";
 
@@ -176,6 +179,22 @@ impl ExitError {
         let message = if matches!(self.cause, Cause::Timeout | Cause::Volume) { &text } else { &what };
         leave_message_after(self.attempt.as_deref(), &format!("{}: {message}", self.cause.word()));
         if self.cause == Cause::Restart { log::warning(&text) } else { log::fatal(&text) }
+    }
+}
+
+/// Joins as many errors as fit into the termination message. A log line is shorter, so each error also gets its own.
+pub(crate) fn join_errors(errors: &[String]) -> String {
+    let mut bytes = 0;
+    let fitting = errors.iter().take_while(|error| {
+        let is_first = bytes == 0;
+        bytes += error.len() + 1;
+        is_first || bytes <= ERRORS_BYTES_MAX
+    });
+    let (shown, others) = errors.split_at(fitting.count());
+    errors.iter().skip(1).for_each(|error| log::error(error));
+    match others.len() {
+        0 => shown.join(" "),
+        count => format!("{} The log has {count} more.", shown.join(" ")),
     }
 }
 

@@ -138,7 +138,7 @@ async fn initialize(context: &Context, login: &Login, mut sigterm: Signal, start
     let result = async {
         logged_in?;
         let reads = delivery.write_secrets(&mut sigterm).await?;
-        if context.discards_token() { Ok(()) } else { keep::hand_over(context, reads) }
+        if context.discards_token() { Ok(()) } else { keep::hand_over(context, reads, delivery.mounts().await) }
     };
     let result = result.await;
     delivery.finish(result).await

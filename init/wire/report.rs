@@ -75,9 +75,21 @@ pub struct Report {
     pub edit_refused: bool,
     /// A new value has a special character, and its reference in a file has no `encode`.
     pub not_encoded: bool,
+    rolled_back: bool,
 }
 
 impl Report {
+    /// Whether Vault has returned an older version of a KV secret than the pod had.
+    #[must_use]
+    pub fn is_rolled_back(&self) -> bool {
+        self.rolled_back
+    }
+
+    /// See [`Report::is_rolled_back`]. Version 0.5.0 ignores it.
+    pub fn set_rolled_back(&mut self, rolled_back: bool) {
+        self.rolled_back = rolled_back;
+    }
+
     /// For example `outdated&replaced-expires-in=1200`.
     #[must_use]
     pub fn query(&self) -> String {
@@ -89,6 +101,7 @@ impl Report {
             self.recovered.then(|| "recovered".to_owned()),
             self.edit_refused.then(|| "edit-refused".to_owned()),
             self.not_encoded.then(|| "not-encoded".to_owned()),
+            self.rolled_back.then(|| "rolled-back".to_owned()),
         ];
         parts.into_iter().flatten().collect::<Vec<_>>().join("&")
     }
@@ -103,6 +116,7 @@ impl Report {
                 ("recovered", "") => report.recovered = true,
                 ("edit-refused", "") => report.edit_refused = true,
                 ("not-encoded", "") => report.not_encoded = true,
+                ("rolled-back", "") => report.rolled_back = true,
                 ("failure", code) => report.failure = Some(Failure::ALL.into_iter().find(|one| one.code() == code)?),
                 ("expires-in", seconds) => report.expires_in = Some(seconds.parse().ok()?),
                 ("replaced-expires-in", seconds) => report.replaced_expires_in = Some(seconds.parse().ok()?),
@@ -131,8 +145,8 @@ mod tests {
 
     #[test]
     fn report_is_parsed_from_its_query() {
-        let full =
-            "outdated&failure=no-token&expires-in=0&replaced-expires-in=4294967295&recovered&edit-refused&not-encoded";
+        let full = "outdated&failure=no-token&expires-in=0&replaced-expires-in=4294967295&recovered&edit-refused&not-encoded\
+             &rolled-back";
         assert_eq!(Report::parse(full).unwrap().query(), full);
         for failure in Failure::ALL {
             let report = Report { failure: Some(failure), ..Report::default() };

@@ -35,6 +35,28 @@ pub fn mfa_remedy(mount: &str) -> String {
     format!("take auth/{mount} out of the login enforcement (vault list identity/mfa/login-enforcement)")
 }
 
+/// Whether an error of Vault passes by itself, whatever its status. Many endpoints answer 400 if their storage fails.
+#[must_use]
+pub fn is_temporary(error: &str) -> bool {
+    const LOST_LEADERSHIP: [&str; 8] = [
+        "context canceled",
+        "leadership lost",
+        "leadership transfer in progress",
+        "node is not the leader",
+        "raft is already shutdown",
+        "timed out enqueuing operation",
+        "Vault is in standby mode",
+        SEALED,
+    ];
+    error.contains(KV_UPGRADE) || LOST_LEADERSHIP.iter().any(|words| error.contains(words))
+}
+
+/// The error of a sealed node, also in OpenBao.
+pub const SEALED: &str = "Vault is sealed";
+
+/// A part of the error of a KV store that is being upgraded to version 2.
+pub const KV_UPGRADE: &str = "from non-versioned to versioned data";
+
 /// Whether a word of an error seems to contain a token of Vault or OpenBao, or a JWT such as a service account token.
 #[must_use]
 pub fn has_token(word: &str) -> bool {

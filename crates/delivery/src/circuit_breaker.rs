@@ -10,7 +10,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use domain::announcement::Announcement;
-use domain::backoff::{Backoff, ROLE, VAULT};
+use domain::backoff::{Backoff, ELECTION, ELECTION_FAILURES, ROLE, VAULT};
 use domain::ids::RoleName;
 use domain::vault_error::VaultError;
 
@@ -49,7 +49,9 @@ impl CircuitBreaker {
             self.probing = false;
             let at_least = error.retry_after();
             self.retry_after_at = at_least.map(|_| now);
-            self.open_until = now + self.schedule.wait(self.failures, random).max(at_least.unwrap_or_default());
+            let is_election = error.may_be_election() && self.failures <= ELECTION_FAILURES;
+            let schedule = if is_election { ELECTION } else { self.schedule };
+            self.open_until = now + schedule.wait(self.failures, random).max(at_least.unwrap_or_default());
         }
     }
 }
@@ -176,6 +178,19 @@ mod tests {
         assert!(breakers.allow(&role("b"), at(start, 2000)));
         assert!(breakers.record_result(&role("b"), at(start, 2000), None, at(start, 2001), 0.0));
         assert!(breakers.allow(&role("a"), at(start, 2001)));
+    }
+
+    #[test]
+    fn end_of_an_election_is_noticed_soon() {
+        let start = Instant::now();
+        let mut breakers = CircuitBreakers::new(start);
+        let mut now = start;
+        while now < at(start, 120_000) {
+            let next = fails(&mut breakers, "a", &VaultError::Standby, now);
+            assert!(next - now <= ELECTION.max || now > at(start, 25_000));
+            assert!(next - now > ELECTION.max || now < at(start, 60_000), "a long outage gets few requests");
+            now = next;
+        }
     }
 
     #[test]

@@ -59,6 +59,8 @@ pub enum Announcement {
     InObject(Warning, String),
     /// A copy of a Secret or ConfigMap keeps its last text.
     EditRefused,
+    /// Vault has returned an older version of a KV secret than the pod had.
+    RolledBack,
     RefreshFailed(Failure),
     RefreshRecovered,
     /// The token or a secret in the volumes expires after this time.
@@ -104,6 +106,7 @@ impl Announcement {
             Self::InObject(Warning::NotEncoded, _) => "SecretNotEncoded",
             Self::ReferenceNotResolved(_) | Self::Oversight(_) | Self::InObject(..) => "ReferenceNotResolved",
             Self::EditRefused => "EditNotApplied",
+            Self::RolledBack => "SecretRolledBack",
             Self::RefreshFailed(_) => "SecretRefreshFailed",
             Self::RefreshRecovered => "SecretRefreshRecovered",
             Self::SecretExpiring(_) | Self::ReplacedSecretExpiring(_) => "SecretExpiring",
@@ -155,6 +158,7 @@ impl Announcement {
             Self::Oversight(Oversight::ReferenceInArguments(container)) => format!("The container {container} has a vault: reference in its command or args, where it stays text. Put the reference into an environment variable, and write $(NAME) in its place."),
             Self::InObject(warning, place) => warning.text(place),
             Self::EditRefused => "A Secret or ConfigMap of this pod was edited, but the pod keeps its last text: the edit has a new or invalid reference, or cannot be written. The log of keep has the cause. Restart the pod to get the edit.".into(),
+            Self::RolledBack => "Vault has an older version of a KV secret than this pod had, as after a restored snapshot. The pod follows Vault, and the log of keep names the secret. If that value is outdated, write the current one again: see docs/recovery.md.".into(),
             Self::RefreshFailed(failure) => format!("keep cannot refresh this pod's secrets: {}", sentences(&refresh_problem(*failure))),
             Self::RefreshRecovered => "keep refreshes this pod's secrets again.".into(),
             Self::SecretExpiring(left) => format!("The token or a secret of this pod expires {}, and keep has no new one. The log of keep has the cause.", time_left(*left)),

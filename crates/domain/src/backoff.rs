@@ -21,6 +21,12 @@ pub const ATTEMPT: Backoff = Backoff { initial: Duration::from_secs(1), max: Dur
 /// Vault serves no request: one in 15 s is enough to notice that it works again.
 pub const VAULT: Backoff = Backoff { initial: Duration::from_millis(250), max: Duration::from_secs(15) };
 
+/// Vault may be electing a new active node, and pods should start soon after that.
+pub const ELECTION: Backoff = Backoff { initial: VAULT.initial, max: Duration::from_secs(2) };
+
+/// [`ELECTION`] applies to this many failures in a row, which take about 40 s. An election takes 5 to 15 s.
+pub const ELECTION_FAILURES: u32 = 30;
+
 /// Vault refuses one role: an operator has to create it or to change a policy.
 pub const ROLE: Backoff = Backoff { initial: Duration::from_secs(5), max: Duration::from_secs(60) };
 
@@ -49,7 +55,7 @@ mod tests {
     proptest! {
         #[test]
         fn waits_are_never_zero_never_shrink_and_are_capped(failures in 1u32..10_000, random in 0.0f64..1.0) {
-            for schedule in [DIAL, ATTEMPT, VAULT, ROLE, CRASH_LOOP, RECORD] {
+            for schedule in [DIAL, ATTEMPT, VAULT, ELECTION, ROLE, CRASH_LOOP, RECORD] {
                 let wait = schedule.wait(failures, random);
                 prop_assert!(wait >= schedule.initial / 2);
                 prop_assert!(wait <= schedule.max);

@@ -135,6 +135,11 @@ impl VaultError {
         matches!(self, Self::TimedOut(_) | Self::Unreachable(_) | Self::WrongAnswer(_) | Self::Unavailable { .. })
     }
 
+    /// Whether Vault fails like this while it elects a new active node.
+    pub fn may_be_election(&self) -> bool {
+        self.concerns_all_requests() && !matches!(self, Self::Sealed | Self::RateLimited { .. } | Self::NotLoggedIn(_))
+    }
+
     /// Vault's `Retry-After`, at most [`MAX_RETRY_AFTER`].
     pub fn retry_after(&self) -> Option<Duration> {
         match self {

@@ -204,6 +204,9 @@ impl Machine {
         self.tokens.iter_mut().for_each(|old| old.retry_after_call(now));
         if token.was_called_for {
             self.secrets.retry_after_call(now);
+        } else {
+            token.delay_first_renewal(!self.secrets.is_empty(), self.settings.check_interval, &mut self.jitter);
+            self.secrets.delay_first_renewals(record.id, self.settings.check_interval);
         }
         self.tokens.push(token);
         self.current = Some(record.id);

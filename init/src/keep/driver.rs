@@ -17,9 +17,10 @@ use super::notifier::{Need, Notifier};
 use super::requests::{self, TokenRequest};
 use super::restart_requests;
 use super::schedule::{SecretAction, SecretEvent, SecretNotice};
-use super::secret_driver::SecretDriver;
-use super::token::{Answer, Request, TokenId};
+use super::secret_driver::{Finished, SecretDriver};
+use super::token::{Request, TokenId};
 use super::token_store::TokenStore;
+use super::vault_ca;
 use crate::clock::Clocks;
 use crate::config::OnChange;
 use crate::context::Context;
@@ -80,6 +81,7 @@ pub(crate) async fn run(context: Arc<Context>, login: Login, mut sigterm: Signal
     let seed = entropy::random().unwrap_or(0);
     let machine = Machine::new(settings, saved, current, sources.unwrap_or_default(), now.boot, seed);
     let notifier = Notifier::open(Arc::clone(&context), secrets.as_ref().map(SecretDriver::volumes), seed)?;
+    tokio::spawn(vault_ca::follow(Arc::clone(&context)));
     let mut driver = Driver {
         edits: Edits::open(context.plan.as_deref())?,
         context,
@@ -119,7 +121,10 @@ impl Driver {
                 }
                 Some(ended) = self.requests.join_next() => return ended.map_err(|_| ExitError::panicked())?,
                 Some(ended) = async { self.secrets.as_mut()?.next_event().await } => {
-                    let (event, observation) = ended.map_err(|_| ExitError::panicked())?;
+                    let Finished { event, observation, is_rolled_back } = ended.map_err(|_| ExitError::panicked())?;
+                    if is_rolled_back {
+                        self.notifier.on_rollback();
+                    }
                     if let SecretEvent::Read(..) = event {
                         self.notifier.on_read(observation, self.secrets.as_ref().map(SecretDriver::volumes));
                     }
@@ -135,9 +140,6 @@ impl Driver {
 
     fn handle(&mut self, event: Event) -> End {
         let now = Clocks::read();
-        if let Event::Answered(_, Answer::Renewed { .. } | Answer::Valid(_)) = event {
-            self.copy_vault_cas();
-        }
         for event in self.tokens.new_token(now.boot).map(Event::NewToken).into_iter().chain([event]) {
             self.step_machine(event, now)?;
         }
@@ -260,18 +262,6 @@ impl Driver {
             token: self.tokens.secret(id).expect("the machine uses only tokens that it has not dropped").clone(),
             name: if self.machine.current() == Some(id) { "the token" } else { "a replaced token" },
             deadline: Instant::now() + limit,
-        }
-    }
-
-    /// The application verifies Vault with `ca.crt`, so it must follow a VAULT_CACERT that has just worked.
-    fn copy_vault_cas(&self) {
-        if let Some(pem) = self.context.vault_cas()
-            && token_file::read_cas(&self.context.config.credentials_path).as_ref() != Some(&pem)
-        {
-            match self.context.directory.write(token_file::CA, &pem) {
-                Ok(()) => log::debug("Copied VAULT_CACERT to ca.crt."),
-                Err(failure) => log::error(&failure.what),
-            }
         }
     }
 }

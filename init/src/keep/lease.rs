@@ -13,6 +13,11 @@ const LAST_RENEWAL: Duration = Duration::from_secs(4);
 /// Vault rounds to seconds, and an answer takes time.
 pub(super) const ROUNDING: Duration = Duration::from_secs(2);
 
+/// The first renewal comes within this time, or within this part of the TTL. It shows a missing permission or a low
+/// maximum TTL early.
+const FIRST_RENEWAL_MAX: Duration = Duration::from_secs(180);
+const FIRST_RENEWAL_PART: u32 = 6;
+
 pub(super) struct Lease {
     /// What a renewal gives while the maximum TTL is far.
     pub(super) length: Duration,
@@ -39,6 +44,15 @@ impl Lease {
             renews_early: false,
             unconfirmed_until,
         }
+    }
+
+    /// The init container has just got the lease. A renewal is a write in Vault, and many pods may start together.
+    /// Returns when the first request is due.
+    pub(super) fn delay_first_renewal(&mut self, check_interval: Duration, jitter: &mut Jitter) -> Time {
+        let longest = FIRST_RENEWAL_MAX.min(self.length / FIRST_RENEWAL_PART).min(check_interval);
+        let due = (self.expires + jitter.spread(longest)).saturating_sub(self.length);
+        self.renew_at = self.renew_at.map(|at| at.max(due));
+        due
     }
 
     /// From then on, the lease has certainly ended.

@@ -11,6 +11,7 @@
 //! | `hold.rs`, `container_restart.rs` | how long new files wait for a restart, and when the kubelet must restart the pod. No I/O |
 //! | `notifier.rs`, `restart_requests.rs` | send those requests |
 //! | `edits.rs` | copies follow the edits of their Secrets and ConfigMaps |
+//! | `vault_ca.rs` | `ca.crt` follows the CAs that the kubelet puts into the pod |
 //! | `application.rs` | whether the application has the latest values |
 //! | `tests/` | a model of Vault and the controller that tests the decisions, and bugs that it must find |
 
@@ -36,6 +37,7 @@ mod secret_state;
 mod tests;
 mod token;
 mod token_store;
+mod vault_ca;
 
 pub(crate) use self::driver::run;
 pub(crate) use self::secret_state::{hand_over, secret_problem};

@@ -31,8 +31,8 @@ use crate::secrets::write_files::Volumes;
 /// While the pod waits for a restart, so that a read comes before each repeated report. The new value may be deleted.
 const READ_AGAIN_AFTER: Duration = Duration::from_secs(25);
 
-/// How long a new value that needs an encoding is reported. One report may get lost.
-const NOT_ENCODED_FOR: Duration = Duration::from_secs(60);
+/// How long a warning about a new value is reported. One report may get lost.
+const WARN_FOR: Duration = Duration::from_secs(60);
 
 /// What the driver must do for the notifier.
 pub(super) enum Need {
@@ -65,6 +65,7 @@ pub(super) struct Notifier {
     /// Those that the init container or `keep` has warned of.
     fragile_places: Vec<String>,
     not_encoded_until: Time,
+    rolled_back_until: Time,
     requests: JoinSet<Completed>,
     /// The time of the last step.
     now: Time,
@@ -104,6 +105,7 @@ impl Notifier {
             read_again_at: None,
             fragile_places: volumes.map(Volumes::fragile_places).unwrap_or_default(),
             not_encoded_until: Time::ZERO,
+            rolled_back_until: Time::ZERO,
             requests: JoinSet::new(),
             now: Time::ZERO,
             has_logged: false,
@@ -121,15 +123,24 @@ impl Notifier {
         let places = volumes.map(Volumes::fragile_places).unwrap_or_default();
         for place in places.iter().filter(|place| !self.fragile_places.contains(place)) {
             log::warning(&Warning::NotEncoded.text(place));
-            self.not_encoded_until = self.now + NOT_ENCODED_FOR;
+            self.not_encoded_until = self.now + WARN_FOR;
         }
         self.fragile_places = places;
+    }
+
+    /// Vault has returned an older version of a KV secret than before.
+    pub(super) fn on_rollback(&mut self) {
+        self.rolled_back_until = self.now + WARN_FOR;
     }
 
     /// Starts the requests that are due.
     pub(super) fn step(&mut self, machine: &Machine, edit_refused: bool, now: Time) -> Vec<Need> {
         self.now = now;
-        self.reporter.warnings = Warnings { edit_refused, not_encoded: now < self.not_encoded_until };
+        self.reporter.warnings = Warnings {
+            edit_refused,
+            not_encoded: now < self.not_encoded_until,
+            rolled_back: now < self.rolled_back_until,
+        };
         let mut needs = self.step_reload(now);
         let mut health = machine.health(&self.usages());
         if self.context.restarts_on_change() {

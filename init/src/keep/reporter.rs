@@ -42,6 +42,7 @@ pub(super) enum ReportAnswer {
 pub(super) struct Warnings {
     pub(super) edit_refused: bool,
     pub(super) not_encoded: bool,
+    pub(super) rolled_back: bool,
 }
 
 /// A report without its times, which change each second.
@@ -181,6 +182,7 @@ impl Reporter {
             replaced.filter(|_| self.current.replaced_expires).map(|replaced| seconds_until(replaced.expires));
         report.edit_refused = self.current.warnings.edit_refused;
         report.not_encoded = self.current.warnings.not_encoded;
+        report.set_rolled_back(self.current.warnings.rolled_back);
         report.recovered = self.accepted.has_trouble() && !self.current.has_trouble();
         report
     }

@@ -74,6 +74,7 @@ impl TokenRequest {
             match vault.lookup_self(&self.token.0, self.deadline).await {
                 Ok(found) => {
                     note_uses(found.num_uses != 0);
+                    log::debug(&format!("Vault accepts {}.", self.name));
                     return Ok(Answer::Valid((found.ttl > 0).then(|| seconds(found.ttl))));
                 }
                 Err(error) if classify(&error) == Answer::Forbidden => undecided = Answer::Forbidden,
@@ -127,13 +128,18 @@ impl TokenRequest {
 
     /// A new client for each request: the files may have changed, and no connection should stay open for hours.
     pub(super) fn vault(&self) -> Result<Vault, VaultError> {
-        let config = &self.context.config;
-        let permanent = |why: String| VaultError::Permanent(why.into());
-        let endpoint = Endpoint::parse(&self.vault_addr).map_err(|why| permanent(why.to_string()))?;
-        let options = token_file::read_options(&config.credentials_path).map_err(|e| permanent(e.to_string()))?;
-        let bundle = self.context.vault_cas().or_else(|| token_file::read_cas(&config.credentials_path));
-        Vault::new(config, endpoint, bundle.as_deref(), &options, None).map_err(|why| permanent(why.to_string()))
+        let bundle = self.context.vault_cas().or_else(|| token_file::read_cas(&self.context.config.credentials_path));
+        client(&self.context, &self.vault_addr, bundle.as_deref())
     }
+}
+
+/// A client with the namespace and the server name of the latest login.
+pub(super) fn client(context: &Context, address: &str, bundle: Option<&[u8]>) -> Result<Vault, VaultError> {
+    let config = &context.config;
+    let permanent = |why: String| VaultError::Permanent(why.into());
+    let endpoint = Endpoint::parse(address).map_err(|why| permanent(why.to_string()))?;
+    let options = token_file::read_options(&config.credentials_path).map_err(|e| permanent(e.to_string()))?;
+    Vault::new(config, endpoint, bundle, &options, None).map_err(|why| permanent(why.to_string()))
 }
 
 pub(super) fn classify(error: &VaultError) -> Answer {

@@ -20,9 +20,18 @@ pub(super) struct Jitter(pub(super) u64);
 
 impl Jitter {
     pub(super) fn apply(&mut self, wait: Duration) -> Duration {
+        wait - wait / 1000 * self.percent()
+    }
+
+    /// A time between a fifth of `longest` and all of it.
+    pub(super) fn spread(&mut self, longest: Duration) -> Duration {
+        longest - longest * 4 / 5 * self.percent() / 100
+    }
+
+    fn percent(&mut self) -> u32 {
         // Knuth's linear congruential generator. Its high bits are the good ones.
         self.0 = self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-        wait - wait / 1000 * ((self.0 >> 33) % 101) as u32
+        ((self.0 >> 33) % 101) as u32
     }
 }
 

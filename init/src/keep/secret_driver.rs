@@ -1,5 +1,6 @@
 //! Performs the machine's actions for secrets. A value exists only in the task that reads it and writes its files.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use tokio::task::{JoinError, JoinSet};
@@ -18,6 +19,7 @@ use crate::log;
 use crate::secrets::plan::{Plan, Usage};
 use crate::secrets::read_vault::lifetime::Lifetime;
 use crate::secrets::read_vault::values::Values;
+use crate::secrets::read_vault::version::KvVersion;
 use crate::secrets::read_vault::{self, Mounts};
 use crate::secrets::write_files::Volumes;
 use crate::vault::VaultError;
@@ -39,15 +41,24 @@ enum Completed {
     Read {
         source: SourceId,
         lifetime: Lifetime,
+        version: Option<KvVersion>,
         is_written: bool,
         observation: Option<Observation>,
     },
     Other(SecretEvent),
 }
 
+/// What a request has shown, for the machine and for the notifier.
+pub(super) struct Finished {
+    pub(super) event: SecretEvent,
+    pub(super) observation: Option<Observation>,
+    pub(super) is_rolled_back: bool,
+}
+
 pub(super) struct SecretDriver {
     shared: Arc<Shared>,
     leases: LeaseIds,
+    versions: BTreeMap<String, KvVersion>,
     requests: JoinSet<Completed>,
 }
 
@@ -82,11 +93,12 @@ impl SecretDriver {
             record
         });
         let records: Vec<_> = records.collect();
-        let common = Arc::default();
+        let known_mounts = || Arc::new(Mounts::with(&state.mounts));
+        let common = known_mounts();
         let mounts =
-            records.iter().map(|record| record.valid_until.map_or_else(|| Arc::clone(&common), |_| Arc::default()));
+            records.iter().map(|record| record.valid_until.map_or_else(|| Arc::clone(&common), |_| known_mounts()));
         let shared = Arc::new(Shared { mounts: mounts.collect(), plan, volumes });
-        Ok((Self { shared, leases: state.leases, requests: JoinSet::new() }, records))
+        Ok((Self { shared, leases: state.leases, versions: state.versions, requests: JoinSet::new() }, records))
     }
 
     pub(super) fn volumes(&self) -> &Volumes {
@@ -94,14 +106,29 @@ impl SecretDriver {
     }
 
     /// `None`: no request is under way.
-    pub(super) async fn next_event(&mut self) -> Option<Result<(SecretEvent, Option<Observation>), JoinError>> {
+    pub(super) async fn next_event(&mut self) -> Option<Result<Finished, JoinError>> {
         Some(self.requests.join_next().await?.map(|completed| match completed {
-            Completed::Read { source, lifetime, is_written, observation } => {
+            Completed::Read { source, lifetime, version, is_written, observation } => {
                 let outcome = if is_written { Outcome::Delivered } else { Outcome::Unwritable };
-                (SecretEvent::Read(source, outcome(self.leases.register(lifetime))), observation)
+                let event = SecretEvent::Read(source, outcome(self.leases.register(lifetime)));
+                let is_rolled_back = version.is_some_and(|version| self.record_version(source, version));
+                Finished { event, observation, is_rolled_back }
             }
-            Completed::Other(event) => (event, None),
+            Completed::Other(event) => Finished { event, observation: None, is_rolled_back: false },
         }))
+    }
+
+    /// Returns whether the version is older than that of the last read.
+    fn record_version(&mut self, source: SourceId, version: KvVersion) -> bool {
+        let source = &self.shared.plan.sources[source];
+        let last = self.versions.insert(source.to_string(), version);
+        let Some(last) = last.filter(|last| version.is_older_than(*last)) else { return false };
+        log::warning(&format!(
+            "Vault has gone back from version {} of {source} to the older version {}, as after a restored snapshot. The pod \
+             follows Vault. If that value is outdated, write the current one again: see docs/recovery.md.",
+            last.number, version.number
+        ));
+        true
     }
 
     /// `holds_back`: new KV values must stay out of the files.
@@ -143,6 +170,8 @@ impl SecretDriver {
             owners: owners.into_iter().filter_map(|id| Some((id, tokens.secret(id)?.clone()))).collect(),
             sources: self.shared.plan.sources.iter().map(ToString::to_string).zip(records).collect(),
             leases: self.leases.clone(),
+            mounts: Vec::new(),
+            versions: self.versions.clone(),
         };
         if let Err(failure) = state.write(&context.directory, now) {
             log::error(&format!("{} `ready` does not learn of renewals, and may fail.", failure.what));
@@ -196,7 +225,13 @@ impl Shared {
         if let Err(failure) = &written {
             log::error(&format!("{} The last files stay.", failure.what));
         }
-        Ok(Completed::Read { source: id, lifetime, is_written: written.is_ok(), observation: written.ok().flatten() })
+        Ok(Completed::Read {
+            source: id,
+            lifetime,
+            version: values.version,
+            is_written: written.is_ok(),
+            observation: written.ok().flatten(),
+        })
     }
 
     fn observe_and_write(&self, id: SourceId, values: &Values, may_hold_back: bool) -> Result<Observation, ExitError> {

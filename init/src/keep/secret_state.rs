@@ -2,6 +2,7 @@
 //!
 //! It has leases, their tokens and times, but no values. Times are in Unix time, because they outlive the process.
 
+use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
 use std::time::Duration;
@@ -17,7 +18,9 @@ use crate::exit::{Cause, ExitError};
 use crate::files::directory::{Directory, read_file};
 use crate::files::{KNOWN_VERSION, SECRET_STATE, token_file};
 use crate::secrets::deliver::Read;
+use crate::secrets::read_vault::Mount;
 use crate::secrets::read_vault::lifetime::Lifetime;
+use crate::secrets::read_vault::version::KvVersion;
 use crate::vault::Secret;
 
 /// Five leases for each of the most references, with a wide margin.
@@ -33,6 +36,12 @@ pub(super) struct State {
     pub(super) sources: Vec<(String, SourceRecord)>,
     pub(super) leases: LeaseIds,
     pub(super) owners: Vec<(TokenId, Secret)>,
+    /// Only the init container writes them, so a `keep` that restarts looks them up. Version 0.5.0 ignores them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) mounts: Vec<Mount>,
+    /// The latest read of each KV source has returned this version. Version 0.5.0 ignores them.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(super) versions: BTreeMap<String, KvVersion>,
 }
 
 /// The `lease_id` for which each [`LeaseId`] stands.
@@ -113,7 +122,7 @@ impl State {
 }
 
 /// Leaves the state for `keep`.
-pub(crate) fn hand_over(context: &Context, reads: Vec<Read>) -> Result<(), ExitError> {
+pub(crate) fn hand_over(context: &Context, reads: Vec<Read>, mounts: Vec<Mount>) -> Result<(), ExitError> {
     // After a restart of the node, the application starts with the new files.
     context.directory.remove(KNOWN_VERSION)?;
     let now = Clocks::read();
@@ -121,8 +130,9 @@ pub(crate) fn hand_over(context: &Context, reads: Vec<Read>) -> Result<(), ExitE
     let token = token_file::read(&context.config.credentials_path)
         .map_err(|e| ExitError::new(Cause::Directory, format!("Cannot read {}: {e}.", token_file::NAME)))?;
     let (_, token_expires) = super::token_store::lease_of(&token, now.boot);
-    let mut state = State::default();
-    for Read { id, source, lifetime, asked } in reads {
+    let mut state = State { mounts, ..State::default() };
+    for Read { id, source, lifetime, version, asked } in reads {
+        state.versions.extend(version.map(|version| (source.to_string(), version)));
         let lifetime = state.leases.register(context.scheduled_lifetime(id, lifetime));
         let mut record = SourceRecord::new(lifetime, asked.boot, owner, context.refresh_interval());
         if let Some(lease) = record.current {

@@ -145,6 +145,14 @@ impl Token {
         }
     }
 
+    /// A token that has read no secret is still looked up at once, which shows whether it works from this pod.
+    pub(super) fn delay_first_renewal(&mut self, has_secrets: bool, check_interval: Duration, jitter: &mut Jitter) {
+        let due = self.lease.delay_first_renewal(check_interval, jitter);
+        if has_secrets {
+            self.check_at = self.check_at.max(due);
+        }
+    }
+
     pub(super) fn id(&self) -> TokenId {
         self.record.id
     }

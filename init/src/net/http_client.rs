@@ -17,7 +17,7 @@ use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
-use tokio::task::JoinHandle;
+use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout, timeout_at};
 use tokio_rustls::TlsConnector;
 use wire::words;
@@ -31,8 +31,15 @@ use super::resolve::{self, LookupError};
 /// The time limit for one address. Shorter than the limit of a request, so that the next address is tried.
 pub(crate) const CONNECT_MAX: Duration = Duration::from_secs(3);
 
+/// A frozen server accepts a connection, but never finishes the handshake. After this time another connection starts,
+/// for which a load balancer may choose another server. The first one continues, because the network may only be slow.
+const NEXT_CONNECTION_AFTER: Duration = Duration::from_secs(2);
+
+/// With one frozen server of three, all of these connections reach it once in 6,561 requests.
+const PARALLEL_CONNECTIONS_MAX: u32 = 8;
+
 /// For a connection that no request waits for yet. After a failure, the request opens its own, and reports the error.
-const OPEN_EARLY_MAX: Duration = Duration::from_secs(3);
+const OPEN_EARLY_MAX: Duration = NEXT_CONNECTION_AFTER.saturating_mul(PARALLEL_CONNECTIONS_MAX);
 
 /// The longest answer, except for secrets. Those of Vault have about a kilobyte.
 const ANSWER_BYTES_MAX: usize = 1 << 20;
@@ -116,8 +123,8 @@ pub(crate) struct Client {
     tls: Option<Arc<ClientConfig>>,
     proxy: Option<(Proxy, Option<Arc<ClientConfig>>)>,
     connection: Option<Sender>,
-    /// A connection that is opened before its first request.
-    opening: Option<JoinHandle<Option<Sender>>>,
+    /// A connection that is opened before its first request. The set cancels its task when it is dropped.
+    opening: JoinSet<Option<Sender>>,
 }
 
 impl Client {
@@ -128,7 +135,7 @@ impl Client {
         tls: Option<Arc<ClientConfig>>,
         proxy: Option<(Proxy, Option<Arc<ClientConfig>>)>,
     ) -> Self {
-        Self { endpoint, server_name, tls, proxy, connection: None, opening: None }
+        Self { endpoint, server_name, tls, proxy, connection: None, opening: JoinSet::new() }
     }
 
     pub(crate) fn another(&self) -> Self {
@@ -138,12 +145,23 @@ impl Client {
     /// Like [`Client::another`], but it starts to connect now.
     pub(crate) fn another_opening(&self) -> Self {
         let client = self.another();
-        let opening = tokio::spawn(async move { client.open(Instant::now() + OPEN_EARLY_MAX).await.ok() });
-        Self { opening: Some(opening), ..self.another() }
+        let mut opening = JoinSet::new();
+        opening.spawn(async move { client.open(Instant::now() + OPEN_EARLY_MAX).await.ok() });
+        Self { opening, ..self.another() }
     }
 
     pub(crate) fn endpoint(&self) -> &Endpoint {
         &self.endpoint
+    }
+
+    /// The next request opens a new connection.
+    pub(crate) fn disconnect(&mut self) {
+        self.connection = None;
+    }
+
+    /// Verifies the server's certificate, and sends no request.
+    pub(crate) async fn try_connection(&self, deadline: Instant) -> Result<(), Error> {
+        self.open(deadline).await.map(drop)
     }
 
     /// Sends one request. Never retries.
@@ -212,8 +230,9 @@ impl Client {
     /// Returns the open connection, or opens one.
     async fn connected(&mut self, deadline: Instant) -> Result<Sender, Error> {
         let late = |_| Error::Timeout { sent: false };
-        if let Some(opening) = self.opening.take() {
-            self.connection = timeout_at(deadline, opening).await.map_err(late)?.ok().flatten();
+        let mut opening = std::mem::take(&mut self.opening);
+        if let Some(opened) = timeout_at(deadline, opening.join_next()).await.map_err(late)? {
+            self.connection = opened.ok().flatten();
         }
         if let Some(mut sender) = self.connection.take()
             && timeout_at(deadline, sender.ready()).await.map_err(late)?.is_ok()
@@ -223,14 +242,28 @@ impl Client {
         self.open(deadline).await
     }
 
-    async fn open(&self, deadline: Instant) -> Result<Sender, Error> {
-        let first_hop = self.proxy.as_ref().map_or(&self.endpoint, |(proxy, _)| &proxy.endpoint);
-        let addresses = addresses(&first_hop.host, deadline).await?;
-        timeout_at(deadline, self.connect(first_hop, addresses)).await.map_err(|_| Error::Timeout { sent: false })?
+    fn first_hop(&self) -> &Endpoint {
+        self.proxy.as_ref().map_or(&self.endpoint, |(proxy, _)| &proxy.endpoint)
     }
 
-    async fn connect(&self, first_hop: &Endpoint, addresses: Vec<IpAddr>) -> Result<Sender, Error> {
-        let tcp = Box::new(dial(first_hop, addresses).await?);
+    /// Returns the result of the first connection that succeeds or fails.
+    async fn open(&self, deadline: Instant) -> Result<Sender, Error> {
+        let addresses = addresses(&self.first_hop().host, deadline).await?;
+        let time_left = deadline.saturating_duration_since(Instant::now());
+        let interval = NEXT_CONNECTION_AFTER.min(time_left / PARALLEL_CONNECTIONS_MAX);
+        let mut connections = JoinSet::new();
+        for number in 1..=PARALLEL_CONNECTIONS_MAX {
+            connections.spawn(self.another().connect(addresses.clone()));
+            let until = if number == PARALLEL_CONNECTIONS_MAX { deadline } else { Instant::now() + interval };
+            if let Ok(Some(ended)) = timeout_at(until.min(deadline), connections.join_next()).await {
+                return ended.map_err(|panic| Error::Connect(panic.to_string().into()))?;
+            }
+        }
+        Err(Error::Timeout { sent: false })
+    }
+
+    async fn connect(self, addresses: Vec<IpAddr>) -> Result<Sender, Error> {
+        let tcp = Box::new(dial(self.first_hop(), addresses).await?);
         let stream: Box<dyn Stream> = match &self.proxy {
             None => tcp,
             Some((proxy, tls)) => {

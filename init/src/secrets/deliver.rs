@@ -13,11 +13,12 @@ use wire::report::expiry_line;
 use wire::warning::Warning;
 
 use super::plan::Plan;
-use super::read_vault::ReadError;
 use super::read_vault::lifetime::Lifetime;
 use super::read_vault::reader::{Fetched, Reader};
+use super::read_vault::version::KvVersion;
+use super::read_vault::{Mount, ReadError};
 use super::revoke::revoke;
-use super::write_files::Volumes;
+use super::write_files::{Volumes, entry_errors};
 use crate::clock::{Clocks, FOREVER};
 use crate::exit::{self, Cause, ExitError};
 use crate::files::directory::Directory;
@@ -42,6 +43,7 @@ pub(crate) struct Read<'a> {
     pub(crate) id: usize,
     pub(crate) source: &'a Source,
     pub(crate) lifetime: Lifetime,
+    pub(crate) version: Option<KvVersion>,
     /// Just before the request.
     pub(crate) asked: Clocks,
 }
@@ -71,20 +73,25 @@ impl<'a> Delivery<'a> {
     pub(crate) async fn write_secrets(&mut self, sigterm: &mut Signal) -> Result<Vec<Read<'a>>, ExitError> {
         let plan = &self.volumes.plan;
         check_uses(plan, &self.login)?;
-        let answers = tokio::select! {
+        let (answers, failures) = tokio::select! {
             answers = self.reader.read_all() => answers?,
             _ = sigterm.recv() => return Err(ExitError::new(Cause::Terminated, "Terminated while reading the secrets.")),
         };
-        write_files(self.volumes, answers)?;
+        write_files(self.volumes, answers, failures)?;
         let read = |answer: &Fetched| Read {
             id: answer.source,
             source: &plan.sources[answer.source],
             lifetime: answer.lifetime.clone(),
+            version: answer.values.version,
             asked: answer.asked,
         };
         let reads = answers.iter().map(read).collect();
         token_file::write_uses(self.credentials, &self.login, self.reader.tries())?;
         Ok(reads)
+    }
+
+    pub(crate) async fn mounts(&self) -> Vec<Mount> {
+        self.reader.mounts().await
     }
 
     /// After a failure, removes the files and revokes the token.
@@ -136,17 +143,22 @@ fn check_uses(plan: &Plan, login: &LoginAnswer) -> Result<(), ExitError> {
     Err(ExitError::new(Cause::Secret, what))
 }
 
-fn write_files(volumes: &Volumes, answers: &[Fetched]) -> Result<(), ExitError> {
+/// `failures`: the messages of the sources that could not be read.
+fn write_files(volumes: &Volumes, answers: &[Fetched], mut failures: Vec<String>) -> Result<(), ExitError> {
     let plan = &volumes.plan;
-    if let Some(leased) = answers.iter().find(|answer| matches!(answer.lifetime, Lifetime::Lease { .. }))
-        && plan.discard_token
-    {
+    let values: Vec<_> = answers.iter().map(|answer| (answer.source, &answer.values)).collect();
+    failures.extend(entry_errors(plan, &values));
+    if plan.discard_token {
         let why = "it has a lease, which would end with the token. Remove DISCARD_TOKEN, or this reference";
-        return Err(ExitError::new(Cause::Secret, ReadError::new(&plan.sources[leased.source], why).text));
+        let leased = answers.iter().filter(|answer| matches!(answer.lifetime, Lifetime::Lease { .. }));
+        failures.extend(leased.map(|answer| ReadError::new(&plan.sources[answer.source], why).text));
+    }
+    if !failures.is_empty() {
+        return Err(ExitError::new(Cause::Secret, exit::join_errors(&failures)));
     }
     // The files of an earlier run would take up space, and no container reads them now.
     volumes.clear()?;
-    volumes.update(&answers.iter().map(|answer| (answer.source, &answer.values)).collect::<Vec<_>>())?;
+    volumes.update(&values)?;
     log::debug(&format!("Wrote the secrets of {} paths.", answers.len()));
     Ok(())
 }

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use hyper::Method;
 use hyper::header::{CONTENT_TYPE, HeaderMap, HeaderName, HeaderValue};
+use hyper::{Method, StatusCode};
 use jiff::Timestamp;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -11,7 +11,8 @@ use tokio::time::Instant;
 use wire::words;
 use zeroize::Zeroizing;
 
-use super::response::{CallError, VaultError, age, classify, date, same_server_path, unexpected, wait_before_retry};
+use super::response::{CallError, RedirectError, VaultError, age, classify, date, same_server_path, unexpected};
+use super::retry::{self, CONNECTIONS_PER_TRY, GracePeriod, Retries};
 use crate::config::Config;
 use crate::net::endpoint::Endpoint;
 use crate::net::http_client::{CONNECT_REMEDY, Client, Error, Problem, Reply, RequestParts};
@@ -28,11 +29,8 @@ pub(crate) enum SetupError {
     Namespace,
 }
 
-/// How long lookups repeat before a wrapping token counts as unknown. A standby that serves reads (Vault Enterprise,
-/// OpenBao) replicates a write of the active node within milliseconds, or within a second under load.
-pub(crate) const UNKNOWN_FOR: Duration = Duration::from_millis(1500);
-
-pub(crate) const UNKNOWN_WAIT: Duration = Duration::from_millis(250);
+/// The limit for one lookup. If Vault hangs, a second try fits into the time.
+const LOOKUP_TRY_MAX: Duration = Duration::from_secs(5);
 
 /// The writes that a node must have replicated before it answers.
 const X_VAULT_INDEX: HeaderName = HeaderName::from_static("x-vault-index");
@@ -77,7 +75,30 @@ pub(super) struct Call<'a> {
     pub(super) body: Zeroizing<Vec<u8>>,
     /// Removed from error texts, because an answer may repeat them.
     pub(super) secrets: &'a [&'a str],
-    pub(super) try_max: Option<Duration>,
+    pub(super) kind: CallKind,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum CallKind {
+    Other,
+    /// It changes nothing, so a try that hangs is soon given up.
+    Lookup,
+    /// It is not repeated if it may have spent the secret_id. Five refused logins would lock the AppRole for all pods.
+    AppRoleLogin,
+    /// Its answer may be long, and must not come from a cache.
+    ReadSecret,
+}
+
+pub(super) struct FailedTry {
+    pub(super) cause: CallError,
+    /// The body of a 404.
+    pub(super) not_found: Option<Zeroizing<Vec<u8>>>,
+}
+
+impl From<CallError> for FailedTry {
+    fn from(cause: CallError) -> Self {
+        Self { cause, not_found: None }
+    }
 }
 
 impl Vault {
@@ -134,78 +155,111 @@ impl Vault {
         Self { client, spares: Vec::new(), namespace: self.namespace.clone(), index: self.index.clone(), ..*self }
     }
 
+    /// Checks that the CAs verify Vault's certificate.
+    pub(crate) async fn try_connection(&self, deadline: Instant) -> Result<(), VaultError> {
+        self.client.try_connection(deadline).await.map_err(|error| self.no_answer(error).error)
+    }
+
     /// Sends a request, and retries until `deadline` if that can help.
     pub(super) async fn call(&mut self, call: &Call<'_>, deadline: Instant) -> Result<Zeroizing<Vec<u8>>, CallError> {
+        let mut retries = Retries::until(deadline);
         let mut lost = false;
         let mut earlier = None;
-        let mut unknown_since = None;
-        for tries in 0.. {
-            let this_try = call.try_max.map_or(deadline, |max| deadline.min(Instant::now() + max));
-            let failed = match self.once(call, this_try).await {
+        loop {
+            let this_try = if call.kind == CallKind::Lookup { Instant::now() + LOOKUP_TRY_MAX } else { deadline };
+            let failed = match self.once(call, this_try.min(deadline)).await {
                 Ok(body) => return Ok(body),
                 Err(failed) => failed,
             };
-            lost |= failed.lost;
+            lost |= failed.lost && call.kind != CallKind::Lookup;
+            let wait = if lost && call.kind == CallKind::AppRoleLogin {
+                None
+            } else if failed.error.is_unknown_token() && !lost {
+                retries.wait_within(GracePeriod::ONE_NODE)
+            } else {
+                retries.wait_after(&failed.error)
+            };
             // The earlier error says more than a timeout.
-            let error = match (failed.error, earlier.take()) {
+            let error = match (failed.error, earlier) {
                 (VaultError::Timeout(_), Some(earlier)) => earlier,
                 (error, _) => error,
-            };
-            let jitter = crate::entropy::random().unwrap_or(0);
-            let left = deadline.saturating_duration_since(Instant::now());
-            let wait = if error.is_unknown_token() && !lost {
-                let since: Instant = *unknown_since.get_or_insert_with(Instant::now);
-                (since.elapsed() < UNKNOWN_FOR.min(left)).then_some(UNKNOWN_WAIT)
-            } else {
-                wait_before_retry(&error, tries, jitter, left)
             };
             let Some(wait) = wait else { return Err(CallError { error, lost }) };
             crate::log::debug(&format!("{} failed, trying again in {wait:?}: {}", call.path, error.text()));
             earlier = Some(error);
             tokio::time::sleep(wait).await;
         }
-        // The loop always returns.
-        Err(CallError { error: VaultError::Unreachable("no retries left".into()), lost })
     }
 
     pub(super) async fn once(&mut self, call: &Call<'_>, deadline: Instant) -> Result<Zeroizing<Vec<u8>>, CallError> {
-        let reply = self.send(call, false, deadline).await?;
-        if reply.status.is_success() {
-            Ok(reply.body)
-        } else {
-            Err(classify(&reply, self.client.endpoint(), call.secrets))
-        }
+        self.send(call, deadline).await.map_err(|failed| failed.cause)
     }
 
-    /// Returns the first answer that is not a redirect.
-    pub(super) async fn send(
-        &mut self,
-        call: &Call<'_>,
-        reads_secret: bool,
-        deadline: Instant,
-    ) -> Result<Reply, CallError> {
-        let seen = |error| CallError { error, lost: false };
-        let answer_max = reads_secret.then_some(SECRET_BYTES_MAX);
-        let mut path = format!("{}/v1/{}", self.client.endpoint().base, call.path);
-        for _ in 0..=REDIRECTS_MAX {
-            let mut headers = self.headers(call.token).map_err(seen)?;
-            if reads_secret {
-                // The cache of Vault Proxy answers an equal request with the credentials that are to be replaced.
-                headers.insert(X_REQUEST_ID, crate::entropy::random().unwrap_or(0).into());
+    /// One try. It leaves a node that is out of service for another one.
+    pub(super) async fn send(&mut self, call: &Call<'_>, deadline: Instant) -> Result<Zeroizing<Vec<u8>>, FailedTry> {
+        let mut result = self.send_to_one_node(call, deadline).await;
+        for _ in 1..CONNECTIONS_PER_TRY {
+            let earlier = match result {
+                Err(failed) if retry::tries_another_node(&failed.cause) => failed.cause.error,
+                _ => break,
+            };
+            crate::log::debug(&format!("{} failed, trying another connection: {}", call.path, earlier.text()));
+            result = self.send_to_one_node(call, deadline).await;
+            // The earlier error says more than a timeout.
+            if let Err(FailedTry { cause: CallError { error: error @ VaultError::Timeout(_), .. }, .. }) = &mut result {
+                *error = earlier;
+                break;
             }
-            let ask =
-                RequestParts { method: call.method.clone(), path: &path, headers, body: call.body.clone(), answer_max };
-            let reply = self.client.send(ask, deadline).await.map_err(|error| self.no_answer(error))?;
-            self.time = date(&reply.headers);
-            self.age = age(&reply.headers);
-            self.index = reply.headers.get(X_VAULT_INDEX).cloned().or(self.index.take());
-            if !reply.status.is_redirection() {
-                return Ok(reply);
-            }
-            let own = self.client.endpoint();
-            path = same_server_path(&reply, own).map_err(|why| seen(why.into_error(own)))?;
         }
-        Err(seen(VaultError::Permanent(format!("{} redirects in a loop", self.client.endpoint()).into())))
+        result
+    }
+
+    /// Follows redirects to the same address.
+    async fn send_to_one_node(&mut self, call: &Call<'_>, deadline: Instant) -> Result<Zeroizing<Vec<u8>>, FailedTry> {
+        let mut path = format!("{}/v1/{}", self.client.endpoint().base, call.path);
+        // A standby also redirects a request that it has forwarded, if the active node has not answered.
+        let mut was_redirected = false;
+        for _ in 0..=REDIRECTS_MAX {
+            let with_loss = move |failed: CallError| CallError { lost: failed.lost || was_redirected, ..failed };
+            let reply = self.exchange(call, &path, deadline).await.map_err(with_loss)?;
+            if reply.status.is_success() {
+                return Ok(reply.body);
+            }
+            if !reply.status.is_redirection() {
+                let cause = with_loss(classify(&reply, self.client.endpoint(), call.secrets));
+                if !retry::keeps_connection(&cause.error) {
+                    self.client.disconnect();
+                }
+                return Err(FailedTry {
+                    cause,
+                    not_found: (reply.status == StatusCode::NOT_FOUND).then_some(reply.body),
+                });
+            }
+            was_redirected = true;
+            self.client.disconnect();
+            path = same_server_path(&reply, self.client.endpoint()).map_err(|why| self.redirect_error(why))?;
+        }
+        Err(self.redirect_error(RedirectError::Loop).into())
+    }
+
+    async fn exchange(&mut self, call: &Call<'_>, path: &str, deadline: Instant) -> Result<Reply, CallError> {
+        let mut headers = self.headers(call.token).map_err(|error| CallError { error, lost: false })?;
+        let mut answer_max = None;
+        if call.kind == CallKind::ReadSecret {
+            answer_max = Some(SECRET_BYTES_MAX);
+            // The cache of Vault Proxy answers an equal request with the credentials that are to be replaced.
+            headers.insert(X_REQUEST_ID, crate::entropy::random().unwrap_or(0).into());
+        }
+        let request = RequestParts { method: call.method.clone(), path, headers, body: call.body.clone(), answer_max };
+        let reply = self.client.send(request, deadline).await.map_err(|error| self.no_answer(error))?;
+        self.time = date(&reply.headers);
+        self.age = age(&reply.headers);
+        self.index = reply.headers.get(X_VAULT_INDEX).cloned().or(self.index.take());
+        Ok(reply)
+    }
+
+    fn redirect_error(&self, why: RedirectError) -> CallError {
+        CallError { error: why.into_error(self.client.endpoint()), lost: true }
     }
 
     /// Converts an error without an answer from Vault. Each text names the address.

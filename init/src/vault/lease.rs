@@ -9,7 +9,7 @@ use tokio::time::Instant;
 use wire::gojson::{self, Value};
 use zeroize::Zeroizing;
 
-use super::client::{Call, Data, Vault, parse};
+use super::client::{Call, CallKind, Data, Vault, parse};
 use super::response::VaultError;
 use super::token::seconds;
 
@@ -64,7 +64,7 @@ impl Vault {
             token: Some(lease.token),
             body: gojson::object(&[("lease_id", Value::String(lease.id))]),
             secrets: &[lease.token, lease.id],
-            try_max: None,
+            kind: CallKind::Other,
         };
         self.once(&call, lease.deadline).await.map_err(|failed| failed.error)
     }

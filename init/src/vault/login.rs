@@ -1,7 +1,5 @@
 //! The requests of a login: look up and unwrap the wrapping token, and log in.
 
-use std::time::Duration;
-
 use hyper::Method;
 use serde::de::{Deserializer, IgnoredAny};
 use serde::{Deserialize, Serialize, Serializer};
@@ -9,11 +7,8 @@ use tokio::time::Instant;
 use wire::gojson::{self, Value};
 use zeroize::Zeroizing;
 
-use super::client::{Call, Data, Vault, parse};
+use super::client::{Call, CallKind, Data, Vault, parse};
 use super::response::{CallError, VaultError, unexpected};
-
-/// The limit for one lookup. If Vault hangs, a second try fits into the time.
-const LOOKUP_TRY_MAX: Duration = Duration::from_secs(5);
 
 /// In current versions of Vault, and in older ones and OpenBao.
 const BATCH_PREFIXES: [&str; 2] = ["hvb.", "b."];
@@ -82,7 +77,7 @@ impl Vault {
             token: Some(token),
             body: gojson::object(&[("token", Value::String(token))]),
             secrets: &[token],
-            try_max: Some(LOOKUP_TRY_MAX),
+            kind: CallKind::Lookup,
         };
         let reply = self.call(&call, deadline).await?;
         Ok(parse::<Data<Created>>(&reply, "lookup")?.data.creation_path)
@@ -96,7 +91,7 @@ impl Vault {
             token: Some(token),
             body: Zeroizing::default(),
             secrets: &[token],
-            try_max: None,
+            kind: CallKind::Other,
         };
         self.call(&call, deadline).await
     }
@@ -114,7 +109,7 @@ impl Vault {
             token: None,
             body: gojson::object(&[("role_id", Value::String(role_id)), ("secret_id", Value::String(secret_id))]),
             secrets: &[secret_id, role_id],
-            try_max: None,
+            kind: CallKind::AppRoleLogin,
         };
         parse_login(&self.call(&call, deadline).await?)
     }
@@ -133,7 +128,7 @@ impl Vault {
             token: None,
             body: gojson::object(&[("role", Value::String(role)), ("jwt", Value::String(jwt))]),
             secrets: &[jwt],
-            try_max: None,
+            kind: CallKind::Other,
         };
         parse_login(&self.once(&call, deadline).await?)
     }

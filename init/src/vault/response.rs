@@ -1,4 +1,4 @@
-//! Interprets Vault's answers and decides about retries.
+//! Interprets Vault's answers. `retry.rs` decides what follows a failure.
 //!
 //! Texts from Vault are shown without the secrets of the request.
 
@@ -13,10 +13,6 @@ use wire::words;
 
 use crate::net::endpoint::{Endpoint, EndpointError};
 use crate::net::http_client::{Problem, Reply, SCHEME_REMEDY};
-
-/// The first wait before a retry; doubles up to [`RETRY_WAIT_MAX`].
-const RETRY_WAIT_MIN: Duration = Duration::from_millis(100);
-const RETRY_WAIT_MAX: Duration = Duration::from_secs(2);
 
 /// The longest Retry-After that is passed on.
 const RETRY_AFTER_SECS_MAX: u64 = 3600;
@@ -41,8 +37,13 @@ pub(crate) enum VaultError {
     Timeout(Problem),
     /// Vault's certificate was rejected.
     Untrusted(Problem),
-    /// A retry cannot help until an operator changes something: a redirect to another host, or an answer that is not
-    /// from Vault.
+    /// A standby redirects to the active node, or to the one that was active last.
+    Redirected(Problem),
+    /// A proxy in front of Vault refuses the request, or has no route for it.
+    NotFromVault {
+        status: u16,
+    },
+    /// A retry cannot help until an operator changes something.
     Permanent(Problem),
     /// Vault is sealed, overloaded or failing. Without `words` the answer is not from Vault.
     Unavailable {
@@ -61,10 +62,12 @@ pub(crate) enum VaultError {
 impl VaultError {
     pub(crate) fn text(&self) -> String {
         match self {
-            Self::Unreachable(why) | Self::Timeout(why) | Self::Untrusted(why) | Self::Permanent(why) => {
-                why.text.clone()
-            }
-            Self::Unavailable { status, words: None, .. } => not_from_vault(*status),
+            Self::Unreachable(why)
+            | Self::Timeout(why)
+            | Self::Untrusted(why)
+            | Self::Redirected(why)
+            | Self::Permanent(why) => why.text.clone(),
+            Self::Unavailable { status, words: None, .. } | Self::NotFromVault { status } => not_from_vault(*status),
             Self::Unavailable { status, words: Some(words), .. } | Self::Refused { status, words } => {
                 format!("Vault answered {status}: {words}")
             }
@@ -74,8 +77,10 @@ impl VaultError {
 
     pub(crate) fn remedy(&self) -> Option<&'static str> {
         match self {
-            Self::Unreachable(why) | Self::Timeout(why) | Self::Untrusted(why) | Self::Permanent(why) => why.remedy,
-            Self::Unavailable { words: None, .. } => Some(PROXY_REMEDY),
+            Self::Unreachable(why) | Self::Timeout(why) => why.remedy.or(Some(PROXY_REMEDY)),
+            Self::Untrusted(why) | Self::Permanent(why) => why.remedy,
+            Self::Redirected(_) => Some(STANDBY_REMEDY),
+            Self::Unavailable { words: None, .. } | Self::NotFromVault { .. } => Some(PROXY_REMEDY),
             Self::Unavailable { .. } => Some("Check Vault. This pod is not the cause."),
             Self::Refused { .. } | Self::MfaRequired => None,
         }
@@ -91,10 +96,6 @@ impl VaultError {
             return false;
         };
         words.iter().any(|words| text.contains(words))
-    }
-
-    pub(crate) fn is_redirect_of_a_standby(&self) -> bool {
-        self.remedy() == Some(STANDBY_REMEDY)
     }
 
     pub(crate) fn is_unknown_token(&self) -> bool {
@@ -119,34 +120,18 @@ struct Errors {
     errors: Vec<String>,
 }
 
-/// The wait before the next try, or `None` if there is none.
-pub(crate) fn wait_before_retry(error: &VaultError, tries: u32, jitter: u64, left: Duration) -> Option<Duration> {
-    match error {
-        VaultError::Untrusted(_) | VaultError::Permanent(_) | VaultError::Refused { .. } | VaultError::MfaRequired => {
-            return None;
-        }
-        VaultError::Unreachable(_) | VaultError::Timeout(_) | VaultError::Unavailable { .. } => {}
-    }
-    let ceiling = RETRY_WAIT_MIN.saturating_mul(1 << tries.min(10)).min(RETRY_WAIT_MAX);
-    // Between half and all of it, because many pods retry at once when Vault recovers.
-    let half = ceiling / 2;
-    let spread = u64::try_from(half.as_millis()).unwrap_or(0) + 1;
-    let wait = half + Duration::from_millis(jitter % spread);
-    let wait = wait.max(Duration::from_secs(error.retry_after().unwrap_or(0)));
-    (wait < left).then_some(wait)
-}
-
 /// The error in an answer that is neither a success nor a redirect.
 pub(super) fn classify(reply: &Reply, own: &Endpoint, secrets: &[&str]) -> CallError {
     let status = reply.status.as_u16();
     let errors = serde_json::from_slice::<Errors>(&reply.body).ok();
+    let is_temporary = errors.iter().flat_map(|list| &list.errors).any(|error| words::is_temporary(error));
     let words = errors.map(|errors| one_line(&errors.errors, secrets));
     let retry_after = reply
         .headers
         .get(RETRY_AFTER)
         .and_then(|value| value.to_str().ok()?.trim().parse().ok())
         .map(|secs: u64| secs.min(RETRY_AFTER_SECS_MAX));
-    let cannot = reply.status.is_server_error() || matches!(status, 412 | 429 | 472 | 473);
+    let cannot = is_temporary || reply.status.is_server_error() || matches!(status, 408 | 412 | 429 | 472..=474);
     let error = match words {
         // Vault answers 500 if the secret_id belongs to another role.
         Some(words) if words.contains("invalid secret id") || words.contains("invalid secret_id") => {
@@ -159,10 +144,14 @@ pub(super) fn classify(reply: &Reply, own: &Endpoint, secrets: &[&str]) -> CallE
         None if status == 400 && !own.https && words::asks_for_https(&reply.body) => {
             VaultError::Permanent(Problem::new(words::speaks_https(&own.to_string()), SCHEME_REMEDY))
         }
-        None => VaultError::Permanent(Problem::new(not_from_vault(status), PROXY_REMEDY)),
+        None => VaultError::NotFromVault { status },
     };
-    // With these codes Vault has not processed the request; with other ones it may have.
-    let lost = matches!(error, VaultError::Unavailable { .. }) && !matches!(status, 412 | 429 | 503);
+    let lost = match error {
+        // A proxy also answers 503 if its connection breaks, and a standby if the active node has not answered.
+        VaultError::Unavailable { status: 503, .. } => !error.contains(&[words::SEALED]),
+        VaultError::Unavailable { .. } => !matches!(status, 412 | 429),
+        _ => false,
+    };
     CallError { error, lost }
 }
 
@@ -201,12 +190,17 @@ pub(super) enum RedirectError {
     Invalid(#[from] EndpointError),
     #[error("redirects to {0}; the token is not sent to another host")]
     AnotherHost(String),
+    #[error("redirects in a loop")]
+    Loop,
 }
 
 impl RedirectError {
     pub(super) fn into_error(self, own: &Endpoint) -> VaultError {
-        let remedy = matches!(self, Self::AnotherHost(_)).then_some(STANDBY_REMEDY);
-        VaultError::Permanent(Problem { text: format!("{own} {self}"), remedy })
+        let problem = format!("{own} {self}").into();
+        match self {
+            Self::AnotherHost(_) | Self::Loop => VaultError::Redirected(problem),
+            Self::Status(_) | Self::Invalid(_) => VaultError::Permanent(problem),
+        }
     }
 }
 

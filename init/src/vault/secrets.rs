@@ -1,11 +1,11 @@
 //! The requests for secrets. Each one tries once, because a second try may create a second lease.
 
-use hyper::{Method, StatusCode};
+use hyper::Method;
 use tokio::time::Instant;
 use zeroize::Zeroizing;
 
-use super::client::{Call, Vault};
-use super::response::{VaultError, classify};
+use super::client::{Call, CallKind, Vault};
+use super::response::VaultError;
 
 pub(crate) struct FailedRead {
     pub(crate) error: VaultError,
@@ -22,13 +22,8 @@ impl Vault {
         token: &str,
         deadline: Instant,
     ) -> Result<Zeroizing<Vec<u8>>, FailedRead> {
-        let call = Call { method, path, token: Some(token), body, secrets: &[token], try_max: None };
-        let reply = self.send(&call, true, deadline).await;
-        let reply = reply.map_err(|failed| FailedRead { error: failed.error, not_found: None })?;
-        if reply.status.is_success() {
-            return Ok(reply.body);
-        }
-        let error = classify(&reply, self.client.endpoint(), call.secrets).error;
-        Err(FailedRead { error, not_found: (reply.status == StatusCode::NOT_FOUND).then_some(reply.body) })
+        let call = Call { method, path, token: Some(token), body, secrets: &[token], kind: CallKind::ReadSecret };
+        let result = self.send(&call, deadline).await;
+        result.map_err(|failed| FailedRead { error: failed.cause.error, not_found: failed.not_found })
     }
 }

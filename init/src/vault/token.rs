@@ -7,8 +7,9 @@ use serde::Deserialize;
 use tokio::time::{Instant, sleep};
 use zeroize::Zeroizing;
 
-use super::client::{Call, Data, UNKNOWN_FOR, UNKNOWN_WAIT, Vault, parse};
+use super::client::{Call, CallKind, Data, Vault, parse};
 use super::response::{CallError, VaultError};
+use super::retry::{GracePeriod, Retries};
 
 /// `vault kv` asks this endpoint before each command. Vault checks the token and its addresses there, but needs no
 /// policy and counts no use. Every token has a cubbyhole.
@@ -82,14 +83,16 @@ impl Vault {
 
     /// Like [`Vault::accepts`], with retries: a standby may not have replicated the login yet.
     pub(crate) async fn accepts_new(&mut self, token: &str, deadline: Instant) -> Result<Option<bool>, VaultError> {
-        let until = deadline.min(Instant::now() + UNKNOWN_FOR);
+        let mut retries = Retries::until(deadline);
         loop {
-            let answer = self.call(&with_token(Method::GET, PREFLIGHT, &[token]), deadline).await;
-            let accepted = acceptance(answer.map_err(|failed| failed.error))?;
-            if accepted != Some(false) || Instant::now() + UNKNOWN_WAIT >= until {
-                return Ok(accepted);
-            }
-            sleep(UNKNOWN_WAIT).await;
+            let accepted = self.accepts(token, deadline).await;
+            let wait = match &accepted {
+                Ok(Some(false)) => retries.wait_within(GracePeriod::ONE_NODE),
+                Ok(_) => None,
+                Err(error) => retries.wait_after(error),
+            };
+            let Some(wait) = wait else { return accepted };
+            sleep(wait).await;
         }
     }
 
@@ -106,14 +109,14 @@ impl Vault {
 }
 
 fn with_token<'a>(method: Method, path: &'a str, token: &'a [&'a str; 1]) -> Call<'a> {
-    Call { method, path, token: Some(token[0]), body: Zeroizing::default(), secrets: token, try_max: None }
+    Call { method, path, token: Some(token[0]), body: Zeroizing::default(), secrets: token, kind: CallKind::Other }
 }
 
 fn acceptance<T>(answer: Result<T, VaultError>) -> Result<Option<bool>, VaultError> {
     match answer {
         Ok(_) => Ok(Some(true)),
         Err(error @ VaultError::Refused { status: 403, .. }) => Ok(Some(error.contains(&PREFLIGHT_DENIED))),
-        Err(VaultError::Refused { .. } | VaultError::Permanent(_)) => Ok(None),
+        Err(VaultError::Refused { .. } | VaultError::NotFromVault { .. } | VaultError::Permanent(_)) => Ok(None),
         Err(error) => Err(error),
     }
 }

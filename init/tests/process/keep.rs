@@ -11,7 +11,8 @@ use crate::support::fake_vault::{
     Answer, FakeVault, LOOKUP, PREFLIGHT, RENEW, REVOKE, denied, errors, good, lease, without_default_policy,
 };
 use crate::support::harness::{
-    CASE_TIMEOUT, CLIENT_TOKEN, Init, ROLE_ID, files_with_token, post, push_body, sandboxed_test,
+    CASE_TIMEOUT, CLIENT_TOKEN, Init, ROLE_ID, files_with_token, make_first_renewal_due, post, push_body,
+    sandboxed_test,
 };
 
 const BARE: (&str, &str) = ("BARE_TOKEN", "true");
@@ -33,6 +34,7 @@ async fn logged_in(renewal: fn(usize) -> Answer) -> (FakeVault, TempDir) {
     assert_eq!(post(push_body(&vault.address(), r#","namespace":"team""#)).await.status, 200);
     let end = init.end().await;
     assert_eq!(end.file("token"), CLIENT_TOKEN);
+    make_first_renewal_due(&end.directory, SIX_HOURS);
     (vault, end.directory)
 }
 

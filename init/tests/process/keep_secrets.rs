@@ -7,13 +7,17 @@ use std::path::Path;
 use tempfile::TempDir;
 
 use crate::support::fake_controller::FakeController;
-use crate::support::fake_vault::{Answer, FakeVault, RENEW, REVOKE, denied, errors, lease};
-use crate::support::harness::{CLIENT_TOKEN, End, Init, files_with_token, push_body, sandboxed_test};
+use crate::support::fake_vault::{Answer, FakeVault, LOOKUP, RENEW, REVOKE, denied, errors, lease};
+use crate::support::harness::{
+    CLIENT_TOKEN, End, Init, files_with_token, make_first_renewal_due, push_body, sandboxed_test,
+};
 use crate::support::identity::variable;
 use crate::support::secrets::{CREDS, SecretVolumes, engines};
 
 const RENEW_LEASE: &str = "sys/leases/renew";
 const USER: &str = "user=db/creds/app#username";
+/// The first renewals come within this interval.
+const RENEW_SOON: (&str, &str) = ("TOKEN_CHECK_INTERVAL", "1s");
 const STATE: &str = ".keep-secrets";
 
 fn json(body: String) -> Answer {
@@ -46,7 +50,11 @@ struct Pod {
 impl Pod {
     /// `script` answers for secrets and leases. Returns the credentials volume too.
     async fn start(env: &[(&'static str, &'static str)], script: fn(&str, usize) -> Option<Answer>) -> (Self, TempDir) {
-        let other = |path: &str| if path == RENEW { lease(21_600) } else { engines(path) };
+        let other = |path: &str| match path {
+            RENEW => lease(21_600),
+            LOOKUP => json(r#"{"data":{"ttl":21600}}"#.to_owned()),
+            _ => engines(path),
+        };
         let vault = FakeVault::start(move |path, n| script(path, n).unwrap_or_else(|| other(path))).await;
         let volumes = SecretVolumes::new();
         let end = volumes.pushed(&vault, env).await.end().await;
@@ -82,7 +90,7 @@ impl Pod {
 }
 
 sandboxed_test!(lease_is_taken_over_also_after_sigkill, async {
-    let (pod, mut credentials) = Pod::start(&[("SECRET_FILES", USER)], |path, n| match path {
+    let (pod, mut credentials) = Pod::start(&[("SECRET_FILES", USER), RENEW_SOON], |path, n| match path {
         CREDS => Some(creds(n, 3600)),
         RENEW_LEASE => Some(renewed(3600)),
         _ => None,
@@ -121,7 +129,7 @@ sandboxed_test!(ending_lease_is_replaced_in_files_and_variables, async {
         _ => None,
     };
     for (script, has_expired) in [(at_maximum_ttl, false), (revoked, true)] {
-        let env = [("SECRET_FILES", USER), ("SECRET_ENV", "shop/USER=db/creds/app#username")];
+        let env = [("SECRET_FILES", USER), ("SECRET_ENV", "shop/USER=db/creds/app#username"), RENEW_SOON];
         let (pod, credentials) = Pod::start(&env, script).await;
         let mut keep = pod.keep(credentials);
         keep.wait_for_log("Updated the files of db/creds/app").await;
@@ -134,7 +142,7 @@ sandboxed_test!(ending_lease_is_replaced_in_files_and_variables, async {
 
 sandboxed_test!(revoked_owner_leads_to_a_call_and_new_credentials, async {
     let controller = FakeController::start().await;
-    let (pod, credentials) = Pod::start(&[("SECRET_FILES", USER)], |path, n| match (path, n) {
+    let (pod, credentials) = Pod::start(&[("SECRET_FILES", USER), RENEW_SOON], |path, n| match (path, n) {
         ("auth/approle/login", 1) => {
             Some(json(r#"{"auth":{"client_token":"hvs.CANARY-2","lease_duration":3600,"renewable":true}}"#.to_owned()))
         }
@@ -240,7 +248,7 @@ sandboxed_test!(revoked_lease_is_noticed_within_the_refresh_interval, async {
 });
 
 sandboxed_test!(cached_renewals_count_from_their_age, async {
-    let (pod, credentials) = Pod::start(&[("SECRET_FILES", USER)], |path, n| {
+    let (pod, credentials) = Pod::start(&[("SECRET_FILES", USER), RENEW_SOON], |path, n| {
         let cached = |body: &str| Some(Answer::WithHeaders(200, &[("age", "3000")], body.to_owned()));
         match path {
             CREDS => Some(creds(n, 3600)),
@@ -250,6 +258,7 @@ sandboxed_test!(cached_renewals_count_from_their_age, async {
         }
     })
     .await;
+    make_first_renewal_due(&credentials, 21_600);
     let mut keep = pod.keep(credentials);
     keep.wait_for_log("Updated the files").await;
     let log = keep.stop().await.log;
@@ -258,7 +267,7 @@ sandboxed_test!(cached_renewals_count_from_their_age, async {
 
 sandboxed_test!(denied_renewal_names_the_rule_of_its_namespace, async {
     let files = "user=db/creds/app?namespace=team#username";
-    let (pod, credentials) = Pod::start(&[("SECRET_FILES", files)], |path, n| match path {
+    let (pod, credentials) = Pod::start(&[("SECRET_FILES", files), RENEW_SOON], |path, n| match path {
         "team/db/creds/app" => Some(creds(n, 3600)),
         "team/sys/leases/renew" => Some(denied()),
         _ => None,

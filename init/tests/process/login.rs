@@ -98,3 +98,13 @@ sandboxed_test!(lost_login_answer_is_no_refusal, async {
     .await;
     assert_eq!(refused(&vault).await.0.status, 503);
 });
+
+sandboxed_test!(locked_approle_is_not_blamed_on_the_role_id, async {
+    let vault = FakeVault::start(|path, _| match path {
+        "auth/approle/login" => errors(403, "permission denied"),
+        _ => good(path),
+    })
+    .await;
+    let (reply, _) = refused(&vault).await;
+    assert!(reply.body.contains("sys/locked-users") && !reply.body.contains("VAULT_ROLE_ID"), "{reply:?}");
+});

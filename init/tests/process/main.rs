@@ -15,6 +15,7 @@ mod keep;
 mod keep_calls;
 mod keep_memory;
 mod keep_secrets;
+mod keep_start;
 mod login;
 mod named_vault;
 mod objects;
@@ -26,7 +27,9 @@ mod secret_failures;
 mod secrets;
 mod service_account;
 mod token_address;
+mod vault_nodes;
 mod vault_outages;
+mod vault_responses;
 mod vault_trust;
 mod wrapping_tokens;
 

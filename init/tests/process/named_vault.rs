@@ -3,8 +3,8 @@
 use serde_json::json;
 
 use crate::support::fake_controller::FakeController;
-use crate::support::fake_vault::{FakeVault, unknown_token};
-use crate::support::harness::{Init, push_body, push_body_with_ca, sandboxed_test};
+use crate::support::fake_vault::{Answer, FakeVault, unknown_token};
+use crate::support::harness::{CLIENT_TOKEN, Init, files_with_token, push_body, push_body_with_ca, sandboxed_test};
 use crate::support::identity::variable;
 
 /// Starts an init container that calls at once.
@@ -57,4 +57,26 @@ sandboxed_test!(new_address_works_once_the_kubelet_has_updated_the_file, async {
     assert_eq!(controller.push(&push_body(&new.address(), "")).await, 200);
     let end = init.end().await;
     assert!(end.log.contains("for another Vault") && !end.log.contains("SECURITY"), "{}", end.log);
+});
+
+sandboxed_test!(keep_copies_announced_cas_that_verify_vault, async {
+    let controller = FakeController::start().await;
+    let valid = r#"{"auth":{"lease_duration":21600},"data":{"ttl":21600}}"#;
+    let mut vault = FakeVault::start(|_, _| Answer::Json(200, valid.to_owned())).await;
+    vault.change_ca();
+    let next_ca = FakeVault::with_tls().await.ca;
+    let announce = |cas: &str| {
+        let content = json!({"addr": vault.address(), "caCert": cas}).to_string();
+        std::fs::write(controller.identity.path().join("vault.json"), content).unwrap();
+    };
+    let files = files_with_token(CLIENT_TOKEN, &vault.address(), 21_600, true);
+    std::fs::write(files.path().join("ca.crt"), &vault.ca).unwrap();
+    announce(&next_ca);
+    let mut keep = Init::start_in(files, &[variable(&controller.identity), ("TOKEN_CHECK_INTERVAL", "1s")], &["keep"]);
+    keep.wait_for_log("do not verify Vault yet").await;
+    assert_eq!(std::fs::read_to_string(keep.path("ca.crt")).unwrap(), vault.ca);
+    let both = format!("{}{next_ca}", vault.ca);
+    announce(&both);
+    keep.wait_for_log("Copied vault.json").await;
+    assert_eq!(std::fs::read_to_string(keep.path("ca.crt")).unwrap(), both);
 });

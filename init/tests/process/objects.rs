@@ -10,7 +10,7 @@ use wire::answer::UNRESOLVED_HEADER;
 
 use crate::support::fake_controller::FakeController;
 use crate::support::fake_vault::{FakeVault, RENEW, denied, lease};
-use crate::support::harness::{Init, names, post, push_body, sandboxed_test};
+use crate::support::harness::{Init, make_first_renewal_due, names, post, push_body, sandboxed_test};
 use crate::support::identity::variable;
 use crate::support::secrets::{SecretVolumes, engines, kv};
 
@@ -107,6 +107,7 @@ sandboxed_test!(copy_follows_an_edit_without_a_restart, async {
     let env = objects.variables(&[("SECRET_RESOLVE", "secret/a"), ("SECRET_REFRESH_INTERVAL", "1s")]);
     let credentials = volumes.pushed(&vault, &env).await.end().await.directory;
     let restarting = [&env[..], &[variable(&controller.identity), ("ON_CHANGE", "restart")]].concat();
+    make_first_renewal_due(&credentials, 21_600);
     let mut keep = Init::start_in(credentials, &volumes.variables(&restarting), &["keep"]);
     keep.wait_for_log("Renewed the token").await;
 
@@ -174,6 +175,7 @@ sandboxed_test!(object_without_references_is_copied, async {
     let env = objects.variables(&[("SECRET_RESOLVE", "secret/a")]);
     let end = volumes.pushed(&vault, &env).await.end().await;
     assert_eq!(end.code, Some(0), "{}", end.log);
+    make_first_renewal_due(&end.directory, 21_600);
     let mut keep = Init::start_in(end.directory, &volumes.variables(&env), &["keep"]);
     keep.wait_for_log("Renewed the token").await;
     assert_eq!(keep.stop().await.code, Some(0));

@@ -195,3 +195,23 @@ sandboxed_test!(token_needs_more_uses_than_there_are_paths, async {
     assert!(!vault.paths().iter().any(|path| path.contains(MOUNTS)));
     assert_eq!(volumes.deliver(&vault, "a=kv/a#k\nb/=kv/a").await.code, Some(0));
 });
+
+sandboxed_test!(one_message_names_all_wrong_references, async {
+    let vault =
+        FakeVault::start(|path, _| if path.starts_with("kv/data/denied") { denied() } else { engines(path) }).await;
+    let volumes = SecretVolumes::new();
+    let end = volumes.deliver(&vault, "a=kv/denied#k\nb=kv/a#typo\nc=kv/a#k\nd=other/a#k\ne=old/a#typo").await;
+    for reference in ["read kv/denied", "from kv/a#typo", "read other/a", "from old/a#typo"] {
+        volumes.assert_failed(&end, 10, reference);
+    }
+
+    let many: String = (0..40).map(|n| format!("{n}=kv/denied-{n}#k\n")).collect();
+    let end = volumes.deliver(&vault, &many).await;
+    let named = end.message.matches("Cannot read").count();
+    volumes.assert_failed(&end, 10, &format!("The log has {} more.", 40 - named));
+    assert!(named > 10 && end.message.ends_with("delete this pod."), "{}", end.message);
+    assert!((0..40).all(|n| end.log.contains(&format!("kv/denied-{n}:"))), "{}", end.log);
+
+    let end = Init::start(&volumes.variables(&[("SECRET_FILES", "a\nb=kv/a#k\nc")])).end().await;
+    assert!(end.message.contains("line 1 (a)") && end.message.contains("line 3 (c)"), "{}", end.message);
+});

@@ -113,7 +113,7 @@ sandboxed_test!(only_failed_requests_are_repeated, async {
     let end = SecretVolumes::new().deliver(&vault, files).await;
     assert_eq!(end.code, Some(0), "{}", end.log);
     assert_eq!([CREDS, "data/sealed", "data/limited", "data/broken"].map(|path| reads(&vault, path)), [1, 3, 2, 2]);
-    assert!(end.log.lines().any(|line| line.contains("429") && line.contains("again in 1s")), "{}", end.log);
+    assert!(end.log.lines().any(|line| line.contains("429") && line.contains("again in 1.")), "{}", end.log);
 });
 
 fn reads(vault: &FakeVault, path: &str) -> usize {

@@ -10,7 +10,7 @@ use crate::support::secrets::{SecretVolumes, engines};
 
 pub(crate) const LOGIN: &str = "auth/team/k8s/login";
 
-fn logs_in(path: &str) -> Answer {
+pub(crate) fn logs_in(path: &str) -> Answer {
     if path == LOGIN { good("auth/approle/login") } else { engines(path) }
 }
 
@@ -40,7 +40,7 @@ impl Pod {
         Init::start_in(credentials, &[&env, more].concat(), args)
     }
 
-    fn init(&self, more: &[(&str, &str)]) -> Init {
+    pub(crate) fn init(&self, more: &[(&str, &str)]) -> Init {
         self.run(tempfile::tempdir().unwrap(), more, &[])
     }
 }

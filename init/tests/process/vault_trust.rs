@@ -25,8 +25,10 @@ sandboxed_test!(redirects_are_followed_but_not_in_a_loop, async {
     assert_eq!(post(push_body(&vault.address(), "")).await.status, 200);
     assert_eq!(init.end().await.code, Some(0));
     let circle = FakeVault::start(|_, _| Answer::Redirect(307, "/v1/sys/wrapping/lookup".to_owned())).await;
-    assert_eq!(refused(&circle).await.0.status, 503);
-    assert_eq!(circle.paths().len(), 3);
+    let (reply, end) = refused(&circle).await;
+    assert!(reply.status == 503 && reply.body.contains("redirects in a loop"), "{reply:?}");
+    let tries = 1 + end.log.matches("trying again in").count();
+    assert!(circle.paths().len() <= 3 * tries, "{}", end.log);
 });
 
 sandboxed_test!(vault_outside_the_bundle_gets_no_token, async {

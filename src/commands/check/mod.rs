@@ -10,6 +10,7 @@ mod kubernetes;
 mod label;
 mod pods;
 mod report;
+mod running;
 
 use url::Host;
 
@@ -91,6 +92,9 @@ async fn vault_and_roles(config: &Config, requested: Option<RequestedRoles>, fla
     let no_role = requested.roles.is_empty() && requested.running.is_empty() && requested.refused.is_empty();
     let options = options::vault(config);
     let mut findings = vault::inspect(&options, &requested, &certificates(config), &mounts(config)).await;
+    if !findings.iter().any(|finding| finding.group == Group::Vault && finding.level == Level::Error) {
+        findings.extend(running::vault_errors(&config.raft_dir).await);
+    }
     findings.extend(requested.refused);
     if unknown {
         let text = "the AppRoles that pods request are unknown";

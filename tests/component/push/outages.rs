@@ -3,6 +3,7 @@
 use anyhow::{Result, ensure};
 use support::simulated_init_container::{Reaction, Receiver};
 
+use crate::helpers::commands::{Checked, SEALED, found};
 use crate::helpers::controller::Controller;
 use crate::helpers::fault_proxy::{Fault, FaultProxy};
 use crate::helpers::pods::{Pod, namespace};
@@ -10,6 +11,7 @@ use crate::helpers::suite::{Suite, cases};
 
 cases! { PARALLEL:
     pods_wait_while_vault_limits_the_rate,
+    check_reports_that_the_controller_cannot_use_vault,
     a_lost_vault_answer_leaves_one_secret_id_to_expire,
     a_redirect_to_another_host_is_an_event,
 }
@@ -36,6 +38,18 @@ async fn setup(suite: &Suite, stem: &str) -> Result<Setup> {
     let pod = Pod::pending(suite, &namespace, stem).await?;
     let receiver = Receiver::start(pod.ip, &[Reaction::Accepts]).await?;
     Ok(Setup { proxy, controller, pod, receiver })
+}
+
+/// The controller reaches a sealed node, and `check` one that works.
+async fn check_reports_that_the_controller_cannot_use_vault(suite: &Suite) -> Result<()> {
+    let setup = setup(suite, "sealed-node").await?;
+    setup.proxy.inject("/v1/", Fault::Answer(503, Vec::new(), SEALED), usize::MAX);
+    setup.pod.run(suite).await?;
+    setup.pod.event(suite, "VaultUnavailable").await?;
+    let checked = Checked::watching(suite, "default").await?;
+    let config = std::fs::read_to_string(&setup.controller.config)?;
+    std::fs::write(&checked.config, config.replace(&setup.proxy.url(), &suite.vault()?.plain_address()))?;
+    found(&checked.run().await?, 1, "error", &["the running controller cannot use Vault: Vault is sealed"])
 }
 
 async fn pods_wait_while_vault_limits_the_rate(suite: &Suite) -> Result<()> {

@@ -71,6 +71,7 @@ struct Announced {
     obstacle: Option<Obstacle>,
     edit_refused: bool,
     not_encoded: bool,
+    rolled_back: bool,
 }
 
 impl Table {
@@ -293,6 +294,10 @@ impl Entry {
         if let Some(obstacle) = self.obstacle().filter(|now| self.announced.obstacle.as_ref() != Some(now)).cloned() {
             self.announced.obstacle = Some(obstacle.clone());
             return Some(Announcement::RestartBlocked(obstacle));
+        }
+        if self.report.is_rolled_back() && !self.announced.rolled_back {
+            self.announced.rolled_back = true;
+            return Some(Announcement::RolledBack);
         }
         if self.report.edit_refused && !self.announced.edit_refused {
             self.announced.edit_refused = true;

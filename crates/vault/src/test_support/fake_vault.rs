@@ -25,6 +25,8 @@ use domain::ids::{PodRef, RoleName};
 
 #[derive(Clone, Debug)]
 pub(crate) struct ReceivedRequest {
+    /// Connections are numbered from 0.
+    pub(crate) connection: usize,
     pub(crate) path: String,
     pub(crate) headers: Vec<(String, String)>,
     pub(crate) body: String,
@@ -81,16 +83,17 @@ impl FakeVault {
         let acceptor = tls.map(TlsAcceptor::from);
         let all = Arc::clone(&seen);
         tokio::spawn(async move {
-            while let Ok((stream, _)) = listener.accept().await {
+            for connection in 0.. {
+                let Ok((stream, _)) = listener.accept().await else { return };
                 let (script, seen, acceptor) = (Arc::clone(&script), Arc::clone(&all), acceptor.clone());
                 tokio::spawn(async move {
                     match acceptor {
                         Some(acceptor) => {
                             if let Ok(stream) = acceptor.accept(stream).await {
-                                serve_connection(stream, &*script, &seen).await;
+                                serve_connection(stream, connection, &*script, &seen).await;
                             }
                         }
-                        None => serve_connection(stream, &*script, &seen).await,
+                        None => serve_connection(stream, connection, &*script, &seen).await,
                     }
                 });
             }
@@ -114,11 +117,12 @@ impl FakeVault {
 
 async fn serve_connection(
     stream: impl AsyncRead + AsyncWrite + Unpin,
+    connection: usize,
     script: &(impl Fn(&ReceivedRequest) -> Reply + Sync),
     seen: &Mutex<Vec<ReceivedRequest>>,
 ) {
     let mut stream = BufReader::new(stream);
-    while let Some(request) = read_request(&mut stream).await {
+    while let Some(request) = read_request(&mut stream, connection).await {
         seen.lock().push(request.clone());
         let (status, headers, body) = match script(&request) {
             Reply::Body(status, body) => (status, Vec::new(), body),
@@ -150,7 +154,7 @@ async fn serve_connection(
     }
 }
 
-async fn read_request(stream: &mut BufReader<impl AsyncRead + Unpin>) -> Option<ReceivedRequest> {
+async fn read_request(stream: &mut BufReader<impl AsyncRead + Unpin>, connection: usize) -> Option<ReceivedRequest> {
     let mut lines = Vec::new();
     loop {
         let mut line = String::new();
@@ -172,7 +176,7 @@ async fn read_request(stream: &mut BufReader<impl AsyncRead + Unpin>) -> Option<
     let length = headers.iter().find(|(name, _)| name == "content-length").map_or(0, |(_, v)| v.parse().unwrap());
     let mut body = vec![0; length];
     stream.read_exact(&mut body).await.ok()?;
-    Some(ReceivedRequest { path, headers, body: String::from_utf8(body).ok()? })
+    Some(ReceivedRequest { connection, path, headers, body: String::from_utf8(body).ok()? })
 }
 
 /// Records the calls.

@@ -1,28 +1,26 @@
-//! The HTTP client for Vault. It follows no redirect to another host and limits the size and time of responses. It
-//! repeats only requests that were answered with 412, which Vault has not executed; callers decide about all others.
+//! The HTTP client for Vault. It follows no redirect to another host and limits the size and time of responses.
+//! `retry.rs` decides which requests it repeats.
 
 use std::error::Error as StdError;
 use std::time::Duration;
 
 use http::header::{CONTENT_TYPE, LOCATION, RETRY_AFTER};
 use http::{HeaderMap, HeaderName, HeaderValue, Method};
-use reqwest::redirect::Policy;
+use tokio::time::Instant;
 use url::Url;
 use zeroize::Zeroizing;
 
+use super::connections::{CONNECT_TIMEOUT, Connection, Connections};
 use super::http_status::classify;
 use super::no_response::{expects_tls, no_response};
 use super::proxies::Proxies;
 use super::request::{ApiPath, Request};
 use super::response::Response;
+use super::retry::{Failure, Retries, keeps_connection};
 use crate::error::FatalError;
 use crate::options::Tls;
-use domain::backoff::Backoff;
 use domain::vault_error::VaultError;
 use util::causes::with_causes;
-
-/// Includes TLS. Vault is near, and a second try helps a waiting pod more than a long one.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// For a whole request. Vault answers in milliseconds, with slow storage in a second or two. A later wrapping token
 /// would already have lost much of its TTL.
@@ -30,19 +28,6 @@ pub(crate) const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Responses have a few KiB; PEM bundles with many CAs may be larger.
 const MAX_BODY: usize = 1024 * 1024;
-
-/// Enough for the parallel requests of a burst.
-const MAX_IDLE_CONNECTIONS: usize = 64;
-
-/// Closes the connections of a burst soon after it. A pod that starts later costs one more handshake.
-const IDLE_TIMEOUT: Duration = Duration::from_secs(20);
-
-/// How often a request is repeated after a 412, with which a node says that it lags behind an earlier write. As in
-/// HashiCorp's client.
-const LAG_TRIES: u32 = 2;
-
-/// Half of it to the whole before each retry: 1 to 1.5 s in HashiCorp's client.
-const LAG_WAIT: Backoff = Backoff { initial: Duration::from_millis(1500), max: Duration::from_millis(1500) };
 
 const X_VAULT_TOKEN: HeaderName = HeaderName::from_static("x-vault-token");
 const X_VAULT_REQUEST: HeaderName = HeaderName::from_static("x-vault-request");
@@ -53,7 +38,7 @@ const X_VAULT_INDEX: HeaderName = HeaderName::from_static("x-vault-index");
 const X_CACHE: HeaderName = HeaderName::from_static("x-cache");
 
 pub(crate) struct Client {
-    http: reqwest::Client,
+    connections: Connections,
     /// `vault.addr` up to and including `/v1/`.
     base: Url,
     /// `vault.addr`, for messages.
@@ -76,35 +61,23 @@ impl Client {
         tls: Option<rustls::ClientConfig>,
         proxies: &Proxies,
     ) -> Result<Self, FatalError> {
-        let mut headers = HeaderMap::new();
-        // Vault Agent and Vault Proxy can be configured to reject requests without it.
-        headers.insert(X_VAULT_REQUEST, HeaderValue::from_static("true"));
         let namespace = namespace.map(HeaderValue::from_str).transpose();
         let namespace = namespace.map_err(|_| FatalError::Header { key: "vault.namespace" })?;
-        let mut builder = reqwest::Client::builder()
-            .default_headers(headers)
-            .redirect(Policy::none())
-            .retry(reqwest::retry::never())
-            .referer(false)
-            .connect_timeout(CONNECT_TIMEOUT)
-            .timeout(REQUEST_TIMEOUT)
-            .pool_max_idle_per_host(MAX_IDLE_CONNECTIONS)
-            .pool_idle_timeout(IDLE_TIMEOUT)
-            .tcp_nodelay(true)
-            // `proxies` decides, not reqwest.
-            .no_proxy();
-        if let Some(proxy) = proxies.for_url(address)? {
-            builder = builder.proxy(proxy);
-        }
         // reqwest needs a TLS configuration even for plain http, and would otherwise choose its own.
         let tls = match tls {
             Some(tls) => tls,
             None => super::tls::client_config(&super::tls::Trust::Public, &Tls::default())?,
         };
-        let http = builder.tls_backend_preconfigured(tls).build();
-        let http = http.map_err(|cause| FatalError::Client(with_causes(&cause.without_url())))?;
+        let connections = Connections::new(tls, proxies.for_url(address)?);
+        let connections = connections.map_err(|cause| FatalError::Client(with_causes(&cause.without_url())))?;
         let address_text = address.as_str().trim_end_matches('/').to_owned();
-        Ok(Self { http, base: base(address)?, address: address_text, issuers: "a known CA".to_owned(), namespace })
+        Ok(Self {
+            connections,
+            base: base(address)?,
+            address: address_text,
+            issuers: "a known CA".to_owned(),
+            namespace,
+        })
     }
 
     /// Adds the expected issuer of Vault's certificate to error messages.
@@ -132,14 +105,15 @@ impl Client {
 
     /// Sends a request and returns any complete response but a redirect.
     pub(crate) async fn exchange(&self, request: &Request) -> Result<Response, VaultError> {
-        let mut response = self.send_following_redirect(request).await?;
-        for failures in 1..=LAG_TRIES {
-            if response.status != 412 {
-                break;
+        let deadline = Instant::now() + REQUEST_TIMEOUT;
+        let mut retries = Retries::start();
+        let response = loop {
+            let result = self.send_following_redirect(request, deadline).await;
+            match retries.wait_after(&result) {
+                Some(wait) => tokio::time::sleep(wait).await,
+                None => break result.map_err(|failure| failure.error)?,
             }
-            tokio::time::sleep(LAG_WAIT.wait(failures, rand::random())).await;
-            response = self.send_following_redirect(request).await?;
-        }
+        };
         if response.status == 400 && self.address.starts_with("http://") && wire::words::asks_for_https(&response.body)
         {
             return Err(VaultError::Unreachable(expects_tls(&self.address)));
@@ -147,28 +121,56 @@ impl Client {
         Ok(response)
     }
 
-    async fn send_following_redirect(&self, request: &Request) -> Result<Response, VaultError> {
+    /// A standby behind a load balancer may redirect to that same address, so a redirect takes another connection.
+    async fn send_following_redirect(&self, request: &Request, deadline: Instant) -> Result<Response, Failure> {
         let url = self.base.join(request.path.encoded());
         let url = url.map_err(|_| VaultError::Unreachable("invalid request path".into()))?;
-        let (status, to) = match self.send_once(request, url.clone()).await? {
+        let to = match self.send_to_one_node(request, url, deadline).await? {
             ResponseOrRedirect::Response(response) => return Ok(response),
-            ResponseOrRedirect::Redirect(status, to) => (status, to),
+            ResponseOrRedirect::Redirect(_, to) => to,
         };
-        // Only 307 and 308 preserve the method POST.
-        let followable = matches!(status, 307 | 308) || request.method == Method::GET;
-        if followable && same_origin(&url, &to) {
-            return match self.send_once(request, to).await? {
-                ResponseOrRedirect::Response(response) => Ok(response),
-                ResponseOrRedirect::Redirect(_, to) => {
-                    Err(VaultError::Redirected(format!("{}, for the second time", host(&to))))
-                }
-            };
+        match self.send_to_one_node(request, to, deadline).await? {
+            ResponseOrRedirect::Response(response) => Ok(response),
+            ResponseOrRedirect::Redirect(_, to) => {
+                Err(VaultError::Redirected(format!("{}, for the second time", host(&to))).into())
+            }
         }
-        Err(self.redirect_error(status, &url, &to).await)
     }
 
-    async fn send_once(&self, request: &Request, url: Url) -> Result<ResponseOrRedirect, VaultError> {
-        let mut builder = self.http.request(request.method.clone(), url.clone());
+    /// Returns a redirect only if it may be followed.
+    async fn send_to_one_node(
+        &self,
+        request: &Request,
+        url: Url,
+        deadline: Instant,
+    ) -> Result<ResponseOrRedirect, Failure> {
+        let connection = self.connections.take().map_err(|error| self.request_error(error))?;
+        let mut result = self.send_once(&connection, request, url.clone(), deadline).await;
+        if let Ok(ResponseOrRedirect::Redirect(status, to)) = &result {
+            // Only 307 and 308 preserve the method POST.
+            let keeps_method = matches!(status, 307 | 308) || request.method == Method::GET;
+            if !keeps_method || !same_origin(&url, to) {
+                let is_standby =
+                    *status == 307 && url.path() == to.path() && self.is_standby(&connection, deadline).await;
+                result = Err(if is_standby { VaultError::Standby } else { VaultError::Redirected(host(to)) }.into());
+            }
+        }
+        let has_worked = matches!(&result, Ok(ResponseOrRedirect::Response(response)) if keeps_connection(response));
+        self.connections.release(connection, has_worked);
+        result
+    }
+
+    async fn send_once(
+        &self,
+        connection: &Connection,
+        request: &Request,
+        url: Url,
+        deadline: Instant,
+    ) -> Result<ResponseOrRedirect, Failure> {
+        let mut builder = connection.http.request(request.method.clone(), url.clone());
+        builder = builder.timeout(deadline.saturating_duration_since(Instant::now()));
+        // Vault Agent and Vault Proxy can be configured to reject requests without it.
+        builder = builder.header(X_VAULT_REQUEST, HeaderValue::from_static("true"));
         if let Some(token) = &request.token {
             builder = builder.header(X_VAULT_TOKEN, token.header());
         }
@@ -187,7 +189,9 @@ impl Client {
         if let Some(body) = &request.body {
             builder = builder.header(CONTENT_TYPE, HeaderValue::from_static("application/json")).body(body.clone());
         }
-        let response = builder.send().await.map_err(|error| self.request_error(error))?;
+        let response = builder.send().await;
+        let response =
+            response.map_err(|error| Failure { was_sent: !error.is_connect(), error: self.request_error(error) })?;
         let status = response.status().as_u16();
         if let Some(location) = response.headers().get(LOCATION).filter(|_| matches!(status, 301..=303 | 307 | 308)) {
             let to = location.to_str().ok().and_then(|location| url.join(location).ok());
@@ -233,20 +237,13 @@ impl Client {
 
     /// A standby that does not forward requests redirects them to the active node. `sys/health`, which needs no token,
     /// identifies it.
-    async fn redirect_error(&self, status: u16, from: &Url, to: &Url) -> VaultError {
-        if status == 307 && from.path() == to.path() {
-            let health = self.base.join(ApiPath::default().then("sys/health").encoded());
-            let health = match health {
-                Ok(url) => self.send_once(&Request::get(ApiPath::default()), url).await,
-                Err(_) => return VaultError::Redirected(host(to)),
-            };
-            if let Ok(ResponseOrRedirect::Response(response)) = health
-                && (matches!(response.status, 472..=474) || response.says_standby())
-            {
-                return VaultError::Standby;
-            }
-        }
-        VaultError::Redirected(host(to))
+    async fn is_standby(&self, connection: &Connection, deadline: Instant) -> bool {
+        let request = Request::get(ApiPath::default().then("sys/health"));
+        let Ok(url) = self.base.join(request.path.encoded()) else { return false };
+        let Ok(ResponseOrRedirect::Response(health)) = self.send_once(connection, &request, url, deadline).await else {
+            return false;
+        };
+        matches!(health.status, 472..=474) || health.says_standby()
     }
 }
 

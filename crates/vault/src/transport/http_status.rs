@@ -9,6 +9,9 @@ pub(crate) fn classify(response: &Response) -> VaultError {
     let retry_after = response.retry_after;
     let words = response.errors();
     match (status, &words) {
+        (400..=404, Some(message)) if wire::words::is_temporary(message) => {
+            VaultError::Unavailable { status, retry_after, words }
+        }
         // Without Vault's JSON the 403 comes from a proxy or a service mesh and says nothing about the token.
         (403, Some(message)) => VaultError::Forbidden(message.as_str().into()),
         // Only sys/health answers 429 for "standby", and its body says so.

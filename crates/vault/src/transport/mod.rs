@@ -2,6 +2,7 @@
 
 pub(crate) mod ca;
 pub(crate) mod client;
+mod connections;
 #[cfg(test)]
 mod fuzz;
 pub(crate) mod http_status;
@@ -9,4 +10,5 @@ pub(crate) mod no_response;
 pub(crate) mod proxies;
 pub(crate) mod request;
 pub(crate) mod response;
+mod retry;
 pub(crate) mod tls;

@@ -38,6 +38,8 @@ struct Health {
     #[serde(default)]
     standby: bool,
     #[serde(default)]
+    sealed: bool,
+    #[serde(default)]
     version: String,
 }
 
@@ -67,6 +69,13 @@ impl Response {
     /// Whether the body is what `sys/health` returns on a standby.
     pub(crate) fn says_standby(&self) -> bool {
         serde_json::from_slice::<Health>(&self.body).is_ok_and(|health| health.standby)
+    }
+
+    /// Whether the node is sealed. `sys/health` answers 501 for one that has not joined its cluster yet.
+    pub(crate) fn says_sealed(&self) -> bool {
+        matches!(self.status, 501 | 503)
+            && (self.errors().is_some_and(|words| words.contains(wire::words::SEALED))
+                || serde_json::from_slice::<Health>(&self.body).is_ok_and(|health| health.sealed))
     }
 
     /// The version in the answer of `sys/health`.

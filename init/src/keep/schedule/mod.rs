@@ -141,6 +141,14 @@ impl Schedule {
         !matches!(answer, Answer::Renewed { .. } | Answer::Valid(_) | Answer::Refused)
     }
 
+    /// The init container has just fetched the leases of this token.
+    pub(super) fn delay_first_renewals(&mut self, owner: TokenId, check_interval: Duration) {
+        let leases = self.sources.iter_mut().flat_map(SourceSchedule::leases_mut);
+        for lease in leases.filter(|lease| lease.owner == Some(owner)) {
+            lease.lease.delay_first_renewal(check_interval, &mut self.jitter);
+        }
+    }
+
     pub(super) fn retry_after_call(&mut self, now: Time) {
         self.called = Some(now);
         self.sources.iter_mut().for_each(SourceSchedule::retry_after_call);

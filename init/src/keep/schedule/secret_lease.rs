@@ -3,11 +3,17 @@
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use wire::report::Failure;
 
 use crate::clock::Time;
 use crate::keep::lease::{Lease, ROUNDING};
 use crate::keep::retry::{Jitter, Retry};
 use crate::keep::token::{Answer, REQUEST_MAX, Token, TokenId, Tokens};
+
+/// Vault refuses a renewal in the same way if the database is down, and if the user was dropped. So refused renewals
+/// are repeated for this time, or for this part of the TTL, before the credentials are replaced.
+const REFUSED_MAX: Duration = Duration::from_secs(60);
+const REFUSED_PART: u32 = 6;
 
 /// Stands for a `lease_id`, which only the driver has.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -35,6 +41,8 @@ pub(super) struct SecretLease {
     /// When a request about the lease last started, or `keep` did.
     checked: Time,
     is_checking: bool,
+    /// Vault has refused each renewal since then, although the maximum TTL was not in sight.
+    refused_since: Option<Time>,
 }
 
 impl SecretLease {
@@ -43,7 +51,16 @@ impl SecretLease {
         let LeaseRecord { id, owner, length, expires, is_renewable } = record;
         let mut lease = Lease::new(length, expires, is_renewable, now);
         lease.renews_early = true;
-        Self { id, owner, is_renewable, lease, retry: Retry::default(), checked: now, is_checking: false }
+        Self {
+            id,
+            owner,
+            is_renewable,
+            lease,
+            retry: Retry::default(),
+            checked: now,
+            is_checking: false,
+            refused_since: None,
+        }
     }
 
     pub(super) fn fetched(record: LeaseRecord, asked: Time, now: Time, jitter: &mut Jitter) -> Self {
@@ -143,6 +160,14 @@ impl SecretLease {
         if let Some(retry_after) = answer.retry_after() {
             return self.retry.fail(now, retry_after, jitter);
         }
+        if answer != Answer::Refused {
+            self.refused_since = None;
+        } else if self.lease.extends {
+            let since = *self.refused_since.get_or_insert(now);
+            if now < since + REFUSED_MAX.min(self.lease.length / REFUSED_PART) {
+                return self.retry.fail(now, Duration::ZERO, jitter);
+            }
+        }
         let asked = self.retry.succeed();
         match answer {
             // Vault does not warn if a batch token cuts the lease. So a lowered TTL costs one new set, too.
@@ -152,6 +177,20 @@ impl SecretLease {
             Answer::Unknown => self.lease.revoked(now),
             _ => self.lease.refused(asked, jitter),
         }
+    }
+
+    /// The engine cannot create credentials either, so its refusals have said nothing about this lease.
+    pub(super) fn forget_refusals(&mut self, now: Time) {
+        if !self.lease.extends && self.refused_since.take().is_some() {
+            self.lease.extends = true;
+            self.lease.renew_at = Some(now);
+        }
+    }
+
+    /// Why its renewals are being repeated.
+    pub(super) fn failure(&self) -> Option<Failure> {
+        let failure = if self.refused_since.is_some() { Failure::Refused } else { Failure::VaultUnavailable };
+        self.retry.is_failing().then_some(failure)
     }
 
     /// Gives the lease up if it has ended, unless a renewal under way may still save it. Returns whether it is held.

@@ -213,6 +213,11 @@ impl SourceSchedule {
             let lease = self.replaced.iter().find(|lease| lease.id == *id);
             first.expires = lease.map_or(first.expires.min(now), |lease| lease.valid_until(tokens));
         }
+        // The lease is extended again, so no further read will end the failure of the last one.
+        let is_renewed = |lease: &SecretLease| lease.lease.renew_at.is_some_and(|at| now < at);
+        if self.current.as_ref().is_some_and(is_renewed) && self.due_at(tokens).is_none() {
+            self.failure = None;
+        }
         let was_expired = self.has_expired;
         self.has_expired = match &mut self.current {
             Some(current) => !current.settle(tokens, now) || current.end(tokens) <= now,
@@ -268,10 +273,9 @@ impl SourceSchedule {
     }
 
     pub(super) fn health(&self, tokens: Tokens, usage: Usage) -> Health {
-        let renewal_fails = self.current.as_ref().is_some_and(|lease| lease.retry.is_failing());
         let expiry = |at: Time| Some(Expiry { warn_from: at.saturating_sub(self.last_part(at, tokens)?), at });
         Health {
-            failure: self.failure.or(renewal_fails.then_some(Failure::VaultUnavailable)),
+            failure: self.failure.or(self.current.as_ref().and_then(SecretLease::failure)),
             expiry: self.valid_until(tokens).filter(|_| usage != Usage::Finished).and_then(expiry),
             replaced: self.first_replaced.filter(|_| usage == Usage::Fixed).map(|(first, _)| first),
         }
@@ -293,6 +297,9 @@ impl SourceSchedule {
             Outcome::Failed(answer) if answer.retry_after().is_some() => Some(Failure::VaultUnavailable),
             Outcome::Failed(_) => Some(Failure::Refused),
         };
+        if let (Some(current), Some(Failure::VaultUnavailable)) = (&mut self.current, self.failure) {
+            current.forget_refusals(now);
+        }
         match outcome {
             Outcome::Delivered(lifetime) => self.delivered(lifetime, token, now, interval, jitter),
             Outcome::Unwritable(Lifetime::Lease { length: life, .. } | Lifetime::Certificate(life)) => {

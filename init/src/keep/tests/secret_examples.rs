@@ -27,20 +27,20 @@ fn counts(scenario: &Scenario) -> (usize, usize) {
     (pod.servers.tokens.len(), pod.engines.leases.len())
 }
 
-/// A machine with a token that needs no request for a day.
+/// It needs no request for a day.
+const TOKEN: Record = Record {
+    id: TokenId(0),
+    length: secs(86_400),
+    expires: secs(86_400),
+    is_renewable: false,
+    is_batch: false,
+    is_first: true,
+    was_renewed: true,
+    uses_left: None,
+};
+
 fn machine(sources: Vec<SourceRecord>) -> Machine {
-    let (id, day) = (TokenId(0), secs(86_400));
-    let token = Record {
-        id,
-        length: day,
-        expires: day,
-        is_renewable: false,
-        is_batch: false,
-        is_first: true,
-        was_renewed: true,
-        uses_left: None,
-    };
-    Machine::new(periodic(1, &[]).settings, vec![token], Some(id), sources, secs(0), 1)
+    Machine::new(periodic(1, &[]).settings, vec![TOKEN], Some(TOKEN.id), sources, secs(0), 1)
 }
 
 fn reads(actions: &[Action]) -> Vec<usize> {
@@ -77,10 +77,38 @@ fn revoked_owner_costs_one_token_and_one_user() {
 
 #[test]
 fn first_lease_is_renewed_after_its_replacement() {
-    let faults = [(When::After(10), Fault::Secret(SecretFault::RenewalsRefused)), (When::After(30), Fault::Heal)];
+    let faults = [(When::After(10), Fault::Secret(SecretFault::RenewalsRefused)), (When::After(60), Fault::Heal)];
     let pod = Pod::run(&with(lease(600, 86_400), 600, &faults)).unwrap();
     assert_eq!(pod.values, [Value::Lease(LeaseId(1))]);
     assert!(pod.now < pod.engines.end(&pod.servers, Value::Lease(LeaseId(0))));
+}
+
+#[test]
+fn outage_of_the_database_costs_no_user() {
+    for start in (20..60).step_by(3) {
+        for length in [2, 9, 25, 45] {
+            let down = (When::After(start), Fault::Secret(SecretFault::DatabaseDown));
+            let pod = Pod::run(&with(lease(600, 86_400), 600, &[down, (When::After(length), Fault::Heal)])).unwrap();
+            assert_eq!(pod.engines.leases.len(), 1, "{length} % of the TTL, from {start} %");
+        }
+    }
+}
+
+#[test]
+fn first_renewals_are_spread_over_minutes() {
+    let length = secs(86_400);
+    let token = Record { is_renewable: true, was_renewed: false, ..TOKEN };
+    let lease = Lifetime::Lease { id: LeaseId(0), length, is_renewable: true };
+    let first_request = |seed| {
+        let sources = vec![SourceRecord::new(lease, secs(0), token.id, secs(300))];
+        let mut machine = Machine::new(periodic(1, &[]).settings, Vec::new(), None, sources, secs(2), seed);
+        let actions = machine.step(Event::NewToken(token), secs(2));
+        assert!(matches!(actions[..], [Action::Save(_)]), "{actions:?}");
+        machine.wake_at().unwrap().as_secs()
+    };
+    let mut times: Vec<_> = (0..100).map(first_request).collect();
+    times.sort_unstable();
+    assert!((30..60).contains(&times[0]) && (120..=180).contains(&times[99]), "{times:?}");
 }
 
 #[test]

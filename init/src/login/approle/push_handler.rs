@@ -37,6 +37,10 @@ const EITHER_ID: [&str; 1] = ["invalid role or secret ID"];
 
 const OUTDATED_REMEDY: &str = "The kubelet updates that file within two minutes. If the ConfigMap is in Git, print it again with `kubernetes-vault ca`.";
 
+const LOCKED_REMEDY: &str = "If `vault read sys/locked-users` lists the role_id, stop the client that uses a wrong secret_id, \
+                             and run `vault write -f sys/locked-users/MOUNT_ACCESSOR/unlock/ROLE_ID`. Otherwise check \
+                             whether the role's entity is disabled.";
+
 /// The time to revoke a token that could not be written.
 const REVOKE_MAX: std::time::Duration = std::time::Duration::from_secs(3);
 
@@ -184,8 +188,7 @@ impl PushHandler {
     /// Unwraps the secret_id, and returns it with its AppRole mount.
     async fn unwrap(&self, vault: &mut Vault, push: &Push, started: Instant) -> Result<(String, SecretId), PushError> {
         let path = vault.lookup(&push.token, started + LOOKUP_MAX).await;
-        // A lookup does not use the token up, so a lost answer does not matter.
-        let path = path.map_err(|failed| self.token_error(CallError { lost: false, ..failed }, push, vault.time))?;
+        let path = path.map_err(|failed| self.token_error(failed, push, vault.time))?;
         let Some(mount) = creation_path::mount(&path, self.namespace(push)) else {
             let text = format!(
                 "it was created at {path}, not at auth/<mount>/role/<role>/secret-id. SECURITY: an attacker may have \
@@ -236,7 +239,7 @@ impl PushHandler {
         };
         let text = format!("login at auth/{mount}: {}", failed.error.text());
         let mut again = false;
-        if failed.error.contains(&EITHER_ID) {
+        if failed.error.contains(&EITHER_ID) && !failed.lost {
             again = self.refused_before.swap(true, Ordering::Relaxed);
         }
         if again || failed.error.contains(&UNKNOWN_ROLE_ID) {
@@ -248,6 +251,11 @@ impl PushHandler {
                 TokenFault::Refused,
                 text,
                 Some(format!("Ask an administrator to {}.", words::mfa_remedy(mount))),
+            ),
+            VaultError::Refused { status: 403, .. } => PushError::Token(
+                TokenFault::Refused,
+                format!("{text}; Vault may have locked the AppRole after failed logins"),
+                Some(LOCKED_REMEDY.to_owned()),
             ),
             // An earlier try may have used the secret_id up; then the refusal does not mean that it is wrong.
             VaultError::Refused { .. } if !failed.lost => PushError::Token(

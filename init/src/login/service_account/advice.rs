@@ -70,12 +70,17 @@ pub(super) fn of_error(login: &ServiceAccount, claims: &Claims, error: VaultErro
         _ if error.remedy() == Some(CLIENT_CERTIFICATE_REMEDY) => {
             LoginError::Failed(failure(CLIENT_CERTIFICATE_REMEDY))
         }
-        VaultError::Untrusted(_) => LoginError::Failed(failure(
-            "Give the pod the CA of Vault's certificate: the chart's vault.caCert or serviceAccountLogin.caConfigMap, or \
+        VaultError::Untrusted(_) => LoginError::Unavailable(
+            failure(
+                "Give the pod the CA of Vault's certificate: the chart's vault.caCert or serviceAccountLogin.caConfigMap, or \
              VAULT_CACERT. Also check the name in the address, and the node's clock.",
-        )),
+            ),
+            error,
+        ),
         VaultError::Permanent(_) => LoginError::Failed(failure(error.remedy().unwrap_or_default())),
-        VaultError::Unavailable { .. } => LoginError::Unavailable(failure(error.remedy().unwrap_or_default()), error),
+        VaultError::Unavailable { .. } | VaultError::Redirected(_) | VaultError::NotFromVault { .. } => {
+            LoginError::Unavailable(failure(error.remedy().unwrap_or_default()), error)
+        }
         VaultError::Unreachable(_) | VaultError::Timeout(_) => {
             let remedy = format!(
                 "Check the chart's vault.addr or VAULT_ADDR, and that NetworkPolicies let this pod reach it. If only logins \

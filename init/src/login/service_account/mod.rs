@@ -16,17 +16,13 @@ use crate::clock::{self, FOREVER};
 use crate::config::ServiceAccount;
 use crate::context::Context;
 use crate::exit::{Cause, ExitError};
+use crate::log;
 use crate::secrets::deliver::Session;
 use crate::secrets::read_vault::reader::open_connections;
-use crate::vault::{Vault, VaultError, VaultOptions, wait_before_retry};
-use crate::{entropy, log};
+use crate::vault::{GracePeriod, Retries, Vault, VaultError, VaultOptions};
 
 /// For one try. Kubernetes auth asks the API server, and gives up after 30 s. Only then does Vault answer.
 const TRY_MAX: Duration = Duration::from_secs(35);
-
-/// How long a refusal without a cause is tried again. A restart of the API server takes some seconds.
-const DENIED_MAX: Duration = Duration::from_secs(30);
-const DENIED_WAIT: Duration = Duration::from_secs(3);
 
 /// The time to revoke a token that could not be written.
 const REVOKE_MAX: Duration = Duration::from_secs(3);
@@ -40,39 +36,38 @@ impl ServiceAccountLogin {
     /// Tries until `deadline` while Vault is unavailable, and for a shorter time while it refuses without a cause.
     pub(super) async fn with_retries(&self, deadline: Option<Instant>) -> Result<Session, ExitError> {
         let deadline = deadline.unwrap_or_else(|| Instant::now() + FOREVER);
+        let mut retries = Retries::until(deadline);
         let mut earlier = None;
-        let mut denied_until = None;
-        let mut tries = 0;
         loop {
-            let result = self.once(deadline).await;
-            let now = Instant::now();
-            let left = deadline.saturating_duration_since(now);
-            let after = |error| wait_before_retry(&error, tries, entropy::random().unwrap_or(0), left);
-            let (failure, wait) = match (result, earlier) {
+            let is_first_try = earlier.is_none();
+            // A Vault that has just failed gets no handshakes in advance.
+            let sources = self.context.sources_to_read().filter(|_| is_first_try).unwrap_or(0);
+            let (failure, wait) = match (self.log_in(sources, deadline).await, earlier) {
                 (Ok(session), _) => return Ok(session),
                 (Err(LoginError::Failed(failure)), _) => (failure, None),
-                (Err(LoginError::Denied(failure)), _) => {
-                    let until = *denied_until.get_or_insert(deadline.min(now + DENIED_MAX));
-                    (failure, (now + DENIED_WAIT < until).then_some(DENIED_WAIT))
-                }
+                (Err(LoginError::Denied(failure)), _) => (failure, retries.wait_within(GracePeriod::OTHER_SERVER)),
                 // The earlier error says more than a timeout.
                 (Err(LoginError::Unavailable(_, error @ VaultError::Timeout(_))), Some(earlier)) => {
-                    (earlier, after(error))
+                    (earlier, retries.wait_after(&error))
                 }
-                (Err(LoginError::Unavailable(failure, error)), _) => (failure, after(error)),
+                (Err(LoginError::Unavailable(failure, error)), _) => (failure, retries.wait_after(&error)),
             };
             let Some(wait) = wait else { return Err(failure) };
             // With LOG_LEVEL=error, the log would otherwise be empty until TIMEOUT.
-            let log = if tries == 0 { log::error } else { log::debug };
+            let log = if is_first_try { log::error } else { log::debug };
             log(&format!("{} Trying again in {wait:?}.", failure.what));
             sleep(wait).await;
             earlier = Some(failure);
-            tries = tries.saturating_add(1);
         }
     }
 
     /// Logs in, and writes the token's files.
     pub(crate) async fn once(&self, deadline: Instant) -> Result<Session, LoginError> {
+        self.log_in(0, deadline).await
+    }
+
+    /// Meanwhile it opens the connections for reading this many sources.
+    async fn log_in(&self, sources: usize, deadline: Instant) -> Result<Session, LoginError> {
         let Self { context, account } = self;
         let config = &context.config;
         let failed = |what: String| LoginError::Failed(ExitError::new(Cause::Login, what));
@@ -82,7 +77,7 @@ impl ServiceAccountLogin {
             VaultOptions { namespace: config.vault_namespace.clone(), server_name: config.server_name.clone() };
         let mut vault = Vault::new(config, account.address.endpoint.clone(), bundle.as_deref(), &options, None)
             .map_err(|why| failed(format!("Cannot log in: {why}.")))?;
-        open_connections(&mut vault, context.sources_to_read().unwrap_or(0));
+        open_connections(&mut vault, sources);
         let limit = deadline.min(Instant::now() + TRY_MAX);
         let login = match vault.login_with_jwt(&account.mount, &account.role, &token.text, limit).await {
             Ok(login) => login,

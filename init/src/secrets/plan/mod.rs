@@ -22,7 +22,7 @@ use self::readers::Readers;
 pub(crate) use self::readers::Usage;
 use self::snapshot::{Destination, Snapshot};
 use self::template::{Resolved, Template};
-use crate::exit::{ExitError, STATEFUL_SET_ADVICE};
+use crate::exit::{self, ExitError, STATEFUL_SET_ADVICE};
 use crate::variables::{Command, Get, flag, interval, invalid};
 
 const SECRETS_PATH: &str = "/vault/secrets";
@@ -105,21 +105,25 @@ impl Plan {
             files_path: path("SECRETS_PATH", SECRETS_PATH),
             env_path: path("SECRET_ENV_PATH", SECRET_ENV_PATH),
         };
+        let mut errors = Vec::new();
         for (variable, target) in [("SECRET_FILES", line::file as TargetParser), ("SECRET_ENV", line::variable)] {
             let text = get(variable).unwrap_or_default();
             // A file from a Windows editor may start with a byte order mark.
             let lines = text.trim_start_matches('\u{feff}').lines().flat_map(|line| line.split('\r'));
             for (index, line) in lines.enumerate() {
-                let failed = |why: LineError| {
-                    let quoted = line[..line.floor_char_boundary(QUOTED_BYTES_MAX)].trim();
-                    invalid(format!("Invalid {variable}, line {} ({quoted}): {why}. {STATEFUL_SET_ADVICE}", index + 1))
-                };
-                if let Some(line) = Line::parse(line, target, get).map_err(failed)? {
-                    plan.add(line).map_err(failed)?;
+                let added = Line::parse(line, target, get).and_then(|line| line.map(|line| plan.add(line)).transpose());
+                let Err(why) = added else { continue };
+                let quoted = line[..line.floor_char_boundary(QUOTED_BYTES_MAX)].trim();
+                errors.push(format!("Invalid {variable}, line {} ({quoted}): {why}.", index + 1));
+                if matches!(why, LineError::TooMany) || errors.len() >= REFERENCES_MAX {
+                    break;
                 }
             }
         }
-        Ok(plan)
+        if errors.is_empty() {
+            return Ok(plan);
+        }
+        Err(invalid(format!("{} {STATEFUL_SET_ADVICE}", exit::join_errors(&errors))))
     }
 
     /// Whether a container gets a file, and not only variables.

@@ -27,6 +27,11 @@ impl ReadError {
         Self { text: format!("Cannot read {source}: {why}."), vault: None, is_token_refused: false }
     }
 
+    /// Whether the reference may be right.
+    pub(super) fn is_outage(&self) -> bool {
+        !matches!(self.vault, None | Some(VaultError::Refused { .. } | VaultError::Permanent(_)))
+    }
+
     /// The lookup of the mount has failed.
     pub(super) fn of_mount(source: &Source, error: VaultError) -> Self {
         let is_denied = matches!(error, VaultError::Refused { status: 403, .. });

@@ -8,7 +8,9 @@ pub(crate) mod reader;
 mod request;
 mod source;
 pub(crate) mod values;
+pub(crate) mod version;
 
 pub(crate) use self::error::ReadError;
 pub(crate) use self::mounts::Mounts;
+pub(crate) use self::request::Mount;
 pub(crate) use self::source::read;

@@ -18,11 +18,31 @@ use crate::vault::Vault;
 #[derive(Default)]
 pub(crate) struct Mounts(Mutex<BTreeMap<String, Arc<Mutex<Vec<Mount>>>>>);
 
+/// Paths that start differently are on different mounts, so their lookups need not wait for each other.
+fn first_segment(namespace: &str, path: &str) -> String {
+    format!("{namespace}{}", path.split('/').next().unwrap_or_default())
+}
+
 impl Mounts {
-    /// Paths that start differently are on different mounts, so their lookups need not wait for each other.
+    /// Starts with the mounts that the init container has found.
+    pub(crate) fn with(known: &[Mount]) -> Self {
+        let mut groups: BTreeMap<_, Vec<Mount>> = BTreeMap::new();
+        for mount in known {
+            groups.entry(first_segment(&mount.namespace, &mount.path)).or_default().push(mount.clone());
+        }
+        Self(Mutex::new(groups.into_iter().map(|(segment, group)| (segment, Arc::new(Mutex::new(group)))).collect()))
+    }
+
+    pub(super) async fn all(&self) -> Vec<Mount> {
+        let mut all = Vec::new();
+        for group in self.0.lock().await.values() {
+            all.extend_from_slice(&group.lock().await);
+        }
+        all
+    }
+
     async fn starting_like(&self, namespace: &str, path: &str) -> Arc<Mutex<Vec<Mount>>> {
-        let first = path.split('/').next().unwrap_or_default();
-        Arc::clone(self.0.lock().await.entry(format!("{namespace}{first}")).or_default())
+        Arc::clone(self.0.lock().await.entry(first_segment(namespace, path)).or_default())
     }
 
     pub(super) async fn find(

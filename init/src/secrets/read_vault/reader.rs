@@ -8,19 +8,20 @@ use std::time::Duration;
 
 use tokio::sync::watch;
 use tokio::task::JoinSet;
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, timeout, timeout_at};
 
 use super::error::ReadError;
 use super::lifetime::Lifetime;
 use super::mounts::Mounts;
+use super::request::Mount;
 use super::source::read;
 use super::values::Values;
-use crate::clock::Clocks;
+use crate::clock::{Clocks, FOREVER};
 use crate::exit::{Cause, ExitError};
+use crate::log;
 use crate::secrets::plan::Plan;
 use crate::secrets::tree::TOTAL_BYTES_MAX;
-use crate::vault::{Secret, UNKNOWN_FOR, UNKNOWN_WAIT, Vault, VaultError, wait_before_retry};
-use crate::{entropy, log};
+use crate::vault::{GracePeriod, Retries, Secret, Vault, VaultError};
 
 /// The requests that one pod has in progress. The secrets of most pods then take one round trip. Each connection costs a
 /// TLS handshake, and a thousand pods may start at once.
@@ -29,9 +30,8 @@ const CONNECTIONS_MAX: usize = 12;
 /// The limit for one try. A cloud provider may need many seconds to create credentials.
 const TRY_MAX: Duration = Duration::from_secs(30);
 
-/// Vault's integrated storage elects a new active node within about 10 s.
-const ELECTION_MAX: Duration = Duration::from_secs(30);
-const ELECTION_WAIT: Duration = Duration::from_secs(1);
+/// How long the other sources are still read after a failure, so that one message names all wrong references.
+const AFTER_FAILURE_MAX: Duration = Duration::from_secs(3);
 
 /// How long running requests get after a failure. Vault revokes only finished leases with their token.
 const FINISH_MAX: Duration = Duration::from_secs(3);
@@ -50,7 +50,6 @@ struct Shared {
     plan: Arc<Plan>,
     token: Secret,
     mounts: Mounts,
-    started: Instant,
     deadline: Instant,
     stop: watch::Sender<bool>,
     tries: AtomicUsize,
@@ -61,8 +60,11 @@ pub(crate) struct Reader {
     /// It has no connection, and is only copied.
     template: Vault,
     idle: Vec<Vault>,
-    running: JoinSet<(Vault, Result<Fetched, ReadError>)>,
+    running: JoinSet<(Vault, usize, Result<Fetched, ReadError>)>,
     answers: Vec<Fetched>,
+    answer_bytes: usize,
+    /// Each has the index of its source.
+    failures: Vec<(usize, ReadError)>,
 }
 
 /// Starts the handshakes for reading this many sources, so that they overlap with the login.
@@ -76,50 +78,45 @@ impl Reader {
         let mounts = Mounts::default();
         let stop = watch::Sender::new(false);
         Self {
-            shared: Arc::new(Shared {
-                plan,
-                token,
-                mounts,
-                started: Instant::now(),
-                deadline,
-                stop,
-                tries: AtomicUsize::new(0),
-            }),
+            shared: Arc::new(Shared { plan, token, mounts, deadline, stop, tries: AtomicUsize::new(0) }),
             template: vault.another(),
             idle: vault.into_pool(),
             running: JoinSet::new(),
             answers: Vec::new(),
+            answer_bytes: 0,
+            failures: Vec::new(),
         }
     }
 
-    /// Returns the answers in the order of the sources, or the first failure. If it is cancelled, [`Reader::finish`]
-    /// still has all answers.
-    pub(crate) async fn read_all(&mut self) -> Result<&[Fetched], ExitError> {
+    /// Returns the answers and the messages of the failures, in the order of the sources. If it is cancelled,
+    /// [`Reader::finish`] still has all answers.
+    pub(crate) async fn read_all(&mut self) -> Result<(&[Fetched], Vec<String>), ExitError> {
         let mut waiting = 0..self.shared.plan.sources.len();
-        let mut bytes = 0;
+        let mut give_up_at = Instant::now() + FOREVER;
         loop {
             for source in waiting.by_ref().take(CONNECTIONS_MAX - self.running.len()) {
                 let shared = Arc::clone(&self.shared);
                 let mut vault = self.vault();
                 self.running.spawn(async move {
                     let answer = shared.read_with_retries(&mut vault, source).await;
-                    (vault, answer)
+                    (vault, source, answer)
                 });
             }
-            let Some(answer) = self.next().await else { break };
-            let answer = answer?;
-            let source = answer.source;
-            bytes += answer.values.json.len();
-            if bytes > TOTAL_BYTES_MAX {
-                let why = format!("the secrets have more than {} MiB in all. Use fewer", TOTAL_BYTES_MAX >> 20);
-                return Err(ExitError::new(
-                    Cause::Secret,
-                    ReadError::new(&self.shared.plan.sources[source], &why).text,
-                ));
+            let Ok(Some(stored)) = timeout_at(give_up_at, self.next()).await else { break };
+            stored?;
+            if !self.failures.is_empty() {
+                self.shared.stop.send_replace(true);
+                give_up_at = give_up_at.min(Instant::now() + AFTER_FAILURE_MAX);
             }
         }
         self.answers.sort_unstable_by_key(|answer| answer.source);
-        Ok(&self.answers)
+        // The first sentence of the message must be the cause, and not an outage that another source was waiting for.
+        self.failures.sort_unstable_by_key(|(source, error)| (error.is_outage(), *source));
+        Ok((&self.answers, self.failures.drain(..).map(|(_, error)| error.text).collect()))
+    }
+
+    pub(crate) async fn mounts(&self) -> Vec<Mount> {
+        self.shared.mounts.all().await
     }
 
     /// Each may have cost the token a use.
@@ -135,17 +132,25 @@ impl Reader {
         (self.answers, vault)
     }
 
-    /// Waits for one request, and stores its answer. `None`: no request runs.
-    async fn next(&mut self) -> Option<Result<&Fetched, ExitError>> {
-        let Ok((vault, answer)) = self.running.join_next().await? else {
+    /// Waits for one request, and stores its result. `None`: no request runs.
+    async fn next(&mut self) -> Option<Result<(), ExitError>> {
+        let Ok((vault, source, answer)) = self.running.join_next().await? else {
             return Some(Err(ExitError::panicked()));
         };
         self.idle.push(vault);
         match answer {
-            Ok(answer) => self.answers.push(answer),
-            Err(error) => return Some(Err(ExitError::new(Cause::Secret, error.text))),
+            Ok(answer) => {
+                self.answer_bytes += answer.values.json.len();
+                self.answers.push(answer);
+            }
+            Err(error) => self.failures.push((source, error)),
         }
-        self.answers.last().map(Ok)
+        if self.answer_bytes > TOTAL_BYTES_MAX {
+            let why = format!("the secrets have more than {} MiB in all. Use fewer", TOTAL_BYTES_MAX >> 20);
+            let error = ReadError::new(&self.shared.plan.sources[source], &why);
+            return Some(Err(ExitError::new(Cause::Secret, error.text)));
+        }
+        Some(Ok(()))
     }
 
     fn vault(&mut self) -> Vault {
@@ -158,38 +163,30 @@ impl Shared {
         let source = &self.plan.sources[index];
         let mut stop = self.stop.subscribe();
         let mut earlier = None;
-        let mut tries = 0;
+        let mut retries = Retries::until(self.deadline);
         loop {
             self.tries.fetch_add(1, Ordering::Relaxed);
             let asked = Clocks::read();
             let limit = self.deadline.min(Instant::now() + TRY_MAX);
-            let error = match (read(vault, &self.token.0, source, &self.mounts, limit).await, earlier) {
-                (Ok((values, lifetime)), _) => return Ok(Fetched { source: index, values, lifetime, asked }),
-                // The earlier error says more than a timeout.
-                (Err(ReadError { vault: Some(VaultError::Timeout(_)), .. }), Some(earlier)) => earlier,
-                (Err(error), _) => error,
+            let error = match read(vault, &self.token.0, source, &self.mounts, limit).await {
+                Ok((values, lifetime)) => return Ok(Fetched { source: index, values, lifetime, asked }),
+                Err(error) => error,
             };
-            let Some(wait) = self.wait_before_retry(&error, tries) else { return Err(error) };
+            let wait = if error.is_token_refused {
+                retries.wait_within(GracePeriod::ONE_NODE)
+            } else {
+                error.vault.as_ref().and_then(|error| retries.wait_after(error))
+            };
             // With LOG_LEVEL=error, the log would otherwise be empty until TIMEOUT.
-            let log = if tries == 0 && !error.is_token_refused { log::error } else { log::debug };
+            let log = if earlier.is_none() && !error.is_token_refused { log::error } else { log::debug };
+            // The earlier error says more than a timeout.
+            let error = earlier.filter(|_| matches!(error.vault, Some(VaultError::Timeout(_)))).unwrap_or(error);
+            let Some(wait) = wait else { return Err(error) };
             log(&format!("{} Trying again in {wait:?}.", error.text));
             if timeout(wait, stop.wait_for(|stop| *stop)).await.is_ok() {
                 return Err(error);
             }
             earlier = Some(error);
-            tries = tries.saturating_add(1);
         }
-    }
-
-    fn wait_before_retry(&self, error: &ReadError, tries: u32) -> Option<Duration> {
-        let left = self.deadline.saturating_duration_since(Instant::now());
-        if error.is_token_refused {
-            return (self.started.elapsed() < UNKNOWN_FOR && UNKNOWN_WAIT < left).then_some(UNKNOWN_WAIT);
-        }
-        let error = error.vault.as_ref()?;
-        if error.is_redirect_of_a_standby() {
-            return (self.started.elapsed() < ELECTION_MAX && ELECTION_WAIT < left).then_some(ELECTION_WAIT);
-        }
-        wait_before_retry(error, tries, entropy::random().unwrap_or(0), left)
     }
 }

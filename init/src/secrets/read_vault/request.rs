@@ -6,10 +6,12 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use references::Source;
+use serde::{Deserialize, Serialize};
 
 use super::json::{self, Object};
 use super::lifetime::{Lifetime, ScheduledRotation};
 use super::values::Values;
+use super::version::KvVersion;
 use crate::clock::FOREVER;
 use crate::vault::seconds;
 
@@ -47,7 +49,7 @@ pub(super) enum RequestError {
     Expired,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum Engine {
     Kv1,
     Kv2,
@@ -55,8 +57,8 @@ pub(super) enum Engine {
     Other,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Mount {
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Mount {
     pub(super) namespace: String,
     /// The start of the source's path, with a trailing slash.
     pub(super) path: String,
@@ -129,6 +131,9 @@ impl SecretRequest {
         let data = answer.object("data").ok_or(RequestError::NoSecret)?;
         let values = if self.engine == Engine::Kv2 { data.get("data") } else { answer.get("data") };
         let mut values = values.and_then(Values::parse).ok_or(RequestError::NoSecret)?;
+        if self.engine == Engine::Kv2 {
+            values.version = data.object("metadata").as_ref().and_then(KvVersion::parse);
+        }
         if self.issues {
             values.add_chains();
         }

@@ -40,7 +40,8 @@ pub(crate) async fn read(
             Ok((answer.values, answer.lifetime))
         }
         Err(failed) => {
-            if matches!(failed.error, VaultError::Refused { .. } | VaultError::Permanent(_)) {
+            let is_refused = matches!(failed.error, VaultError::Refused { .. } | VaultError::NotFromVault { .. });
+            if is_refused || failed.error.contains(&[wire::words::KV_UPGRADE]) {
                 mounts.forget(&mount).await;
             }
             Err(ReadError::of_secret(source, &request, failed))

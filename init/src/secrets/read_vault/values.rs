@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use zeroize::Zeroizing;
 
 use super::json::{self, Object};
+use super::version::KvVersion;
 
 /// The seconds until the rotation of a static role.
 pub(crate) const COUNTDOWN: &str = "ttl";
@@ -19,6 +20,8 @@ pub(crate) struct Values {
     pub(crate) keys: BTreeMap<String, Zeroizing<String>>,
     /// The key [`COUNTDOWN`] changes with each read, also if the credential does not.
     pub(crate) counts_down: bool,
+    /// Only KV version 2 has it.
+    pub(crate) version: Option<KvVersion>,
 }
 
 impl Values {
@@ -29,7 +32,7 @@ impl Values {
             let value = value.get();
             keys.insert(key, if value.starts_with('"') { json::string(value)? } else { value.to_owned().into() });
         }
-        Some(Self { json: text.to_owned().into(), keys, counts_down: false })
+        Some(Self { json: text.to_owned().into(), keys, counts_down: false, version: None })
     }
 
     pub(crate) fn parts(&self) -> Vec<(&str, &[u8])> {

@@ -8,4 +8,5 @@ mod nofollow;
 pub(super) mod render;
 mod volumes;
 
+pub(crate) use self::render::entry_errors;
 pub(crate) use self::volumes::{Comparison, Digest, Volumes};

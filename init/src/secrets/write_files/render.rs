@@ -59,11 +59,7 @@ pub(crate) fn render(plan: &Plan, answers: &[(usize, &Values)], current: &Trees)
                 None => Err("it was removed from the volume. Restart the container".to_owned()),
             },
         };
-        added.map_err(|why| {
-            let key = entry.key.as_ref().map(|key| format!("#{}", encode(key))).unwrap_or_default();
-            let source = &plan.sources[entry.source];
-            ExitError::new(Cause::Secret, format!("Cannot write {} from {source}{key}: {why}.", entry.target))
-        })?;
+        added.map_err(|why| ExitError::new(Cause::Secret, entry_error(plan, entry, &why)))?;
     }
     if let Some(resolved) = &plan.resolved {
         output.add_objects(resolved, current)?;
@@ -73,6 +69,20 @@ pub(crate) fn render(plan: &Plan, answers: &[(usize, &Values)], current: &Trees)
         output.trees.env.insert(name, File { mode: MODE, content: definitions.concat().into() });
     }
     Ok(output.trees)
+}
+
+/// The message for each entry that does not fit its secret, such as one with a wrong key.
+pub(crate) fn entry_errors(plan: &Plan, answers: &[(usize, &Values)]) -> Vec<String> {
+    let error = |entry: &Entry| {
+        let (_, values) = answers.iter().find(|(source, _)| *source == entry.source)?;
+        Output::default().add_new(entry, values).err().map(|why| entry_error(plan, entry, &why))
+    };
+    plan.entries.iter().filter_map(error).collect()
+}
+
+fn entry_error(plan: &Plan, entry: &Entry, why: &str) -> String {
+    let key = entry.key.as_ref().map(|key| format!("#{}", encode(key))).unwrap_or_default();
+    format!("Cannot write {} from {}{key}: {why}.", entry.target, plan.sources[entry.source])
 }
 
 /// Whether the files have the whole secret, with an older countdown.

@@ -75,27 +75,6 @@ fn redirects_stay_on_the_same_server() {
 }
 
 #[test]
-fn only_temporary_errors_are_retried_in_time() {
-    let left = Duration::from_secs(10);
-    let down = VaultError::Unreachable("".into());
-    let mut before = Duration::ZERO;
-    for tries in 0..40 {
-        let (least, most) = (
-            wait_before_retry(&down, tries, 0, left).unwrap(),
-            wait_before_retry(&down, tries, u64::MAX, left).unwrap(),
-        );
-        assert!(least <= most && most <= RETRY_WAIT_MAX && least >= before.min(RETRY_WAIT_MAX / 2));
-        before = least;
-    }
-    assert_eq!(wait_before_retry(&down, 0, 0, Duration::from_millis(10)), None);
-    assert_eq!(wait_before_retry(&VaultError::Permanent("".into()), 0, 0, left), None);
-    assert_eq!(wait_before_retry(&VaultError::Refused { status: 400, words: String::new() }, 0, 0, left), None);
-    let asked = |secs| VaultError::Unavailable { status: 429, retry_after: Some(secs), words: None };
-    assert_eq!(wait_before_retry(&asked(3), 0, 0, left), Some(Duration::from_secs(3)));
-    assert_eq!(wait_before_retry(&asked(30), 0, 0, left), None);
-}
-
-#[test]
 fn answer_of_a_proxy_is_recognised() {
     for (status, body) in [(502, "<html>"), (503, "no healthy upstream"), (404, "<html>"), (403, "")] {
         let error = classify(&reply(status, &[], body), &own(), &[]).error;

@@ -3,6 +3,7 @@
 use std::convert::Infallible;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use http_body_util::{BodyExt as _, Full};
 use hyper::body::{Bytes, Incoming};
@@ -21,6 +22,8 @@ use super::harness::{CLIENT_TOKEN, SECRET_ID};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Seen {
+    /// Connections are numbered from 0.
+    pub(crate) connection: usize,
     pub(crate) method: String,
     /// Path and query, or the full URL in a request to a proxy.
     pub(crate) target: String,
@@ -100,9 +103,13 @@ pub(crate) fn unknown_token() -> Answer {
 /// Gets the path without `/v1/`, and the number of earlier requests for it.
 type Script = dyn Fn(&str, usize) -> Answer + Send + Sync;
 
+/// Gets the number of the connection.
+type Delay = fn(usize) -> Duration;
+
 struct Shared {
     script: Box<Script>,
     tls: Mutex<Option<TlsAcceptor>>,
+    handshake_delay: Mutex<Option<Delay>>,
     seen: Mutex<Vec<Seen>>,
     connections: AtomicUsize,
     arrived: Notify,
@@ -137,6 +144,11 @@ impl FakeVault {
         self.ca = ca;
     }
 
+    /// Imitates a frozen node, or a slow network.
+    pub(crate) fn delay_handshakes(&self, delay: Delay) {
+        *self.shared.handshake_delay.lock().unwrap() = Some(delay);
+    }
+
     async fn serve(
         script: impl Fn(&str, usize) -> Answer + Send + Sync + 'static,
         tls: Option<(TlsAcceptor, String)>,
@@ -147,6 +159,7 @@ impl FakeVault {
         let shared = Arc::new(Shared {
             tls: Mutex::new(acceptor),
             script: Box::new(script),
+            handshake_delay: Mutex::default(),
             seen: Mutex::default(),
             connections: AtomicUsize::new(0),
             arrived: Notify::new(),
@@ -203,28 +216,37 @@ impl FakeVault {
 }
 
 async fn accept(stream: TcpStream, shared: Arc<Shared>) {
-    shared.connections.fetch_add(1, Ordering::Relaxed);
+    let connection = shared.connections.fetch_add(1, Ordering::Relaxed);
+    let delay = shared.handshake_delay.lock().unwrap().map(|delay| delay(connection));
+    if let Some(delay) = delay {
+        tokio::time::sleep(delay).await;
+    }
     let acceptor = shared.tls.lock().unwrap().clone();
     match acceptor {
-        None => serve_connection(stream, shared).await,
+        None => serve_connection(stream, connection, shared).await,
         Some(acceptor) => {
             if let Ok(stream) = acceptor.accept(stream).await {
-                serve_connection(stream, shared).await;
+                serve_connection(stream, connection, shared).await;
             }
         }
     }
 }
 
-async fn serve_connection(stream: impl AsyncRead + AsyncWrite + Unpin, shared: Arc<Shared>) {
-    let service = service_fn(move |request| answer(request, Arc::clone(&shared)));
+async fn serve_connection(stream: impl AsyncRead + AsyncWrite + Unpin, connection: usize, shared: Arc<Shared>) {
+    let service = service_fn(move |request| answer(request, connection, Arc::clone(&shared)));
     let _ = hyper::server::conn::http1::Builder::new().serve_connection(TokioIo::new(stream), service).await;
 }
 
 /// An error closes the connection.
-async fn answer(request: Request<Incoming>, shared: Arc<Shared>) -> Result<Response<Full<Bytes>>, &'static str> {
+async fn answer(
+    request: Request<Incoming>,
+    connection: usize,
+    shared: Arc<Shared>,
+) -> Result<Response<Full<Bytes>>, &'static str> {
     let header =
         |name: &str| request.headers().get(name).map(|value| value.to_str().unwrap().to_owned()).unwrap_or_default();
     let mut seen = Seen {
+        connection,
         method: request.method().to_string(),
         target: request.uri().to_string(),
         token: header("x-vault-token"),

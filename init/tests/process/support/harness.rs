@@ -108,7 +108,15 @@ pub(crate) fn files_with_token(token: &str, vault_addr: &str, lease: u32, renewa
         r#"{{"clientToken":"{token}","accessor":"a","leaseDuration":{lease},"renewable":{renewable},"vaultAddr":"{vault_addr}"}}"#
     );
     std::fs::write(files.path().join("vault-token"), content).unwrap();
+    make_first_renewal_due(&files, lease);
     files
+}
+
+/// Moves the time of the login back, so that `keep` renews the token at its start.
+pub(crate) fn make_first_renewal_due(files: &TempDir, lease: u32) {
+    let file = std::fs::File::open(files.path().join("vault-token")).unwrap();
+    let age = (Duration::from_secs(lease.into()) / 6).min(Duration::from_secs(180));
+    file.set_modified(file.metadata().unwrap().modified().unwrap() - age).unwrap();
 }
 
 pub(crate) struct Init {

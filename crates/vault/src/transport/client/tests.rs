@@ -1,6 +1,7 @@
 use super::*;
 use crate::auth::token::Token;
 use crate::test_support::fake_vault::{CANARY, FakeVault, Reply, errors};
+use crate::transport::retry::LAG_TRIES;
 
 fn mk_client(url: &str) -> Client {
     Client::new(&Url::parse(url).unwrap(), Some("team/a"), None, &Proxies::default()).unwrap()

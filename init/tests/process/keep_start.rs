@@ -1,0 +1,43 @@
+//! What `keep` takes over from the init container.
+
+use crate::service_account::{LOGIN, Pod, logs_in};
+use crate::support::fake_controller::FakeController;
+use crate::support::fake_vault::{Answer, FakeVault};
+use crate::support::harness::sandboxed_test;
+use crate::support::identity::variable;
+use crate::support::secrets::SecretVolumes;
+
+const SECRET: &str = "kv/data/a";
+const FILES: (&str, &str) = ("SECRET_FILES", "a=kv/a#k");
+const READ_OFTEN: (&str, &str) = ("SECRET_REFRESH_INTERVAL", "1s");
+
+sandboxed_test!(start_costs_three_requests_and_a_refresh_one, async {
+    let vault = FakeVault::start(|path, _| logs_in(path)).await;
+    let pod = Pod::new(&vault);
+    let volumes = SecretVolumes::new();
+    let env = volumes.variables(&[FILES, READ_OFTEN]);
+    let _keep = pod.run(pod.init(&env).end().await.directory, &env, &["keep"]);
+    vault.wait_until(|| vault.tokens_at(SECRET).len() >= 2).await;
+    assert_eq!(vault.paths()[..4], [LOGIN, "sys/internal/ui/mounts/kv/a", SECRET, SECRET]);
+});
+
+sandboxed_test!(lower_and_older_version_is_written_and_reported, async {
+    let controller = FakeController::start().await;
+    let vault = FakeVault::start(|path, earlier| {
+        // A snapshot is restored. Later the secret is deleted and written again.
+        let (version, day) = [(7, 20), (5, 10), (1, 30)][earlier.min(2)];
+        let metadata = format!(r#"{{"version":{version},"created_time":"2026-01-{day}T00:00:00.5Z"}}"#);
+        let body = format!(r#"{{"data":{{"data":{{"k":"CANARY-{version}"}},"metadata":{metadata}}}}}"#);
+        if path == SECRET { Answer::Json(200, body) } else { logs_in(path) }
+    })
+    .await;
+    let pod = Pod::new(&vault);
+    let volumes = SecretVolumes::new();
+    let env = volumes.variables(&[FILES, READ_OFTEN, variable(&controller.identity)]);
+    let keep = pod.run(pod.init(&env).end().await.directory, &env, &["keep"]);
+    assert_eq!(controller.report("204 No Content").await, "rolled-back");
+    vault.wait_until(|| vault.tokens_at(SECRET).len() >= 4).await;
+    let log = keep.stop().await.log;
+    assert!(log.contains("from version 7 of kv/a to the older version 5"), "{log}");
+    assert_eq!(["gone back", "Updated the files"].map(|words| log.matches(words).count()), [1, 2], "{log}");
+});

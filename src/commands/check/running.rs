@@ -1,0 +1,29 @@
+//! Asks the running controller whether it can use Vault. It has its own token and connections, so it may fail where
+//! `check` succeeds.
+
+use std::path::Path;
+use std::time::Duration;
+
+use tokio::time::timeout;
+
+use crate::socket::{self, Answer, Request};
+use domain::findings::{Finding, Group, Level};
+
+/// A follower waits 3 s for the status of its leader.
+const STATUS_LIMIT: Duration = Duration::from_secs(5);
+
+/// There is no finding if no controller answers at `raft_dir`: `check` also runs before the first start.
+pub(super) async fn vault_errors(raft_dir: &Path) -> Vec<Finding> {
+    let Ok(Ok(Answer::Status(status))) = timeout(STATUS_LIMIT, socket::ask(raft_dir, &Request::Status)).await else {
+        return Vec::new();
+    };
+    let of_leader = status.leader_status.and_then(|leader| leader.vault);
+    let finding = |(replica, cause): (&str, Option<String>)| {
+        let finding = Finding::new(Group::Vault, Level::Error, format!("{replica} cannot use Vault: {}", cause?));
+        Some(
+            finding
+                .remedy("it tries again every 10 s; if this lasts, check each node of Vault, and the controller's log"),
+        )
+    };
+    [("the running controller", status.vault), ("the leader", of_leader)].into_iter().filter_map(finding).collect()
+}
