@@ -86,7 +86,7 @@ test-slow: ## the next three parts, side by side where they can be
 test-slow-cases: ## whole installation guides, rolling updates, outages, expiring leases
 	@scripts/test --slow-cases
 
-test-faults: ## three replicas and their sidecars under faults, on real servers
+test-faults: ## three replicas, sidecars and three nodes of Vault under faults, on real servers
 	@scripts/test --faults
 
 test-scripts: prerequisites ## our scripts

@@ -37,7 +37,7 @@ pub(crate) async fn run(bed: &Testbed, shell: &Shell) -> Result<()> {
     let applied = shell.one(&format!("kubectl apply --validate=strict -f '{path}'")).await;
     shell.one(&format!("{LABEL}-")).await?;
     applied?;
-    for (container, line) in [("app", "hello from Vault"), ("keep", "Renewed the token")] {
+    for (container, line) in [("app", "hello from Vault"), ("keep", "Vault accepts the token")] {
         let has_logged = || async {
             // There is no log before the container has started.
             Ok(bed.logs("default", "sample", container).unwrap_or_default().contains(line).then_some(()))

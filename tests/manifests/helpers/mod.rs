@@ -3,9 +3,10 @@
 pub(crate) mod clusters;
 pub(crate) mod helm;
 pub(crate) mod pages;
-pub(crate) mod shell;
 
 use std::time::Duration;
+
+pub(crate) use support::shell;
 
 /// For one step of a case, on two busy cores.
 pub(crate) const LIMIT: Duration = Duration::from_secs(120);

@@ -16,6 +16,7 @@ mod helpers;
 mod installations;
 mod sidecars;
 mod update;
+mod vault_cluster;
 
 use std::process::ExitCode;
 use std::sync::Arc;
@@ -33,7 +34,9 @@ const INSTALLATIONS: [(&str, &str, &str, &[installations::Part]); 3] = [
     ("installations_from_0_4", "KV_0_4_BIN", "0.4.0", installations::FROM_0_4),
 ];
 
-fn main() -> ExitCode {
+fn main() -> Result<ExitCode> {
+    // Nothing can be downloaded in the sandbox.
+    let previous_vault = testbed::previous_vault()?;
     testbed::enter();
     let mut runner = Runner::from_args();
     let seed = number("KV_PROC_SEED").unwrap_or_else(rand::random);
@@ -58,7 +61,8 @@ fn main() -> ExitCode {
             None => runner.add_ignored(name, &format!("{variable}=$(scripts/released {version})")),
         }
     }
-    runner.run()
+    vault_cluster::add_cases(&mut runner, previous_vault, seed);
+    Ok(runner.run())
 }
 
 async fn start(tls: bool) -> Result<Arc<Cluster>> {

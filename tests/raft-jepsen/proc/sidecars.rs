@@ -11,15 +11,14 @@ use anyhow::{Context as _, Result, ensure};
 use rand::rngs::StdRng;
 use rand::seq::SliceRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
-use serde_json::{Value, json};
+use serde_json::json;
 use support::installation::cluster::{Cluster, LIMIT, eventually, image};
 use support::installation::controller::NAME;
 use support::installation::replicas::Replicas;
 use support::installation::setup::Plan;
 use support::installation::workload::KEEP;
 use testbed::Signal;
-use tokio::time::{sleep, sleep_until};
-use wire::proof::{IDENTITY_PATH, VAULT_FILE};
+use tokio::time::sleep;
 
 use crate::helpers::applications::{Applications, Kind, LEASE, RULES};
 use crate::helpers::number;
@@ -30,8 +29,6 @@ const SIDECARS: u64 = 9;
 const OUTAGE_MS_MAX: u64 = 4_000;
 /// `keep` promises a valid token if Vault and the controller can be reached for this long.
 const BETWEEN_FAULTS: Duration = Duration::from_secs(5);
-/// A pod gets one `secret_id` in this time.
-const BETWEEN_CALLS: Duration = Duration::from_secs(60);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Fault {
@@ -44,6 +41,7 @@ enum Fault {
 
 struct Run<'a> {
     replicas: &'a Replicas,
+    applications: &'a Applications<'a>,
     pods: Vec<&'a str>,
     random: StdRng,
     happened: BTreeMap<Fault, usize>,
@@ -58,15 +56,17 @@ pub(crate) async fn run(cluster: &Arc<Cluster>, seed: u64) -> Result<()> {
     let pods = (0..number("KV_SIDECARS").unwrap_or(SIDECARS)).zip(kinds);
     let pods: Vec<_> = pods.map(|(index, kind)| (format!("{}-{index}", kind.name()), kind, [&*init; 2])).collect();
     let names = pods.iter().map(|(name, ..)| name.as_str()).collect();
-    let mut run = Run { replicas: &replicas, pods: names, random: StdRng::seed_from_u64(seed), happened: [].into() };
+    let mut run = Run {
+        replicas: &replicas,
+        applications: &applications,
+        pods: names,
+        random: StdRng::seed_from_u64(seed),
+        happened: [].into(),
+    };
     let started = Instant::now();
     let result = applications.checked_during(async {
         applications.start(&pods).await?;
         run.faults(Duration::from_secs(number("KV_SIDECAR_SECONDS").unwrap_or_default())).await?;
-        let next_ca = cluster.bed()?.vault()?.next_ca();
-        for (name, ..) in pods.iter().filter(|(_, kind, _)| *kind != Kind::Batch) {
-            ensure!(applications.cas(name)?.contains(next_ca.trim()), "the application of {name} lacks the new CA");
-        }
         applications.stop(&pods).await
     });
     let result = Box::pin(result).await.with_context(|| format!("after {:?}: {:?}", started.elapsed(), run.happened));
@@ -74,9 +74,9 @@ pub(crate) async fn run(cluster: &Arc<Cluster>, seed: u64) -> Result<()> {
     let (seconds, secret_ids) = (started.elapsed().as_secs(), replicas.deliveries()?.len());
     let (sidecars, checks) = (pods.len(), applications.valid_checks());
     println!("{sidecars} sidecars, {seconds} s, {checks} checks, {secret_ids} secret_ids: {:?}", run.happened);
-    // One for the start and one for the new CA. A periodic token needs no other, and the others one a minute at most.
+    // One for the start. A periodic token needs no other, and the others one a minute at most.
     let expiring = pods.iter().filter(|(_, kind, _)| *kind != Kind::Periodic).count();
-    let allowed = 2 * sidecars + expiring * usize::try_from(seconds / 60)?;
+    let allowed = sidecars + expiring * usize::try_from(seconds / 60)?;
     ensure!(secret_ids <= allowed, "the pods got {secret_ids} secret_ids, and {allowed} would do");
     Ok(())
 }
@@ -84,21 +84,16 @@ pub(crate) async fn run(cluster: &Arc<Cluster>, seed: u64) -> Result<()> {
 impl Run<'_> {
     async fn faults(&mut self, duration: Duration) -> Result<()> {
         let started = Instant::now();
-        // The pods have only the old CA. The controller and the kubelet get the new one first, as docs/sidecar.md says.
+        // The pods have only the old CA. The controller and the kubelet get the new one first, as docs/vault.md says.
         self.add_next_ca().await?;
         self.inject(Fault::RestartReplicas).await?;
         self.wait_for_next_ca().await?;
-        // A sidecar takes a new CA with its next call, and may have just made one.
-        let all_may_call = Instant::now() + BETWEEN_CALLS;
         let mut round = vec![Fault::ChangeCa, Fault::SealVault, Fault::KillLeader, Fault::KillSidecars];
         // A sidecar that cannot verify Vault loses its token one lease after the change.
         let mut end = started + duration;
         loop {
             round.shuffle(&mut self.random);
             for &fault in &round {
-                if fault == Fault::ChangeCa {
-                    sleep_until(all_may_call.into()).await;
-                }
                 self.inject(fault).await?;
                 if fault == Fault::ChangeCa {
                     end = end.max(Instant::now() + LEASE);
@@ -121,16 +116,10 @@ impl Run<'_> {
 
     /// The kubelet updates a volume once a minute.
     async fn wait_for_next_ca(&self) -> Result<()> {
-        let bed = self.replicas.setup.cluster.bed()?;
-        let next_ca = bed.vault()?.next_ca();
+        let next_ca = self.replicas.setup.cluster.bed()?.vault()?.next_ca();
         for pod in &self.pods {
-            let keep = bed.node_of(CASE, pod)?.pid(CASE, pod, KEEP)?;
-            let file = format!("/proc/{keep}/root{IDENTITY_PATH}/{VAULT_FILE}");
-            let has_next_ca = || async {
-                let vault: Value = serde_json::from_slice(&std::fs::read(&file)?)?;
-                Ok(vault["caCert"].as_str().filter(|cas| cas.contains(next_ca.trim())).map(drop))
-            };
-            eventually("new CA in the identity volume", LIMIT, has_next_ca).await?;
+            let has_next_ca = || async { Ok(self.applications.cas(pod)?.contains(next_ca.trim()).then_some(())) };
+            eventually("new CA in the application's ca.crt", LIMIT, has_next_ca).await?;
         }
         Ok(())
     }

@@ -8,6 +8,8 @@
 //! | a controller as a local process | [`controller::LocalController`] |
 //! | controllers in pods, from `deploy/` | [`installation`] |
 //! | a client for the real Vault | `testbed::VaultApi` |
+//! | three nodes of Vault | `testbed::VaultCluster` |
+//! | the commands of a page | [`pages`] and [`shell::Shell`] |
 //! | a Vault that fails | `tests/component/helpers/fault_proxy.rs`, in front of the real one |
 //!
 //! These test doubles stay apart:
@@ -25,4 +27,5 @@ pub mod paths;
 pub mod postgres;
 pub mod process;
 pub mod programs;
+pub mod shell;
 pub mod simulated_init_container;

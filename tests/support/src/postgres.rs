@@ -93,7 +93,7 @@ impl Postgres {
         self.query(ADMIN, ADMIN_PASSWORD, "SELECT name FROM created").await
     }
 
-    async fn query(&self, user: &str, password: &str, query: &str) -> Result<Vec<String>> {
+    pub async fn query(&self, user: &str, password: &str, query: &str) -> Result<Vec<String>> {
         let mut psql = Command::new(self.programs.join("psql"));
         let server = format!("host={BRIDGE_IP} port={} dbname=postgres sslmode=disable gssencmode=disable", self.port);
         psql.env_clear().env("PGUSER", user).env("PGPASSWORD", password).kill_on_drop(true);

@@ -41,10 +41,11 @@ pub use network::{Direction, PodNetwork};
 pub use process::poll_until;
 pub use rustix::process::Signal;
 pub use sandbox::{ROOT, enter, find_running, host_pid, is_inside, join_command};
-pub use servers::{Servers, helm, locate};
+pub use servers::{Servers, helm, locate, previous_vault};
 pub use testbed::{Builder, Testbed};
 pub use vault::{
-    ControllerPolicy, KV_MOUNT, ROOT_TOKEN, StatusError, TokenRole, Vault, VaultApi, VaultOptions, controller_rules,
+    ControllerPolicy, KV_MOUNT, ROOT_TOKEN, StatusError, TokenRole, Vault, VaultApi, VaultCluster, VaultNode,
+    VaultOptions, controller_rules,
 };
 
 /// Runs a future on a multi-threaded runtime, in a `main` that has called [`enter`].

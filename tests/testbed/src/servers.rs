@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use anyhow::Result;
 use serde::{Deserialize, Serialize};
-use servers::{ETCD, HELM, KUBERNETES};
+use servers::{ETCD, HELM, KUBERNETES, PREVIOUS_VAULT};
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Servers {
@@ -36,4 +36,9 @@ pub fn locate() -> Result<Servers> {
 /// Finds Helm, or gets it. Only the tests of the chart need it.
 pub fn helm() -> Result<PathBuf> {
     Ok(HELM.directory()?.join("helm"))
+}
+
+/// Finds the Vault that `KV_PREVIOUS_VAULT` names, or gets it. `None` if that is not set.
+pub fn previous_vault() -> Result<Option<PathBuf>> {
+    std::env::var_os("KV_PREVIOUS_VAULT").map(|_| Ok(PREVIOUS_VAULT.directory()?.join("vault"))).transpose()
 }

@@ -4,9 +4,14 @@
 //! the root token is known and a KV store is mounted at `secret/`.
 
 mod api;
+mod cluster;
+mod node;
+mod service;
 mod setup;
 
 pub use api::{ROOT_TOKEN, StatusError, VaultApi};
+pub use cluster::VaultCluster;
+pub use node::VaultNode;
 pub use setup::{ControllerPolicy, KV_MOUNT, TokenRole, controller_rules};
 
 use std::fs;
@@ -20,9 +25,7 @@ use reqwest::Method;
 use rustix::process::Signal;
 use serde_json::{Value, json};
 use tokio::sync::Mutex;
-use vaultrs::api::token::requests::CreateTokenRequest;
-use vaultrs::client::Client as _;
-use vaultrs::{sys, token};
+use vaultrs::sys;
 
 use self::api::typed;
 use crate::pki::Authority;
@@ -103,12 +106,7 @@ impl Vault {
         let mut created = typed(sys::start_initialization(&vault.client, 1, 1, None)).await?;
         vault.unseal_key = created.keys.remove(0);
         vault.unseal().await?;
-        vault.api.client.set_token(&created.root_token);
-        let mut known = CreateTokenRequest::builder();
-        known.id(ROOT_TOKEN).policies(["root".to_owned()]).no_parent(true);
-        typed(token::new(&vault.client, Some(&mut known))).await?;
-        vault.api.client.set_token(ROOT_TOKEN);
-        typed(sys::mount::enable(&vault.client, KV_MOUNT, "kv-v2", None)).await?;
+        vault.api.finish_initialization(&created.root_token).await?;
         Ok(vault)
     }
 

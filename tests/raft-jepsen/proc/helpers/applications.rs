@@ -88,7 +88,7 @@ impl Application {
 
 pub(crate) struct Applications<'a> {
     setup: &'a Setup,
-    /// Over http, so that it does not depend on Vault's CA.
+    /// The administrator uses http. An application verifies Vault with its own `ca.crt`.
     vault: VaultApi,
     running: Mutex<BTreeMap<String, Application>>,
     valid: AtomicUsize,
@@ -196,16 +196,21 @@ impl<'a> Applications<'a> {
     async fn check(&self, application: &Application) -> Result<()> {
         ensure!(application.secrets()?.iter().all(|one| one.starts_with(SECRET_PREFIX)), "a secret file is damaged");
         let token = application.token()?;
-        ensure!(self.is_valid(&token).await? != Some(false), "Vault refuses the token in the file");
+        let cas = std::fs::read_to_string(application.directory.join("ca.crt")).ok();
+        let vault = VaultApi::new(self.setup.cluster.bed()?.vault()?.address(), "", cas.as_deref())?;
+        ensure!(self.is_valid(&vault, &token).await? != Some(false), "Vault refuses the token in the file");
         if application.reads_once && token != application.first_token {
-            ensure!(self.is_valid(&application.first_token).await? != Some(false), "Vault refuses the first token");
+            ensure!(
+                self.is_valid(&vault, &application.first_token).await? != Some(false),
+                "Vault refuses the first token"
+            );
         }
         Ok(())
     }
 
     /// `None` while Vault is sealed, or not active yet.
-    async fn is_valid(&self, token: &str) -> Result<Option<bool>> {
-        let Err(error) = self.vault.call(Method::GET, "auth/token/lookup-self", Some(token), None).await else {
+    async fn is_valid(&self, vault: &VaultApi, token: &str) -> Result<Option<bool>> {
+        let Err(error) = vault.call(Method::GET, "auth/token/lookup-self", Some(token), None).await else {
             self.valid.fetch_add(1, Ordering::Relaxed);
             return Ok(Some(true));
         };
@@ -242,7 +247,7 @@ impl<'a> Applications<'a> {
         tokens.extend(application.reads_once.then_some(application.first_token));
         self.setup.cluster.delete_pod_gracefully(self.setup.name, name).await?;
         for token in tokens {
-            if kind != Kind::Batch && self.is_valid(&token).await? != Some(false) {
+            if kind != Kind::Batch && self.is_valid(&self.vault, &token).await? != Some(false) {
                 bail!("a token is not revoked: {}", self.describe(name).await);
             }
         }

@@ -45,6 +45,8 @@ pub const KUBERNETES: Server = Server {
 pub const ETCD: Server =
     Server { name: "etcd", variable: "KV_ETCD", programs: &[("etcd", &["--version"])], extras: &[] };
 const VAULT: Server = Server { name: "vault", variable: "KV_VAULT", programs: &[("vault", &["version"])], extras: &[] };
+/// The version from which a test upgrades Vault.
+pub const PREVIOUS_VAULT: Server = Server { variable: "KV_PREVIOUS_VAULT", ..VAULT };
 const OPENBAO: Server =
     Server { name: "openbao", variable: "KV_OPENBAO", programs: &[("bao", &["version"])], extras: &[] };
 pub const HELM: Server =

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, anyhow};
 use futures::future::{BoxFuture, FutureExt as _, TryFutureExt as _};
+use reqwest::redirect::Policy;
 use reqwest::{Certificate, Client, Method};
 use serde_json::Value;
 use vaultrs::api::EndpointMiddleware;
@@ -44,7 +45,8 @@ impl VaultApi {
     pub fn new(address: &str, token: &str, ca: Option<&str>) -> Result<Self> {
         // The system's roots may be missing, and `VaultClient::new` needs them.
         let roots = Certificate::from_pem_bundle(ca.unwrap_or_default().as_bytes())?;
-        let http = Client::builder().no_proxy().timeout(CALL_LIMIT).tls_certs_only(roots).build();
+        let http =
+            Client::builder().no_proxy().redirect(Policy::none()).timeout(CALL_LIMIT).tls_certs_only(roots).build();
         // The settings panic on an invalid address.
         reqwest::Url::parse(address).with_context(|| format!("{address} is not a valid address of Vault"))?;
         let client = VaultClient {
@@ -53,6 +55,13 @@ impl VaultApi {
             settings: VaultClientSettingsBuilder::default().address(address).build()?,
         };
         Ok(Self { address: address.to_owned(), client })
+    }
+
+    /// Sends all requests to this Vault namespace.
+    #[must_use]
+    pub fn in_namespace(mut self, namespace: Option<&str>) -> Self {
+        self.client.middle.namespace = namespace.map(str::to_owned);
+        self
     }
 
     #[must_use]
@@ -92,6 +101,9 @@ impl VaultApi {
         let mut request = self.client.http.http.request(method, url);
         if let Some(token) = token {
             request = request.header("X-Vault-Token", token);
+        }
+        if let Some(namespace) = &self.client.middle.namespace {
+            request = request.header("X-Vault-Namespace", namespace);
         }
         if let Some(body) = body {
             request = request.json(body);

@@ -1,13 +1,14 @@
 //! Sets up Vault as an operator does: AppRoles, policies, token roles and secrets.
 
 use anyhow::Result;
+use reqwest::Method;
 use serde_json::{Value, json};
 use vaultrs::api::auth::approle::requests::SetAppRoleRequest;
 use vaultrs::api::token::requests::CreateRoleTokenRequest;
 use vaultrs::auth::approle;
 use vaultrs::{kv2, sys, token};
 
-use super::api::{VaultApi, typed};
+use super::api::{ROOT_TOKEN, VaultApi, typed};
 
 /// The mount of the KV store (version 2).
 pub const KV_MOUNT: &str = "secret";
@@ -35,6 +36,13 @@ impl Default for TokenRole {
 }
 
 impl VaultApi {
+    /// Creates [`ROOT_TOKEN`] and the KV store in a new Vault.
+    pub(super) async fn finish_initialization(&self, first_token: &str) -> Result<()> {
+        let known = json!({"id": ROOT_TOKEN, "policies": ["root"], "no_parent": true});
+        self.call(Method::POST, "auth/token/create", Some(first_token), Some(&known)).await?;
+        typed(sys::mount::enable(&self.client, KV_MOUNT, "kv-v2", None)).await
+    }
+
     /// Enables an auth method, if it is not enabled yet.
     pub async fn enable_auth(&self, mount: &str, kind: &str) -> Result<()> {
         if typed(sys::auth::list(&self.client)).await?.contains_key(&format!("{mount}/")) {

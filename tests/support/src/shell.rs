@@ -2,26 +2,49 @@
 //! and Vault.
 
 use std::os::unix::fs::symlink;
+use std::path::Path;
 use std::process::Stdio;
+use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
-use support::paths::repository;
-use support::programs;
 use tempfile::TempDir;
-use testbed::Testbed;
+use testbed::{ROOT_TOKEN, Testbed, VaultCluster};
 use tokio::process::Command;
 use tokio::time::timeout;
 
-use super::LIMIT;
+use crate::paths::repository;
+use crate::programs;
 
-pub(crate) struct Shell {
+/// One command has this long, on two busy cores.
+const LIMIT: Duration = Duration::from_secs(120);
+
+pub struct Shell {
     folder: TempDir,
     environment: Vec<(String, String)>,
 }
 
 impl Shell {
     /// For a Vault over http, or over https with its own CA.
-    pub(crate) fn new(bed: &Testbed, https: bool) -> Result<Self> {
+    pub fn new(bed: &Testbed, https: bool) -> Result<Self> {
+        let vault = bed.vault()?;
+        let address = if https { vault.address().to_owned() } else { vault.plain_address() };
+        let mut environment = bed.variables()?;
+        environment.retain(|(name, _)| https || name != "VAULT_CACERT");
+        environment.push(("VAULT_ADDR".to_owned(), address));
+        Self::with(bed, vault.program(), &vault.ca().context("Vault serves no TLS")?, environment)
+    }
+
+    /// For three nodes of Vault behind their Service.
+    pub fn for_cluster(bed: &Testbed, vault: &VaultCluster) -> Result<Self> {
+        let mut environment = bed.variables()?;
+        let cas = vault.both_cas_file().display().to_string();
+        for (name, value) in [("VAULT_ADDR", vault.address()), ("VAULT_TOKEN", ROOT_TOKEN), ("VAULT_CACERT", &cas)] {
+            environment.push((name.to_owned(), value.to_owned()));
+        }
+        Self::with(bed, vault.program(), &vault.ca(), environment)
+    }
+
+    fn with(bed: &Testbed, vault_program: &Path, ca: &str, mut environment: Vec<(String, String)>) -> Result<Self> {
         let folder = tempfile::tempdir_in(bed.directory())?;
         let root = repository();
         for name in ["deploy", "charts"] {
@@ -36,18 +59,12 @@ impl Shell {
         let bin = folder.path().join("bin");
         std::fs::create_dir(&bin)?;
         bed.write_kubectl(&bin)?;
-        symlink(bed.vault()?.program(), bin.join("vault"))?;
+        symlink(vault_program, bin.join("vault"))?;
         symlink(testbed::helm()?, bin.join("helm"))?;
         symlink(programs::controller()?, bin.join("kubernetes-vault"))?;
-        let vault = bed.vault()?;
-        std::fs::write(folder.path().join("vault-ca.crt"), vault.ca().context("Vault serves no TLS")?)?;
-        let address = if https { vault.address().to_owned() } else { vault.plain_address() };
-        let mut environment = bed.variables()?;
-        environment.retain(|(name, _)| https || name != "VAULT_CACERT");
+        std::fs::write(folder.path().join("vault-ca.crt"), ca)?;
         let path = format!("{}:{}", bin.display(), std::env::var("PATH").unwrap_or_default());
-        for (name, value) in [("VAULT_ADDR", address), ("PATH", path)] {
-            environment.push((name.to_owned(), value));
-        }
+        environment.push(("PATH".to_owned(), path));
         // Without it, each shell would discover the cluster's APIs again.
         environment.push(("KUBECACHEDIR".to_owned(), bed.directory().join(".kube/cache").display().to_string()));
         environment.push(("HOME".to_owned(), folder.path().display().to_string()));
@@ -55,7 +72,7 @@ impl Shell {
     }
 
     /// Runs commands in one shell, so that variables are kept. Returns their output.
-    pub(crate) async fn all(&self, commands: &[String]) -> Result<String> {
+    pub async fn all(&self, commands: &[String]) -> Result<String> {
         ensure!(!commands.is_empty(), "there is nothing to type");
         let mut printed = String::new();
         for command in commands {
@@ -64,7 +81,7 @@ impl Shell {
         Ok(printed)
     }
 
-    pub(crate) async fn one(&self, command: &str) -> Result<String> {
+    pub async fn one(&self, command: &str) -> Result<String> {
         let script = format!("[ ! -e state ] || . ./state\nset -a\n{command}\ncode=$?\nexport -p > state\nexit $code");
         let output = Command::new("bash")
             .args(["-o", "pipefail", "-c", &script])
