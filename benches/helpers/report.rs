@@ -14,7 +14,7 @@ pub(crate) enum Target {
 }
 
 /// The rows of the table, in order.
-const NAMES: [&str; 56] = [
+const NAMES: &[&str] = &[
     "delivery_p50_ms",
     "delivery_p99_ms",
     "start_to_token_p50_ms",
@@ -67,6 +67,12 @@ const NAMES: [&str; 56] = [
     "burst_proven_share",
     "keep_idle_cpu_ms",
     "keep_rss_mib",
+    "node_sealed_p95_s",
+    "node_frozen_p95_s",
+    "active_frozen_p95_s",
+    "active_killed_max_s",
+    "node_loss_failed_pods",
+    "start_requests",
     "kind_pod_start_p50_ms",
     "kind_init_p50_ms",
     "image_init_mib",

@@ -7,7 +7,7 @@ use kube::Client;
 use serde_json::json;
 use support::programs;
 use testbed::fake_pods::FakePod;
-use testbed::{ControlPlaneOptions, ControllerPolicy, Testbed, TokenRole, VaultOptions, fake_pods};
+use testbed::{ControlPlaneOptions, ControllerPolicy, Testbed, TokenRole, VaultApi, VaultOptions, fake_pods};
 
 /// Each section has its own namespace, and an AppRole of that name.
 pub(crate) const SECTIONS: [&str; 10] =
@@ -55,8 +55,8 @@ impl Rig {
 
     /// Adds Vault's Kubernetes auth, with a role for the account `default` in the section's namespace. Returns a file
     /// with a token of that account.
-    pub(crate) async fn enable_kubernetes_auth(&self, section: &str) -> Result<PathBuf> {
-        let (vault, api) = (self.bed.vault()?, self.bed.control_plane());
+    pub(crate) async fn enable_kubernetes_auth(&self, vault: &VaultApi, section: &str) -> Result<PathBuf> {
+        let api = self.bed.control_plane();
         let account = format!("--serviceaccount={section}:default");
         self.bed
             .kubectl(&["create", "clusterrolebinding", section, "--clusterrole=system:auth-delegator", &account])

@@ -36,6 +36,7 @@ pub(crate) enum Section {
     Reports,
     Secrets,
     Trust,
+    VaultNodes,
 }
 
 const TEN_MINUTES: Duration = Duration::from_secs(600);
@@ -76,6 +77,7 @@ impl Sizes {
                 "--label" => sizes.only = Some(Section::Label),
                 "--logins" => sizes.only = Some(Section::Logins),
                 "--reports" => sizes.only = Some(Section::Reports),
+                "--vault-nodes" => sizes.only = Some(Section::VaultNodes),
                 "--small" => {
                     sizes.deliveries /= 10;
                     sizes.burst /= 10;
@@ -88,7 +90,7 @@ impl Sizes {
                 }
                 other => bail!(
                     "unknown argument {other}; known are --full, --small, --burst, --ledger, --million, --replicas, \
-                     --lease, --life, --memory, --trust, --secrets, --label, --lint, --logins, --reports and --operators"
+                     --lease, --life, --memory, --trust, --secrets, --label, --lint, --logins, --reports, --vault-nodes and --operators"
                 ),
             }
         }

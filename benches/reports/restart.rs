@@ -31,7 +31,7 @@ const LIMIT: Duration = Duration::from_secs(60);
 pub(super) async fn measure(rig: &Rig, controller: &Controller, report: &mut Report) -> Result<()> {
     add_guard(rig).await?;
     rig.bed.vault()?.write_policy(SECTION, r#"path "secret/data/restart" { capabilities = ["read"] }"#).await?;
-    let (account_token, mut times) = (rig.enable_kubernetes_auth(SECTION).await?, Vec::new());
+    let (account_token, mut times) = (rig.enable_kubernetes_auth(rig.bed.vault()?, SECTION).await?, Vec::new());
     for n in 1..=DEPLOYMENTS {
         times.push(until_patch(rig, controller, &account_token, n).await?);
     }

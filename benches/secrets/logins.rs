@@ -27,7 +27,7 @@ pub(crate) async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Re
     let mut controller = Controller::start_with(rig, "bench-logins".to_owned(), SECTION, settings).await?;
     controller.wait_until_ready().await?;
 
-    let account_token = Some(rig.enable_kubernetes_auth(SECTION).await?);
+    let account_token = Some(rig.enable_kubernetes_auth(vault, SECTION).await?);
     let near = Login { address: vault.plain_address(), ca: None, account_token: account_token.clone() };
     let mut runs = Runs { rig, role_id: rig.role_id(SECTION).await?, login: far.clone(), count: 0 };
     for (name, login, target) in [
