@@ -18,8 +18,10 @@ export CARGO_INCREMENTAL ?= 0
 TARGET := $(or $(CARGO_TARGET_DIR),$(CURDIR)/target)
 
 .PHONY: help
-help: ## lists the commands
-	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-17s %s\n", $$1, $$2 }' Makefile
+help:
+	@awk -F ':.*## ' '/^##@ / { printf "%s%s\n", groups++ ? "\n" : "", substr($$0, 5) } /^[a-z0-9-]+:.*## / { printf "  make %-17s %s\n", $$1, $$2 }' Makefile
+
+##@ Start here
 
 .PHONY: demo
 demo gitops: export KV_CONTROLLER_BIN := $(TARGET)/debug/kubernetes-vault
@@ -29,18 +31,27 @@ demo: ## delivers secrets on a real control plane with a real Vault (ARGS=--exit
 	@# 130: ended by Ctrl-C, which is no failure. make, having got it too, stops by itself.
 	@scripts/start-demo $(ARGS) || [[ $$? == 130 ]]
 
-.PHONY: gitops
-gitops: ## real Flux installs the recipe and two applications from Git, and again in a new cluster
-	@scripts/ready --demo >/dev/null
-	@tests/gitops/run "$(TARGET)/debug/testbed"
-
-.PHONY: migrations
-migrations: ## moves workloads away from vault-k8s and Vault Secrets Operator, and measures both: PEERS=DIRECTORY
-	@tests/migrations/run "$(or $(PEERS),$(error name the directory with the programs of the peers: make migrations PEERS=DIRECTORY))"
-
 .PHONY: test
 test: ## the tests that need no root, container engine or Nix, apart from the slow cases
 	@scripts/test
+
+.PHONY: images
+images: ## the images and the Helm chart, in target/images. REGISTRY=registry.example/path pushes the images
+	@release/images "$(TARGET)/images"
+
+.PHONY: bench
+bench: prerequisites ## speed and memory on the testbed, as a table and target/bench.json
+	@scripts/bench $(ARGS)
+
+.PHONY: docs
+docs: ## builds the manual into target/manual, and checks its links
+	@scripts/docs
+
+.PHONY: clean
+clean: ## removes what was built from this clone (the cache stays)
+	@cargo clean
+
+##@ Before a pull request
 
 .PHONY: ci
 ci: ## the gate for each change: `make lint`, `make test` and a few slow cases
@@ -63,9 +74,24 @@ lint: ## format, clippy, licences and bans, scripts, workflows, and the manual's
 .PHONY: check
 check: lint rustdoc ## `make lint` and `make rustdoc`
 
-.PHONY: docs
-docs: ## builds the manual into target/manual, and checks its links
-	@scripts/docs
+.PHONY: deny
+deny: ## licences, bans and sources of all dependencies
+	@scripts/tool cargo-deny --workspace --log-level error check bans licenses sources
+
+.PHONY: fmt
+fmt: ## formats the code
+	@cargo fmt --all
+
+.PHONY: generate
+generate: export KV_WRITE_DOCS := 1
+generate: ready ## writes the files that .gitattributes marks as generated
+	@scripts/cargo test --workspace --lib tests::page
+	@scripts/suite monitoring
+	@scripts/suite manifests deploy_is_what
+	@# Afterwards, because it installs the chart with its new copies.
+	@scripts/suite manifests injection_gives_the_golden
+
+##@ All tests, and their parts
 
 .PHONY: test-all
 test-all: check ## `make check`, `make test`, `make kind-smoke`, and the parts from test-slow to test-release
@@ -113,6 +139,8 @@ REST := demo old-servers old-label updates seeds seeded-bugs install arm64 image
 $(REST:%=test-%):
 	@scripts/test-rest $(@:test-%=%)
 
+##@ Other checks
+
 .PHONY: versions
 versions: ready ## the main cases and the label with each tested version of Kubernetes, Vault and OpenBao (ARGS=--newest)
 	@scripts/versions $(ARGS)
@@ -124,6 +152,15 @@ examples: ## tests the examples for applications in Go, Python, Node.js and Java
 	@scripts/programs testbed
 	@scripts/examples $(ARGS)
 
+.PHONY: gitops
+gitops: ## real Flux installs the recipe and two applications from Git, and again in a new cluster
+	@scripts/ready --demo >/dev/null
+	@tests/gitops/run "$(TARGET)/debug/testbed"
+
+.PHONY: migrations
+migrations: ## moves workloads away from vault-k8s and Vault Secrets Operator, and measures both: PEERS=DIRECTORY
+	@tests/migrations/run "$(or $(PEERS),$(error name the directory with the programs of the peers: make migrations PEERS=DIRECTORY))"
+
 .PHONY: soak
 soak: ready ## the fault suite for HOURS (1 unless given): simulated seeds, then faults on real servers, in turn
 	@scripts/soak $(or $(HOURS),1)
@@ -132,17 +169,11 @@ soak: ready ## the fault suite for HOURS (1 unless given): simulated seeds, then
 fuzz: prerequisites ## each parser under libFuzzer for SECONDS (600), JOBS (1) at once; FILTER selects targets by name
 	@scripts/fuzz $(or $(SECONDS),600) $(or $(JOBS),1) $(if $(FILTER),'$(FILTER)')
 
-.PHONY: bench
-bench: prerequisites ## speed and memory on the testbed, as a table and target/bench.json
-	@scripts/bench $(ARGS)
+.PHONY: nix
+nix: ## without internet: builds the images twice with Nix, and compares them (ARGS=--everything for all of it)
+	@offline/test-nix $(ARGS)
 
-.PHONY: deny
-deny: ## licences, bans and sources of all dependencies
-	@scripts/tool cargo-deny --workspace --log-level error check bans licenses sources
-
-.PHONY: images
-images: ## the images and the Helm chart, in target/images. REGISTRY=registry.example/path pushes the images
-	@release/images "$(TARGET)/images"
+##@ Releases
 
 .PHONY: release
 release: ## images, SBOM, manifests and checksums into dist/, from a clean tree
@@ -152,26 +183,7 @@ release: ## images, SBOM, manifests and checksums into dist/, from a clean tree
 set-version: ## sets the product's version in all files: VERSION=1.2.3
 	@scripts/set-version $(or $(VERSION),$(error name the version: make set-version VERSION=1.2.3))
 
-.PHONY: nix
-nix: ## without internet: builds the images twice with Nix, and compares them (ARGS=--everything for all of it)
-	@offline/test-nix $(ARGS)
-
-.PHONY: generate
-generate: export KV_WRITE_DOCS := 1
-generate: ready ## writes the files that .gitattributes marks as generated
-	@scripts/cargo test --workspace --lib tests::page
-	@scripts/suite monitoring
-	@scripts/suite manifests deploy_is_what
-	@# Afterwards, because it installs the chart with its new copies.
-	@scripts/suite manifests injection_gives_the_golden
-
-.PHONY: fmt
-fmt: ## formats the code
-	@cargo fmt --all
-
-.PHONY: clean
-clean: ## removes what was built from this clone (the cache stays)
-	@cargo clean
+##@ On kind
 
 # Kind clusters: docs/contributing/kind.md. offline/kind only adds what the machine lacks.
 

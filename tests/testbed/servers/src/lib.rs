@@ -2,10 +2,12 @@
 //!
 //! `versions.tsv` lists the versions and their sources. `KV_KUBERNETES` and `KV_VAULT` select a version (`1.31`), or
 //! name a directory with the programs of any other version. `KV_OPENBAO` does the same for OpenBao, which then replaces
-//! Vault. The value `prebuilt` selects the newest version for the demo that needs no compiler.
+//! Vault. The value `prebuilt` selects the newest version from 1.34 that the machine has or can download. `download` selects
+//! what a bare machine would get for `prebuilt`: it ignores PATH, and what an earlier run has built.
 
 mod cache;
 mod download;
+mod failures;
 mod module;
 mod package;
 mod progress;
@@ -20,6 +22,7 @@ use std::process::Command;
 use anyhow::{Context as _, Result, bail, ensure};
 
 use cache::Cache;
+use failures::Failures;
 use table::{Release, Source, Version, Wanted, releases};
 
 pub struct Server {
@@ -74,7 +77,8 @@ impl Server {
         let version = env::var(self.variable).unwrap_or_default();
         let wanted = match version.as_str() {
             "" | "default" => Wanted::Default,
-            "prebuilt" => return self.newest_prebuilt(&cache),
+            "prebuilt" => return self.newest_prebuilt(&cache, true),
+            "download" => return self.newest_prebuilt(&cache, false),
             directory if directory.contains('/') => return self.in_directory(Path::new(directory)),
             version => Wanted::Version(version),
         };
@@ -82,31 +86,28 @@ impl Server {
         if let Some(directory) = self.installed(&releases, &cache) {
             return Ok(directory);
         }
-        self.get_first(&releases, &cache)?.with_context(|| {
-            format!(
-                "no {} for the testbed: every source failed, for the reasons above. Put its programs on PATH, or \
-                 remove the cause",
-                self.name
-            )
+        let mut failures = Failures::default();
+        self.get_first(&releases, &cache, &mut failures)?.with_context(|| {
+            format!("no {} for the testbed:\n{failures}Put its programs on PATH, or remove the cause", self.name)
         })
     }
 
-    /// Builds nothing, but takes what an earlier run has built.
-    fn newest_prebuilt(&self, cache: &Cache) -> Result<PathBuf> {
+    /// Builds nothing. `takes_installed`: PATH and the builds of earlier runs count too.
+    fn newest_prebuilt(&self, cache: &Cache, takes_installed: bool) -> Result<PathBuf> {
         let mut releases = releases(self.name, Wanted::ForDemo)?;
         releases.sort_by_key(|release| Reverse(release.version));
+        let mut failures = Failures::default();
         for sources in releases.chunk_by(|one, other| one.version == other.version) {
-            if let Some(directory) = self.installed(sources, cache) {
+            if takes_installed && let Some(directory) = self.installed(sources, cache) {
                 return Ok(directory);
             }
             let downloads = sources.iter().filter(|release| !matches!(release.source, Source::Module(_)));
-            if let Some(directory) = self.get_first(downloads, cache)? {
+            if let Some(directory) = self.get_first(downloads, cache, &mut failures)? {
                 return Ok(directory);
             }
         }
         bail!(
-            "no prebuilt {}: every download failed, for the reasons above. Remove the cause, install micromamba, or \
-             set {}=default to build it with Go",
+            "no prebuilt {}:\n{failures}Remove the cause, install micromamba, or set {}=default to build it with Go",
             self.name,
             self.variable
         )
@@ -146,21 +147,26 @@ impl Server {
         self.programs.iter().all(fits).then(|| directory.clone())
     }
 
-    /// Tries the sources in order, and prints why each one fails.
-    fn get_first<'a>(&self, releases: impl IntoIterator<Item = &'a Release>, cache: &Cache) -> Result<Option<PathBuf>> {
+    /// Tries the sources in order.
+    fn get_first<'a>(
+        &self,
+        releases: impl IntoIterator<Item = &'a Release>,
+        cache: &Cache,
+        failures: &mut Failures,
+    ) -> Result<Option<PathBuf>> {
         cache.check_space()?;
         for release in releases {
-            match self.get(release, cache) {
+            match self.get(release, cache, failures) {
                 Ok(Some(directory)) => return Ok(Some(directory)),
                 Ok(None) => {}
-                Err(error) => eprintln!("testbed: {error:#}"),
+                Err(error) => failures.add(release, error),
             }
         }
         Ok(None)
     }
 
     /// Returns none if this machine cannot use the source.
-    fn get(&self, release: &Release, cache: &Cache) -> Result<Option<PathBuf>> {
+    fn get(&self, release: &Release, cache: &Cache, failures: &Failures) -> Result<Option<PathBuf>> {
         if !release.source.is_for(ARCH) || matches!(release.source, Source::Package(_)) && package::tool().is_none() {
             return Ok(None);
         }
@@ -175,13 +181,20 @@ impl Server {
         let output = work.join("output");
         fs::create_dir(&output).context("cannot create a directory")?;
         let programs = || self.programs.iter().map(|(program, _)| *program).chain(self.extras.iter().copied());
-        eprintln!("testbed: getting {} {} {}, once on this machine", self.name, release.version, release.source);
+        let what = format!("{} {} {}{}", self.name, release.version, release.source, failures.reason_for_fallback());
         match &release.source {
             Source::Package(packages) => package::install(packages, programs(), work, &output)?,
             Source::Download { url, checksum } => download::fetch(url, checksum, programs(), work, &output)?,
-            Source::Module(name) => module::build(name, release.version, work, &output)?,
+            Source::Module(name) => {
+                // A build takes many minutes, so its reason comes first.
+                eprintln!("testbed: getting {what}");
+                module::build(name, release.version, work, &output)?;
+            }
         }
         self.check(release, &output)?;
+        if !matches!(release.source, Source::Module(_)) {
+            eprintln!("testbed: got {what}");
+        }
         cache.keep(&output, &name).map(Some)
     }
 

@@ -143,15 +143,19 @@ fn prebuilt_is_the_newest_that_needs_no_compiler() {
     let output = prebuilt(&machine).output().unwrap();
     let errors = String::from_utf8(output.stderr).unwrap();
     assert!(output.status.success() && !errors.contains("from its source"), "{errors}");
+    assert_eq!(errors.lines().count(), 4, "each server has one line: {errors}");
+    assert!(errors.contains("got kubernetes 1.34.3 from conda-forge, instead of 1.37.3"), "{errors}");
     let directories = String::from_utf8(output.stdout).unwrap();
     let names: Vec<&str> = directories.lines().filter_map(|line| line.rsplit('/').next()).collect();
     assert_eq!(names, ["kubernetes-1.34.3-package", "etcd-3.4.16-package", "helm-4.2.0-package"]);
 
-    // As after `make test`.
+    // As after `make ci`.
     let built = machine.cache().join("servers/kubernetes-1.37.3-module");
     fs::create_dir(&built).unwrap();
     let directories = String::from_utf8(prebuilt(&machine).output().unwrap().stdout).unwrap();
     assert_eq!(directories.lines().next(), built.to_str());
+    let as_if_bare = prebuilt(&machine).env("KV_KUBERNETES", "download").output().unwrap();
+    assert!(String::from_utf8(as_if_bare.stdout).unwrap().contains("kubernetes-1.34.3-package"));
 }
 
 #[test]
