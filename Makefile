@@ -54,8 +54,12 @@ clean: ## removes what was built from this clone (the cache stays)
 ##@ Before a pull request
 
 .PHONY: ci
-ci: ## the gate for each change: `make lint`, `make test` and a few slow cases
+ci: ## the gate for each change: `make lint`, `make test`, `make test-newer` and a few slow cases
 	@scripts/ci
+
+.PHONY: test-newer
+test-newer: ## after `make test` on an older Kubernetes: the cases that need a newer one. It may compile Kubernetes
+	@scripts/test --newer
 
 .PHONY: test-changed
 test-changed: ci ## `make ci`, and the longer checks that the changes since BASE (origin/main) need
@@ -95,7 +99,7 @@ generate: ready ## writes the files that .gitattributes marks as generated
 
 .PHONY: test-all
 test-all: check ## `make check`, `make test`, `make kind-smoke`, and the parts from test-slow to test-release
-	@$(MAKE) test
+	@KV_KUBERNETES=$${KV_KUBERNETES:-default} $(MAKE) test
 	@$(MAKE) test-rest
 
 .PHONY: test-rest

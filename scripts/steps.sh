@@ -71,6 +71,7 @@ summary() {
         printf '%-18s %7d %7d %8d %4d:%02d%s\n' "$name" "$passed" "$failed" "$ignored" $((seconds / 60)) $((seconds % 60)) "$result"
         all_passed=$((all_passed + passed)) all_failed=$((all_failed + failed))
     done <"$RESULTS"
+    cat "$LOGS"/*.log | sed -n 's/.* ignored, needs //p' | sort | uniq -c | sed -E 's/^ *([0-9]+) /ignored: \1, which would need /'
     cat "$LOGS"/*.log | grep -ao 'LEFT OUT: .*' | sort -u || true
     printf '\n%s\nThis took %d:%02d. The logs are in %s.\n' "$1" $((SECONDS / 60)) $((SECONDS % 60)) "$LOGS"
     echo "$all_passed passed, $all_failed failed"

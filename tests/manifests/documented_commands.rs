@@ -84,7 +84,7 @@ async fn readme(bed: &Testbed) -> Result<()> {
 
 /// Why the docs offer no variables on Kubernetes 1.34: its kubelet keeps the quotes.
 pub(crate) fn as_variable(bed: &Testbed, value: &str) -> String {
-    if bed.control_plane().minor_version() < VARIABLES_SINCE_MINOR { format!("'{value}'") } else { value.to_owned() }
+    if bed.kubelet_is_at_least(VARIABLES_SINCE_MINOR) { value.to_owned() } else { format!("'{value}'") }
 }
 
 /// A Deployment whose file follows its secret. `make versions` relies on this.
@@ -96,7 +96,7 @@ async fn variable_and_file(bed: &Testbed, shell: &Shell) -> Result<()> {
         poll_until(&line, LIMIT, || async { Ok(bed.logs("shop", &pod, "web")?.contains(&line).then_some(())) }).await?;
     }
     let checked = shell.one("kubernetes-vault check --injection -n shop").await?;
-    let is_old = bed.control_plane().minor_version() < VARIABLES_SINCE_MINOR;
+    let is_old = !bed.control_plane().is_at_least(VARIABLES_SINCE_MINOR);
     ensure!(checked.contains("node-1") == is_old, "check must name exactly the old nodes:\n{checked}");
     Ok(())
 }

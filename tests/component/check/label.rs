@@ -32,7 +32,7 @@ const LABEL: &str = "pod.boostport.com/vault-approle";
 
 /// Kubernetes has MutatingAdmissionPolicy in `v1beta1` from 1.34.
 fn has_mutating_policies(suite: &Suite) -> bool {
-    suite.bed.control_plane().minor_version() >= 34
+    suite.bed.control_plane().is_at_least(34)
 }
 
 /// Installs the policy of this `kind` and its binding, for a controller in `namespace`.

@@ -91,7 +91,12 @@ impl Pools {
 
     pub(crate) fn add(&self, runner: &mut Runner, (name, on, case): Named, access: Access) {
         if !on.runs_at(self.place) {
-            return runner.add_ignored(name, &format!("the cluster On::{on:?}"));
+            let needs = if self.place == Place::Testbed {
+                "kind: make e2e-kind".to_owned()
+            } else {
+                format!("the cluster On::{on:?}")
+            };
+            return runner.add_ignored(name, &needs);
         }
         let pool = if on == On::Breakable { self.breakable } else { self.shared };
         runner.add(name, pool, access, move |cluster| case(cluster.clone()));

@@ -68,7 +68,7 @@ impl<'a> SecretPod<'a> {
     }
 
     pub(crate) fn has_file_key_ref(&self) -> bool {
-        self.setup.cluster.bed().is_ok_and(|bed| bed.control_plane().minor_version() >= VARIABLES_SINCE_MINOR)
+        self.setup.cluster.bed().is_ok_and(|bed| bed.kubelet_is_at_least(VARIABLES_SINCE_MINOR))
     }
 
     /// The application runs this shell script.

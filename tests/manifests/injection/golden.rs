@@ -47,7 +47,7 @@ pub(super) async fn unchanged(bed: &Testbed) -> Result<()> {
         let mut results = Files::new();
         for (name, pod) in &pods {
             let mut result = admit(release, pod).await.with_context(|| name.clone())?;
-            if name == NEEDS_1_36 && bed.control_plane().minor_version() < 36 {
+            if name == NEEDS_1_36 && !bed.control_plane().is_at_least(36) {
                 ensure!(result.starts_with("refused:") && result.contains("RestartAllContainers"), "{result}");
                 result = fs::read_to_string(directory.join("results").join(name))?;
             }

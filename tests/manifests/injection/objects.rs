@@ -132,7 +132,7 @@ async fn owners(release: &Release<'_>) -> Result<()> {
         ensure!(ours["runAsUser"] == json!(user) && ours["runAsGroup"] == json!(group), "{mode:o}: {ours}");
     }
     // The testbed turns the feature on where Kubernetes has it.
-    if release.bed.control_plane().minor_version() >= 37 {
+    if release.bed.control_plane().is_at_least(37) {
         for (item_user, owner) in [(json!(null), json!(999)), (json!(999), json!(999)), (json!(7), json!(null))] {
             let mut spec = chart();
             spec["volumes"][0]["secret"]["defaultUser"] = json!(999);

@@ -85,16 +85,21 @@ impl ControlPlane {
         self.ip
     }
 
-    /// 36 for Kubernetes 1.36.
+    /// 36 for Kubernetes 1.36. A case uses [`is_at_least`](Self::is_at_least) instead, so that the runner learns of its branch.
     #[must_use]
     pub fn minor_version(&self) -> u32 {
         self.servers.kubernetes_minor
     }
 
+    #[must_use]
+    pub fn is_at_least(&self, minor_version: u32) -> bool {
+        crate::runner::is_new_enough(self.minor_version(), minor_version)
+    }
+
     /// The version of the API in which this server has MutatingAdmissionPolicy.
     #[must_use]
     pub fn mutating_policy_version(&self) -> &'static str {
-        if self.minor_version() >= 36 { "v1" } else { "v1beta1" }
+        if self.is_at_least(36) { "v1" } else { "v1beta1" }
     }
 
     /// The audit log, with a JSON object for each request, if [`ControlPlaneOptions::audit`] is set.

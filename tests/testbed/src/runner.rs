@@ -4,6 +4,7 @@
 
 mod queue;
 
+use std::cell::Cell;
 use std::process::ExitCode;
 use std::sync::{LazyLock, OnceLock};
 use std::time::Instant;
@@ -20,6 +21,23 @@ use queue::Queue;
 const WITHOUT_SERVERS_AT_ONCE: usize = 2;
 
 static RUNTIME: LazyLock<Runtime> = LazyLock::new(|| Runtime::new().expect("a runtime can be built"));
+
+thread_local! {
+    /// The case on this thread has asked for a newer Kubernetes than the testbed has.
+    static NEEDS_NEWER: Cell<bool> = const { Cell::new(false) };
+}
+
+/// Whether the minor version `found` is at least `wanted`. If not, `make test-newer` repeats the running case.
+pub(crate) fn is_new_enough(found: u32, wanted: u32) -> bool {
+    NEEDS_NEWER.set(NEEDS_NEWER.get() || found < wanted);
+    found >= wanted
+}
+
+/// Cargo names the program of a suite after it, and adds a hash.
+fn suite_name() -> Option<String> {
+    let program = std::env::current_exe().ok()?;
+    Some(program.file_name()?.to_str()?.split('-').next()?.replace('_', "-"))
+}
 
 type Start<S> = Box<dyn Fn() -> LocalBoxFuture<'static, Result<S>> + Send + Sync>;
 
@@ -104,6 +122,9 @@ impl Runner {
             let begin = Instant::now();
             let result = RUNTIME.block_on(case(servers));
             eprintln!("{printed_name}: {:.1} s", begin.elapsed().as_secs_f64());
+            if NEEDS_NEWER.take() {
+                println!("NEEDS A NEWER KUBERNETES: {} {printed_name}", suite_name().unwrap_or_default());
+            }
             result
         };
         self.trials.push(Trial::test(name, || run().map_err(|error| Failed::from(format!("{error:#}")))));
@@ -116,6 +137,10 @@ impl Runner {
     /// Lists a case as ignored. It fails if the user asks for ignored cases.
     pub fn add_ignored(&mut self, name: &str, needs: &str) {
         if self.is_selected(name) {
+            if !self.arguments.list {
+                // Rust's own runner prints the reason in these words, and libtest-mimic prints none.
+                eprintln!("{name}: ignored, needs {needs}");
+            }
             let error = format!("this case needs {needs}");
             self.trials.push(Trial::test(name, || Err(error.into())).with_ignored_flag(true));
         }

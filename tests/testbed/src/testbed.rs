@@ -36,6 +36,7 @@ pub struct Testbed {
     control_plane: ControlPlane,
     vault: Option<Vault>,
     nodes: Vec<NodeAgent>,
+    kubelet_minor: u32,
     client: Client,
     directory: PathBuf,
 }
@@ -46,7 +47,7 @@ impl Default for Builder {
             images: Images::default(),
             vault: Some(VaultOptions::default()),
             nodes: 1,
-            oldest_kubelet: 0,
+            oldest_kubelet: std::env::var("KV_OLDEST_KUBELET").ok().and_then(|minor| minor.parse().ok()).unwrap_or(0),
             control_plane: ControlPlaneOptions::default(),
             restart_base: KUBELET_RESTART_BASE,
             ipv6: false,
@@ -84,7 +85,7 @@ impl Builder {
         self
     }
 
-    /// The nodes act as a kubelet of at least this minor version. Default: that of the API server.
+    /// The nodes act as a kubelet of at least this minor version. Default: `KV_OLDEST_KUBELET`, or that of the API server.
     #[must_use]
     pub fn oldest_kubelet(mut self, minor_version: u32) -> Self {
         self.oldest_kubelet = minor_version;
@@ -155,7 +156,8 @@ impl Builder {
         let plane = ControlPlane::start(servers.clone(), options, plane_folder, ip);
         let (control_plane, vault) = tokio::try_join!(plane, vault)?;
         let client = control_plane.client(&control_plane.kubeconfig()).await?;
-        let mut testbed = Testbed { control_plane, vault, nodes: Vec::new(), client, directory };
+        let kubelet_minor = control_plane.minor_version().max(self.oldest_kubelet);
+        let mut testbed = Testbed { control_plane, vault, nodes: Vec::new(), kubelet_minor, client, directory };
         for index in 0..self.nodes {
             testbed.start_node(&self, number, index, &kubelets).await?;
         }
@@ -194,6 +196,12 @@ impl Testbed {
     #[must_use]
     pub fn nodes(&self) -> &[NodeAgent] {
         &self.nodes
+    }
+
+    /// Like [`ControlPlane::is_at_least`], for the kubelet that the nodes act as.
+    #[must_use]
+    pub fn kubelet_is_at_least(&self, minor_version: u32) -> bool {
+        crate::runner::is_new_enough(self.kubelet_minor, minor_version)
     }
 
     /// The node that runs or has run a pod.
@@ -273,7 +281,7 @@ impl Testbed {
             client: self.control_plane.client(&kubeconfig).await?,
             node,
             node_ip,
-            minor_version: self.control_plane.minor_version().max(builder.oldest_kubelet),
+            minor_version: self.kubelet_minor,
             images: builder.images.clone(),
             directory,
             api_server: (self.control_plane.ip(), API_PORT),

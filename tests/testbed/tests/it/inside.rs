@@ -54,12 +54,12 @@ pub(super) async fn environment(bed: &Testbed) -> Result<()> {
 }
 
 pub(super) async fn variables_from_files(bed: &Testbed) -> Result<()> {
-    if bed.control_plane().minor_version() < 34 {
+    if !bed.control_plane().is_at_least(34) {
         eprintln!("LEFT OUT: fileKeyRef, because it needs Kubernetes 1.34");
         return Ok(());
     }
     // The kubelet of 1.34 knows no quotes.
-    let expected = if bed.control_plane().minor_version() == 34 { "<'1>\n" } else { "<1\nC=2>\n" };
+    let expected = if bed.kubelet_is_at_least(35) { "<1\nC=2>\n" } else { "<'1>\n" };
     let mut writer = shell("writer", "echo \"A='1\nC=2'\" > /env/file");
     writer["volumeMounts"] = json!([{"name": "env", "mountPath": "/env"}]);
     let container =

@@ -1,0 +1,16 @@
+# shellcheck shell=bash
+# For `make demo` and `make test`, which compile no server. To be sourced in the root of the repository.
+
+# use_prebuilt_servers [--demo]: runs scripts/ready with the newest servers that this machine has or can download, unless
+# KV_KUBERNETES names one. Sets HELM_DIRECTORY.
+use_prebuilt_servers() {
+    export KV_KUBERNETES=${KV_KUBERNETES:-prebuilt}
+    if [[ $KV_KUBERNETES =~ ^(prebuilt|download)$ || ${1:-} == --demo ]]; then
+        # A kubelet of 1.34 gives variables wrong values.
+        export KV_ETCD=${KV_ETCD:-prebuilt} KV_OLDEST_KUBELET=35
+    fi
+    scripts/ready "$@" >/dev/null
+    # With directories in these variables, the testbed does not try the failed downloads again.
+    { read -r KV_KUBERNETES && read -r KV_ETCD && read -r HELM_DIRECTORY; } <"${CARGO_TARGET_DIR:-target}/get-servers/directories"
+    export KV_ETCD HELM_DIRECTORY
+}
