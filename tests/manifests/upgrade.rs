@@ -21,8 +21,8 @@ cases! {
 
 /// 0.2.0, the first release with a chart.
 const FIRST: &str = "941e476";
-/// 0.4.0.
-pub(crate) const LATEST: &str = "9571d57";
+pub(crate) const RELEASE_0_4: &str = "9571d57";
+pub(crate) const RELEASE_0_5: &str = "09f64f6";
 const KINDS: &str = "statefulset,deployment,service,configmap,serviceaccount,role,rolebinding,networkpolicy,\
                      poddisruptionbudget,clusterrole,clusterrolebinding,priorityclass";
 
@@ -31,10 +31,14 @@ pub(crate) type Objects = BTreeMap<String, Value>;
 
 /// `charts/` and `deploy/` of a release. `None` if this clone lacks it.
 pub(crate) fn released(commit: &str) -> Result<Option<TempDir>> {
+    released_paths(commit, &["charts", "deploy"])
+}
+
+pub(crate) fn released_paths(commit: &str, paths: &[&str]) -> Result<Option<TempDir>> {
     let directory = tempfile::tempdir()?;
     let archive = directory.path().join("released.tar");
     let mut git = Command::new("git");
-    git.current_dir(repository()).args(["archive", "--output"]).arg(&archive).args([commit, "charts", "deploy"]);
+    git.current_dir(repository()).args(["archive", "--output"]).arg(&archive).arg(commit).args(paths);
     if !git.output().is_ok_and(|output| output.status.success()) {
         println!("LEFT OUT: the upgrade of the released manifests, because this is not a git clone with its history");
         return Ok(None);
@@ -81,7 +85,7 @@ pub(crate) fn ensure_rolled_back(before: &Objects, after: &Objects) -> Result<()
 }
 
 async fn chart(bed: &Testbed) -> Result<()> {
-    for commit in [FIRST, LATEST] {
+    for commit in [FIRST, RELEASE_0_4, RELEASE_0_5] {
         chart_of(bed, commit).await.context(commit)?;
     }
     bed.kubectl(&["delete", "namespace", "released", "--ignore-not-found", "--wait=false"]).await.map(drop)
@@ -110,7 +114,7 @@ async fn chart_of(bed: &Testbed, commit: &str) -> Result<()> {
 }
 
 async fn profiles(bed: &Testbed) -> Result<()> {
-    for commit in [FIRST, LATEST] {
+    for commit in [FIRST, RELEASE_0_4, RELEASE_0_5] {
         profiles_of(bed, commit).await.context(commit)?;
     }
     Ok(())

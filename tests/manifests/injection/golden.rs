@@ -15,6 +15,7 @@ use testbed::{Testbed, poll_until};
 
 use super::{Release, create_namespace, dry_run, with_release};
 use crate::helpers::{LIMIT, UPDATE};
+use crate::upgrade::{RELEASE_0_5, released_paths};
 
 /// Both labels, with reports. The tag is fixed, so that a new version changes no result.
 const VALUES: &str = "--set=injection.image.tag=golden,calls.enabled=true,restarts.enabled=true,\
@@ -54,6 +55,7 @@ pub(super) async fn unchanged(bed: &Testbed) -> Result<()> {
             ensure!(result.starts_with("refused:") == name.starts_with("refused-"), "{name} gives {result}");
             results.insert(name.clone(), result);
         }
+        released_pods_are_admitted(release).await?;
         let path = directory.join("results");
         if std::env::var_os(UPDATE).is_some() { write(&path, &results) } else { compare(&read(&path)?, &results) }
     })
@@ -76,6 +78,23 @@ pub(super) fn agree_with_lint() -> Result<()> {
                 has_errors(&directory.join("results").join(&name))? == expected,
                 "lint disagrees about the result {name}"
             );
+        }
+    }
+    Ok(())
+}
+
+/// The pods come from the commit of each release, so `make generate` cannot rewrite them.
+async fn released_pods_are_admitted(release: &Release<'_>) -> Result<()> {
+    const PODS: &str = "tests/manifests/injection/golden/pods";
+    const RELEASES_WITH_GOLDEN_PODS: &[&str] = &[RELEASE_0_5];
+    for commit in RELEASES_WITH_GOLDEN_PODS {
+        let Some(released) = released_paths(commit, &[PODS])? else { continue };
+        for (name, pod) in read(&released.path().join(PODS))? {
+            if name.starts_with("refused-") || (name == NEEDS_1_36 && !release.bed.control_plane().is_at_least(36)) {
+                continue;
+            }
+            let result = admit(release, &pod).await?;
+            ensure!(!result.starts_with("refused:"), "the release {commit} admits {name}, and now it is {result}");
         }
     }
     Ok(())

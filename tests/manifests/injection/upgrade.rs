@@ -1,13 +1,13 @@
 //! The released policies upgrade to today's and roll back, while pods that each version has admitted stay valid.
 
-use anyhow::{Result, anyhow, ensure};
+use anyhow::{Context as _, Result, anyhow, ensure};
 use serde_json::{Value, json};
 use testbed::{Testbed, poll_until};
 
 use super::{PREFIX, Release, create_namespace, dry_run, pod, post, with_env};
 use crate::helpers::LIMIT;
 use crate::helpers::helm::done;
-use crate::upgrade::{LATEST, ensure_rolled_back, ensure_upgraded, objects, released};
+use crate::upgrade::{RELEASE_0_4, RELEASE_0_5, ensure_rolled_back, ensure_upgraded, objects, released};
 
 const NAME: &str = "upgraded";
 const NAMESPACE: &str = "--namespace=upgraded";
@@ -18,22 +18,29 @@ const POLICIES: [&str; 2] = [
     "mutatingadmissionpolicy,mutatingadmissionpolicybinding,validatingadmissionpolicy,validatingadmissionpolicybinding",
     "--selector=app.kubernetes.io/instance=upgraded",
 ];
-/// The tag of the images of each release up to 0.4.0.
-const RELEASED_TAG: &str = "0.1.0";
+/// The commit of each release, and the tag of its images.
+const RELEASES: [(&str, &str); 2] = [(RELEASE_0_4, "0.1.0"), (RELEASE_0_5, "0.5.0")];
 
 pub(super) async fn policies(bed: &Testbed) -> Result<()> {
-    let Some(released) = released(LATEST)? else { return Ok(()) };
+    for (commit, tag) in RELEASES {
+        policies_of(bed, commit, tag).await.context(commit)?;
+    }
+    Ok(())
+}
+
+async fn policies_of(bed: &Testbed, commit: &str, tag: &str) -> Result<()> {
+    let Some(released) = released(commit)? else { return Ok(()) };
     let chart = released.path().join("charts/kubernetes-vault").display().to_string();
-    let release = Release { bed, name: NAME, namespace: format!("{NAME}-apps") };
+    let release = Release { bed, name: NAME, namespace: format!("{NAME}-{commit}") };
     create_namespace(bed, &release.namespace).await?;
     done(bed, &["install", NAME, &chart, NAMESPACE, "--create-namespace", VALUES]).await?;
-    let result = there_and_back(&release).await;
+    let result = there_and_back(&release, tag).await;
     result.and(release.remove().await)
 }
 
-async fn there_and_back(release: &Release<'_>) -> Result<()> {
+async fn there_and_back(release: &Release<'_>, tag: &str) -> Result<()> {
     let bed = release.bed;
-    create_pods(release, "before", RELEASED_TAG).await?;
+    create_pods(release, "before", tag).await?;
     let before = objects(bed, &POLICIES).await?;
 
     done(bed, &["upgrade", NAME, ".", NAMESPACE, "--reuse-values"]).await?;
@@ -42,7 +49,7 @@ async fn there_and_back(release: &Release<'_>) -> Result<()> {
     update_pods(release, "upgraded").await?;
 
     done(bed, &["rollback", NAME, "1", NAMESPACE]).await?;
-    create_pods(release, "rolled-back", RELEASED_TAG).await?;
+    create_pods(release, "rolled-back", tag).await?;
     ensure_rolled_back(&before, &objects(bed, &POLICIES).await?)?;
     update_pods(release, "rolled-back").await?;
     bed.kubectl(&["delete", "pods", "--all", "--namespace", &release.namespace]).await.map(drop)

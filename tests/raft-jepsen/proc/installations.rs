@@ -71,6 +71,8 @@ pub(crate) const FROM_0_3: &[Part] =
     &[Part { name: "with-secrets", way: Way::Chart, secrets: Secrets::ForwardOnly, first_pod: 35_000 }];
 pub(crate) const FROM_0_4: &[Part] =
     &[Part { name: "from-0-4", way: Way::Chart, secrets: Secrets::BothWays, first_pod: 25_000 }];
+pub(crate) const FROM_0_5: &[Part] =
+    &[Part { name: "from-0-5", way: Way::Chart, secrets: Secrets::BothWays, first_pod: 9_000 }];
 
 pub(crate) async fn run(cluster: &Arc<Cluster>, previous: &Path, parts: &[Part]) -> Result<()> {
     for part in parts {
