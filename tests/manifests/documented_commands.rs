@@ -96,7 +96,7 @@ async fn variable_and_file(bed: &Testbed, shell: &Shell) -> Result<()> {
         poll_until(&line, LIMIT, || async { Ok(bed.logs("shop", &pod, "web")?.contains(&line).then_some(())) }).await?;
     }
     let checked = shell.one("kubernetes-vault check --injection -n shop").await?;
-    let is_old = !bed.control_plane().is_at_least(VARIABLES_SINCE_MINOR);
+    let is_old = !bed.kubelet_is_at_least(VARIABLES_SINCE_MINOR);
     ensure!(checked.contains("node-1") == is_old, "check must name exactly the old nodes:\n{checked}");
     Ok(())
 }
