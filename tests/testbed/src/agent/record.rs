@@ -160,7 +160,8 @@ pub(crate) fn pod_status(pod: &Pod, info: &PodInfo, records: &[Record], now: &Ti
         None => phase(records, &info.restart_policy),
     };
     let initialized = phase == "Running" || phase == "Succeeded" || inits.iter().all(|record| record.is_initialized());
-    let ready = phase == "Running" && mains.iter().all(|record| record.is_running() && record.ready);
+    let mut long_running = records.iter().filter(|record| record.kind != Kind::Init);
+    let ready = phase == "Running" && long_running.all(|record| record.is_running() && record.ready);
     let wanted = [
         ("PodReadyToStartContainers", !info.pod_ips.is_empty(), ""),
         ("Initialized", initialized, "ContainersNotInitialized"),

@@ -35,6 +35,9 @@ const POD: &[&str] = &[
     "dnsPolicy",
     "enableServiceLinks",
 ];
+/// The API server keeps these fields even if they have their default value.
+const DEFAULTS: [(&str, bool); 3] =
+    [("hostUsers", true), ("setHostnameAsFQDN", false), ("shareProcessNamespace", false)];
 const CONTAINER: &[&str] = &[
     "name",
     "image",
@@ -74,7 +77,10 @@ const PROBE: &[&str] = &[
 
 /// The paths of unsupported fields that are set.
 pub(crate) fn unsupported(pod: &Pod) -> Vec<String> {
-    let spec = serde_json::to_value(&pod.spec).unwrap_or_default();
+    let mut spec = serde_json::to_value(&pod.spec).unwrap_or_default();
+    if let Some(fields) = spec.as_object_mut() {
+        fields.retain(|name, value| !DEFAULTS.iter().any(|(field, default)| name == field && value == default));
+    }
     let mut found = Vec::new();
     check(&spec, "spec", POD, &mut found);
     for kind in ["initContainers", "containers"] {
@@ -135,6 +141,7 @@ mod tests {
             "containers": [{"name": "a", "image": "i", "volumeMounts": [{"name": "v", "mountPath": "/v"}],
                 "readinessProbe": {"httpGet": {"port": 80}}}],
             "volumes": [{"name": "v", "emptyDir": {"medium": "Memory"}}],
+            "shareProcessNamespace": false,
             "tolerations": [{"operator": "Exists"}],
         });
         assert_eq!(refused(&spec), Vec::<String>::new());
@@ -144,6 +151,7 @@ mod tests {
     fn unknown_fields_are_named_with_their_path() {
         let spec = json!({
             "hostPID": true,
+            "hostUsers": false,
             "containers": [{"name": "a", "lifecycle": {"preStop": {}}, "livenessProbe": {"grpc": {"port": 1}}}],
             "volumes": [{"name": "v", "nfs": {"server": "s", "path": "/"}}],
         });
@@ -151,6 +159,7 @@ mod tests {
             refused(&spec),
             [
                 "spec.hostPID",
+                "spec.hostUsers",
                 "spec.containers[0].lifecycle.preStop",
                 "spec.containers[0].livenessProbe.grpc",
                 "spec.volumes[0].nfs"

@@ -71,6 +71,15 @@ fn finished_init_container_keeps_the_pod_pending() {
 }
 
 #[test]
+fn pod_is_ready_only_with_its_sidecar() {
+    for (ready, expected) in [(true, "True"), (false, "False")] {
+        let [init, app] = pod().map(|record| running(record, "containerd://a"));
+        let conditions = status(&[Record { kind: Kind::Sidecar, ready, ..init }, app], &[]).conditions.unwrap();
+        assert_eq!(conditions.iter().find(|one| one.type_ == "Ready").unwrap().status, expected);
+    }
+}
+
+#[test]
 fn the_phase_follows_the_restart_policy() {
     let [mut init, app] = pod();
     init.state = ended(1);
