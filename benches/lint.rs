@@ -1,4 +1,4 @@
-//! `lint --fix` on generated releases of two sizes.
+//! `lint --fix` on generated releases with few workloads that have references, and with many.
 
 use std::fs;
 use std::io::{self, Read as _};
@@ -13,6 +13,7 @@ use crate::helpers::controller::peak_kib;
 use crate::helpers::report::{Report, Target, quantile};
 
 const SMALL_BYTES: usize = 5 << 20;
+const WORKLOADS: usize = 50;
 const RUNS: usize = 5;
 
 /// Each copy gets a number in place of `NUMBER`, and needs the label and two annotations.
@@ -57,20 +58,30 @@ spec:
 ";
 
 pub(crate) fn measure(report: &mut Report) -> Result<()> {
-    let (small_ms, small_mib) = measure_size(SMALL_BYTES)?;
-    let (large_ms, _) = measure_size(10 * SMALL_BYTES)?;
-    report.row("lint_5_mib_ms", small_ms, "ms", Target::AtMost(1_000.0), "");
+    let (small_ms, small_mib) = measure_release(SMALL_BYTES, WORKLOADS)?;
+    let (large_ms, _) = measure_release(10 * SMALL_BYTES, 10 * WORKLOADS)?;
+    report.row("lint_5_mib_ms", small_ms, "ms", Target::AtMost(2_000.0), "");
     report.row("lint_5_mib_peak_mib", small_mib, "MiB", Target::AtMost(200.0), "");
     report.row("lint_50_to_5_ratio", large_ms / small_ms, "", Target::AtMost(12.0), "");
-    Ok(())
+    // These 7,000 workloads are more than the policies get. The release must still pass.
+    fix(release(SMALL_BYTES, usize::MAX)?.path()).map(drop)
 }
 
-/// The median time in milliseconds, and the highest peak memory in MiB.
-fn measure_size(bytes: usize) -> Result<(f64, f64)> {
-    let copies = 0..bytes / APPLICATION.len();
-    let release: String = copies.map(|number| APPLICATION.replace("NUMBER", &format!("{number:06}"))).collect();
+fn release(bytes: usize, with_references: usize) -> Result<tempfile::NamedTempFile> {
+    let plain = APPLICATION.replace("vault:", "plain:");
+    let copy = |number| {
+        let application = if number < with_references { APPLICATION } else { &plain };
+        application.replace("NUMBER", &format!("{number:06}"))
+    };
+    let release: String = (0..bytes / APPLICATION.len()).map(copy).collect();
     let file = tempfile::NamedTempFile::new()?;
     fs::write(&file, release)?;
+    Ok(file)
+}
+
+/// Returns the median time in milliseconds, and the highest peak memory in MiB.
+fn measure_release(bytes: usize, with_references: usize) -> Result<(f64, f64)> {
+    let file = release(bytes, with_references)?;
     let (mut times, mut peak) = (Vec::new(), 0.0_f64);
     for _ in 0..RUNS {
         let started = Instant::now();

@@ -34,6 +34,7 @@ in
       "init/build.rs"
       "init/wire"
       "deploy/monitoring"
+      "charts/kubernetes-vault/policies"
     ];
     rustflags = [
       "-L native=${import ./static-cxx.nix { inherit pkgs; }}"

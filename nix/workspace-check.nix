@@ -15,6 +15,7 @@ pkgs.rustPlatform.buildRustPackage {
       "Cargo.lock"
       "Cargo.toml"
       "benches"
+      "charts/kubernetes-vault/policies"
       "clippy.toml"
       "crates"
       "deploy"

@@ -7,7 +7,7 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
 use clap::error::ErrorKind;
-use clap::{CommandFactory, Parser, Subcommand};
+use clap::{Arg, CommandFactory, Parser, Subcommand};
 
 pub use self::pod::{PodArgument, PodArgumentError};
 use config::{DEFAULT_PATH, Format, IMAGE_PATH, Level, Source};
@@ -44,7 +44,7 @@ Exit codes:
 /// Without a command, runs the controller.
 #[derive(Parser, Clone, PartialEq, Eq, Debug)]
 #[command(name = NAME, after_help = EXIT_CODES)]
-#[command(mut_subcommands = |command| command.after_help(EXIT_CODES))]
+#[command(mut_subcommands = with_help)]
 pub struct Cli {
     /// Path of the configuration file [default: kubernetes-vault.yml; for the image's entry point
     /// /kubernetes-vault/kubernetes-vault.yml]. Without this option, the KUBERNETES_VAULT_LOCAL_CONFIG variable, if it
@@ -60,7 +60,7 @@ pub struct Cli {
     #[arg(long, global = true, value_name = "FORMAT", value_parser = one_of(&Format::ALL))]
     pub log_format: Option<Format>,
 
-    /// For explain and check, the namespace of the pods. For lint, that of objects which name none. For the other commands, the controller's namespace.
+    /// For explain and check, the namespace of the pods. For the other commands, the controller's namespace.
     #[arg(short, long, global = true, value_name = "NAME", value_parser = namespace)]
     pub namespace: Option<String>,
 
@@ -135,10 +135,10 @@ pub enum Command {
     ///
     /// Needs neither a cluster nor Vault. Rejects flags that have no effect.
     Manifests(Box<manifests::Flags>),
-    /// Find the references in manifests that would reach an application as text. With --fix, add what resolves them.
+    /// Find the references in manifests that would reach an application as text, and the pods that would be refused.
     ///
     /// Reads what `helm template`, `kustomize build` or `kubectl get -o yaml` prints. Needs neither a cluster nor Vault.
-    /// Exits with 0 if there is only advice, and with 2 for input that it cannot read.
+    /// With --fix, it adds what resolves the references.
     Lint(Box<lint::Flags>),
 }
 
@@ -201,6 +201,21 @@ impl Cli {
         let default = if self.entry_point { IMAGE_PATH } else { DEFAULT_PATH };
         Source::choose(self.config.as_deref(), variable, default)
     }
+}
+
+fn with_help(command: clap::Command) -> clap::Command {
+    if command.get_name() != "lint" {
+        return command.after_help(EXIT_CODES);
+    }
+    // These replace the global options in the help. `lint` accepts those of the controller, but they have no effect.
+    let hidden = |id, long| Arg::new(id).long(long).hide(true);
+    let own_namespace = Arg::new("namespace").short('n').long("namespace").value_name("NAME").value_parser(namespace);
+    command.after_help(lint::AFTER_HELP).args([
+        own_namespace.help("The namespace of objects that name none"),
+        hidden("config", "config").value_parser(clap::value_parser!(PathBuf)),
+        hidden("log_level", "log-level").value_parser(one_of(&Level::ALL)),
+        hidden("log_format", "log-format").value_parser(one_of(&Format::ALL)),
+    ])
 }
 
 fn namespace(text: &str) -> Result<String, &'static str> {

@@ -12,6 +12,18 @@ fn definition_is_sound() {
 }
 
 #[test]
+fn lint_has_its_own_help() {
+    let help = read(&["lint", "--help"]).unwrap_err().to_string();
+    assert!(help.contains("Example:") && help.contains("--namespace"), "{help}");
+    assert!(!["controller", "--config", "--log-"].iter().any(|word| help.contains(word)), "{help}");
+    for args in
+        [["lint", "-n=a", "--config=b", "--log-level=info"], ["-n=a", "--config=b", "lint", "--log-format=json"]]
+    {
+        assert_eq!(read(&args).unwrap().namespace.as_deref(), Some("a"));
+    }
+}
+
+#[test]
 fn no_argument_runs_with_defaults() {
     let cli = read(&[]).unwrap();
     assert_eq!(cli.source(None).to_string(), "kubernetes-vault.yml");

@@ -8,13 +8,24 @@ use clap::{ArgGroup, ValueEnum};
 use serde_json::json;
 use zeroize::Zeroizing;
 
-use crate::check::check;
-use crate::error::{INPUT_BYTES_MAX, InputError};
-use crate::finding::Findings;
+use crate::check::{Check, Options, Report};
+use crate::error::{INPUT_BYTES_MAX, InputError, Problem};
+use crate::finding::Location;
 use crate::fix::{Login, fix, patches};
 use crate::object::Manifests;
-use crate::values;
-use crate::yaml::Input;
+use crate::values::Values;
+use crate::yaml::{Input, dialect};
+use crate::{listing, message};
+
+pub const AFTER_HELP: &str = "\
+Example:
+  helm template blog ./chart --values values.yaml |
+    kubernetes-vault lint --values values.yaml --fix --approle shop.blog
+
+Exit codes:
+  0  there is no error
+  1  there is an error, or advice with --strict
+  2  the command line is invalid, or the input cannot be read";
 
 const EXIT_OK: u8 = 0;
 const EXIT_ERRORS: u8 = 1;
@@ -32,6 +43,16 @@ pub struct Flags {
     /// The values that the chart got. They show which references it has hashed or left out. Can be repeated.
     #[arg(long, value_name = "FILE")]
     values: Vec<PathBuf>,
+    /// Secrets and ConfigMaps that the pods read, and that are not in the manifests. They are never printed. Can be
+    /// repeated.
+    #[arg(long, value_name = "FILE")]
+    existing: Vec<PathBuf>,
+    /// Fail on advice too.
+    #[arg(long)]
+    strict: bool,
+    /// List the workload, service account, role, path and key of each reference. With --fix, list those of its result.
+    #[arg(long, conflicts_with = "patches")]
+    references: bool,
     /// Print the manifests with the labels and annotations that they lack. If an error remains, print nothing.
     #[arg(long, requires = "login")]
     fix: bool,
@@ -44,7 +65,7 @@ pub struct Flags {
     /// For --fix: print the changes as Kustomize patches, for Flux and Argo CD.
     #[arg(long, requires = "fix")]
     patches: bool,
-    /// The format of the findings. With --fix, they go to standard error.
+    /// The format of the findings and references. Beside manifests or a table, findings go to standard error.
     #[arg(short, long, value_name = "FORMAT", default_value = "text")]
     output: Format,
 }
@@ -80,50 +101,79 @@ pub fn run(flags: &Flags, namespace: Option<&str>) -> u8 {
 
 /// `stdin`: `None` if it is a terminal.
 pub(crate) fn output(flags: &Flags, namespace: Option<&str>, stdin: Option<impl Read>) -> Output {
-    let (report, manifests, code) = match lint(flags, namespace, stdin) {
-        Ok((findings, manifests)) if findings.errors == 0 => (report(flags, &findings), manifests, EXIT_OK),
-        Ok((findings, _)) => (report(flags, &findings), Zeroizing::default(), EXIT_ERRORS),
+    let (report, manifests) = match read_and_lint(flags, namespace, stdin) {
+        Ok(result) => result,
         Err(error) if flags.output == Format::Json => {
-            (format!("{:#}\n", json!({"error": error.to_string()})), Zeroizing::default(), EXIT_INPUT)
+            let text = format!("{:#}\n", json!({"error": error.to_string()}));
+            return Output::new((flags.fix && !flags.references).then(Zeroizing::default), text, EXIT_INPUT);
         }
         Err(error) => return Output { out: Zeroizing::default(), err: format!("{error}\n"), code: EXIT_INPUT },
     };
-    if flags.fix {
-        Output { out: manifests, err: report, code }
-    } else {
-        Output { out: report.into(), err: String::new(), code }
-    }
+    let findings = &report.findings;
+    let has_failed = findings.errors > 0 || flags.strict && findings.advice > 0;
+    let result = match &report.references {
+        Some(listing) => (flags.output == Format::Text).then(|| listing::table(listing).into()),
+        None => flags.fix.then(|| if has_failed { Zeroizing::default() } else { manifests }),
+    };
+    let text = match flags.output {
+        Format::Json => format!("{:#}\n", json!(report)),
+        Format::Text if result.is_some() && findings.list.is_empty() => String::new(),
+        Format::Text => findings.text(),
+    };
+    Output::new(result, text, if has_failed { EXIT_ERRORS } else { EXIT_OK })
 }
 
-fn report(flags: &Flags, findings: &Findings) -> String {
-    match flags.output {
-        Format::Json => format!("{:#}\n", json!(findings)),
-        Format::Text if flags.fix && findings.list.is_empty() => String::new(),
-        Format::Text => findings.text(flags.files.len() > 1),
+impl Output {
+    /// The report goes to standard output, unless another result needs that.
+    fn new(result: Option<Zeroizing<String>>, report: String, code: u8) -> Self {
+        match result {
+            Some(out) => Self { out, err: report, code },
+            None => Self { out: report.into(), err: String::new(), code },
+        }
     }
 }
 
 /// Also returns what `--fix` prints.
-fn lint(
+fn read_and_lint(
     flags: &Flags,
     namespace: Option<&str>,
     stdin: Option<impl Read>,
-) -> Result<(Findings, Zeroizing<String>), InputError> {
+) -> Result<(Report, Zeroizing<String>), InputError> {
     let mut reader = Reader { stdin, bytes: 0 };
     let default = [PathBuf::from("-")];
     let inputs = reader.read_all(if flags.files.is_empty() { &default } else { &flags.files })?;
-    let settings = values::read(&reader.read_all(&flags.values)?)?;
+    let mut values = Values::default();
+    for path in &flags.values {
+        values.add(reader.read(path))?;
+    }
+    let repaired = |inputs: &[Input]| inputs.iter().map(dialect::repaired).collect::<Vec<_>>();
+    let existing = repaired(&reader.read_all(&flags.existing)?);
+    let existing = Manifests::parse(&existing)?;
+    let existing = &existing.objects(namespace)?;
+    let options = Options { namespace, values: &values, existing, lists_references: flags.references };
+    let (mut report, printed) = match lint(flags, &inputs, &options) {
+        // Few releases need a repair, and the search for one would parse each release twice.
+        Err(InputError::At { problem: Problem::Syntax(_), .. }) => lint(flags, &repaired(&inputs), &options),
+        result => result,
+    }?;
+    if report.findings.objects == 0 {
+        report.findings.add(Location::in_file(&inputs[0].name, 1), message::empty_input());
+    }
+    Ok((report, printed))
+}
+
+fn lint(flags: &Flags, inputs: &[Input], options: &Options<'_>) -> Result<(Report, Zeroizing<String>), InputError> {
     let login = match (&flags.approle, &flags.role) {
         (Some(role), _) => Login { label: "approle", role: role.clone() },
         (_, Some(role)) => Login { label: "role", role: role.clone() },
         (None, None) => {
-            let findings = check(&Manifests::parse(&inputs)?.objects(namespace)?, &settings)?.findings;
-            return Ok((findings, Zeroizing::default()));
+            let report = Check::start(&Manifests::parse(inputs)?.objects(options.namespace)?, options)?.finish()?;
+            return Ok((report, Zeroizing::default()));
         }
     };
-    let fixed = fix(&inputs, &settings, namespace, &login)?;
-    let printed = if flags.patches { patches(&inputs, &settings, namespace, &login)?.into() } else { fixed.manifests };
-    Ok((fixed.findings, printed))
+    let fixed = fix(inputs, options, &login)?;
+    let printed = if flags.patches { patches(inputs, options, &login)?.into() } else { fixed.manifests };
+    Ok((fixed.report, printed))
 }
 
 struct Reader<R> {
@@ -152,7 +202,7 @@ impl<R: Read> Reader<R> {
             return Err(InputError::TooLarge);
         }
         match str::from_utf8(&bytes) {
-            Ok(text) if !text.contains('\0') => Ok(Input { name, text: text.to_owned().into() }),
+            Ok(text) if !text.contains('\0') => Ok(Input::new(name, dialect::without_helm_notes(text))),
             _ => Err(InputError::NotText(name)),
         }
     }

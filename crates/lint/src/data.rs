@@ -16,10 +16,11 @@ const OF_CONFIG_MAP: &[(&str, bool)] = &[("binaryData", true), ("data", false)];
 pub(crate) struct Data<'a> {
     /// As in `vault-resolve`: `secret/NAME` or `configmap/NAME`.
     pub(crate) name: String,
-    pub(crate) values: BTreeMap<&'a str, Content>,
+    pub(crate) values: BTreeMap<&'a str, Content<'a>>,
 }
 
-pub(crate) struct Content {
+pub(crate) struct Content<'a> {
+    pub(crate) node: &'a Node,
     pub(crate) bytes: Zeroizing<Vec<u8>>,
     /// It stands in a field for base64, but is not. `bytes` has it as written.
     pub(crate) lacks_base64: bool,
@@ -31,19 +32,20 @@ impl<'a> Data<'a> {
         let mut values = BTreeMap::new();
         for (field, is_base64) in fields(object)? {
             for (key, value) in object.node.at(&[field]).into_iter().flat_map(Node::entries) {
-                values.insert(key, Content::new(value.text().unwrap_or_default(), *is_base64));
+                values.insert(key, Content::new(value, *is_base64));
             }
         }
         Some(Self { name: format!("{}/{}", object.kind.to_ascii_lowercase(), object.name), values })
     }
 }
 
-impl Content {
-    fn new(text: &str, is_base64: bool) -> Self {
+impl<'a> Content<'a> {
+    fn new(node: &'a Node, is_base64: bool) -> Self {
+        let text = node.text().unwrap_or_default();
         let decoded =
             is_base64.then(|| STANDARD.decode(Zeroizing::new(text.replace(['\r', '\n'], "")).as_bytes()).ok());
         let lacks_base64 = matches!(decoded, Some(None));
-        Self { bytes: decoded.flatten().unwrap_or_else(|| text.into()).into(), lacks_base64 }
+        Self { node, bytes: decoded.flatten().unwrap_or_else(|| text.into()).into(), lacks_base64 }
     }
 }
 

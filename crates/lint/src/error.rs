@@ -12,6 +12,9 @@ pub(crate) const DEPTH_MAX: usize = 128;
 /// Pairs of a container and a key that it may read. Each costs about a microsecond.
 pub(crate) const USES_MAX: usize = 5_000_000;
 
+/// Each row of `--references` needs about 3 KiB while it is printed as JSON.
+pub(crate) const ROWS_MAX: usize = 100_000;
+
 /// Comparisons of a reference with a bcrypt hash of the usual cost 10, which take 60 ms each.
 pub(crate) const BCRYPT_CHECKS_MAX: u64 = 500;
 
@@ -25,6 +28,12 @@ pub(crate) enum InputError {
     NotText(String),
     #[error("there is no input: name a file, or pipe the output of `helm template` into this command")]
     NoInput,
+    #[error(
+        "the input has no objects, so there is nothing to patch: check whether the command that writes it has failed"
+    )]
+    NothingToPatch,
+    #[error("the workloads have more than {ROWS_MAX} references: list one namespace at a time")]
+    TooManyRows,
     #[error("the input has more than {} MiB: check one release at a time", INPUT_BYTES_MAX >> 20)]
     TooLarge,
     #[error("the containers read more than {USES_MAX} keys of Secrets and ConfigMaps: check one release at a time")]

@@ -1,39 +1,18 @@
-//! What `lint` reports, as text and as JSON.
+//! What `lint` reports, as text and as JSON. `message.rs` has the words.
 
 use std::collections::HashSet;
 
 use serde::Serialize;
 
+use crate::message::Message;
 use crate::object::{Object, ObjectName};
+use crate::yaml::Node;
 
 /// Of each severity. More are only counted, so that a small input with aliases cannot fill the memory.
-const LISTED_MAX: usize = 10_000;
+pub(crate) const LISTED_MAX: usize = 10_000;
 
 /// Of a name or a key in a finding. Kubernetes allows 253.
-const NAME_CHARS_MAX: usize = 500;
-
-/// Part of the JSON output: a code never changes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize)]
-#[serde(rename_all = "kebab-case")]
-pub(crate) enum Code {
-    Malformed,
-    NoLabel,
-    NotNamed,
-    EnvFrom,
-    InjectedPod,
-    /// The policy would refuse the pod.
-    RefusedPod,
-    UnreadObject,
-    UnknownKind,
-    /// In a field of a known kind that nothing resolves, such as `args`.
-    UnresolvedField,
-    Hashed,
-    Encoded,
-    UnreadKey,
-    NoEncoding,
-    NoSidecar,
-    MissingValue,
-}
+const NAME_BYTES_MAX: usize = 500;
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Serialize)]
 #[serde(rename_all = "lowercase")]
@@ -43,24 +22,28 @@ pub(crate) enum Severity {
 }
 
 #[derive(Clone, PartialEq, Eq, Hash, Serialize)]
-pub(crate) struct Place {
-    pub(crate) file: String,
-    /// `None` in a chart's values.
-    pub(crate) object: Option<ObjectName>,
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Location {
+    file: String,
+    file_line: usize,
+    /// The file of the chart from which Helm has rendered the object.
+    template: Option<String>,
+    /// A chart's values have no object.
+    object: Option<ObjectName>,
     /// A key of a Secret or ConfigMap, or the path of a field.
-    pub(crate) key: String,
-    /// In the value.
-    pub(crate) line: usize,
+    key: String,
+    #[serde(rename = "line")]
+    line_in_value: usize,
 }
 
 #[derive(Clone, PartialEq, Eq, Hash, Serialize)]
 pub(crate) struct Finding {
-    pub(crate) severity: Severity,
-    pub(crate) code: Code,
+    severity: Severity,
+    code: &'static str,
     #[serde(flatten)]
-    pub(crate) place: Place,
-    pub(crate) message: String,
-    pub(crate) remedy: String,
+    location: Location,
+    message: String,
+    remedy: String,
 }
 
 #[derive(Default, Serialize)]
@@ -74,31 +57,52 @@ pub(crate) struct Findings {
     listed: HashSet<Finding>,
 }
 
-impl Code {
-    fn severity(self) -> Severity {
-        match self {
-            Self::UnreadKey | Self::NoEncoding | Self::NoSidecar | Self::MissingValue => Severity::Advice,
-            _ => Severity::Error,
+impl Location {
+    pub(crate) fn new(object: &Object<'_>, value: &Node, key: &str, line_in_value: usize) -> Self {
+        let file = Self::in_file(&object.input.name, object.input.line_in(value, line_in_value));
+        Self {
+            template: object.template().map(shortened),
+            object: Some(object.full_name()),
+            ..file.with_key(key, line_in_value)
         }
+    }
+
+    pub(crate) fn in_file(file: &str, file_line: usize) -> Self {
+        Self { file: file.to_owned(), file_line, template: None, object: None, key: String::new(), line_in_value: 1 }
+    }
+
+    pub(crate) fn with_key(self, key: &str, line_in_value: usize) -> Self {
+        Self { key: shortened(key), line_in_value, ..self }
     }
 }
 
-impl Place {
-    pub(crate) fn new(object: &Object<'_>, key: &str, line: usize) -> Self {
-        let key = key.chars().take(NAME_CHARS_MAX).collect();
-        Self { file: object.file.to_owned(), object: Some(object.full_name()), key, line }
+impl std::fmt::Display for Location {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{}:{}", self.file, self.file_line)?;
+        if let Some(template) = &self.template {
+            write!(f, " ({template})")?;
+        }
+        match &self.object {
+            Some(object) => write!(f, ": {object}, {}", self.key)?,
+            None if self.key.is_empty() => {}
+            None => write!(f, ": {}", self.key)?,
+        }
+        if self.line_in_value > 1 {
+            write!(f, ", line {} of the value", self.line_in_value)?;
+        }
+        Ok(())
     }
 }
 
 impl Findings {
     /// Several containers may give the same finding. It is listed once.
-    pub(crate) fn add(&mut self, code: Code, place: Place, message: impl Into<String>, remedy: impl Into<String>) {
-        let finding =
-            Finding { severity: code.severity(), code, place, message: message.into(), remedy: remedy.into() };
+    pub(crate) fn add(&mut self, location: Location, message: Message) {
+        let Message { severity, code, cause, remedy } = message;
+        let finding = Finding { severity, code, location, message: cause, remedy };
         if self.listed.contains(&finding) {
             return;
         }
-        let count = if finding.severity == Severity::Error { &mut self.errors } else { &mut self.advice };
+        let count = if severity == Severity::Error { &mut self.errors } else { &mut self.advice };
         *count += 1;
         if *count <= LISTED_MAX {
             self.listed.insert(finding.clone());
@@ -106,22 +110,16 @@ impl Findings {
         }
     }
 
-    /// `error`: the cause and the remedy of the crate `references`, each a sentence.
-    pub(crate) fn add_malformed(&mut self, place: Place, error: &str) {
-        let (cause, remedy) = error.split_once(". ").unwrap_or((error, "See docs/references.md"));
-        self.add(Code::Malformed, place, format!("The reference is invalid: {cause}."), format!("{remedy}."));
-    }
-
-    /// `names_files`: there are several inputs.
-    pub(crate) fn text(&self, names_files: bool) -> String {
+    pub(crate) fn text(&self) -> String {
         let mut text = String::new();
         for (severity, word) in [(Severity::Advice, "advice"), (Severity::Error, "error")] {
-            for Finding { place, message, remedy, .. } in self.list.iter().filter(|one| one.severity == severity) {
+            for Finding { code, location, message, remedy, .. } in
+                self.list.iter().filter(|one| one.severity == severity)
+            {
                 for line in
-                    [format!("{word}: {}", shown(place, names_files)), format!("  {message}"), format!("  {remedy}")]
+                    [format!("{word}[{code}]: {message}"), format!("  --> {location}"), format!("  help: {remedy}")]
                 {
-                    // A name must not forge a line, or control the terminal.
-                    text += &line.replace(char::is_control, " ");
+                    text += &printable(&line);
                     text.push('\n');
                 }
             }
@@ -134,12 +132,11 @@ impl Findings {
     }
 }
 
-fn shown(place: &Place, names_files: bool) -> String {
-    let owner = match &place.object {
-        Some(object) if names_files => format!("{}, {object}", place.file),
-        Some(object) => object.to_string(),
-        None => place.file.clone(),
-    };
-    let line = if place.line > 1 { format!(", line {}", place.line) } else { String::new() };
-    format!("{owner}, {}{line}", place.key)
+/// A name must not forge a line, or control the terminal. YAML also breaks a line at the two separators.
+pub(crate) fn printable(text: &str) -> String {
+    text.replace(|c: char| c.is_control() || matches!(c, '\u{2028}' | '\u{2029}'), " ")
+}
+
+pub(crate) fn shortened(name: &str) -> String {
+    name[..name.floor_char_boundary(NAME_BYTES_MAX)].to_owned()
 }

@@ -1,8 +1,10 @@
 //! A fuzz target for the trees, the checks and the splices together.
 
+use crate::check::{Check, Options};
 use crate::fix::{Login, fix};
-use crate::values::Settings;
-use crate::yaml::{Budget, Input, parse};
+use crate::object::Manifests;
+use crate::values::Values;
+use crate::yaml::{Budget, Input, dialect, parse};
 
 const SEED: &str = "\
 kind: Pod
@@ -24,13 +26,15 @@ spec:
 #[test]
 fn fixed_manifests_need_no_second_fix() {
     fuzzing::text(&[SEED, &SEED.replace("&l ", "")], |text| {
-        let input = |text: &str| [Input { name: String::new(), text: text.to_owned().into() }];
+        let input = |text: &str| [dialect::repaired(&Input::new(String::new(), text.to_owned().into()))];
+        let options = Options { namespace: None, values: &Values::default(), existing: &[], lists_references: true };
         let login = Login { label: "approle", role: "a".to_owned() };
-        let once = fix(&input(text), &Settings::new(), None, &login).ok().filter(|fixed| fixed.findings.errors == 0)?;
+        let once = fix(&input(text), &options, &login).ok().filter(|fixed| fixed.report.findings.errors == 0)?;
         let count = |text: &str| parse(&input(text)[0], &mut Budget::default()).map(|all| all.len()).ok();
         assert_eq!(count(&once.manifests), count(text));
-        let twice = fix(&input(&once.manifests), &Settings::new(), None, &login).unwrap();
-        assert_eq!(*twice.manifests, *once.manifests);
+        let fixed = input(&once.manifests);
+        let manifests = Manifests::parse(&fixed).unwrap();
+        assert!(Check::start(&manifests.objects(None).unwrap(), &options).unwrap().changes.is_empty());
         Some(())
     });
 }

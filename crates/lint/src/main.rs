@@ -3,11 +3,11 @@
 use std::process::ExitCode;
 
 use clap::Parser;
-use kubernetes_vault_lint::{Flags, run};
+use kubernetes_vault_lint::{AFTER_HELP, Flags, run};
 
-/// Find the references in manifests that would reach an application as text.
+/// Find the references in manifests that would reach an application as text, and the pods that would be refused.
 #[derive(Parser)]
-#[command(version)]
+#[command(version, after_help = AFTER_HELP.replace("kubernetes-vault lint", "kubernetes-vault-lint"))]
 struct Cli {
     /// The namespace of objects that name none.
     #[arg(short, long, value_name = "NAME")]

@@ -17,19 +17,19 @@ pub(crate) struct Manifests<'a> {
 
 pub(crate) struct Object<'a> {
     pub(crate) node: &'a Node,
+    pub(crate) api_version: &'a str,
     /// Empty for the core group.
     pub(crate) group: &'a str,
     pub(crate) kind: &'a str,
     pub(crate) namespace: Option<&'a str>,
     pub(crate) name: &'a str,
-    pub(crate) file: &'a str,
-    /// The index of its input.
-    pub(crate) input: usize,
+    pub(crate) input: &'a Input,
+    pub(crate) input_index: usize,
     pub(crate) document: &'a Document,
 }
 
 /// An object in a finding.
-#[derive(Clone, PartialEq, Eq, Hash, Serialize)]
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 pub(crate) struct ObjectName {
     pub(crate) kind: String,
     pub(crate) namespace: Option<String>,
@@ -50,12 +50,13 @@ impl<'a> Manifests<'a> {
             for document in &self.documents[index] {
                 let root = Object {
                     node: &document.root,
+                    api_version: "v1",
                     group: "",
                     kind: "",
                     namespace,
                     name: "",
-                    file: &input.name,
-                    input: index,
+                    input,
+                    input_index: index,
                     document,
                 };
                 root.add(&document.root, &mut objects).map_err(|offset| input.error_at(offset, Problem::NoObject))?;
@@ -71,10 +72,11 @@ impl<'a> Object<'a> {
         if let yaml::Value::List(items, _) = &node.value {
             return items.iter().try_for_each(|item| self.add(item, objects));
         }
-        let group_of = |version: &'a str| version.rsplit_once('/').map_or("", |(group, _)| group);
+        let api_version = node.text_at(&["apiVersion"]).unwrap_or(self.api_version);
         let object = Self {
             node,
-            group: node.text_at(&["apiVersion"]).map_or(self.group, group_of),
+            api_version,
+            group: api_version.rsplit_once('/').map_or("", |(group, _)| group),
             kind: node.text_at(&["kind"]).unwrap_or(self.kind),
             namespace: node.text_at(&["metadata", "namespace"]).filter(|name| !name.is_empty()).or(self.namespace),
             name: ["name", "generateName"].iter().find_map(|key| node.text_at(&["metadata", key])).unwrap_or_default(),
@@ -104,6 +106,12 @@ impl<'a> Object<'a> {
         }
     }
 
+    /// Helm names the template in an annotation for a post-renderer, and otherwise in a comment.
+    pub(crate) fn template(&self) -> Option<&'a str> {
+        let annotation = self.node.text_at(&["metadata", "annotations", "postrenderer.helm.sh/postrender-filename"]);
+        annotation.or(self.document.template.as_deref())
+    }
+
     pub(crate) fn ignores_references(&self) -> bool {
         option(self.node, "unresolved-references") == Some("ignore")
     }
@@ -128,5 +136,11 @@ impl std::fmt::Display for ObjectName {
 
 /// Our annotation of an object or a pod template. `name` lacks the prefix.
 pub(crate) fn option<'a>(node: &'a Node, name: &str) -> Option<&'a str> {
-    node.text_at(&["metadata", "annotations", &format!("{PREFIX}{name}")])
+    our_entry(node, "annotations", name)?.text()
+}
+
+/// `field` is `labels` or `annotations`.
+pub(crate) fn our_entry<'a>(node: &'a Node, field: &str, name: &str) -> Option<&'a Node> {
+    let entries = node.at(&["metadata", field])?.entries();
+    entries.filter(|(key, _)| key.strip_prefix(PREFIX) == Some(name)).last().map(|(_, value)| value)
 }

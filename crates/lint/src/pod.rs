@@ -1,34 +1,50 @@
-//! A pod, or the pod template of a built-in workload.
+//! A pod, or a pod template.
+
+use std::borrow::Cow;
 
 use references::description::{Container, Description, EnvFrom, Item, Key, Variable, VolumeMount, VolumeSource};
 
-use crate::object::{Object, PREFIX, option};
-use crate::yaml::Node;
+use crate::finding::Location;
+use crate::message::{self, Message};
+use crate::object::{Object, option, our_entry};
+use crate::yaml::{Node, Step};
 
 /// The names of the labels, without their prefix.
 pub(crate) const LOGINS: [&str; 2] = ["approle", "role"];
 
-const CONTAINER_LISTS: [&str; 2] = ["initContainers", "containers"];
+pub(crate) const CONTAINER_LISTS: [&str; 2] = ["initContainers", "containers"];
 
 /// The annotations that name our init container in a pod that already has it.
 const MARKERS: [&str; 2] = ["init-container", "login-container"];
 
-#[derive(Clone, Copy)]
+#[derive(Clone)]
 pub(crate) struct Pod<'a> {
     /// From the object to `node`.
-    pub(crate) path: &'static [&'static str],
+    pub(crate) path: Vec<Step<'a>>,
+    pub(crate) origin: Origin,
     /// It has `metadata` and `spec`.
-    node: &'a Node,
+    pub(crate) node: &'a Node,
     /// Our init container, if the pod was injected: by hand, or by the policy in a cluster.
     pub(crate) init_container: Option<&'a Node>,
 }
 
+/// What makes pods from a template.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Origin {
+    BuiltIn,
+    /// A custom resource that works like a Deployment or a Job.
+    PlainWorkload,
+    /// It may add labels, containers and volumes.
+    Operator,
+}
+
 /// A container of the application.
-#[derive(Clone, Copy)]
+#[derive(Clone)]
 pub(crate) struct PodContainer<'a> {
     /// `containers` or `initContainers`.
     pub(crate) list: &'static str,
-    pub(crate) name: &'a str,
+    pub(crate) index: usize,
+    pub(crate) name: Cow<'a, str>,
     pub(crate) node: &'a Node,
 }
 
@@ -40,22 +56,21 @@ pub(crate) struct Projection<'a> {
 }
 
 impl<'a> Pod<'a> {
-    pub(crate) fn of(object: &Object<'a>) -> Option<Self> {
-        let path: &[&str] = match (object.group, object.kind) {
-            ("", "Pod") => &[],
-            ("", "PodTemplate") => &["template"],
-            ("", "ReplicationController")
-            | ("apps", "Deployment" | "StatefulSet" | "DaemonSet" | "ReplicaSet")
-            | ("batch", "Job") => &["spec", "template"],
-            ("batch", "CronJob") => &["spec", "jobTemplate", "spec", "template"],
-            _ => return None,
-        };
-        let node = object.node.at(path)?;
+    pub(crate) fn new(path: Vec<Step<'a>>, node: &'a Node, origin: Origin) -> Self {
         let is_marked = |container: &&Node| {
             let name = container.text_at(&["name"]);
             name.is_some() && MARKERS.iter().any(|marker| option(node, marker) == name)
         };
-        Some(Self { path, node, init_container: node.items_at(&["spec", "initContainers"]).iter().find(is_marked) })
+        Self { path, origin, node, init_container: node.items_at(&["spec", "initContainers"]).iter().find(is_marked) }
+    }
+
+    pub(crate) fn location(&self, object: &Object<'_>) -> Location {
+        Location::new(object, self.node, "pod template", 1)
+    }
+
+    /// What a template lacks is an error only if no operator can add it.
+    pub(crate) fn unless_completed(&self, object: &Object<'_>, error: Message) -> Message {
+        if self.origin == Origin::Operator { message::unless_operator_adds(object.kind, error) } else { error }
     }
 
     pub(crate) fn option(&self, name: &str) -> Option<&'a str> {
@@ -63,7 +78,19 @@ impl<'a> Pod<'a> {
     }
 
     pub(crate) fn has_label(&self) -> bool {
-        LOGINS.iter().any(|login| self.node.at(&["metadata", "labels", &format!("{PREFIX}{login}")]).is_some())
+        LOGINS.iter().any(|login| our_entry(self.node, "labels", login).is_some())
+    }
+
+    /// Returns one of [`LOGINS`], and the role. The annotation overrides the label.
+    pub(crate) fn login(&self) -> Option<(&'static str, &'a str)> {
+        let role = |login| self.option(login).or_else(|| our_entry(self.node, "labels", login)?.text());
+        let of_variable = || Some(("role", self.init_variable("VAULT_AUTH_ROLE")?.text_at(&["value"])?));
+        LOGINS.into_iter().find_map(|login| Some((login, role(login)?))).or_else(of_variable)
+    }
+
+    pub(crate) fn service_account(&self) -> &'a str {
+        let name = |field| self.node.text_at(&["spec", field]).filter(|name| !name.is_empty());
+        name("serviceAccountName").or(name("serviceAccount")).unwrap_or("default")
     }
 
     pub(crate) fn ignores_references(&self) -> bool {
@@ -113,8 +140,11 @@ impl<'a> Pod<'a> {
 
     fn all_containers(&self) -> impl Iterator<Item = PodContainer<'a>> {
         CONTAINER_LISTS.into_iter().flat_map(|list| {
-            let nodes = self.node.items_at(&["spec", list]).iter();
-            nodes.map(move |node| PodContainer { list, name: node.text_at(&["name"]).unwrap_or_default(), node })
+            let nodes = self.node.items_at(&["spec", list]);
+            nodes.iter().enumerate().map(move |(index, node)| {
+                let name = node.text_at(&["name"]).map_or_else(|| default_name(list, index, nodes.len()), Cow::from);
+                PodContainer { list, index, name, node }
+            })
         })
     }
 
@@ -130,7 +160,7 @@ impl<'a> Pod<'a> {
         for container in self.containers() {
             description.mounts.extend(container.node.items_at(&["volumeMounts"]).iter().map(mount));
             description.containers.push(Container {
-                name: container.name.to_owned(),
+                name: container.name.to_string(),
                 env_from: container.node.items_at(&["envFrom"]).iter().filter_map(env_from).collect(),
                 variables: container.node.items_at(&["env"]).iter().map(variable).collect(),
             });
@@ -146,6 +176,12 @@ impl<'a> Pod<'a> {
         };
         self.node.items_at(&["spec", "volumes"]).iter().map(projection).collect()
     }
+}
+
+/// Knative allows a container without a name, and then chooses this one.
+fn default_name(list: &str, index: usize, count: usize) -> Cow<'static, str> {
+    let name = if list == "containers" { "user-container" } else { "init-container" };
+    if count == 1 { name.into() } else { format!("{name}-{index}").into() }
 }
 
 /// The object that one of two fields of `node` names, and that field's value.

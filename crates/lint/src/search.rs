@@ -1,15 +1,17 @@
 //! The references in one value, by the rules of the init container.
 
+use references::Source;
+use references::encoding::Encoding;
 use references::line::{Line, LineError, Target};
 use references::text::{self, Piece, Position, Quotes};
 
-const NO_KEY: &str = "it has no key, and stays text. Write ${vault:PATH#KEY}";
+use crate::message::{self, Malformed, Message};
 
 #[derive(Default)]
 pub(crate) struct Found {
     pub(crate) references: Vec<Reference>,
-    /// The first one, with its line. It has the cause and the remedy.
-    pub(crate) error: Option<(usize, String)>,
+    /// The first one, with its line.
+    pub(crate) error: Option<(usize, Message)>,
 }
 
 pub(crate) struct Reference {
@@ -20,9 +22,13 @@ pub(crate) struct Reference {
     pub(crate) words: String,
     pub(crate) position: Position,
     has_braces: bool,
-    pub(crate) has_encoding: bool,
-    /// Why it cannot stand there, if the value is a file.
-    pub(crate) misplaced: Option<String>,
+    /// It is a whole string or setting inside a text, and so not a part of a URL.
+    pub(crate) stands_alone: bool,
+    pub(crate) source: Source,
+    pub(crate) key: String,
+    pub(crate) encoding: Option<Encoding>,
+    /// Why its encoding cannot work there, if the value is a file.
+    pub(crate) misplaced: Option<Message>,
 }
 
 impl Found {
@@ -37,7 +43,8 @@ impl Found {
 
     /// The line of the first reference inside a text that has no `encode`.
     pub(crate) fn line_without_encoding(&self) -> Option<usize> {
-        let lacks_one = |reference: &&Reference| reference.position != Position::WholeValue && !reference.has_encoding;
+        let lacks_one =
+            |reference: &&Reference| reference.position != Position::WholeValue && reference.encoding.is_none();
         self.references.iter().find(lacks_one).map(|reference| reference.line)
     }
 }
@@ -49,27 +56,35 @@ impl Reference {
     }
 }
 
+/// Few values have the word, in any letter case.
+pub(crate) fn mentions_vault(text: &str) -> bool {
+    text.as_bytes().windows("vault".len()).any(|word| word.eq_ignore_ascii_case(b"vault"))
+}
+
 pub(crate) fn search(text: &str) -> Found {
     let mut found = Found::default();
-    // Few values have the word, in any letter case.
-    if !text.as_bytes().windows("vault".len()).any(|word| word.eq_ignore_ascii_case(b"vault")) {
+    if !mentions_vault(text) {
         return found;
     }
     let mut errors = Vec::new();
-    for piece in text::scan(text) {
+    let mut before = "";
+    let mut pieces = text::scan(text).into_iter().peekable();
+    while let Some(piece) = pieces.next() {
         match piece {
-            Piece::Text(_) => {}
-            Piece::Invalid { line, error } => errors.push((line, error.to_string())),
-            Piece::Reference { line, words, position, quotes } => match parse(line, &words, position, quotes) {
+            Piece::Text(text) => before = text,
+            Piece::Invalid { line, error } => errors.push((line, message::unparsable(&error))),
+            Piece::Reference { line, words, position, quotes } => match parse(line, &words, position, quotes, before) {
                 Ok(reference) => {
                     let has_braces = position != Position::WholeValue || text.starts_with("${");
-                    found.references.push(Reference { has_braces, ..reference });
+                    let after = if let Some(Piece::Text(text)) = pieces.peek() { text } else { "" };
+                    let stands_alone = stands_alone(before, position, after);
+                    found.references.push(Reference { has_braces, stands_alone, ..reference });
                 }
-                Err(error) => errors.push((line, error.to_string())),
+                Err(error) => errors.push((line, message::unparsable(&error))),
             },
         }
     }
-    errors.extend(text::line_without_key(text).map(|line| (line, NO_KEY.to_owned())));
+    errors.extend(text::line_without_key(text).map(|line| (line, message::malformed(Malformed::NoKey))));
     found.error = errors.into_iter().next();
     found
 }
@@ -79,17 +94,43 @@ pub(crate) fn pod_variable(name: &str) -> Option<String> {
     Some(name.to_owned())
 }
 
-fn parse(line: usize, words: &str, position: Position, quotes: Quotes) -> Result<Reference, LineError> {
+fn parse(line: usize, words: &str, position: Position, quotes: Quotes, before: &str) -> Result<Reference, LineError> {
     let target = Target::Part { number: 0, origin: String::new(), is_in_file: false };
     let Line { source, key, options, .. } = Line::new(target, words.split_whitespace(), &pod_variable)?;
     let misplaced = options.encoding.and_then(|encoding| encoding.missing_quotes(position, quotes).err());
+    let keeps_escapes = match options.encoding {
+        Some(Encoding::Json) => ends_in_single_quoted_yaml(before),
+        Some(Encoding::Mysql(_)) => quotes == Quotes::Single,
+        _ => false,
+    };
+    let key = key.unwrap_or_default();
     Ok(Reference {
         line,
-        id: format!("{source}#{}", references::encode(&key.unwrap_or_default())),
+        id: format!("{source}#{}", references::encode(&key)),
         words: words.split_whitespace().collect::<Vec<_>>().join(" "),
         position,
         has_braces: false,
-        has_encoding: options.encoding.is_some(),
-        misplaced: misplaced.map(|error| error.to_string()),
+        stands_alone: false,
+        source,
+        key,
+        encoding: options.encoding,
+        misplaced: misplaced
+            .map(|error| message::unparsable(&error))
+            .or_else(|| keeps_escapes.then(message::in_single_quotes)),
     })
+}
+
+fn stands_alone(before: &str, position: Position, after: &str) -> bool {
+    match position {
+        Position::UnquotedYamlValue => true,
+        Position::AssignedValue => !before.rsplit('\n').next().unwrap_or_default().contains(['?', '&', ';']),
+        Position::InText => ['"', '\''].into_iter().any(|quote| before.ends_with(quote) && after.starts_with(quote)),
+        Position::WholeValue | Position::UrlEncoded => false,
+    }
+}
+
+/// With a double quote after the single one, the string holds JSON, whose parser reads the escapes.
+fn ends_in_single_quoted_yaml(text: &str) -> bool {
+    let Some((outside, inside)) = text.rsplit_once('\'') else { return false };
+    !inside.contains(['"', '\n']) && outside.trim_end_matches(' ').ends_with([':', '-', '['])
 }

@@ -5,12 +5,14 @@ use std::collections::BTreeMap;
 use zeroize::Zeroizing;
 
 use crate::error::InputError;
+use crate::finding::Location;
+use crate::message::{self, Message};
 use crate::search::{Found, search};
-use crate::yaml::{self, Budget, Input, Step};
+use crate::yaml::{self, Budget, Document, Input, Step, dialect};
 
 /// A value with a reference.
 pub(crate) struct Setting {
-    pub(crate) file: String,
+    pub(crate) location: Location,
     pub(crate) text: Zeroizing<String>,
     pub(crate) found: Found,
 }
@@ -18,28 +20,50 @@ pub(crate) struct Setting {
 /// By their paths, such as `auth.password`.
 pub(crate) type Settings = BTreeMap<String, Setting>;
 
-/// As in Helm, a later file overrides an earlier one, and only mappings are merged.
-pub(crate) fn read(inputs: &[Input]) -> Result<Settings, InputError> {
-    let mut settings = Settings::new();
-    let mut used = Budget::default();
-    for input in inputs {
-        for document in yaml::parse(input, &mut used)? {
-            document.root.walk(&mut |path, node| {
-                let is_in_list = path.iter().any(|step| matches!(step, Step::Index(_)));
-                if !settings.is_empty() && !is_in_list && !matches!(node.value, yaml::Value::Map(..)) {
-                    remove(&mut settings, &yaml::show(path));
-                }
-                let text = node.text().unwrap_or_default();
-                let found = search(text);
-                if !found.references.is_empty() {
-                    let setting = Setting { file: input.name.clone(), text: text.to_owned().into(), found };
-                    settings.insert(yaml::show(path), setting);
-                }
-                true
-            });
-        }
+#[derive(Default)]
+pub(crate) struct Values {
+    pub(crate) settings: Settings,
+    /// Helm has read these files, so they must not stop its release.
+    pub(crate) skipped: Vec<(Location, Message)>,
+    used: Budget,
+}
+
+impl Values {
+    /// Fails only if the file is missing or too large.
+    pub(crate) fn add(&mut self, input: Result<Input, InputError>) -> Result<(), InputError> {
+        let added = input.and_then(|input| {
+            let input = dialect::repaired(&input);
+            for document in yaml::parse(&input, &mut self.used)? {
+                merge(&mut self.settings, &input, &document);
+            }
+            Ok(())
+        });
+        self.skipped.push(match &added {
+            Err(InputError::At { file, line, problem }) => {
+                (Location::in_file(file, *line), message::unread_values(problem))
+            }
+            Err(error @ InputError::NotText(file)) => (Location::in_file(file, 1), message::unread_values(error)),
+            _ => return added,
+        });
+        Ok(())
     }
-    Ok(settings)
+}
+
+/// As in Helm, a later file overrides an earlier one, and only mappings are merged.
+fn merge(settings: &mut Settings, input: &Input, document: &Document) {
+    document.root.walk(&mut |path, node| {
+        let is_in_list = path.iter().any(|step| matches!(step, Step::Index(_)));
+        if !settings.is_empty() && !is_in_list && !matches!(node.value, yaml::Value::Map(..)) {
+            remove(settings, &yaml::show(path));
+        }
+        let text = node.text().unwrap_or_default();
+        let found = search(text);
+        if !found.references.is_empty() {
+            let location = Location::in_file(&input.name, input.line_in(node, found.first_line()));
+            settings.insert(yaml::show(path), Setting { location, text: text.to_owned().into(), found });
+        }
+        true
+    });
 }
 
 /// Removes the value at `path`, and all below it.

@@ -20,8 +20,8 @@ pub enum Encoding {
     Properties,
     /// For a string in double quotes, in a POSIX shell.
     Shell,
-    /// For a string in quotes, in an option file of MySQL or MariaDB.
-    Mysql,
+    /// For a string in quotes, in an option file of MySQL or MariaDB. If the quotes are unclear, it escapes both kinds.
+    Mysql(Quotes),
     Base64,
     None,
 }
@@ -55,7 +55,7 @@ impl Encoding {
             "xml" => Self::Xml,
             "properties" => Self::Properties,
             "shell" => Self::Shell,
-            "mysql" => Self::Mysql,
+            "mysql" => Self::Mysql(Quotes::Unclear),
             "base64" => Self::Base64,
             "none" => Self::None,
             _ => return None,
@@ -69,13 +69,23 @@ impl Encoding {
             Self::Json => json(text()?),
             Self::Xml => xml(text()?)?,
             Self::Properties => properties(text()?),
-            Self::Shell | Self::Mysql if value.contains(&0) => return Err(EncodingError::Nul),
+            Self::Shell | Self::Mysql(_) if value.contains(&0) => return Err(EncodingError::Nul),
             Self::Shell => shell(text()?),
-            Self::Mysql => mysql(text()?),
+            Self::Mysql(quotes) => mysql(text()?, quotes),
             Self::Base64 => STANDARD.encode(value),
             Self::None => return Ok(value.to_vec().into()),
         };
         Ok(encoded.into_bytes().into())
+    }
+
+    /// Leaves out the escapes that these quotes of a file do not need. PyMySQL and mysqld_exporter read no escapes.
+    #[must_use]
+    pub fn within(self, quotes: Quotes) -> Self {
+        match (self, quotes) {
+            (Self::Mysql(_), Quotes::None) => Self::Mysql(Quotes::Double),
+            (Self::Mysql(_), _) => Self::Mysql(quotes),
+            _ => self,
+        }
     }
 
     /// What a file needs before the encoded value, and in reverse order after it. A chart chooses the quotes around its
@@ -83,12 +93,12 @@ impl Encoding {
     pub fn missing_quotes(self, position: Position, quotes: Quotes) -> Result<&'static str, QuotesError> {
         match (self, quotes, position) {
             (_, _, Position::WholeValue) => Ok(""),
-            (Self::Shell | Self::Mysql, Quotes::Unclear, _) => Err(QuotesError::Unclear),
+            (Self::Shell | Self::Mysql(_), Quotes::Unclear, _) => Err(QuotesError::Unclear),
             (Self::Json, _, Position::UnquotedYamlValue)
             | (Self::Shell, Quotes::None, _)
-            | (Self::Mysql, Quotes::None, Position::AssignedValue) => Ok("\""),
+            | (Self::Mysql(_), Quotes::None, Position::AssignedValue) => Ok("\""),
             (Self::Shell, Quotes::Single, _) => Ok("'\""),
-            (Self::Mysql, Quotes::None, _) => Err(QuotesError::PartOfOption),
+            (Self::Mysql(_), Quotes::None, _) => Err(QuotesError::PartOfOption),
             _ => Ok(""),
         }
     }
@@ -110,10 +120,12 @@ fn shell(text: &str) -> String {
     encoded
 }
 
-fn mysql(text: &str) -> String {
+fn mysql(text: &str, quotes: Quotes) -> String {
     let mut encoded = String::new();
     for c in text.chars() {
         match c {
+            '\'' | '\t' if quotes == Quotes::Double => encoded.push(c),
+            '"' | '\t' if quotes == Quotes::Single => encoded.push(c),
             '"' | '\'' | '\\' => encoded.extend(['\\', c]),
             '\n' => encoded.push_str(r"\n"),
             '\r' => encoded.push_str(r"\r"),

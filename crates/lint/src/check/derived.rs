@@ -11,9 +11,10 @@ use ring::digest::{SHA1_FOR_LEGACY_USE_ONLY, SHA256, SHA512, digest};
 use zeroize::Zeroizing;
 
 use super::keys::Keys;
-use super::{IGNORE, Results, fields};
+use super::{Results, fields};
 use crate::error::{BCRYPT_CHECKS_MAX, InputError};
-use crate::finding::{Code, Findings, Place};
+use crate::finding::{Findings, Location};
+use crate::message;
 use crate::object::Object;
 use crate::values::Settings;
 use crate::yaml::{self, Step};
@@ -31,10 +32,16 @@ const DIGEST_BYTES_MIN: usize = 28;
 struct Candidates<'a> {
     /// Each text that a chart may have hashed, and where it is from.
     texts: BTreeMap<&'a str, String>,
-    /// Those that are worth the time of bcrypt.
-    for_bcrypt: Vec<&'a str>,
+    /// Each bcrypt hash must be compared with these: the values, or without them the references in the manifests.
+    required: BcryptTexts<'a>,
+    /// These are the other references, such as those from `--set`. Past their limit, a hash stays unexplained.
+    optional: BcryptTexts<'a>,
     by_digest: HashMap<String, &'a str>,
-    bcrypt_rounds: u64,
+}
+
+struct BcryptTexts<'a> {
+    texts: Vec<&'a str>,
+    used_rounds: u64,
 }
 
 pub(super) fn check(
@@ -43,21 +50,22 @@ pub(super) fn check(
     settings: &Settings,
     results: &mut Results,
 ) -> Result<(), InputError> {
-    let Results { findings, seen } = results;
+    let Results { findings, seen, .. } = results;
     let of_manifests = seen.values().map(|seen| (seen.written.as_str(), format!("the reference {}", seen.written)));
     let of_values = settings.iter().map(|(path, setting)| (setting.text.as_str(), format!("the value {path}")));
     let mut candidates = Candidates::new(of_manifests.collect(), of_values.collect());
     let is_checked = |object: &Object<'_>| !object.ignores_references() && !object.passes_nothing_on();
-    for entry in keys.all.iter().filter(|entry| is_checked(entry.object)) {
+    for entry in keys.all.iter().filter(|entry| entry.is_checked()) {
         for (key, content) in &entry.data.values {
-            candidates.check(entry.object, &searchable(&content.bytes), &|| format!("key {key}"), findings)?;
+            candidates.check(entry.object, &searchable(&content.bytes), &|line| entry.location(key, line), findings)?;
         }
     }
     for object in objects.iter().filter(|object| is_checked(object)) {
         let mut result = Ok(());
         fields::walk(object, &mut |path, node| {
             if let Some(text) = node.text().filter(|_| result.is_ok() && !is_checksum(path)) {
-                result = candidates.check(object, text, &|| yaml::show(path), findings);
+                let location = |line| Location::new(object, node, &yaml::show(path), line);
+                result = candidates.check(object, text, &location, findings);
             }
             true
         });
@@ -78,7 +86,10 @@ fn is_checksum(path: &[Step<'_>]) -> bool {
 
 impl<'a> Candidates<'a> {
     fn new(of_manifests: BTreeMap<&'a str, String>, of_values: BTreeMap<&'a str, String>) -> Self {
-        let for_bcrypt = if of_values.is_empty() { &of_manifests } else { &of_values }.keys().copied().collect();
+        let first = if of_values.is_empty() { &of_manifests } else { &of_values };
+        let others = of_manifests.keys().filter(|text| !first.contains_key(*text));
+        let required = BcryptTexts { texts: first.keys().copied().collect(), used_rounds: 0 };
+        let optional = BcryptTexts { texts: others.copied().collect(), used_rounds: 0 };
         let texts: BTreeMap<&str, String> = of_manifests.into_iter().chain(of_values).collect();
         let mut by_digest = HashMap::new();
         for text in texts.keys() {
@@ -89,70 +100,64 @@ impl<'a> Candidates<'a> {
                 by_digest.insert(STANDARD.encode(bytes).trim_end_matches('=').to_owned(), *text);
             }
         }
-        Self { texts, for_bcrypt, by_digest, bcrypt_rounds: 0 }
+        Self { texts, required, optional, by_digest }
     }
 
     fn check(
         &mut self,
         object: &Object<'_>,
         text: &str,
-        key: &dyn Fn() -> String,
+        location: &dyn Fn(usize) -> Location,
         findings: &mut Findings,
     ) -> Result<(), InputError> {
         for (index, line) in text.lines().enumerate() {
-            let place = || Place::new(object, &key(), index + 1);
-            let too_many = || InputError::TooManyHashes(object.full_name().to_string());
-            let of_bcrypt = self.find_bcrypt(line).map_err(|()| too_many())?;
-            for hashed in of_bcrypt.into_iter().chain(self.find_digests(line)) {
-                findings.add(
-                    Code::Hashed,
-                    place(),
-                    format!(
-                        "This is a hash of {}. The server would accept the text of the reference as its password.",
-                        self.texts[hashed]
-                    ),
-                    "Store the hash in Vault too, and give the chart a reference to it, in a value that takes the hash or \
-                     in an existing Secret.",
-                );
+            let mut report = |message| findings.add(location(index + 1), message);
+            for (hash, cost) in bcrypt_hashes(line) {
+                let too_many = |()| InputError::TooManyHashes(object.full_name().to_string());
+                let required = self.required.find(hash, cost).map_err(too_many)?;
+                let hashed = required.or_else(|| self.optional.find(hash, cost).ok()?);
+                report(hashed.map_or_else(message::unexplained_hash, |text| message::hashed(&self.texts[text])));
+            }
+            for hashed in self.find_digests(line) {
+                report(message::hashed(&self.texts[hashed]));
             }
             if has_base64_reference(line) {
-                findings.add(
-                    Code::Encoded,
-                    place(),
-                    "This has a reference in base64, which nothing resolves.",
-                    format!(
-                        "Give the chart an existing Secret, and write ${{vault:PATH#KEY encode=base64}} there. If the \
-                         application decodes and resolves it, give the object {IGNORE}."
-                    ),
-                );
+                report(message::encoded());
             }
         }
         Ok(())
     }
 
     fn find_digests(&self, line: &str) -> Vec<&'a str> {
+        if self.by_digest.is_empty() {
+            return Vec::new();
+        }
         let words = base64_words(line).chain(line.split(|c: char| !c.is_ascii_hexdigit()));
         let long = words.filter(|word| word.len() + 1 >= DIGEST_BYTES_MIN);
         long.filter_map(|word| self.by_digest.get(word).or_else(|| self.by_digest.get(&word.to_lowercase())))
             .copied()
             .collect()
     }
+}
 
+impl<'a> BcryptTexts<'a> {
     /// Fails at the limit.
-    fn find_bcrypt(&mut self, line: &str) -> Result<Vec<&'a str>, ()> {
-        let mut found = Vec::new();
-        for (start, _) in line.match_indices("$2") {
-            let Some(hash) = line.get(start..start + BCRYPT_BYTES) else { continue };
-            let Ok(parts) = hash.parse::<bcrypt::HashParts>() else { continue };
-            let rounds = 1_u64.checked_shl(parts.get_cost()).unwrap_or(u64::MAX);
-            self.bcrypt_rounds = self.bcrypt_rounds.saturating_add(rounds.saturating_mul(self.for_bcrypt.len() as u64));
-            if self.bcrypt_rounds > BCRYPT_CHECKS_MAX << BCRYPT_USUAL_COST {
-                return Err(());
-            }
-            found.extend(self.for_bcrypt.iter().find(|text| bcrypt::verify(text, hash).unwrap_or(false)));
+    fn find(&mut self, hash: &str, cost: u32) -> Result<Option<&'a str>, ()> {
+        let rounds = 1_u64.checked_shl(cost).unwrap_or(u64::MAX);
+        self.used_rounds = self.used_rounds.saturating_add(rounds.saturating_mul(self.texts.len() as u64));
+        if self.used_rounds > BCRYPT_CHECKS_MAX << BCRYPT_USUAL_COST {
+            return Err(());
         }
-        Ok(found)
+        Ok(self.texts.iter().copied().find(|text| bcrypt::verify(text, hash).unwrap_or(false)))
     }
+}
+
+/// Returns each hash with its cost.
+fn bcrypt_hashes(line: &str) -> impl Iterator<Item = (&str, u32)> {
+    let candidates = line.match_indices('$').filter_map(|(start, _)| line.get(start..start + BCRYPT_BYTES));
+    candidates
+        .filter(|text| text.starts_with("$2"))
+        .filter_map(|hash| Some((hash, hash.parse::<bcrypt::HashParts>().ok()?.get_cost())))
 }
 
 /// Without their padding.

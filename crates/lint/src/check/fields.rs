@@ -1,26 +1,31 @@
 //! Finds the references in fields that nothing resolves: all but data, variables and our annotations.
 
-use super::{IGNORE, Results};
+use super::Results;
 use crate::data::is_data_field;
-use crate::finding::{Code, Place};
+use crate::finding::Location;
+use crate::message::{self, Message};
 use crate::object::{Object, PREFIX};
-use crate::pod::Pod;
+use crate::pod::{Origin, Pod};
 use crate::search::search;
 use crate::yaml::{self, Node, Step};
 
-pub(super) fn check(object: &Object<'_>, pod: Option<Pod<'_>>, results: &mut Results) {
-    let is_ignored = object.ignores_references() || pod.is_some_and(|pod| pod.ignores_references());
+/// `pods` are in the order of the document.
+pub(super) fn check(object: &Object<'_>, pods: &[Pod<'_>], results: &mut Results) {
+    let built_in = pods.first().filter(|pod| pod.origin == Origin::BuiltIn);
+    let mut later_pods = pods.iter().peekable();
+    let mut last_pod = None;
     walk(object, &mut |path, node| {
-        if pod.is_some_and(|pod| is_variable(&pod, path) || is_container(&pod, path) && pod.is_ours(node)) {
+        last_pod = later_pods.next_if(|pod| std::ptr::eq(pod.node, node)).or(last_pod);
+        let pod = built_in.or_else(|| last_pod.filter(|pod| path.starts_with(&pod.path)));
+        if pod.is_some_and(|pod| is_variable(pod, path) || is_container(pod, path) && pod.is_ours(node)) {
             return false;
         }
         let found = search(node.text().unwrap_or_default());
         if !found.is_empty() {
-            let place = Place::new(object, &yaml::show(path), found.first_line());
-            results.remember(object, &place.key, &found);
-            if !is_ignored {
-                let (code, message, remedy) = describe(object, pod.is_some(), path);
-                results.findings.add(code, place, message, remedy);
+            let location = |line| Location::new(object, node, &yaml::show(path), line);
+            results.remember(&found, location);
+            if !object.ignores_references() && !pod.is_some_and(Pod::ignores_references) {
+                results.findings.add(location(found.first_line()), describe(object, pod.is_some(), path));
             }
         }
         true
@@ -51,29 +56,14 @@ fn is_variable(pod: &Pod<'_>, path: &[Step<'_>]) -> bool {
     matches!(path, [container @ .., Step::Key("env"), Step::Index(_), Step::Key("value")] if is_container(pod, container))
 }
 
-fn describe(object: &Object<'_>, has_pod: bool, path: &[Step<'_>]) -> (Code, String, String) {
+fn describe(object: &Object<'_>, has_pod: bool, path: &[Step<'_>]) -> Message {
     let is_argument = matches!(path, [.., Step::Key("args" | "command"), Step::Index(_)]);
     let is_of_container = matches!(path, [.., Step::Index(_), _, _]);
     if has_pod && is_argument && is_of_container {
-        return (
-            Code::UnresolvedField,
-            "The container gets this reference as text, because a command line is not resolved.".to_owned(),
-            "Put the reference into an environment variable of the container, and write $(NAME) here. With a chart, write \
-             $(NAME) as the value, and add the variable to its list of extra variables."
-                .to_owned(),
-        );
+        message::in_argument()
+    } else if has_pod || is_data_field(object, "data") {
+        message::in_other_field()
+    } else {
+        message::unknown_kind(object.kind)
     }
-    let or_ignore = format!("If the text is not for kubernetes-vault, give the object {IGNORE}.");
-    if has_pod || is_data_field(object, "data") {
-        let remedy = format!("Pass the secret in an environment variable or a file. {or_ignore}");
-        return (Code::UnresolvedField, "Nothing resolves a reference in this field.".to_owned(), remedy);
-    }
-    (
-        Code::UnknownKind,
-        format!("lint does not know the kind {}. Whatever reads it gets the reference as text.", object.kind),
-        format!(
-            "Use a field that names a Secret, which Vault Secrets Operator or External Secrets fills. If an operator puts \
-             the reference into a labelled pod that resolves it, give the object {IGNORE}."
-        ),
-    )
 }

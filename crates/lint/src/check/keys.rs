@@ -8,15 +8,13 @@ use references::description::Description;
 use references::text::searchable;
 use references::uses::{KeyNames, Place as UsePlace, uses};
 
-use super::{IGNORE, Results};
+use super::Results;
 use crate::data::{Content, Data};
 use crate::error::{InputError, USES_MAX};
-use crate::finding::{Code, Findings, Place};
+use crate::finding::{Findings, Location};
+use crate::message::{self, Malformed};
 use crate::object::Object;
 use crate::search::{Found, search};
-
-const NOT_BASE64: &str = "this field holds base64. Encode the value, or move it to stringData";
-const NOT_TEXT: &str = "the value is not UTF-8 text. Save it as UTF-8";
 
 pub(super) struct Keys<'a> {
     pub(super) all: Vec<Entry<'a>>,
@@ -30,6 +28,9 @@ pub(super) struct Entry<'a> {
     pub(super) data: Data<'a>,
     /// Only the keys with a reference.
     references: BTreeMap<&'a str, KeyReferences>,
+    /// It is from `--existing`, and not a part of the release.
+    pub(super) is_existing: bool,
+    is_named_by_pod: Cell<bool>,
     is_read: Cell<bool>,
 }
 
@@ -43,35 +44,78 @@ pub(super) struct Read<'a> {
     pub(super) entry: &'a Entry<'a>,
     pub(super) key: &'a str,
     pub(super) found: &'a Found,
-    pub(super) place: UsePlace,
+    pub(super) usage: UsePlace,
+}
+
+impl Read<'_> {
+    pub(super) fn location(&self) -> Location {
+        self.entry.location(self.key, self.found.first_line())
+    }
+}
+
+impl Entry<'_> {
+    pub(super) fn location(&self, key: &str, line: usize) -> Location {
+        Location::new(self.object, self.data.values[key].node, &format!("key {key}"), line)
+    }
+
+    /// `--existing` may have all objects of a namespace, also those of other releases.
+    pub(super) fn is_checked(&self) -> bool {
+        !self.object.ignores_references() && (!self.is_existing || self.is_named_by_pod.get())
+    }
+
+    /// Whether this key, or any key, has a reference, and the object is not reported as unread.
+    pub(super) fn hides_reference(&self, key: Option<&str>) -> bool {
+        let has_reference = key.map_or(!self.references.is_empty(), |key| self.references.contains_key(key));
+        has_reference && (self.is_read.get() || self.is_existing)
+    }
+
+    pub(super) fn found(&self) -> impl Iterator<Item = &Found> {
+        self.references.values().map(|key| &key.found)
+    }
 }
 
 impl<'a> Keys<'a> {
-    pub(super) fn new(objects: &'a [Object<'a>], results: &mut Results) -> Self {
+    pub(super) fn new(objects: &'a [Object<'a>], existing: &'a [Object<'a>], results: &mut Results) -> Self {
         let mut keys = Self { all: Vec::new(), by_name: HashMap::new(), uses: Cell::new(0) };
-        for object in objects {
-            let Some(data) = Data::of(object) else { continue };
-            let mut references = BTreeMap::new();
-            for (key, content) in &data.values {
-                let found = search_in(content);
-                if !found.is_empty() {
-                    results.remember(object, &format!("key {key}"), &found);
-                    references.insert(*key, KeyReferences { found, is_read: Cell::new(false) });
-                }
+        let with_data = |object| Some((object, Data::of(object)?));
+        for (object, data) in objects.iter().filter_map(with_data) {
+            keys.add(object, data, false);
+        }
+        for entry in &keys.all {
+            for (key, references) in &entry.references {
+                results.remember(&references.found, |line| entry.location(key, line));
             }
-            keys.by_name
-                .entry(data.name.clone())
-                .or_default()
-                .entry(object.namespace)
-                .or_default()
-                .push(keys.all.len());
-            keys.all.push(Entry { object, data, references, is_read: Cell::new(false) });
+        }
+        for (object, data) in existing.iter().filter_map(with_data) {
+            // The release will replace an existing object of the same name.
+            if keys.find(object.namespace, &data.name).iter().all(|entry| entry.is_existing) {
+                keys.add(object, data, true);
+            }
         }
         keys
     }
 
+    fn add(&mut self, object: &'a Object<'a>, data: Data<'a>, is_existing: bool) {
+        let mut references = BTreeMap::new();
+        for (key, content) in &data.values {
+            let found = search_in(content);
+            if !found.is_empty() {
+                references.insert(*key, KeyReferences { found, is_read: Cell::new(false) });
+            }
+        }
+        self.by_name.entry(data.name.clone()).or_default().entry(object.namespace).or_default().push(self.all.len());
+        self.all.push(Entry {
+            object,
+            data,
+            references,
+            is_existing,
+            is_named_by_pod: Cell::new(false),
+            is_read: Cell::new(false),
+        });
+    }
+
     /// A chart names the namespace in some objects, and not in others. So one without a namespace may be in any.
-    fn find(&self, namespace: Option<&'a str>, name: &str) -> Vec<&Entry<'a>> {
+    pub(super) fn find(&self, namespace: Option<&'a str>, name: &str) -> Vec<&Entry<'a>> {
         let Some(by_namespace) = self.by_name.get(name) else { return Vec::new() };
         let indexes: Vec<&usize> = match namespace {
             Some(_) => [namespace, None].iter().filter_map(|one| by_namespace.get(one)).flatten().collect(),
@@ -95,6 +139,7 @@ impl<'a> Keys<'a> {
         }
         let entries: BTreeMap<&str, _> =
             description.objects().into_iter().map(|name| (name, self.find(namespace, name))).collect();
+        entries.values().flatten().for_each(|entry| entry.is_named_by_pod.set(true));
         if entries.values().flatten().all(|entry| entry.references.is_empty()) {
             return Ok(Vec::new());
         }
@@ -104,7 +149,7 @@ impl<'a> Keys<'a> {
                 entry.is_read.set(true);
                 if let Some((key, references)) = entry.references.get_key_value(used.key.name.as_str()) {
                     references.is_read.set(true);
-                    reads.push(Read { entry, key, found: &references.found, place: used.place.clone() });
+                    reads.push(Read { entry, key, found: &references.found, usage: used.place.clone() });
                 }
             }
         }
@@ -145,39 +190,21 @@ impl<'a> Keys<'a> {
 
     /// After all pods.
     pub(super) fn check_unread(&self, findings: &mut Findings) {
-        for entry in self.all.iter().filter(|entry| !entry.object.ignores_references()) {
+        for entry in self.all.iter().filter(|entry| !entry.is_existing && entry.is_checked()) {
             for (key, references) in entry.references.iter().filter(|(_, key)| !key.is_read.get()) {
-                let place = |line| Place::new(entry.object, &format!("key {key}"), line);
-                let first = place(references.found.first_line());
-                if !entry.is_read.get() {
-                    findings.add(
-                        Code::UnreadObject,
-                        first,
-                        "No pod in these manifests reads this object. A program that reads it from the API server gets \
-                         the reference as text.",
-                        format!(
-                            "Remove the reference, and give the chart an existing Secret that Vault Secrets Operator or \
-                             External Secrets fills. If a labelled pod of other manifests resolves it, or nothing reads \
-                             it, give the object {IGNORE}."
-                        ),
-                    );
-                } else if let Some((line, error)) = &references.found.error {
-                    findings.add_malformed(place(*line), error);
+                let first_line = references.found.first_line();
+                let (line, message) = if entry.is_read.get() {
+                    references.found.error.clone().unwrap_or_else(|| (first_line, message::unread_key()))
                 } else {
-                    findings.add(
-                        Code::UnreadKey,
-                        first,
-                        "No pod in these manifests reads this key. A program that reads it from the API server gets the \
-                         reference as text.",
-                        "If the application does not need the value, remove it.",
-                    );
-                }
+                    (first_line, message::unread_object())
+                };
+                findings.add(entry.location(key, line), message);
             }
         }
     }
 }
 
-fn search_in(content: &Content) -> Found {
+fn search_in(content: &Content<'_>) -> Found {
     let text = searchable(&content.bytes);
     let mut found = search(&text);
     let is_binary = matches!(text, Cow::Owned(_));
@@ -186,7 +213,8 @@ fn search_in(content: &Content) -> Found {
         return Found::default();
     }
     if !found.is_empty() && (is_binary || content.lacks_base64) {
-        found.error = Some((found.first_line(), if is_binary { NOT_TEXT } else { NOT_BASE64 }.to_owned()));
+        let kind = if is_binary { Malformed::NotText } else { Malformed::NotBase64 };
+        found.error = Some((found.first_line(), message::malformed(kind)));
     }
     found
 }

@@ -1,28 +1,55 @@
 //! Finds each reference that would reach an application as text, and what its pod template lacks.
 
+mod admission;
 mod derived;
+mod encodings;
 mod fields;
 mod keys;
+mod other_readers;
 mod pod_objects;
 mod pod_variables;
 mod secret_env;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 
+use self::encodings::Encodings;
 use self::keys::Keys;
 use self::pod_variables::PodCheck;
-use crate::error::InputError;
-use crate::finding::{Code, Findings, Place};
+use crate::error::{InputError, ROWS_MAX};
+use crate::finding::{Findings, Location};
+use crate::listing::Listing;
+use crate::message::{self, Message};
 use crate::object::Object;
 use crate::pod::Pod;
 use crate::search::Found;
-use crate::values::Settings;
+use crate::values::{Settings, Values};
+use crate::workload;
 
-const IGNORE: &str = "the annotation pod.boostport.com/vault-unresolved-references: ignore";
+/// What the flags add to the manifests.
+pub(crate) struct Options<'a> {
+    /// The namespace of the objects that name none.
+    pub(crate) namespace: Option<&'a str>,
+    pub(crate) values: &'a Values,
+    pub(crate) existing: &'a [Object<'a>],
+    pub(crate) lists_references: bool,
+}
 
-pub(crate) struct Checked<'a> {
-    pub(crate) findings: Findings,
+/// A check has two steps, because `--fix` needs only the first until nothing is left to change.
+pub(crate) struct Check<'a> {
+    objects: &'a [Object<'a>],
+    values: &'a Values,
+    keys: Keys<'a>,
+    results: Results,
+    for_policies: Vec<(&'a Object<'a>, Pod<'a>)>,
     pub(crate) changes: Vec<Change<'a>>,
+}
+
+#[derive(serde::Serialize)]
+pub(crate) struct Report {
+    #[serde(flatten)]
+    pub(crate) findings: Findings,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) references: Option<Listing>,
 }
 
 /// What a pod template lacks.
@@ -54,38 +81,99 @@ struct Results {
     findings: Findings,
     /// The references in the manifests, by their `PATH#KEY`.
     seen: BTreeMap<String, Seen>,
+    /// The names of the variables that have a reference.
+    variables: HashSet<String>,
+    encodings: Encodings,
+    /// Pods without the label read these objects.
+    unseen: MissingObjects,
+    /// Pods resolve these objects, so the listing lacks their references.
+    unlisted: MissingObjects,
+    listing: Option<Listing>,
 }
 
 struct Seen {
-    /// The first one.
-    place: Place,
+    first_location: Location,
     written: String,
 }
 
-pub(crate) fn check<'a>(objects: &'a [Object<'a>], settings: &Settings) -> Result<Checked<'a>, InputError> {
-    let mut results = Results::default();
-    results.findings.objects = objects.len();
-    let keys = Keys::new(objects, &mut results);
-    let mut changes = Vec::new();
-    for object in objects.iter().filter(|object| !object.passes_nothing_on()) {
-        let pod = Pod::of(object);
-        fields::check(object, pod, &mut results);
-        if let Some(pod) = pod {
-            changes.extend(PodCheck::new(object, pod, &mut results).run(&keys)?);
+/// One finding names them all.
+#[derive(Default)]
+struct MissingObjects {
+    first_reader: Option<Location>,
+    names: BTreeSet<String>,
+}
+
+impl<'a> Check<'a> {
+    /// Checks each pod template, and finds its changes.
+    pub(crate) fn start(objects: &'a [Object<'a>], options: &Options<'a>) -> Result<Self, InputError> {
+        let mut results = Results { listing: options.lists_references.then(Listing::new), ..Results::default() };
+        results.findings.objects = objects.len();
+        let keys = Keys::new(objects, options.existing, &mut results);
+        let mut changes = Vec::new();
+        let mut for_policies = Vec::new();
+        for object in objects.iter().filter(|object| !object.passes_nothing_on()) {
+            let pods = workload::pods(object);
+            fields::check(object, &pods, &mut results);
+            for pod in pods {
+                let checked = PodCheck::new(object, pod.clone(), &mut results).run(&keys)?;
+                changes.extend(checked.change);
+                // The policies would repeat an error that lint has already reported with its line.
+                if pod.has_label() && !checked.is_refused {
+                    for_policies.push((object, pod));
+                }
+            }
+        }
+        Ok(Self { objects, values: options.values, keys, results, for_policies, changes })
+    }
+
+    pub(crate) fn finish(self) -> Result<Report, InputError> {
+        let Self { objects, values, keys, mut results, for_policies, .. } = self;
+        admission::check(objects, &for_policies, &mut results.findings);
+        keys.check_unread(&mut results.findings);
+        derived::check(objects, &keys, &values.settings, &mut results)?;
+        results.check_values(&values.settings);
+        if !results.seen.is_empty() || keys.all.iter().any(|entry| entry.is_existing) {
+            for object in objects.iter().filter(|object| !object.passes_nothing_on() && !object.ignores_references()) {
+                other_readers::check_fields(object, &keys, &mut results);
+            }
+            other_readers::check_data(&keys, &mut results)?;
+        }
+        let mut findings = results.findings;
+        results.encodings.check(&mut findings);
+        results.unseen.report(message::unseen_objects, &mut findings);
+        results.unlisted.report(message::unlisted_objects, &mut findings);
+        for (location, message) in values.skipped.iter().cloned() {
+            findings.add(location, message);
+        }
+        Ok(Report { findings, references: results.listing })
+    }
+}
+
+impl MissingObjects {
+    fn add(&mut self, name: &str, reader: impl FnOnce() -> Location) {
+        self.first_reader.get_or_insert_with(reader);
+        self.names.insert(crate::finding::shortened(name));
+    }
+
+    fn report(self, message: fn(&BTreeSet<String>) -> Message, findings: &mut Findings) {
+        if let Some(location) = self.first_reader {
+            findings.add(location, message(&self.names));
         }
     }
-    keys.check_unread(&mut results.findings);
-    derived::check(objects, &keys, settings, &mut results)?;
-    results.check_values(settings);
-    Ok(Checked { findings: results.findings, changes })
 }
 
 impl Results {
-    fn remember(&mut self, object: &Object<'_>, key: &str, found: &Found) {
+    /// `location` takes a line of the value.
+    fn remember(&mut self, found: &Found, location: impl Fn(usize) -> Location) {
         for reference in &found.references {
-            let seen = || Seen { place: Place::new(object, key, reference.line), written: reference.written() };
+            let seen = || Seen { first_location: location(reference.line), written: reference.written() };
             self.seen.entry(reference.id.clone()).or_insert_with(seen);
         }
+    }
+
+    fn check_listing_size(&self) -> Result<(), InputError> {
+        let rows = self.listing.as_ref().map_or(0, Listing::len);
+        if rows > ROWS_MAX { Err(InputError::TooManyRows) } else { Ok(()) }
     }
 
     fn check_values(&mut self, settings: &Settings) {
@@ -97,17 +185,10 @@ impl Results {
                     .iter()
                     .find_map(|start| self.seen.range(start.clone()..).next().filter(|(id, _)| id.starts_with(start)));
                 if let Some((_, seen)) = longer {
-                    let message =
-                        format!("The chart adds text after the value {path}, and that becomes a part of its key.");
-                    self.findings.add(Code::Malformed, seen.place.clone(), message, "Write ${vault:PATH#KEY}.");
+                    self.findings.add(seen.first_location.clone(), message::text_after_value(path));
                 } else if !self.seen.contains_key(&reference.id) {
-                    self.findings.add(
-                        Code::MissingValue,
-                        Place { file: setting.file.clone(), object: None, key: path.clone(), line: reference.line },
-                        "The manifests do not have this reference. The chart does not use the value, or changes it.",
-                        "If the application needs it, check the value's name, or give the chart an existing Secret with \
-                         the reference in it.",
-                    );
+                    self.findings
+                        .add(setting.location.clone().with_key(path, reference.line), message::missing_value());
                 }
             }
         }

@@ -9,10 +9,13 @@ use references::variable::{has_refused_notation, is_valid_name};
 
 use super::KeyVariable;
 use super::keys::{Keys, Read};
-use super::pod_variables::{ADD_ENCODING, ADD_LABEL, INJECTED, NO_ENCODING, PodCheck};
+use super::pod_variables::PodCheck;
 use crate::error::InputError;
-use crate::finding::{Code, Place};
-use crate::pod::Projection;
+use crate::message::{self, Need};
+use crate::pod::{Origin, Projection};
+
+/// The cluster puts these into each namespace.
+const CA_BUNDLES: [&str; 2] = ["configmap/kube-root-ca.crt", "configmap/openshift-service-ca.crt"];
 
 impl<'a> PodCheck<'a, '_> {
     pub(super) fn check_objects(&mut self, keys: &Keys<'a>) -> Result<(), InputError> {
@@ -25,127 +28,147 @@ impl<'a> PodCheck<'a, '_> {
         let variables: HashMap<&str, _> =
             description.containers.iter().map(|one| (&*one.name, &one.variables)).collect();
         for read in &reads {
-            let is_replaced = match &read.place {
-                UsePlace::EnvFrom { container, name } => self.secret_env.defines(container, name),
+            let variable = match &read.usage {
+                UsePlace::EnvFrom { container, name } => Some((container, name)),
                 UsePlace::Variable { container, index } => {
-                    let variable = variables[container.as_str()].get(*index);
-                    variable.is_some_and(|variable| self.secret_env.defines(container, &variable.name))
+                    variables[container.as_str()].get(*index).map(|variable| (container, &variable.name))
                 }
-                UsePlace::File { .. } => false,
+                UsePlace::File { .. } => None,
             };
+            let is_replaced = variable.is_some_and(|(container, name)| self.secret_env.defines(container, name));
             let is_named = named.contains(read.entry.data.name.as_str());
-            if !is_replaced && (is_named || !self.pod.ignores_references()) {
+            if !is_replaced && (is_named || !self.ignores(read)) {
+                let target = variable.map(|(container, name)| format!("{container}/{name}"));
+                self.record(read.found, target.as_deref(), |line| read.entry.location(read.key, line));
+                self.check_content(read);
                 self.check_read(read, is_named);
             }
+        }
+        for entry in hidden.iter().flat_map(|name| keys.find(self.object.namespace, name)) {
+            entry.found().for_each(|found| self.list_all(found));
         }
         if self.pod.init_container.is_none() {
             self.check_named(&description, &named);
         }
+        self.note_missing(keys, &description, &named);
         Ok(())
     }
 
-    fn check_read(&mut self, read: &Read<'_>, is_named: bool) {
-        let place = |line| Place::new(read.entry.object, &format!("key {}", read.key), line);
-        let first = place(read.found.first_line());
-        let is_file = matches!(read.place, UsePlace::File { .. });
-        let misplaced = read.found.references.iter().find_map(|one| Some((one.line, one.misplaced.clone()?)));
-        if let Some((line, error)) = read.found.error.clone().or(misplaced.filter(|_| is_file)) {
-            self.results.findings.add_malformed(place(line), &error);
+    /// The annotation on a Secret or ConfigMap speaks for all readers but the built-in workloads.
+    fn ignores(&self, read: &Read<'_>) -> bool {
+        self.pod.ignores_references() || self.pod.origin != Origin::BuiltIn && read.entry.object.ignores_references()
+    }
+
+    /// In a labelled pod, the init container checks the objects that lint cannot see.
+    fn note_missing(&mut self, keys: &Keys<'a>, description: &Description, named: &BTreeSet<&str>) {
+        let (missing, names) = if !self.pod.has_label() && !self.pod.ignores_references() {
+            (&mut self.results.unseen, &description.objects())
+        } else if self.results.listing.is_some() {
+            (&mut self.results.unlisted, &(named & &description.objects()))
+        } else {
+            return;
+        };
+        for name in names.iter().filter(|name| !CA_BUNDLES.contains(name)) {
+            if keys.find(self.object.namespace, name).is_empty() {
+                missing.add(name, || self.pod.location(self.object));
+            }
+        }
+    }
+
+    fn check_content(&mut self, read: &Read<'_>) {
+        let location = |line| read.entry.location(read.key, line);
+        if read.entry.is_existing {
+            self.results.remember(read.found, location);
+        }
+        let findings = &mut self.results.findings;
+        if let Some((line, error)) = &read.found.error {
+            findings.add(location(*line), error.clone());
+        } else if matches!(read.usage, UsePlace::File { .. }) {
+            for (line, message) in
+                read.found.references.iter().filter_map(|one| Some((one.line, one.misplaced.clone()?)))
+            {
+                findings.add(location(line), message);
+            }
         }
         if let Some(line) = read.found.line_without_encoding() {
-            self.results.findings.add(Code::NoEncoding, place(line), NO_ENCODING, ADD_ENCODING);
+            findings.add(location(line), message::no_encoding());
         }
+    }
+
+    fn check_read(&mut self, read: &Read<'_>, is_named: bool) {
         if read.found.references.is_empty() {
             return;
         }
         let reader = self.object.full_name();
         let name = &read.entry.data.name;
         if self.pod.init_container.is_some() {
-            if !is_named || matches!(read.place, UsePlace::EnvFrom { .. }) {
-                let message = format!("{reader} has its own init container, and reads this reference as text.");
-                self.results.findings.add(Code::InjectedPod, first, message, INJECTED);
+            if !is_named || matches!(read.usage, UsePlace::EnvFrom { .. }) {
+                self.results.findings.add(read.location(), message::read_by_injected_pod(&reader));
             }
             return;
         }
-        let (code, how, remedy) = match &read.place {
-            UsePlace::EnvFrom { container, name } => {
-                (Code::EnvFrom, " with envFrom", self.replace(read, container, name))
-            }
-            _ if is_named => return self.check_edits(read, first),
+        let need = match &read.usage {
+            UsePlace::EnvFrom { container, name } => self.replace(read, container, name),
+            _ if is_named => return self.check_edits(read),
             _ => {
                 self.change.objects.push(name.clone());
-                (Code::NotNamed, "", format!("add {name} to its annotation pod.boostport.com/vault-resolve"))
+                Need::Object(name)
             }
         };
-        let (code, remedy) = if self.pod.has_label() {
-            (code, format!("In the pod template, {remedy}. lint --fix does that."))
-        } else {
-            (Code::NoLabel, format!("{ADD_LABEL}, and {remedy}. lint --fix does that."))
-        };
-        self.results.findings.add(code, first.clone(), format!("{reader} reads this reference as text{how}."), remedy);
-        self.check_edits(read, first);
+        self.steps.insert(need.step());
+        self.results.findings.add(read.location(), message::read_as_text(&reader, self.pod.has_label(), &need));
+        self.check_edits(read);
     }
 
-    /// Defines a variable of `envFrom` again, so that the policy sees it. Returns that as a remedy.
-    fn replace(&mut self, read: &Read<'_>, container: &str, name: &str) -> String {
+    /// Defines a variable of `envFrom` again, so that the policy sees it.
+    fn replace<'r>(&mut self, read: &Read<'r>, container: &'r str, name: &'r str) -> Need<'r> {
+        // A line would not follow the edits of an existing object, and an operator may rename the container.
+        let can_have_line = !read.entry.is_existing && self.pod.origin == Origin::BuiltIn;
         if let [reference] = read.found.references.as_slice()
+            && can_have_line
             && reference.position == Position::WholeValue
             && !has_refused_notation(&reference.written())
             && is_valid_name(name)
         {
             let line = format!("{container}/{name}={}", reference.words);
             self.change.lines.push(line.clone());
-            return format!("add the line `{line}` to its annotation pod.boostport.com/vault-secret-env");
+            return Need::Line(line);
         }
-        let object = read.entry.data.name.clone();
-        let remedy = format!(
-            "define {name} in the env of the container {container} with a valueFrom, and add {object} to its annotation \
-             pod.boostport.com/vault-resolve"
-        );
+        let object = &read.entry.data.name;
         self.change.objects.push(object.clone());
-        let key = read.key.to_owned();
-        self.change.variables.push(KeyVariable { container: container.to_owned(), name: name.to_owned(), object, key });
-        remedy
+        self.change.variables.push(KeyVariable {
+            container: container.to_owned(),
+            name: name.to_owned(),
+            object: object.clone(),
+            key: read.key.to_owned(),
+        });
+        Need::Variable { container, name, object }
     }
 
     /// A chart with a reloader relies on the kubelet to update its configuration files.
-    fn check_edits(&mut self, read: &Read<'_>, place: Place) {
+    fn check_edits(&mut self, read: &Read<'_>) {
         let is_config_map = read.entry.object.kind == "ConfigMap";
         let has_text = read.found.references.iter().any(|reference| reference.position != Position::WholeValue);
-        if !matches!(read.place, UsePlace::File { .. }) || !(is_config_map || has_text) || self.pod.has_keep() {
+        if !matches!(read.usage, UsePlace::File { .. }) || !(is_config_map || has_text) || self.pod.has_keep() {
             return;
         }
         let has_declined = self.pod.option("keep").is_some() || self.pod.option("discard-token") == Some("true");
         self.change.needs_keep |= is_config_map && !has_declined;
-        self.results.findings.add(
-            Code::NoSidecar,
-            place,
-            format!("{} gets a copy of this object, which will not follow edits.", self.object.full_name()),
-            "Give the pod template the annotation pod.boostport.com/vault-keep: \"true\", or restart the pod after an edit.",
-        );
+        self.results.findings.add(read.location(), message::no_sidecar(&self.object.full_name()));
     }
 
     /// What the policy refuses in `vault-resolve`.
     fn check_named(&mut self, description: &Description, named: &BTreeSet<&str>) {
-        let place = self.annotation("resolve", 1);
         for name in named.difference(&description.objects()) {
-            // Other text may be a value at the wrong place.
-            let shown = if name.starts_with("secret/") || name.starts_with("configmap/") { name } else { "an object" };
-            let message = format!("The annotation names {shown}, which the pod does not read.");
-            let remedy = "List only objects that the pod reads, as secret/NAME or configmap/NAME.";
-            self.results.findings.add(Code::RefusedPod, place.clone(), message, remedy);
+            let message = self.pod.unless_completed(self.object, message::named_but_not_read(name));
+            self.refuse(self.annotation("resolve", 1), message);
         }
         let projections = self.pod.projections();
         for Projection { name, objects } in &projections {
             let is_named = |object: &Option<String>| object.as_deref().is_some_and(|object| named.contains(object));
             if objects.iter().any(is_named) && !objects.iter().all(is_named) {
-                let message = format!("The projected volume {name} has other sources, which would get no updates.");
-                let remedy = if objects.contains(&None) {
-                    "Move the token or the downward API to a volume of its own, or use vault-secret-files."
-                } else {
-                    "Add them to the annotation. lint --fix does that."
-                };
-                self.results.findings.add(Code::RefusedPod, place.clone(), message, remedy);
+                let message = message::other_projected_sources(name, !objects.contains(&None));
+                self.refuse(self.annotation("resolve", 1), message);
             }
         }
         let wanted = named.iter().copied().chain(self.change.objects.iter().map(String::as_str));

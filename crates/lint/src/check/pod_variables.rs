@@ -1,35 +1,22 @@
 //! Checks the references that a pod template has itself: in its variables and in our annotations.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 
+use references::Source;
 use references::line::{self, Line, REFERENCES_MAX};
 use references::text::Position;
 use references::variable::{has_refused_notation, is_valid_name};
 
 use super::keys::Keys;
-use super::secret_env::SecretEnv;
+use super::secret_env::{EnvLine, SecretEnv};
 use super::{Change, Results};
 use crate::error::InputError;
-use crate::finding::{Code, Place};
-use crate::object::{Object, PREFIX};
+use crate::finding::Location;
+use crate::listing::Row;
+use crate::message::{self, Malformed, Message};
+use crate::object::{Object, PREFIX, our_entry};
 use crate::pod::{Pod, PodContainer};
 use crate::search::{Found, pod_variable, search};
-
-pub(super) const ADD_LABEL: &str = "Give the pod template the label pod.boostport.com/vault-approle or vault-role";
-pub(super) const INJECTED: &str =
-    "Remove the pod's own init container of kubernetes-vault and its annotation, and use the label.";
-pub(super) const NO_ENCODING: &str = "The reference is inside a text and has no encode. The application may read only a part \
-                                      of a value with #, $ or a space, and a quote in it can stop the pod.";
-pub(super) const ADD_ENCODING: &str =
-    "After the key, add encode=url, json (also for YAML), shell, mysql, xml, properties or none.";
-
-const NOTATION: &str = "a variable cannot have this notation. Write vault:PATH#KEY on one line, in lower case, without \
-                        quotes or a second #. For text that starts with vault:, write vault::";
-const NAME: &str = "its variable needs another name. Use letters, digits, _, . and -, and start with a letter or _";
-const DEFINED_TWICE: &str =
-    "its variable has a second definition. Keep one, or replace both with a line of vault-secret-env";
-const URL_ENCODED: &str = "a chart has URL-encoded it, so a variable gets it as text. Define the variable with a line of \
-                           vault-secret-env, and write ${vault:PATH#KEY encode=url} there";
 
 pub(super) struct PodCheck<'a, 'r> {
     pub(super) object: &'a Object<'a>,
@@ -39,6 +26,17 @@ pub(super) struct PodCheck<'a, 'r> {
     pub(super) change: Change<'a>,
     /// Those that the policy counts.
     references: usize,
+    is_refused: bool,
+    pub(super) steps: BTreeSet<String>,
+}
+
+pub(super) struct CheckedPod<'a> {
+    /// This is `None` if the pod template lacks nothing.
+    pub(super) change: Option<Change<'a>>,
+    /// The template itself has an error.
+    pub(super) is_refused: bool,
+    /// These remedies would let the pod resolve the objects that it reads.
+    pub(super) steps: BTreeSet<String>,
 }
 
 impl<'a, 'r> PodCheck<'a, 'r> {
@@ -47,7 +45,7 @@ impl<'a, 'r> PodCheck<'a, 'r> {
         let secret_env = if pod.init_container.is_some() { SecretEnv::default() } else { SecretEnv::of(&pod) };
         let change = Change {
             object,
-            pod,
+            pod: pod.clone(),
             needs_label: false,
             objects: Vec::new(),
             lines: Vec::new(),
@@ -55,32 +53,69 @@ impl<'a, 'r> PodCheck<'a, 'r> {
             needs_keep: false,
             needs_token: false,
         };
-        Self { object, pod, secret_env, results, change, references: 0 }
+        Self { object, pod, secret_env, results, change, references: 0, is_refused: false, steps: BTreeSet::new() }
     }
 
-    /// `None` if the pod template lacks nothing.
-    pub(super) fn run(mut self, keys: &Keys<'a>) -> Result<Option<Change<'a>>, InputError> {
+    pub(super) fn run(mut self, keys: &Keys<'a>) -> Result<CheckedPod<'a>, InputError> {
         let has_annotations = self.check_annotations();
         for container in self.pod.containers().collect::<Vec<_>>() {
-            self.check_variables(container);
+            self.check_variables(&container);
         }
         self.check_objects(keys)?;
-        if self.pod.init_container.is_some() {
-            return Ok(None);
-        }
+        self.list_init_variables();
+        self.results.check_listing_size()?;
+        let is_injected = self.pod.init_container.is_some();
         let has_secrets = has_annotations || self.references > 0;
-        if has_secrets {
+        if has_secrets && !is_injected {
             self.check_options();
         }
         let mut change = self.change;
         let adds_secrets = !change.objects.is_empty() || !change.lines.is_empty() || !change.variables.is_empty();
         change.needs_label = !self.pod.has_label() && (has_secrets || adds_secrets);
         change.needs_token = self.pod.has_label() && !has_secrets && self.pod.option("credentials").is_none();
-        Ok((adds_secrets || change.needs_label || change.needs_keep).then_some(change))
+        let change = (!is_injected && (adds_secrets || change.needs_label || change.needs_keep)).then_some(change);
+        Ok(CheckedPod { change, is_refused: self.is_refused, steps: self.steps })
     }
 
-    pub(super) fn annotation(&self, name: &str, line: usize) -> Place {
-        Place::new(self.object, &format!("annotation {PREFIX}{name}"), line)
+    pub(super) fn annotation(&self, name: &str, line: usize) -> Location {
+        let node = our_entry(self.pod.node, "annotations", name).unwrap_or(self.pod.node);
+        Location::new(self.object, node, &format!("annotation {PREFIX}{name}"), line)
+    }
+
+    pub(super) fn refuse(&mut self, location: Location, message: Message) {
+        self.is_refused = true;
+        self.results.findings.add(location, message);
+    }
+
+    /// Records a value that reaches a container. `variable` is `[CONTAINER/]NAME`, or `None` for a file.
+    pub(super) fn record(&mut self, found: &Found, variable: Option<&str>, location: impl Fn(usize) -> Location) {
+        self.results.encodings.add(self.object, found, variable, location);
+        self.results.variables.extend(variable.and_then(|target| target.rsplit('/').next()).map(str::to_owned));
+        self.list_all(found);
+    }
+
+    pub(super) fn list_all(&mut self, found: &Found) {
+        for reference in &found.references {
+            self.list(&reference.source, Some(&reference.key));
+        }
+    }
+
+    fn list(&mut self, source: &Source, key: Option<&str>) {
+        if let Some(listing) = &mut self.results.listing {
+            listing.insert(Row::new(self.object, &self.pod, source, key));
+        }
+    }
+
+    /// An injected pod has its references in the variables of its init container.
+    fn list_init_variables(&mut self) {
+        for (name, target) in [("SECRET_ENV", line::variable as line::TargetParser), ("SECRET_FILES", line::file)] {
+            let text = self.pod.init_variable(name).and_then(|variable| variable.text_at(&["value"]));
+            for line in text.unwrap_or_default().lines() {
+                if let Ok(Some(line)) = Line::parse(line, target, &pod_variable) {
+                    self.list(&line.source, line.key.as_deref());
+                }
+            }
+        }
     }
 
     /// Returns whether one of them asks for a secret.
@@ -94,13 +129,12 @@ impl<'a, 'r> PodCheck<'a, 'r> {
                 continue;
             }
             has_one = true;
-            let place = self.annotation(name, 1);
+            let location = self.annotation(name, 1);
             if self.pod.init_container.is_some() && self.pod.init_variable(variable).is_none() {
-                let message = "The annotation has no effect, because the pod has its own init container.";
-                self.results.findings.add(Code::InjectedPod, place, message, INJECTED);
+                self.refuse(location, message::annotation_of_injected_pod());
             } else if self.pod.init_container.is_none() && !self.pod.has_label() {
-                let message = "The annotation has no effect, because the pod has no label.";
-                self.results.findings.add(Code::NoLabel, place, message, format!("{ADD_LABEL}, or run lint --fix."));
+                let message = self.pod.unless_completed(self.object, message::annotation_without_label());
+                self.results.findings.add(location, message);
             }
         }
         self.check_secret_env();
@@ -109,29 +143,35 @@ impl<'a, 'r> PodCheck<'a, 'r> {
     }
 
     fn check_secret_env(&mut self) {
-        for (line, error) in &self.secret_env.errors {
-            self.results.findings.add_malformed(self.annotation("secret-env", *line), error);
+        for (line, kind) in std::mem::take(&mut self.secret_env.errors) {
+            let mut message = message::malformed(kind);
+            if kind == Malformed::UnknownContainer {
+                message = self.pod.unless_completed(self.object, message);
+            }
+            self.refuse(self.annotation("secret-env", line), message);
         }
-        for (line, value) in std::mem::take(&mut self.secret_env.values) {
-            let place = self.annotation("secret-env", line);
+        for EnvLine { number, target, value } in std::mem::take(&mut self.secret_env.lines) {
+            let location = self.annotation("secret-env", number);
             let found = search(&value);
-            self.results.remember(self.object, &place.key, &found);
-            self.check_value(&value, &found, place);
+            self.results.remember(&found, |_| location.clone());
+            self.check_value(target, &value, &found, location);
         }
     }
 
     fn check_secret_files(&mut self) {
         let text = self.pod.option("secret-files").unwrap_or_default().trim_start_matches('\u{feff}');
         for (index, line) in text.lines().enumerate() {
-            let place = self.annotation("secret-files", index + 1);
-            self.results.remember(self.object, &place.key, &search(line.split_once('=').unwrap_or_default().1));
-            if let Err(error) = Line::parse(line, line::file, &pod_variable) {
-                self.results.findings.add_malformed(place, &error.to_string());
+            let location = self.annotation("secret-files", index + 1);
+            self.results.remember(&search(line.split_once('=').unwrap_or_default().1), |_| location.clone());
+            match Line::parse(line, line::file, &pod_variable) {
+                Ok(Some(line)) => self.list(&line.source, line.key.as_deref()),
+                Ok(None) => {}
+                Err(error) => self.results.findings.add(location, message::unparsable(&error)),
             }
         }
     }
 
-    fn check_variables(&mut self, container: PodContainer<'a>) {
+    fn check_variables(&mut self, container: &PodContainer<'a>) {
         let variables = container.node.items_at(&["env"]);
         let mut definitions: HashMap<Option<&str>, usize> = HashMap::new();
         for variable in variables {
@@ -144,37 +184,32 @@ impl<'a, 'r> PodCheck<'a, 'r> {
             if found.is_empty() && !has_refused_notation(value) {
                 continue;
             }
-            let place = Place::new(self.object, &format!("variable {}/{name}", container.name), found.first_line());
-            self.results.remember(self.object, &place.key, &found);
-            if self.secret_env.defines(container.name, name) || self.is_text(container.name, name, &found) {
+            let target = format!("{}/{name}", container.name);
+            let node = variable.at(&["value"]).unwrap_or(variable);
+            let location_of = |line| Location::new(self.object, node, &format!("variable {target}"), line);
+            let location = location_of(found.first_line());
+            self.results.remember(&found, location_of);
+            if self.secret_env.defines(&container.name, name) || self.is_text(&target, &found) {
                 continue;
             }
             if self.pod.init_container.is_some() {
-                let message = "The pod has its own init container, so the variable gets the reference as text.";
-                self.results.findings.add(Code::InjectedPod, place, message, INJECTED);
+                self.refuse(location, message::variable_of_injected_pod());
                 continue;
             }
             if !self.pod.has_label() {
-                let message = "The pod has no label, so the variable gets the reference as text.";
-                self.results.findings.add(
-                    Code::NoLabel,
-                    place.clone(),
-                    message,
-                    format!("{ADD_LABEL}, or run lint --fix."),
-                );
+                self.results.findings.add(location.clone(), message::variable_without_label());
             }
             if !is_valid_name(name) {
-                self.results.findings.add_malformed(place.clone(), NAME);
+                self.refuse(location.clone(), message::malformed(Malformed::VariableName));
             } else if definitions.get(&Some(name)) > Some(&1) || variable.at(&["valueFrom"]).is_some() {
-                self.results.findings.add_malformed(place.clone(), DEFINED_TWICE);
+                self.refuse(location.clone(), message::malformed(Malformed::DefinedTwice));
             }
-            self.check_value(value, &found, place);
+            self.check_value(&target, value, &found, location);
         }
     }
 
     /// Whether the author of the pod has said that this value is not for us.
-    fn is_text(&self, container: &str, name: &str, found: &Found) -> bool {
-        let target = format!("{container}/{name}");
+    fn is_text(&self, target: &str, found: &Found) -> bool {
         let is_escaped = self.pod.option("escaped").unwrap_or_default().lines().any(|line| line == target);
         // The policy resolves each reference that it sees, whatever the annotation says.
         let is_for_policy =
@@ -183,36 +218,30 @@ impl<'a, 'r> PodCheck<'a, 'r> {
     }
 
     /// A value that the policy resolves.
-    fn check_value(&mut self, value: &str, found: &Found, place: Place) {
+    fn check_value(&mut self, target: &str, value: &str, found: &Found, location: Location) {
         self.references += found.references.len().max(1);
-        let findings = &mut self.results.findings;
+        self.record(found, Some(target), |_| location.clone());
         if let Some((_, error)) = &found.error {
-            findings.add_malformed(place, error);
+            self.refuse(location, error.clone());
         } else if has_refused_notation(value) {
-            findings.add_malformed(place, NOTATION);
+            self.refuse(location, message::malformed(Malformed::Notation));
         } else if found.references.iter().any(|reference| reference.position == Position::UrlEncoded) {
-            findings.add_malformed(place, URL_ENCODED);
+            self.refuse(location, message::malformed(Malformed::UrlEncoded));
         } else if found.line_without_encoding().is_some() {
-            findings.add(Code::NoEncoding, place, NO_ENCODING, ADD_ENCODING);
+            self.results.findings.add(location, message::no_encoding());
         }
     }
 
-    /// What the policy refuses in a pod with secrets.
+    /// The label cannot help such a pod, so it gets these errors before it has one.
     fn check_options(&mut self) {
-        let place = Place::new(self.object, "pod template", 1);
-        let mut refuse =
-            |message: &str, remedy: &str| self.results.findings.add(Code::RefusedPod, place.clone(), message, remedy);
         if self.pod.is_for_windows() {
-            refuse("The init container needs Linux.", "Remove the references from this Windows pod.");
+            self.refuse(self.pod.location(self.object), message::windows_pod());
         }
         if matches!(self.pod.option("credentials"), Some("secret-id" | "wrapped-secret-id")) {
-            refuse("The pod gets only a secret_id, and no secrets.", "Remove the annotation vault-credentials.");
+            self.refuse(self.pod.location(self.object), message::only_secret_id());
         }
         if self.references > REFERENCES_MAX {
-            refuse(
-                &format!("The pod has more than {REFERENCES_MAX} references in variables."),
-                "Use vault-secret-files.",
-            );
+            self.refuse(self.pod.location(self.object), message::too_many_references());
         }
     }
 }

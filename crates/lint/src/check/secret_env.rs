@@ -1,33 +1,37 @@
 //! The lines of `vault-secret-env`, as the mutating policy reads them.
 
+use std::borrow::Cow;
 use std::collections::{HashMap, HashSet};
 
 use references::variable::is_valid_name;
 use zeroize::Zeroizing;
 
+use crate::message::Malformed;
 use crate::pod::Pod;
-
-const INVALID: &str = "the line is not valid. Write [CONTAINER/]VARIABLE=PATH#KEY";
-const UNKNOWN_CONTAINER: &str = "the line names no container of the pod. Correct the name";
-const REPEATED: &str = "the line repeats the variable of an earlier line. Keep one";
-const COMMENT: &str = "the comment after it becomes a part of the value. Move the comment to a line of its own, or put the value in quotes";
 
 #[derive(Default)]
 pub(super) struct SecretEnv<'a> {
-    /// The number of each line, and what the policy makes the variable's value.
-    pub(super) values: Vec<(usize, Zeroizing<String>)>,
-    pub(super) errors: Vec<(usize, &'static str)>,
+    pub(super) lines: Vec<EnvLine<'a>>,
+    pub(super) errors: Vec<(usize, Malformed)>,
     /// For each variable, the containers that its lines name.
     targets: HashMap<&'a str, HashSet<Option<&'a str>>>,
     /// `vault-containers`.
     selected: HashSet<&'a str>,
 }
 
+pub(super) struct EnvLine<'a> {
+    pub(super) number: usize,
+    /// The text before `=`.
+    pub(super) target: &'a str,
+    /// The policy makes this the variable's value.
+    pub(super) value: Zeroizing<String>,
+}
+
 impl<'a> SecretEnv<'a> {
     pub(super) fn of(pod: &Pod<'a>) -> Self {
         let selected = pod.option("containers").unwrap_or_default().split(',').map(str::trim);
         let mut env = Self { selected: selected.filter(|name| !name.is_empty()).collect(), ..Self::default() };
-        let containers: HashSet<&str> = pod.containers().map(|container| container.name).collect();
+        let containers: HashSet<_> = pod.containers().map(|container| container.name).collect();
         for (index, line) in pod.option("secret-env").unwrap_or_default().lines().enumerate() {
             let line = line.trim_start_matches('\u{feff}').trim();
             if !line.is_empty()
@@ -40,30 +44,31 @@ impl<'a> SecretEnv<'a> {
         env
     }
 
-    fn add(&mut self, number: usize, line: &'a str, containers: &HashSet<&str>) -> Result<(), &'static str> {
-        let (target, text) = line.split_once('=').ok_or(INVALID)?;
+    fn add(&mut self, number: usize, line: &'a str, containers: &HashSet<Cow<'_, str>>) -> Result<(), Malformed> {
+        let (target, text) = line.split_once('=').ok_or(Malformed::InvalidLine)?;
         let (container, name) =
             target.split_once('/').map_or((None, target), |(container, name)| (Some(container), name));
         let is_text = text.contains("${vault:");
         let has_key =
             if is_text { text.contains('#') } else { text.split(' ').next().is_some_and(|word| word.contains('#')) };
         if !is_valid_name(name) || !has_key {
-            return Err(INVALID);
+            return Err(Malformed::InvalidLine);
         }
         if container.is_some_and(|name| !containers.contains(name)) {
-            return Err(UNKNOWN_CONTAINER);
+            return Err(Malformed::UnknownContainer);
         }
         if !self.targets.entry(name).or_default().insert(container) {
-            return Err(REPEATED);
+            return Err(Malformed::RepeatedLine);
         }
         let text = if is_text { text } else { text.split(" #").next().unwrap_or_default() }.trim();
         let unquoted = ['"', '\''].into_iter().find_map(|quote| text.strip_prefix(quote)?.strip_suffix(quote));
         let value = unquoted.unwrap_or(text);
         let has_prefix = is_text || value.trim_start_matches(">>").starts_with("vault:");
-        self.values.push((number, format!("{}{value}", if has_prefix { "" } else { "vault:" }).into()));
+        let value = format!("{}{value}", if has_prefix { "" } else { "vault:" }).into();
+        self.lines.push(EnvLine { number, target, value });
         let has_comment =
             text.rsplit_once("${vault:").is_some_and(|(_, rest)| rest.contains(" #") || rest.contains("\t#"));
-        if has_comment && unquoted.is_none() { Err(COMMENT) } else { Ok(()) }
+        if has_comment && unquoted.is_none() { Err(Malformed::Comment) } else { Ok(()) }
     }
 
     /// Whether a line replaces this variable.

@@ -1,49 +1,46 @@
 //! `--fix`: adds to each pod template what it lacks, and checks the result.
 
+mod kustomize;
 mod patch;
 mod splice;
 
-use std::collections::{BTreeMap, HashMap};
-
-use serde_json::{Value, json};
 use zeroize::Zeroizing;
 
 pub(crate) use self::patch::Login;
 use self::splice::Splices;
-use crate::check::{Change, Checked, check};
+use crate::check::{Change, Check, Options, Report};
 use crate::error::InputError;
-use crate::finding::Findings;
-use crate::object::{Manifests, Object};
-use crate::values::Settings;
-use crate::yaml::{self, Input, Node, write};
+use crate::object::Manifests;
+use crate::yaml::{self, Input};
 
 const ROUNDS: usize = 3;
 
 pub(crate) struct Fixed {
     /// What remains.
-    pub(crate) findings: Findings,
+    pub(crate) report: Report,
     pub(crate) manifests: Zeroizing<String>,
 }
 
-pub(crate) fn fix(
-    inputs: &[Input],
-    settings: &Settings,
-    namespace: Option<&str>,
-    login: &Login,
-) -> Result<Fixed, InputError> {
+pub(crate) fn fix(inputs: &[Input], options: &Options<'_>, login: &Login) -> Result<Fixed, InputError> {
     let mut fixed = inputs.to_vec();
     // The first round may only rewrite documents, and the last one only checks the result.
     for round in 1..=ROUNDS {
         let manifests = Manifests::parse(&fixed)?;
-        let objects = manifests.objects(namespace)?;
-        let Checked { findings, changes } = check(&objects, settings)?;
-        if changes.is_empty() || round == ROUNDS {
-            return Ok(Fixed { findings, manifests: join(&fixed) });
+        let objects = manifests.objects(options.namespace)?;
+        let check = Check::start(&objects, options)?;
+        if check.changes.is_empty() || round == ROUNDS {
+            return Ok(Fixed { report: check.finish()?, manifests: join(&fixed) });
         }
         // With an anchor, a new label could also become a part of the selector.
-        let (simple, others): (Vec<_>, Vec<_>) = changes.iter().partition(|change| change.object.document.is_simple);
+        let (simple, others): (Vec<_>, Vec<_>) =
+            check.changes.iter().partition(|change| change.object.document.is_simple);
         fixed = if others.is_empty() {
-            apply(&fixed, simple, |splices, change| splices.merge(change.object.node, &patch::of(change, login)))
+            apply(&fixed, simple, |splices, change| {
+                splices.merge(change.pod.node, &patch::metadata(change, login));
+                for (container, variables) in patch::containers(change) {
+                    splices.merge(container.node, &variables);
+                }
+            })
         } else {
             apply(&fixed, others, |splices, change| splices.rewrite(&change.object.document.root))
         };
@@ -54,13 +51,9 @@ pub(crate) fn fix(
 fn apply(inputs: &[Input], changes: Vec<&Change<'_>>, add: impl Fn(&mut Splices<'_>, &Change<'_>)) -> Vec<Input> {
     let mut splices: Vec<Splices<'_>> = inputs.iter().map(|input| Splices::new(&input.text)).collect();
     for change in changes {
-        add(&mut splices[change.object.input], change);
+        add(&mut splices[change.object.input_index], change);
     }
-    inputs
-        .iter()
-        .zip(splices)
-        .map(|(input, splices)| Input { name: input.name.clone(), text: splices.finish() })
-        .collect()
+    inputs.iter().zip(splices).map(|(input, splices)| input.edited(&splices.new)).collect()
 }
 
 fn join(inputs: &[Input]) -> Zeroizing<String> {
@@ -79,43 +72,11 @@ fn join(inputs: &[Input]) -> Zeroizing<String> {
 }
 
 /// The changes of [`fix`], as the field `patches` of a Kustomization.
-pub(crate) fn patches(
-    inputs: &[Input],
-    settings: &Settings,
-    namespace: Option<&str>,
-    login: &Login,
-) -> Result<String, InputError> {
+pub(crate) fn patches(inputs: &[Input], options: &Options<'_>, login: &Login) -> Result<String, InputError> {
     let manifests = Manifests::parse(inputs)?;
-    let objects = manifests.objects(namespace)?;
-    Ok(kustomize_patches(&objects, &check(&objects, settings)?.changes, login))
-}
-
-fn kustomize_patches(objects: &[Object<'_>], changes: &[Change<'_>], login: &Login) -> String {
-    let mut counts: HashMap<(&str, &str), usize> = HashMap::new();
-    for object in objects {
-        *counts.entry((object.kind, object.name)).or_default() += 1;
+    let objects = manifests.objects(options.namespace)?;
+    if objects.is_empty() {
+        return Err(InputError::NothingToPatch);
     }
-    let mut patches = Vec::new();
-    for change in changes {
-        let object = change.object;
-        // A target is a regular expression.
-        let name = object.name.replace('.', r"\.");
-        let mut target = BTreeMap::from([("group", object.group), ("kind", object.kind), ("name", &name)]);
-        // Flux and Argo CD may set the namespace only after their patches.
-        target.extend(
-            object.namespace.filter(|_| counts[&(object.kind, object.name)] > 1).map(|name| ("namespace", name)),
-        );
-        target.retain(|_, value| !value.is_empty());
-        let mut patch = patch::of(change, login);
-        patch["apiVersion"] =
-            json!(if object.group.is_empty() { "v1".to_owned() } else { format!("{}/v1", object.group) });
-        patch["kind"] = json!(object.kind);
-        patch["metadata"]["name"] = json!(object.name);
-        patches.push(json!({"target": target, "patch": block(&patch)}));
-    }
-    block(&json!({"patches": patches}))
-}
-
-fn block(value: &Value) -> String {
-    write::block(&Node::from(value), 0) + "\n"
+    Ok(kustomize::patches(&Check::start(&objects, options)?.changes, login))
 }

@@ -1,12 +1,12 @@
-//! A change of a pod template as a strategic merge patch of its object.
+//! A change of a pod template as patches to merge into the template and its containers.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 
 use crate::check::{Change, KeyVariable};
 use crate::object::PREFIX;
-use crate::pod::{LOGINS, Pod};
+use crate::pod::{LOGINS, PodContainer};
 
 /// The longest value of a label in Kubernetes.
 const LABEL_BYTES_MAX: usize = 63;
@@ -21,7 +21,7 @@ pub(crate) struct Login {
     pub(crate) role: String,
 }
 
-pub(super) fn of(change: &Change<'_>, login: &Login) -> Value {
+pub(super) fn metadata(change: &Change<'_>, login: &Login) -> Value {
     let pod = &change.pod;
     let mut template = json!({});
     let mut set =
@@ -49,10 +49,7 @@ pub(super) fn of(change: &Change<'_>, login: &Login) -> Value {
     if change.needs_token {
         set("annotations", "credentials", "token");
     }
-    if !change.variables.is_empty() {
-        template["spec"] = Value::Object(containers(pod, &change.variables));
-    }
-    pod.path.iter().rev().fold(template, |inner, key| json!({*key: inner}))
+    template
 }
 
 fn is_label_value(role: &str) -> bool {
@@ -66,21 +63,18 @@ fn with_lines(own: &str, lines: &[String]) -> String {
     own.trim_end().lines().chain(added).flat_map(|line| [line, "\n"]).collect()
 }
 
-/// The lists of containers, with only their new variables.
-fn containers(pod: &Pod<'_>, variables: &[KeyVariable]) -> Map<String, Value> {
+/// Returns each container that needs new variables, and its patch.
+pub(super) fn containers<'a>(change: &Change<'a>) -> Vec<(PodContainer<'a>, Value)> {
     let mut by_container: BTreeMap<&str, BTreeMap<&str, Value>> = BTreeMap::new();
-    for KeyVariable { container, name, object, key } in variables {
+    for KeyVariable { container, name, object, key } in &change.variables {
         let (kind, object) = object.split_once('/').unwrap_or_default();
         let field = if kind == "secret" { "secretKeyRef" } else { "configMapKeyRef" };
         let variable = json!({"name": name, "valueFrom": {field: {"name": object, "key": key}}});
         by_container.entry(container).or_default().insert(name, variable);
     }
-    let mut lists: BTreeMap<&str, Vec<Value>> = BTreeMap::new();
-    for container in pod.containers() {
-        if let Some(env) = by_container.remove(container.name) {
-            let env: Vec<Value> = env.into_values().collect();
-            lists.entry(container.list).or_default().push(json!({"name": container.name, "env": env}));
-        }
-    }
-    lists.into_iter().map(|(list, containers)| (list.to_owned(), Value::Array(containers))).collect()
+    let with_patch = |container: PodContainer<'a>| {
+        let env: Vec<Value> = by_container.remove(&*container.name)?.into_values().collect();
+        Some((container, json!({"env": env})))
+    };
+    change.pod.containers().filter_map(with_patch).collect()
 }

@@ -1,35 +1,22 @@
 //! Changes a text at a few places, so that all other bytes stay: comments, quotes, and the order of keys.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::HashMap;
 use std::ops::Range;
 
 use serde_json::{Map, Value as Json};
-use zeroize::Zeroizing;
 
-use crate::yaml::{Node, Style, Value, write};
+use crate::yaml::{Edits, Node, Style, Value, write};
 
 pub(super) struct Splices<'a> {
     text: &'a str,
     line_break: &'static str,
-    /// The new text of each range. No two overlap.
-    new: BTreeMap<(usize, usize), Zeroizing<String>>,
+    pub(super) new: Edits,
 }
 
 impl<'a> Splices<'a> {
     pub(super) fn new(text: &'a str) -> Self {
         let has_crlf = text.split_once('\n').is_some_and(|(line, _)| line.ends_with('\r'));
-        Self { text, line_break: if has_crlf { "\r\n" } else { "\n" }, new: BTreeMap::new() }
-    }
-
-    pub(super) fn finish(self) -> Zeroizing<String> {
-        let mut parts = Vec::new();
-        let mut copied = 0;
-        for ((start, end), new) in &self.new {
-            parts.extend([&self.text[copied..*start], new.as_str()]);
-            copied = *end;
-        }
-        parts.push(&self.text[copied..]);
-        parts.concat().into()
+        Self { text, line_break: if has_crlf { "\r\n" } else { "\n" }, new: Edits::new() }
     }
 
     /// Writes a document again, without its aliases and its comments.

@@ -2,8 +2,6 @@ use ring::digest::{SHA256, digest};
 
 use super::*;
 
-const NONE: [&str; 0] = [];
-
 fn db() -> Value {
     secret("db", &[("password", REFERENCE), ("other", "CANARY")])
 }
@@ -22,7 +20,8 @@ fn with_values(values: &[&str], objects: &[Value]) -> Vec<String> {
 #[test]
 fn finding_has_object_key_and_remedy() {
     let output = run(&[], stream(&[db(), labelled(with_key_of("db"), &[])]));
-    let expected = "error: Secret db, key password\n  Deployment web reads this reference as text.\n  In the pod template, add \
+    let expected = "error[not-named]: Deployment web reads this reference as text.\n  \
+                    --> standard input:5: Secret db, key password\n  help: In the pod template, add \
                     secret/db to its annotation pod.boostport.com/vault-resolve. lint --fix does that.\n\
                     Objects: 2. Errors: 1. Advice: 0.\n";
     assert_eq!((output.out.as_str(), output.code), (expected, 1));
@@ -43,7 +42,7 @@ fn pod_needs_the_label_and_the_annotation() {
 #[test]
 fn line_applies_only_to_the_selected_containers() {
     let options = [("secret-env", "password=secret/a#k"), ("containers", "other")];
-    assert_eq!(codes(&[db(), labelled(with_env_from("db"), &options)]), ["env-from"]);
+    assert_eq!(codes(&[db(), labelled(with_env_from("db"), &options)]), ["env-from", "refused-pod"]);
 }
 
 #[test]
@@ -68,7 +67,7 @@ fn each_workload_is_known() {
             assert_eq!(codes(&[input]), ["no-label"], "{kind}");
         }
         object["apiVersion"] = json!("other.example/v1");
-        assert_eq!(codes(&[object.clone()]), ["unknown-kind"]);
+        assert_eq!(codes(&[object.clone()]), [if kind == "Pod" { "unknown-kind" } else { "no-label" }]);
         assert_eq!(codes(&[ignored(object)]), NONE);
     }
 }
@@ -170,7 +169,43 @@ fn hash_of_a_reference_is_an_error() {
     }
     let mut pod = labelled(with_variable(REFERENCE), &[]);
     pod["spec"]["template"]["metadata"]["annotations"]["checksum/password"] = json!(sha256);
-    assert_eq!(with_values(&values, &[secret("users", &[("a", &bcrypt("other"))]), pod]), NONE);
+    assert_eq!(with_values(&values, &[secret("users", &[("a", &bcrypt("other"))]), pod]), ["unexplained-hash"]);
+    let from_set = [config_map("acl", &bcrypt(REFERENCE)), ignored(db())];
+    assert_eq!(with_values(&["other: vault:secret/b#k"], &from_set), ["hashed", "missing-value"]);
+    assert_eq!(codes(&from_set[..1]), ["unexplained-hash"]);
+}
+
+#[test]
+fn no_encoding_fits_a_url_and_a_variable() {
+    let value = "${vault:secret/a#k encode=url}";
+    let objects = |lines| {
+        let url = labelled(with_variable(&format!("db://app:{value}@db")), &[]);
+        [secret("db", &[("password", value)]), labelled(with_key_of("db"), lines), url]
+    };
+    let mixed = objects(&[("resolve", "secret/db")]);
+    assert_eq!(codes(&mixed), ["wrong-encoding"]);
+    assert_eq!(codes(&mixed[..2]), NONE);
+    assert!(run(&[], stream(&mixed)).out.contains("`app/A=secret/a#k`"));
+    assert_eq!(codes(&objects(&[("secret-env", "app/A=secret/a#k")])), NONE);
+}
+
+#[test]
+fn escapes_that_a_file_keeps_get_advice() {
+    let with = |text: &str, encoding: &str| {
+        let pod =
+            labelled(with_volume(json!({"configMap": {"name": "a"}})), &[("resolve", "configmap/a"), ("keep", "true")]);
+        codes(&[config_map("a", &text.replace('R', &format!("${{vault:secret/a#k encode={encoding}}}"))), pod])
+    };
+    for (text, encoding) in [("a: it's\nb: 'R'", "json"), ("- 'user:R'", "json"), ("password='R'", "mysql")] {
+        assert_eq!(with(text, encoding), ["wrong-encoding"], "{text}");
+    }
+    for text in ["a: R", "a = R", "get(\"R\")"] {
+        assert_eq!(with(&format!("url: db://:R@db\n{text}"), "url"), ["wrong-encoding"], "{text}");
+    }
+    assert_eq!(with("a: \"R:R@db\"\nb: db://db?password=R", "url"), NONE);
+    for text in ["a: 'b'\nc: R", "a: \"R\"", "a: '{\"b\": \"R\"}'"] {
+        assert_eq!(with(text, "json"), NONE, "{text}");
+    }
 }
 
 #[test]
@@ -184,8 +219,8 @@ fn reference_inside_base64_is_an_error() {
 #[test]
 fn values_show_what_the_chart_has_changed() {
     let first = "a: {b: 'vault:secret/a#k'}\nlist: ['vault:secret/b#k']";
-    assert_eq!(with_values(&[first], &[]), ["missing-value"; 2]);
-    assert_eq!(with_values(&[first, "a: null\nlist: []"], &[]), NONE);
+    assert_eq!(with_values(&[first], &[with_variable("a")]), ["missing-value"; 2]);
+    assert_eq!(with_values(&[first, "a: null\nlist: []"], &[with_variable("a")]), NONE);
     let joined = labelled(with_variable("vault:secret/a#k,CANARY"), &[]);
     assert_eq!(with_values(&["a: vault:secret/a#k"], &[joined]), ["malformed"]);
 }
@@ -207,5 +242,5 @@ fn what_the_cluster_adds_is_no_finding() {
 #[test]
 fn name_cannot_forge_a_line() {
     let text = run(&[], stream(&[secret("a\nerror: b\u{1b}", &[("k", REFERENCE)])])).out;
-    assert!(text.starts_with("error: Secret a error: b , key k\n"), "{}", *text);
+    assert!(text.contains(": Secret a error: b , key k\n"), "{}", *text);
 }

@@ -174,7 +174,7 @@ fn patches_have_the_same_changes() {
     pod["metadata"]["name"] = json!("a.b");
     let output = run(&["--fix", "--approle=shop.web", "--patches"], stream(&[db(), pod.clone()]));
     let patches = &documents(&output.out)[0]["patches"];
-    assert_eq!(patches[0]["target"], json!({"group": "apps", "kind": "Deployment", "name": r"a\.b"}));
+    assert!(patches[0]["target"].is_null(), "Kustomize would accept a target that matches nothing");
     let mut expected = fixed(&[db(), pod])["metadata"].take();
     expected["labels"].as_object_mut().unwrap().remove("app");
     assert_eq!(documents(patches[0]["patch"].as_str().unwrap())[0]["spec"]["template"], json!({"metadata": expected}));

@@ -11,6 +11,8 @@ fn refusal(input: impl AsRef<[u8]>) -> String {
 fn notation_does_not_change_the_result() {
     let objects = [secret("db", &[("password", REFERENCE)]), with_key_of("db"), config_map("a", "---\n😀")];
     let yaml = stream(&objects);
+    let line = regex::Regex::new("input:[0-9]+").unwrap();
+    let without_lines = |input: &str| line.replace_all(&run(&[], input).out, "").into_owned();
     let [first, second, third] = &objects;
     for input in [
         format!("\u{feff}{}", yaml.replace('\n', "\r\n")),
@@ -20,7 +22,7 @@ fn notation_does_not_change_the_result() {
         format!("{first}\n---\n{second}\n--- {third}"),
         json!(objects).to_string(),
     ] {
-        assert_eq!(*run(&[], &input).out, *run(&[], &yaml).out, "{input}");
+        assert_eq!(without_lines(&input), without_lines(&yaml), "{input}");
     }
 }
 
@@ -74,4 +76,35 @@ fn each_limit_has_a_refusal() {
     let keys: Vec<(&str, &str)> = names.iter().map(|name| (name.as_str(), "")).chain([("k", REFERENCE)]).collect();
     let pod = deployment(json!({"envFrom": vec![json!({"secretRef": {"name": "db"}}); 2_500]}), &json!([]));
     assert!(refusal(stream(&[secret("db", &keys), pod])).contains("more than 5000000 keys"));
+}
+
+#[test]
+fn input_is_read_as_helm_reads_it() {
+    let fields = "a: \"é\"# b\nb: \"it\\'s \\\\' \\'\"\nc: [cat, -]\nd: [-, a]# b\ne: |# b\n  \"a\"# \\'\n";
+    let object = format!("---\nkind: A\n{fields}");
+    let text = fixed_text(&format!("Pulled: registry.example/a:1\nDigest: sha256:00\n{object}{object}"));
+    let expected =
+        json!({"kind": "A", "a": "é", "b": "it's \\' '", "c": ["cat", "-"], "d": ["-", "a"], "e": "\"a\"# \\'\n"});
+    assert_eq!(documents(&text), [expected.clone(), expected]);
+    let values = file(format!("{fields}password: {REFERENCE}"));
+    assert_eq!(codes_with(&["--values", values.path().to_str().unwrap()], "kind: A"), ["missing-value"]);
+}
+
+#[test]
+fn unreadable_values_do_not_stop_a_release() {
+    for content in [&b"a: \"CANARY"[..], b"a: {{ CANARY }}", b"\xff\xfea\0"] {
+        let values = file(content);
+        assert_eq!(codes_with(&["--values", values.path().to_str().unwrap()], "kind: A"), ["unread-values"]);
+    }
+    assert_eq!(run(&["--values=/no/such/file"], "kind: A").code, 2);
+}
+
+#[test]
+fn empty_input_is_advice_and_has_no_patches() {
+    for input in ["", "---\n# a\n"] {
+        assert_eq!(codes_with(&[], input), ["empty-input"]);
+        assert_eq!(fixed_text(input), input);
+        let output = run(&["--fix", "--approle=a", "--patches"], input);
+        assert!(output.code == 2 && output.out.is_empty() && output.err.contains("no objects"), "{}", output.err);
+    }
 }

@@ -3,6 +3,9 @@
 mod findings;
 mod fix;
 mod input;
+mod output;
+mod policies;
+mod readers;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -13,6 +16,7 @@ use serde_json::{Value, json};
 use crate::command::{Flags, Output, output};
 
 const REFERENCE: &str = "vault:secret/a#k";
+const NONE: [&str; 0] = [];
 const LABEL: &str = "pod.boostport.com/vault-approle";
 
 #[derive(Parser)]
@@ -24,6 +28,12 @@ struct Cli {
 fn run(arguments: &[&str], input: impl AsRef<[u8]>) -> Output {
     let cli = Cli::parse_from([&["lint"], arguments].concat());
     output(&cli.flags, None, Some(input.as_ref()))
+}
+
+fn file(content: impl AsRef<[u8]>) -> tempfile::NamedTempFile {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, content).unwrap();
+    file
 }
 
 fn stream(objects: &[Value]) -> String {

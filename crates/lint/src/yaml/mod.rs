@@ -3,6 +3,8 @@
 //! A scalar keeps its characters, and whether it had quotes. Kubernetes reads YAML 1.1, where `0644` is an octal number
 //! and `on` is true, so neither may be written in another way.
 
+pub(crate) mod dialect;
+mod input;
 mod parse;
 pub(crate) mod write;
 
@@ -11,19 +13,15 @@ use std::rc::Rc;
 
 use zeroize::Zeroizing;
 
+pub(crate) use self::input::{Edits, Input};
 pub(crate) use self::parse::{Budget, is_json, parse};
-
-/// A file, or standard input.
-#[derive(Clone)]
-pub(crate) struct Input {
-    pub(crate) name: String,
-    pub(crate) text: Zeroizing<String>,
-}
 
 pub(crate) struct Document {
     pub(crate) root: Node,
     /// It has no anchor, no merge and only ordinary keys, so a change at one place changes nothing else.
     pub(crate) is_simple: bool,
+    /// `helm template` names it in the comment `# Source:`.
+    pub(crate) template: Option<String>,
 }
 
 /// An alias is a clone of its anchor's node.
@@ -61,6 +59,12 @@ pub(crate) enum Style {
 pub(crate) enum Step<'a> {
     Key(&'a str),
     Index(usize),
+}
+
+impl<'a> Step<'a> {
+    pub(crate) fn key(&self) -> Option<&'a str> {
+        if let Self::Key(key) = self { Some(key) } else { None }
+    }
 }
 
 impl Node {

@@ -84,25 +84,23 @@ fn json_values(text: &str) -> Option<Vec<Range<usize>>> {
     Some(parts)
 }
 
-impl Input {
-    pub(crate) fn error_at(&self, offset: usize, problem: Problem) -> InputError {
-        let line = self.text.bytes().take(offset).filter(|byte| *byte == b'\n').count() + 1;
-        InputError::At { file: self.name.clone(), line, problem }
-    }
-}
-
 impl<'a> Builder<'a> {
     fn documents(&mut self, documents: &mut Vec<Document>) -> Result<(), Problem> {
+        let mut comments_start = self.offset;
         loop {
             match self.next()? {
                 Event::StreamEnd => return Ok(()),
+                Event::DocumentStart(true, ..) => comments_start = self.span.end,
                 Event::StreamStart | Event::DocumentStart(..) | Event::DocumentEnd => {}
                 first => {
                     self.is_simple = true;
                     let root = self.node(first, 1)?;
                     self.anchors = HashMap::new();
+                    let comments = self.text.get(comments_start..root.span.start).unwrap_or_default();
+                    let template = comments.lines().find_map(|line| line.strip_prefix("# Source: ")).map(str::to_owned);
+                    comments_start = root.span.end;
                     if root.text().is_some() || !matches!(root.value, Value::Scalar(_)) {
-                        documents.push(Document { root, is_simple: self.is_simple });
+                        documents.push(Document { root, is_simple: self.is_simple, template });
                     }
                 }
             }

@@ -100,6 +100,13 @@ fn url_encoded_reference_is_found() {
         ("a\nr://:%24%7Bvault%3Akv%2Fa%23k%7D@b", "a\nr://:<2:kv/a#k encode=url>@b"),
         ("r://:vault%3Akv%2Fa%3Fversion%3D2%23k@b", "r://:<1:kv/a?version=2#k encode=url>@b"),
         ("%24%7Bvault%3Akv%2Fa%23k+encode%3Djson%7D", "<1:kv/a#k encode=url>"),
+        ("r://a:$%7Bvault%3Akv%2Fa%3Fversion=2%23k+encode=json%7D@b", "r://a:<1:kv/a?version=2#k encode=url>@b"),
+        (
+            "r://a:vault%3Akv%2Fa%3Fversion=2%23k+decode=base64@b",
+            "r://a:<1:kv/a?version=2#k decode=base64 encode=url>@b",
+        ),
+        ("?a=vault%3Akv%2Fa%23k&b=c@d", "?a=<1:kv/a#k encode=url>&b=c@d"),
+        ("$$%7Bvault%3Akv%2Fa%23k%7D", "$$%7Bvault%3Akv%2Fa%23k%7D"),
         ("a%3Avault%3Akv%2Fa%23k%40b", "a%3A<1!WithoutBraces>"),
     ] {
         assert_eq!(shown(text), expected);

@@ -1,4 +1,6 @@
 //! Finds the references that a chart has passed through `urlquery`, such as `%24%7Bvault%3Asecret%2Fa%23k%7D`.
+//!
+//! `urlJoin` decodes `$`, `=`, `&` and `,` again in the password of a URL.
 
 use std::ops::Range;
 
@@ -7,8 +9,8 @@ use percent_encoding::percent_decode_str;
 use super::{TextError, is_address, well_formed};
 
 const PREFIX: &str = "vault%3A";
-const DOLLAR: &str = "%24";
-const OPENING: &str = "%24%7B";
+const DOLLARS: [&str; 2] = ["%24", "$"];
+const OPENING: &str = "%7B";
 const CLOSING: &str = "%7D";
 
 pub(super) struct Found {
@@ -25,12 +27,14 @@ pub(super) fn find(text: &str) -> impl Iterator<Item = Found> {
 /// `before` and `rest` surround the prefix.
 fn at(before: &str, rest: &str) -> Option<Found> {
     let is_encoded = |c: char| c.is_ascii_alphanumeric() || "-_.~%+".contains(c);
-    let encoded = rest.split(|c| !is_encoded(c)).next()?;
+    let of_url_join = rest.split(|c| !is_encoded(c) && !"$=&,".contains(c)).next()?;
     let body = before.len() + PREFIX.len();
-    if let Some(outside) = before.strip_suffix(OPENING) {
-        let (encoded, _) = encoded.split_once(CLOSING).filter(|_| !outside.ends_with(DOLLAR))?;
+    if let Some(outside) = before.strip_suffix(OPENING).and_then(without_dollar) {
+        let (encoded, _) = of_url_join.split_once(CLOSING).filter(|_| without_dollar(outside).is_none())?;
         return Some(Found { range: outside.len()..body + encoded.len() + CLOSING.len(), words: Ok(decode(encoded)?) });
     }
+    let is_password = before.ends_with(':') && rest[of_url_join.len()..].starts_with('@');
+    let encoded = if is_password { of_url_join } else { rest.split(|c| !is_encoded(c)).next()? };
     let words = decode(encoded)?;
     let range = before.len()..body + encoded.len();
     match before.as_bytes() {
@@ -39,6 +43,10 @@ fn at(before: &str, rest: &str) -> Option<Found> {
         _ if before.ends_with(is_encoded) => None,
         _ => Some(Found { range, words: Ok(words) }),
     }
+}
+
+fn without_dollar(text: &str) -> Option<&str> {
+    DOLLARS.iter().find_map(|dollar| text.strip_suffix(dollar))
 }
 
 /// `None` unless it is a well-formed reference.

@@ -75,7 +75,11 @@ impl Template {
                 Piece::Reference { line, words, position, quotes } => {
                     let is_in_file = is_file && position != Position::WholeValue;
                     let target = Target::Part { number: 0, origin: origin(line), is_in_file };
-                    let parsed = Line::new(target, words.split_whitespace(), get).map_err(|why| failed(line, &why))?;
+                    let mut parsed =
+                        Line::new(target, words.split_whitespace(), get).map_err(|why| failed(line, &why))?;
+                    if is_in_file {
+                        parsed.options.encoding = parsed.options.encoding.map(|encoding| encoding.within(quotes));
+                    }
                     let encoding = parsed.options.encoding.filter(|_| is_file);
                     let missing = encoding.map_or(Ok(""), |encoding| encoding.missing_quotes(position, quotes));
                     let missing = missing.map_err(|why| failed(line, &why))?;

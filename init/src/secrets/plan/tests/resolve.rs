@@ -101,7 +101,7 @@ fn shell_reads_the_encoded_value_in_any_quotes() {
 #[test]
 fn option_file_gets_the_quotes_that_it_lacks() {
     let with = |text: &str| file(&text.replace('R', "${vault:kv/a#k encode=mysql}"), "a#'");
-    assert_eq!(with("a = R\r\nb='R'\nc=\"d:R\"").unwrap(), "a = \"a#\\'\"\r\nb='a#\\''\nc=\"d:a#\\'\"");
+    assert_eq!(with("a = R\r\nb='R'\nc=\"d:R\"").unwrap(), "a = \"a#'\"\r\nb='a#\\''\nc=\"d:a#'\"");
     assert!(with("c=d:R").unwrap_err().contains("Put quotes around the whole value"));
 }
 

@@ -1,0 +1,54 @@
+//! Finds a reference whose encoding is right inside a text, and wrong where a chart uses it as a whole value too.
+
+use std::collections::HashSet;
+
+use references::encoding::Encoding;
+use references::text::Position;
+
+use crate::finding::{Findings, LISTED_MAX, Location};
+use crate::message::{self, Message};
+use crate::object::Object;
+use crate::search::Found;
+
+#[derive(Default)]
+pub(super) struct Encodings {
+    /// The `PATH#KEY` of the references that are escaped inside a text.
+    in_texts: HashSet<String>,
+    /// Each becomes a finding if `in_texts` has its reference.
+    whole_values: Vec<(String, Location, Message)>,
+}
+
+impl Encodings {
+    /// `variable` is `[CONTAINER/]NAME`. It is `None` for a file. `location` takes a line of the value.
+    pub(super) fn add(
+        &mut self,
+        reader: &Object<'_>,
+        found: &Found,
+        variable: Option<&str>,
+        location: impl Fn(usize) -> Location,
+    ) {
+        for reference in &found.references {
+            if matches!(reference.encoding, None | Some(Encoding::None | Encoding::Base64)) {
+                continue;
+            }
+            let is_whole = reference.position == Position::WholeValue;
+            let is_outside_of_url = reference.stands_alone && reference.encoding == Some(Encoding::Url);
+            if !is_whole && !is_outside_of_url {
+                self.in_texts.insert(reference.id.clone());
+            } else if self.whole_values.len() < LISTED_MAX {
+                let words: Vec<&str> = reference.words.split(' ').filter(|word| !word.starts_with("encode=")).collect();
+                let line = variable.filter(|_| is_whole).map(|variable| format!("{variable}={}", words.join(" ")));
+                let message = message::mixed_encoding(line.map(|line| (reader.full_name(), line)));
+                self.whole_values.push((reference.id.clone(), location(reference.line), message));
+            }
+        }
+    }
+
+    pub(super) fn check(self, findings: &mut Findings) {
+        for (id, location, message) in self.whole_values {
+            if self.in_texts.contains(&id) {
+                findings.add(location, message);
+            }
+        }
+    }
+}

@@ -1,0 +1,161 @@
+//! Evaluates the files of the real admission policies. This module has none of their rules.
+//!
+//! An error of the evaluator may quote a value of the pod, so its text never leaves this module.
+
+mod functions;
+mod program;
+mod request;
+
+use std::collections::HashMap;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::{Arc, LazyLock};
+use std::time::Duration;
+
+use cel::{Context, Deadline, Env, RuntimeOptions};
+use serde_json::{Value as Json, json};
+
+use self::program::{Policy, Spec};
+pub(crate) use self::request::Request;
+use crate::object::PREFIX;
+
+/// The policies take a few milliseconds for each different template. Large charts have about 50.
+pub(crate) const TEMPLATES_MAX: usize = 500;
+
+/// etcd stores no larger object by default.
+const POD_BYTES_MAX: usize = 1_500_000;
+
+/// The API server allows an expression a cost of a million, and an iteration of ours costs about 20.
+const ITERATIONS_MAX: u64 = 50_000;
+
+/// All pods share this time. Only many huge pods need it.
+pub(crate) const TIME_MAX: Duration = Duration::from_secs(60);
+
+/// The parser and the evaluator are recursive. Their depth depends on the policies, and not on a pod's size. A debug
+/// build needs the most.
+const STACK_BYTES: usize = 128 << 20;
+
+const MUTATING_START: &str = include_str!("../../../manifests/injection/mutating.yaml");
+const APPROLE_LOGIN: &str = include_str!("../../../manifests/injection/mutating/0-login.yaml");
+const ROLE_LOGIN: &str = include_str!("../../../../charts/kubernetes-vault/policies/service-account-login.yaml");
+const ROLE_MATCH: &str = include_str!("../../../../charts/kubernetes-vault/policies/service-account-match.yaml");
+const MUTATING_END: &str = concat!(
+    include_str!("../../../manifests/injection/mutating/1-environment.yaml"),
+    include_str!("../../../manifests/injection/mutating/2-objects.yaml"),
+    include_str!("../../../manifests/injection/mutating/3-additions.yaml"),
+    include_str!("../../../manifests/injection/mutating/4-errors.yaml"),
+);
+const VALIDATING: &str = include_str!("../../../manifests/injection/validating.yaml");
+
+static FOR_APPROLE: LazyLock<Result<Policies, Failure>> =
+    LazyLock::new(|| Policies::compile(&mutating(APPROLE_LOGIN)?, settings("vault-approle", "vault-init-container")));
+
+static FOR_ROLE: LazyLock<Result<Policies, Failure>> = LazyLock::new(|| {
+    let mut overrides: HashMap<String, Spec> = serde_yaml::from_str(ROLE_MATCH).map_err(Failure::evaluator)?;
+    let mut spec = mutating(ROLE_LOGIN)?;
+    spec.match_conditions = overrides.remove("mutating").ok_or(Failure::Evaluator)?.match_conditions;
+    Policies::compile(&spec, settings("vault-role", "vault-login-container"))
+});
+
+#[derive(Clone)]
+pub(crate) enum Verdict {
+    Admitted,
+    Refused(String),
+    /// The pod is admitted only if its service account has `automountServiceAccountToken: false`.
+    RefusedWithToken(String),
+}
+
+/// Why a pod has no verdict.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Failure {
+    Evaluator,
+    TooLarge,
+    OutOfTime,
+}
+
+/// The policies for one label.
+struct Policies {
+    env: Arc<Env>,
+    settings: Json,
+    mutating: Policy,
+    validating: Policy,
+}
+
+/// Returns one result for each request.
+pub(crate) fn review(requests: &[&Request]) -> Vec<Result<Verdict, Failure>> {
+    let deadline = Deadline::after(TIME_MAX);
+    let review_one = |request: &&Request| {
+        catch_unwind(AssertUnwindSafe(|| verdict(request, &deadline))).map_err(Failure::evaluator)?
+    };
+    on_large_stack(|| requests.iter().map(review_one).collect())
+        .unwrap_or_else(|| vec![Err(Failure::Evaluator); requests.len()])
+}
+
+pub(crate) fn on_large_stack<T: Send>(work: impl FnOnce() -> T + Send) -> Option<T> {
+    let thread = std::thread::Builder::new().stack_size(STACK_BYTES);
+    std::thread::scope(|scope| thread.spawn_scoped(scope, work).ok()?.join().ok())
+}
+
+fn verdict(request: &Request, deadline: &Deadline) -> Result<Verdict, Failure> {
+    let refusal = |has_token| admit(&mut request.pod(has_token)?, deadline);
+    Ok(match (refusal(request.mounts_token.unwrap_or(true))?, request.mounts_token) {
+        (None, _) => Verdict::Admitted,
+        (Some(message), Some(_)) => Verdict::Refused(message),
+        (Some(message), None) => refusal(false)?.map_or(Verdict::RefusedWithToken(message), Verdict::Refused),
+    })
+}
+
+/// Completes a labelled pod. Returns the message of its refusal.
+pub(crate) fn admit(pod: &mut Json, deadline: &Deadline) -> Result<Option<String>, Failure> {
+    let has_approle = pod["metadata"]["labels"].get(format!("{PREFIX}approle")).is_some();
+    let policies = if has_approle { &FOR_APPROLE } else { &FOR_ROLE };
+    let policies = policies.as_ref().map_err(|failure| *failure)?;
+    let mut context = Context::with_env(Arc::clone(&policies.env));
+    context.set_interrupt(deadline);
+    context.add_variable("variables", &policies.settings).map_err(Failure::evaluator)?;
+    context.add_variable("namespaceObject", json!({"metadata": {}})).map_err(Failure::evaluator)?;
+    policies.mutating.apply(&context, pod)?;
+    policies.validating.apply(&context, pod)
+}
+
+fn mutating(login: &str) -> Result<Spec, Failure> {
+    serde_yaml::from_str(&[MUTATING_START, login, MUTATING_END].concat()).map_err(Failure::evaluator)
+}
+
+/// The settings of the installation that admits the most pods.
+fn settings(label: &str, marker: &str) -> Json {
+    json!({
+        "audience": "kubernetes-vault",
+        "caConfigMap": "kubernetes-vault-ca",
+        "calls": true,
+        "env": [],
+        "image": "init",
+        "imagePullPolicy": "IfNotPresent",
+        "imagePullSecrets": [],
+        "label": label,
+        "loginAudience": "",
+        "marker": marker,
+        "resources": {},
+        "roleIdConfigMap": "kubernetes-vault-role-ids",
+        "unresolvedReferences": "warn",
+        "validation": true,
+        "vaultCaSources": [],
+        "watched": true,
+    })
+}
+
+impl Policies {
+    fn compile(mutating: &Spec, settings: Json) -> Result<Self, Failure> {
+        let mut env = Env::stdlib().with_optional_support(true);
+        env.set_options(RuntimeOptions::default().with_max_iterations(ITERATIONS_MAX));
+        functions::add(&mut env).map_err(Failure::evaluator)?;
+        let mutating = Policy::compile(&env, mutating)?;
+        let validating = Policy::compile(&env, &serde_yaml::from_str(VALIDATING).map_err(Failure::evaluator)?)?;
+        Ok(Self { env: Arc::new(env), settings, mutating, validating })
+    }
+}
+
+impl Failure {
+    fn evaluator<E>(_: E) -> Self {
+        Self::Evaluator
+    }
+}

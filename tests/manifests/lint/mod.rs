@@ -1,0 +1,141 @@
+//! `lint` with the real Helm and Kustomize, and the warnings for what it was not asked to check.
+
+mod patches;
+mod recipes;
+
+use anyhow::{Result, ensure};
+use serde_json::{Value, json};
+use support::pages::block;
+use support::paths::repository;
+use testbed::{Testbed, poll_until};
+
+use crate::helpers::LIMIT;
+use crate::helpers::clusters::{cases, file};
+use crate::helpers::helm::remove_release;
+use crate::helpers::pages::steps;
+use crate::helpers::shell::Shell;
+
+cases! {
+    Cluster: lint_makes_a_chart_work_at_the_first_attempt = first_attempt,
+    Cluster: lint_refuses_in_helm_with_the_cause = without_pods,
+    Cluster: lint_patches_give_the_result_of_fix = patches::equal_fix,
+}
+
+const PAGE: &str = "docs/helm-charts.md";
+const FLAGS: &str =
+    "-n shop --values values.yaml --post-renderer kubernetes-vault --post-renderer-args=--approle=shop.blog";
+
+/// Runs its arguments with a socket as their standard error, as Node.js does.
+const WITH_SOCKET: &str = r#"use Socket; socketpair(R, W, AF_UNIX, SOCK_STREAM, 0); open(STDERR, ">&W");
+    $code = system(@ARGV); shutdown(W, 1); print <R>; exit($code != 0)"#;
+
+/// With the page's values, and the fixture as its chart.
+async fn shell_with_chart(bed: &Testbed) -> Result<Shell> {
+    let shell = Shell::new(bed, true)?;
+    let values = file(bed, "blog.yaml", &block(PAGE, "values")?)?;
+    let root = repository().display().to_string();
+    shell.one(&format!("cp {values} values.yaml && ln -s {root}/helm-plugin .")).await?;
+    shell.one(&format!("CHART={root}/tests/fixtures/blog-chart")).await?;
+    Ok(shell)
+}
+
+async fn first_attempt(bed: &Testbed) -> Result<()> {
+    let shell = shell_with_chart(bed).await?;
+    let result = async {
+        Shell::new(bed, true)?.all(&steps("README.md", "install")?).await?;
+        shell.one("kubectl create namespace shop && sh charts/kubernetes-vault/vault/add-application.sh --apply shop blog").await?;
+        shell.one("vault kv put secret/shop/blog admin=one root=two 'database=th#ree'").await?;
+        recipes::least_privileges(&shell).await?;
+        recipes::keys_exist(bed, &shell).await?;
+        shell.all(&steps(PAGE, "post-renderer")?).await?;
+        wait_for(&shell, "logs hook -c app", "blog two").await?;
+        wait_for(&shell, "logs deployment/blog -c app", "one mysql://blog:th%23ree@db password=th#ree first-rule")
+            .await?;
+        wait_for(&shell, "get events --field-selector reason=SecretNotEncoded", "configmap/blog, key my.cnf, line 1")
+            .await?;
+        recipes::users_of_a_secret(&shell).await?;
+        recipes::existing_secret(&shell).await?;
+        follows_edits(&shell).await?;
+        warns_of_pods_without_lint(bed, &shell).await?;
+        let printed = shell.one("helm upgrade blog \"$CHART\" -n shop --reuse-values").await?;
+        ensure!(printed.contains("removes the label of kubernetes-vault from Deployment blog"), "{printed}");
+        Ok(())
+    };
+    let result = result.await;
+    bed.kubectl(&["delete", "--ignore-not-found", "namespace", "shop"]).await?;
+    bed.vault()?.delete("sys/policies/acl/shop.blog").await?;
+    result.and(remove_release(bed).await)
+}
+
+async fn follows_edits(shell: &Shell) -> Result<()> {
+    let upgrade =
+        async |rule: &str| shell.one(&format!("helm upgrade blog \"$CHART\" {FLAGS} --set 'rule={rule}'")).await;
+    upgrade("second-rule").await?;
+    wait_for(shell, "logs deployment/blog -c app", "password=th#ree second-rule").await?;
+    upgrade("vault:secret/shop/blog#root").await?;
+    wait_for(shell, "get events --field-selector reason=EditNotApplied", "Restart the pod").await?;
+    let generation = shell.one("kubectl -n shop get deployment blog -o jsonpath={.metadata.generation}").await?;
+    ensure!(generation == "1", "the pod was replaced");
+    Ok(())
+}
+
+async fn warns_of_pods_without_lint(bed: &Testbed, shell: &Shell) -> Result<()> {
+    let pod = |name: &str, metadata: Value, argument: &str| {
+        let container = json!({"name": "app", "image": "busybox", "command": ["echo", argument]});
+        let mut pod =
+            json!({"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": {"containers": [container]}});
+        pod["metadata"]["name"] = json!(name);
+        pod["spec"]["restartPolicy"] = json!("Never");
+        pod
+    };
+    let items = [
+        pod("unlabelled", json!({"annotations": {"pod.boostport.com/vault-resolve": "secret/db"}}), ""),
+        pod("flag", json!({"labels": {"pod.boostport.com/vault-approle": "shop.blog"}}), "--key=${vault:secret/a#k}"),
+    ];
+    let list = file(bed, "pods.json", &json!({"apiVersion": "v1", "kind": "List", "items": items}).to_string())?;
+    bed.kubectl(&["-n", "shop", "create", "-f", &list]).await?;
+    wait_for(shell, "get events --field-selector reason=PodNotInjected", "pod/unlabelled").await?;
+    wait_for(shell, "get events --field-selector reason=ReferenceNotResolved", "$(NAME)").await?;
+    // The cluster's copies have the policy's changes, and the annotation of kubectl.
+    let found = shell.one("kubectl -n shop get all,secrets,configmaps -o yaml | kubernetes-vault lint || true").await?;
+    let errors: Vec<&str> = found.split("error[").skip(1).collect();
+    ensure!(
+        errors.len() == 3
+            && errors.iter().all(|error| error.contains("shop/flag") || error.contains("shop/unlabelled")),
+        "{found}"
+    );
+    Ok(())
+}
+
+async fn wait_for(shell: &Shell, command: &str, text: &str) -> Result<()> {
+    poll_until(text, LIMIT, || async {
+        Ok(shell
+            .one(&format!("kubectl -n shop {command}"))
+            .await
+            .ok()
+            .filter(|printed| printed.contains(text))
+            .map(drop))
+    })
+    .await
+}
+
+async fn without_pods(bed: &Testbed) -> Result<()> {
+    let shell = shell_with_chart(bed).await?;
+    shell.one("helm plugin install ./helm-plugin").await?;
+    let template = format!("helm template blog \"$CHART\" {FLAGS}");
+    let refused = format!("{template} --set rule=vault:secret/a");
+    let with_socket = format!("! perl -e '{WITH_SOCKET}' {refused}");
+    for command in [format!("! {refused}"), format!("! {refused} > log 2>&1 && cat log"), with_socket] {
+        let printed = shell.one(&command).await?;
+        ensure!(printed.contains("(blog/templates/objects.yaml): ConfigMap blog, key my.cnf"), "{printed}");
+        ensure!(
+            printed.contains("error[malformed]: The reference is invalid") && !printed.contains("apiVersion"),
+            "{printed}"
+        );
+    }
+    shell.one("mkdir empty && cp \"$CHART/Chart.yaml\" empty").await?;
+    shell
+        .one(&format!("helm install empty empty {FLAGS} -n default && helm uninstall empty -n default"))
+        .await
+        .map(drop)
+}

@@ -1,0 +1,62 @@
+//! `--patches` with the real Kustomize, and the command of the plugin for Argo CD.
+
+use anyhow::{Context as _, Result, ensure};
+use serde_json::Value;
+use support::installation::controller::documents;
+use support::pages::block;
+use testbed::Testbed;
+
+use super::{PAGE, shell_with_chart};
+use crate::helpers::clusters::file;
+use crate::helpers::pages::steps;
+use crate::helpers::shell::Shell;
+
+/// A strategic merge patch would damage each of these objects.
+const LISTS: &str = include_str!("lists.yaml");
+
+pub(super) async fn equal_fix(bed: &Testbed) -> Result<()> {
+    let shell = shell_with_chart(bed).await?;
+    shell.one("helm template blog \"$CHART\" --values values.yaml > all.yaml").await?;
+    compare(&shell, &steps(PAGE, "patches")?.join("\n")).await?;
+    argo_plugin(bed, &shell).await?;
+
+    shell.one(&format!("cp {} all.yaml", file(bed, "lists.yaml", LISTS)?)).await?;
+    compare(&shell, "kubernetes-vault lint --fix --approle shop.blog -n shop --patches all.yaml").await?;
+    for name in ["ports", "rollout", "cluster"] {
+        let renamed = file(bed, "lists.yaml", &LISTS.replace(&format!("name: blog-{name}"), "name: other"))?;
+        let printed = shell.one(&format!("cp {renamed} all.yaml && ! kubectl kustomize .")).await?;
+        ensure!(printed.contains(&format!("blog-{name}")), "{printed}");
+    }
+    Ok(())
+}
+
+async fn compare(shell: &Shell, print_patches: &str) -> Result<()> {
+    shell.one(&format!("{{ {print_patches}; echo 'resources: [all.yaml]'; }} > kustomization.yaml")).await?;
+    same_as_fix(shell, &shell.one("kubectl kustomize .").await?).await
+}
+
+async fn same_as_fix(shell: &Shell, manifests: &str) -> Result<()> {
+    // Kubernetes reads this mode as an octal number, and our test's parser does not.
+    let objects = |text: &str| documents(&text.replace("0644", "420"));
+    let found = objects(manifests)?;
+    let fixed = objects(&shell.one("kubernetes-vault lint --fix --approle shop.blog all.yaml 2>/dev/null").await?)?;
+    for object in fixed {
+        ensure!(found.contains(&object), "only --fix gives {object}, and not\n{manifests}");
+    }
+    Ok(())
+}
+
+async fn argo_plugin(bed: &Testbed, shell: &Shell) -> Result<()> {
+    let plugin: Value = serde_yaml::from_str(&block(PAGE, "argo-plugin")?)?;
+    let generate = &plugin["spec"]["generate"];
+    let program = serde_json::from_value::<Vec<String>>(generate["command"].clone())?.join(" ");
+    let script = file(bed, "generate.sh", generate["args"][0].as_str().context("no script")?)?;
+    // Argo CD puts the namespace before the name of an Application outside of its own.
+    let variables = "ARGOCD_APP_NAME=team_blog ARGOCD_APP_NAMESPACE=shop ARGOCD_ENV_APPROLE=shop.blog KUBE_VERSION=1.36.0 \
+                     KUBE_API_VERSIONS=v1,apps/v1";
+    let command = format!("(cd source && {variables} {program} \"$(cat {script})\" 2>/dev/null)");
+    shell.one("cp -R \"$CHART\" source && cat values.yaml >> source/values.yaml").await?;
+    same_as_fix(shell, &shell.one(&command).await?).await?;
+    // With an empty result, Argo CD would prune the whole application.
+    shell.one(&format!("rm source/Chart.yaml && ! {command}")).await.map(drop)
+}
