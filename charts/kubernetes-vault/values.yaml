@@ -73,6 +73,9 @@ injection:
   # If a labelled pod reads a vault: reference from a Secret or ConfigMap that it has not named in vault-resolve:
   # `refuse` keeps the pod from starting, `warn` gives it an Event, and `ignore` does not look. docs/helm-charts.md
   unresolvedReferences: warn
+  # If an update removes the label from a workload that may still read references: `warn`, `refuse` or `ignore`.
+  # `refuse` also stops a rollback to plain passwords, which looks the same. docs/helm-charts.md
+  labelRemoval: warn
   # The init container's image. The keys are those of `image`.
   image:
     repository: localhost/kubernetes-vault/init

@@ -2,7 +2,7 @@
 //!
 //! `make generate` rewrites the results, so a review shows what a change does to pods.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
 
@@ -25,16 +25,8 @@ const VALUES: &str = "--set=injection.image.tag=golden,calls.enabled=true,restar
 const UNWATCHED: &str = "unwatched";
 const NEEDS_1_36: &str = "on-change-restart-containers.yaml";
 
-/// The other refusals are about options, which `lint` does not check.
-const LINT_ERRORS: [&str; 7] = [
-    "no-label",
-    "refused-manual-with-reference",
-    "refused-manual-with-resolve",
-    "refused-options",
-    "refused-references",
-    "refused-resolve",
-    "refused-secret-env",
-];
+/// Another installation or another service account would admit these, so `lint` must not refuse them.
+const DEPENDS_ON_CLUSTER: [&str; 2] = ["refused-namespace.yaml", "refused-run-secrets.yaml"];
 
 /// The content of each file, by its name.
 type Files = BTreeMap<String, String>;
@@ -62,24 +54,35 @@ pub(super) async fn unchanged(bed: &Testbed) -> Result<()> {
     .await
 }
 
-/// `lint` reports an error in exactly the pods whose references the policies refuse or miss, and none in an admitted pod.
+pub(super) async fn random_pods(bed: &Testbed) -> Result<()> {
+    let pods = read(&repository().join("tests/manifests/injection/golden/pods"))?;
+    with_release(bed, "random", &[VALUES], async |release| {
+        wait_for_role_policies(release, &pods).await?;
+        super::random::agree_with_lint(release).await
+    })
+    .await
+}
+
+/// `lint` reports an error in exactly the pods that the policies refuse or miss. One run compiles the policies only once.
 pub(super) fn agree_with_lint() -> Result<()> {
     let directory = repository().join("tests/manifests/injection/golden");
-    let has_errors = |path: &Path| {
-        let output = std::process::Command::new(programs::controller()?).arg("lint").arg(path).output()?;
-        ensure!(matches!(output.status.code(), Some(0 | 1)), "{}", String::from_utf8_lossy(&output.stderr));
-        anyhow::Ok(!output.status.success())
-    };
+    let mut files = Vec::new();
+    let mut expected = BTreeSet::new();
     for (name, result) in read(&directory.join("results"))? {
-        let expected = LINT_ERRORS.iter().any(|stem| name == format!("{stem}.yaml"));
-        ensure!(has_errors(&directory.join("pods").join(&name))? == expected, "lint disagrees about the pod {name}");
-        if !result.starts_with("refused:") {
-            ensure!(
-                has_errors(&directory.join("results").join(&name))? == expected,
-                "lint disagrees about the result {name}"
-            );
+        let is_refused = result.starts_with("refused:");
+        let paths = [Some(format!("pods/{name}")), (!is_refused).then(|| format!("results/{name}"))];
+        if name == "no-label.yaml" || is_refused && !DEPENDS_ON_CLUSTER.contains(&name.as_str()) {
+            expected.extend(paths.iter().flatten().cloned());
         }
+        files.extend(paths.into_iter().flatten());
     }
+    let mut lint = std::process::Command::new(programs::controller()?);
+    let output = lint.args(["lint", "-o=json"]).args(files).current_dir(directory).output()?;
+    let report: Value = serde_json::from_slice(&output.stdout)?;
+    let findings = report["findings"].as_array().context("no findings")?;
+    let errors = findings.iter().filter(|one| one["severity"] == "error" || one["code"] == "unchecked-pod");
+    let found: BTreeSet<String> = errors.filter_map(|one| Some(one["file"].as_str()?.to_owned())).collect();
+    ensure!(found == expected, "lint disagrees about {:?}", &found ^ &expected);
     Ok(())
 }
 

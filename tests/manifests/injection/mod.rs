@@ -7,9 +7,11 @@ mod charts;
 mod environment;
 mod golden;
 mod installations;
+mod label_removal;
 mod objects;
 mod other_policies;
 mod pods;
+mod random;
 mod refusals;
 mod rendering;
 mod service_account;
@@ -34,6 +36,8 @@ cases! {
     ApiServer: injection_works_beside_other_policies = other_policies::with_conditions,
     ApiServer: injection_leaves_validation_after_uninstall = installations::reinstalled,
     ApiServer: injection_completes_pods_with_vault_role = service_account::completed,
+    ApiServer: injection_guards_the_label_of_a_workload = label_removal::guarded,
+    ApiServer: injection_agrees_with_lint_on_random_pods = golden::random_pods,
     ApiServer: released_policies_upgrade_and_roll_back = upgrade::policies,
     NoServer: injection_agrees_with_lint = golden::agree_with_lint,
     NoServer: injection_annotations_agree_everywhere = annotations::agree,

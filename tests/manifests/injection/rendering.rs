@@ -45,7 +45,8 @@ pub(super) fn same_objects() -> Result<()> {
         ),
     ] {
         let command = policies(documents(&printed(&[flags, &["--namespace=vault"]].concat())?)?);
-        let chart = policies(rendered("vault", values)?);
+        // Only the chart has that policy.
+        let chart = policies(rendered("vault", &[values, &["--set=injection.labelRemoval=ignore"]].concat())?);
         ensure!(command.len() == count && chart.len() == count, "{flags:?}: {} and {}", command.len(), chart.len());
         for (command, chart) in command.iter().zip(&chart) {
             ensure!(command == chart, "{flags:?}: the chart makes {chart}\n\nnot {command}");
@@ -80,8 +81,16 @@ pub(super) fn versions() -> Result<()> {
 
 /// `helm upgrade --reuse-values` from an earlier chart has only the values that the user sets.
 pub(super) fn defaults() -> Result<()> {
-    let keys =
-        ["validation", "image", "imagePullSecrets", "roleIdConfigMap", "resources", "env", "unresolvedReferences"];
+    let keys = [
+        "validation",
+        "image",
+        "imagePullSecrets",
+        "roleIdConfigMap",
+        "resources",
+        "env",
+        "unresolvedReferences",
+        "labelRemoval",
+    ];
     let absent = format!("--set={}", keys.map(|key| format!("injection.{key}=null")).join(","));
     let enabled = [ENABLED, "--set=injection.apiVersion=v1"];
     ensure!(policies(rendered("a", &[&enabled[..], &[&absent]].concat())?) == policies(rendered("a", &enabled)?));

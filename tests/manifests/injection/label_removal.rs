@@ -1,0 +1,110 @@
+//! The policy that reports an update which removes our label from a workload.
+
+use anyhow::{Result, ensure};
+use serde_json::{Value, json};
+use testbed::{Testbed, poll_until};
+
+use super::{PREFIX, Release, create_namespace, from_secret, pod, with_env, with_release};
+use crate::helpers::LIMIT;
+
+const IGNORE: (&str, &str) = ("unresolved-references", "ignore");
+const RESOLVE: (&str, &str) = ("resolve", "configmap/other, Secret/db");
+
+pub(super) async fn guarded(bed: &Testbed) -> Result<()> {
+    with_release(bed, "removal", &[], async |release| {
+        let labelled = pod(&[], with_env(&[("A", "vault:secret/a#k")]));
+        let removal = async |namespace, kind| update(bed, namespace, kind, &labelled, &unlabelled(&labelled)).await;
+        let wait_for = async |start: &str| {
+            let has_it = async || Ok(removal(&release.namespace, "Deployment").await?.starts_with(start).then_some(()));
+            poll_until(start, LIMIT, has_it).await
+        };
+        wait_for("warned").await?;
+        for kind in ["StatefulSet", "DaemonSet", "CronJob"] {
+            let result = removal(&release.namespace, kind).await?;
+            ensure!(result.contains(&format!("first give the {kind} the annotation")), "{result}");
+        }
+        create_namespace(bed, "unwatched").await?;
+        ensure!(removal("unwatched", "Deployment").await? == "passed");
+        Release::apply(bed, "removal", &["--set=injection.labelRemoval=refuse"]).await?;
+        wait_for("refused").await?;
+        for (old, new, words) in updates(&labelled) {
+            let result = update(bed, &release.namespace, "Deployment", &old, &new).await?;
+            ensure!(result.contains(words), "from {old} to {new}: {result}");
+        }
+        Ok(())
+    })
+    .await
+}
+
+/// Returns the old template, the new one, and words of the result.
+fn updates(labelled: &Value) -> Vec<(Value, Value, &'static str)> {
+    let container = |field: &str, item: Value| json!({"containers": [{"name": "app", "image": "app", field: [item]}]});
+    let env_from = container("envFrom", json!({"secretRef": {"name": "db"}}));
+    let plain = |spec: &Value| unlabelled(&pod(&[], spec.clone()));
+    let mut with_role = unlabelled(labelled);
+    with_role["metadata"]["labels"][format!("{PREFIX}role")] = json!("a");
+    let ignoring = pod(&[IGNORE], labelled["spec"].clone());
+    let mut on_purpose = unlabelled(labelled);
+    on_purpose["workloadAnnotations"] = ignoring["metadata"]["annotations"].clone();
+    // The search for so many objects exceeds the policy's budget.
+    let names = format!("{}secret/db", "secret/a,".repeat(5_000));
+    let mut huge = env_from.clone();
+    huge["containers"][0]["env"] = (0..200).map(|number| from_secret(&format!("A{number}"), "db")).collect();
+    let mut all = vec![
+        (labelled.clone(), with_role.clone(), "passed"),
+        (with_role, unlabelled(labelled), "still has references"),
+        (unlabelled(labelled), unlabelled(labelled), "passed"),
+        (labelled.clone(), plain(&with_env(&[("A", "vault:8200/ui"), ("B", "$${vault:a/b#k}")])), "passed"),
+        (labelled.clone(), plain(&with_env(&[("A", "a${vault:a/b#k}")])), "still has references"),
+        (labelled.clone(), unlabelled(&pod(&[("secret-files", "a=a/b#k")], json!({}))), "still has references"),
+        (labelled.clone(), on_purpose, "passed"),
+        (labelled.clone(), unlabelled(&ignoring), "passed"),
+        (ignoring.clone(), unlabelled(&ignoring), "refused"),
+        (pod(&[("secret-env", "A=a/b#k")], env_from.clone()), plain(&env_from), "the same envFrom"),
+        (pod(&[], env_from.clone()), plain(&env_from), "passed"),
+        (pod(&[RESOLVE], env_from.clone()), plain(&container("env", from_secret("A", "real"))), "passed"),
+        (pod(&[("resolve", &names)], huge.clone()), plain(&huge), "passed"),
+    ];
+    for spec in [
+        container("env", from_secret("A", "db")),
+        env_from,
+        json!({"volumes": [{"name": "v", "secret": {"secretName": "db"}}]}),
+        json!({"volumes": [{"name": "v", "projected": {"sources": [{"secret": {"name": "db"}}]}}]}),
+    ] {
+        all.push((pod(&[RESOLVE], spec.clone()), plain(&spec), "still reads secret/db"));
+    }
+    all
+}
+
+fn unlabelled(pod: &Value) -> Value {
+    let mut pod = pod.clone();
+    pod["metadata"]["labels"] = json!({});
+    pod
+}
+
+fn workload(kind: &str, pod: &Value) -> Value {
+    let mut template = json!({"metadata": pod["metadata"], "spec": pod["spec"]});
+    template["metadata"]["labels"]["app"] = json!("web");
+    let (version, spec) = if kind == "CronJob" {
+        template["spec"]["restartPolicy"] = json!("Never");
+        ("batch/v1", json!({"schedule": "@yearly", "jobTemplate": {"spec": {"template": template}}}))
+    } else {
+        ("apps/v1", json!({"selector": {"matchLabels": {"app": "web"}}, "template": template}))
+    };
+    let metadata = json!({"name": "web", "annotations": pod["workloadAnnotations"]});
+    json!({"apiVersion": version, "kind": kind, "metadata": metadata, "spec": spec})
+}
+
+/// Returns `passed`, or `warned` or `refused` with the message.
+async fn update(bed: &Testbed, namespace: &str, kind: &str, old: &Value, new: &Value) -> Result<String> {
+    let group = if kind == "CronJob" { "batch" } else { "apps" };
+    let list = format!("/apis/{group}/v1/namespaces/{namespace}/{}s", kind.to_lowercase());
+    super::post(bed, &list, &workload(kind, old)).await?.map_err(anyhow::Error::msg)?;
+    let request = http::Request::put(format!("{list}/web")).header("content-type", "application/json");
+    let response = bed.client().send(request.body(serde_json::to_vec(&workload(kind, new))?.into())?).await?;
+    bed.client().request_text(http::Request::delete(format!("{list}/web")).body(Vec::new())?).await?;
+    if !response.status().is_success() {
+        return Ok(format!("refused: {}", String::from_utf8_lossy(&response.into_body().collect_bytes().await?)));
+    }
+    Ok(response.headers().get("warning").map_or("passed".to_owned(), |warning| format!("warned: {warning:?}")))
+}
