@@ -157,7 +157,7 @@ examples: ## tests the examples for applications in Go, Python, Node.js and Java
 	@scripts/examples $(ARGS)
 
 .PHONY: gitops
-gitops: ## real Flux installs the recipe and two applications from Git, and again in a new cluster
+gitops: ## real Flux installs the recipe, two applications and a patched chart from Git, and again in a new cluster
 	@scripts/ready --demo >/dev/null
 	@tests/gitops/run "$(TARGET)/debug/testbed"
 
