@@ -158,8 +158,8 @@ examples: ## tests the examples for applications in Go, Python, Node.js and Java
 
 .PHONY: gitops
 gitops: ## real Flux installs the recipe, two applications and a patched chart from Git, and again in a new cluster
-	@scripts/ready --demo >/dev/null
-	@tests/gitops/run "$(TARGET)/debug/testbed"
+	@servers=$$(scripts/ready --demo) && PATH="$(TARGET)/debug:$$(paste -sd: <<<"$$servers"):$$PATH" \
+		tests/gitops/run "$(TARGET)/debug/testbed"
 
 .PHONY: migrations
 migrations: ## moves workloads away from vault-k8s and Vault Secrets Operator, and measures both: PEERS=DIRECTORY
