@@ -61,6 +61,18 @@ sandboxed_test!(refusal_names_the_reference_and_the_remedy, async {
     }
 });
 
+sandboxed_test!(upgraded_mount_is_not_blamed_on_a_proxy, async {
+    const WARNING: &str = r#"{"data":null,"warnings":["Invalid path for a versioned K/V secrets engine."]}"#;
+    let vault = FakeVault::start(|path, n| match (path, n) {
+        ("old/a", 0) => Answer::Json(404, WARNING.into()),
+        _ => engines(path),
+    })
+    .await;
+    let end = SecretVolumes::new().deliver(&vault, "a=old/a#k").await;
+    assert_eq!(end.code, Some(0), "{}", end.log);
+    assert!(end.log.contains("the mount now has KV version 2") && !end.log.contains("proxy"), "{}", end.log);
+});
+
 sandboxed_test!(first_error_and_warnings_are_logged_at_every_level, async {
     let vault = FakeVault::start(|path, n| match (path, n) {
         ("old/a", 0) => errors(500, "connection refused"),

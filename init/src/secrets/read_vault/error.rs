@@ -10,6 +10,9 @@ use crate::vault::{FailedRead, PREFLIGHT_DENIED, VaultError};
 /// missing connection, and SQL that is wrong or not permitted.
 const MISCONFIGURED: [&str; 3] = ["is not an allowed role", "failed to find entry for connection", "SQLSTATE 42"];
 
+/// The warning in Vault's 404 for a path of KV version 1, after the mount has been upgraded.
+const KV_UPGRADED: &str = "Invalid path for a versioned K/V";
+
 /// How many other places of `data/` an error names.
 const LONGER_MOUNTS_MAX: usize = 3;
 
@@ -53,6 +56,7 @@ impl ReadError {
         if let Some(why) = failed.not_found.as_ref().and_then(|body| not_found(body, request)) {
             return Self::new(source, &why);
         }
+        let is_upgraded = failed.not_found.is_some_and(|body| String::from_utf8_lossy(&body).contains(KV_UPGRADED));
         let error = match failed.error {
             VaultError::Unavailable { status, words: Some(words), .. }
                 if MISCONFIGURED.iter().any(|cause| words.contains(cause)) =>
@@ -62,6 +66,7 @@ impl ReadError {
             error => error,
         };
         let why = match &error {
+            _ if is_upgraded => "the mount now has KV version 2, which the next try uses".to_owned(),
             error if error.contains(&["invalid token"]) => token_refused(error),
             VaultError::Refused { status: 403, .. } => {
                 let rule = rule(source, &request.path, request.issues);
