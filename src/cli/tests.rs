@@ -14,7 +14,7 @@ fn definition_is_sound() {
 #[test]
 fn lint_has_its_own_help() {
     let help = read(&["lint", "--help"]).unwrap_err().to_string();
-    assert!(help.contains("Example:") && help.contains("--namespace"), "{help}");
+    assert!(["Example:", "--namespace", "1  there is an error"].iter().all(|words| help.contains(words)), "{help}");
     assert!(!["controller", "--config", "--log-"].iter().any(|word| help.contains(word)), "{help}");
     for args in
         [["lint", "-n=a", "--config=b", "--log-level=info"], ["-n=a", "--config=b", "lint", "--log-format=json"]]
@@ -194,7 +194,9 @@ fn manifests_take_a_case_and_flags() {
 fn every_help_text_lists_the_exit_codes() {
     let mut command = Cli::command();
     command.build();
-    for one in std::iter::once(&command).chain(command.get_subcommands().filter(|one| one.get_name() != "help")) {
+    // `lint` has exit codes of its own.
+    let others = command.get_subcommands().filter(|one| !["help", "lint"].contains(&one.get_name()));
+    for one in std::iter::once(&command).chain(others) {
         let help = one.clone().render_help().to_string();
         for line in
             ["0  no problem found", "1  a problem was found", "2  the command line or the configuration is invalid"]
