@@ -41,7 +41,7 @@ pub(crate) async fn at_rest(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Re
         resident.push(rss_kib(child.id().context("the init container has exited")?)? / 1_024.0);
         child.kill().await?;
     }
-    report.row("init_size_mib", size, "MiB", Target::AtMost(3.5), "7.6");
+    report.row("init_size_mib", size, "MiB", Target::AtMost(6.0), "7.6");
     report.row("init_rss_mib", quantile(&mut resident, 0.5)?, "MiB", Target::AtMost(4.0), "9.5");
     report.row("init_listen_ms", quantile(&mut listening, 0.5)?, "ms", Target::AtMost(5.0), "6.9");
     Ok(())

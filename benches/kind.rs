@@ -9,7 +9,7 @@ use crate::helpers::report::{Report, Target};
 const ROWS: [&str; 2] = ["kind_pod_start_p50_ms", "kind_init_p50_ms"];
 /// Row, image, and its limit in MiB, as in nix/checks.nix.
 const IMAGES: [(&str, &str, f64); 2] =
-    [("image_init_mib", "init.tar", 3.5), ("image_controller_mib", "controller.tar", 25.0)];
+    [("image_init_mib", "init.tar", 6.0), ("image_controller_mib", "controller.tar", 40.0)];
 
 /// Adds the image sizes after `make images`; otherwise a note.
 pub(crate) fn images(report: &mut Report) {

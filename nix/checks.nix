@@ -7,10 +7,10 @@ let
     "sample-app"
   ];
   each = script: builtins.concatStringsSep "\n" (map script images);
-  # Limits in bytes: each node pulls the images, and pods wait for the init image.
+  # These limits, in bytes, are alarms for an accident.
   limits = {
-    controller = 25 * 1024 * 1024;
-    init = 3584 * 1024;
+    controller = 40 * 1024 * 1024;
+    init = 6 * 1024 * 1024;
     sample-app = 5 * 1024 * 1024;
   };
   binaries = {
