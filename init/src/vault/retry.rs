@@ -39,13 +39,18 @@ impl GracePeriod {
     /// without knowing a new token. It replicates within milliseconds, or within a second under load.
     pub(crate) const ONE_NODE: Self = Self { length: Duration::from_millis(1500), wait: Duration::from_millis(250) };
 
+    /// A standby of OpenBao answers the lookup of a mount itself, also for a token that it does not know yet. After its
+    /// restart, Raft's back-off delays the replication by up to ten seconds.
+    pub(crate) const RESTARTED_NODE: Self = Self { length: Duration::from_secs(12), wait: Duration::from_millis(250) };
+
     /// An ingress in front of Vault, or the API server behind it, may be restarting.
     pub(crate) const OTHER_SERVER: Self = Self { length: Duration::from_secs(30), wait: WAIT_MAX };
 }
 
 /// Whether the node works, although it has not served the request.
 pub(super) fn keeps_connection(error: &VaultError) -> bool {
-    matches!(error, VaultError::Refused { .. } | VaultError::Unavailable { status: 429, .. })
+    let may_lag = error.is_unknown_token() || matches!(error, VaultError::Refused { status: 403, .. });
+    !may_lag && matches!(error, VaultError::Refused { .. } | VaultError::Unavailable { status: 429, .. })
 }
 
 /// Whether this node has not executed the request, and another one may serve it at once.

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::service_account::{LOGIN, Pod, logs_in};
-use crate::support::fake_vault::{Answer, FakeVault, RENEW, REVOKE, errors, good, lease};
+use crate::support::fake_vault::{Answer, FakeVault, RENEW, REVOKE, denied, errors, good, lease};
 use crate::support::harness::{CASE_TIMEOUT, CLIENT_TOKEN, Init, files_with_token, sandboxed_test};
 use crate::support::secrets::{SecretVolumes, engines};
 
@@ -42,6 +42,17 @@ sandboxed_test!(redirect_to_the_load_balancer_takes_another_connection, async {
     let vault = FakeVault::start(move |path, earlier| if earlier < 5 { to_itself(path) } else { logs_in(path) }).await;
     let end = Pod::new(&vault).init(&[]).end().await;
     assert_eq!((end.code, vault.connections()), (Some(0), 6), "{}", end.log);
+});
+
+sandboxed_test!(standby_that_lacks_the_token_is_left, async {
+    const REFUSALS: usize = 10;
+    let vault = FakeVault::start(|path, earlier| match (path, earlier) {
+        ("sys/internal/ui/mounts/kv/a", ..REFUSALS) => denied(),
+        _ => engines(path),
+    })
+    .await;
+    let end = SecretVolumes::new().deliver(&vault, "a=kv/a#k").await;
+    assert_eq!((end.code, vault.connections()), (Some(0), REFUSALS + 1), "{}", end.log);
 });
 
 sandboxed_test!(read_follows_an_upgrade_of_kv, async {

@@ -173,7 +173,7 @@ impl Shared {
                 Err(error) => error,
             };
             let wait = if error.is_token_refused {
-                retries.wait_within(GracePeriod::ONE_NODE)
+                retries.wait_within(GracePeriod::RESTARTED_NODE)
             } else {
                 error.vault.as_ref().and_then(|error| retries.wait_after(error))
             };
