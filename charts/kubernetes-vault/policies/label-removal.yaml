@@ -78,4 +78,4 @@ validations:
         : size(variables.stillRead) > 0 ? 'still reads ' + string(variables.stillRead[0]) : 'still has the same envFrom') +
       '. Its pods would get the text of a reference as their password. With Helm, repeat the flags of the ' +
       'post-renderer. To remove the label on purpose, first give the ' + request.kind.kind + ' the annotation ' +
-      'pod.boostport.com/vault-unresolved-references: ignore. See docs/helm-charts.md'
+      'pod.boostport.com/vault-unresolved-references: ignore, and remove that afterwards. See docs/helm-charts.md'

@@ -297,8 +297,8 @@ pub(crate) fn unexplained_hash() -> Message {
 
 pub(crate) fn encoded() -> Message {
     let remedy = format!(
-        "Write ${{vault:PATH#KEY encode=base64}} into {OWN_SECRET}. If the application decodes and resolves it, give the \
-         object {IGNORE}."
+        "Write ${{vault:PATH#KEY encode=base64}} into {OWN_SECRET}. That key must have the whole text, such as \
+         USER:PASSWORD. If the application decodes and resolves the reference, give the object {IGNORE}."
     );
     error("encoded", "This has a reference in base64, which nothing resolves.", remedy)
 }
