@@ -10,7 +10,7 @@ use wire::report::Failure;
 use super::events::{Action, Event, Exit, Loss, Notice};
 use super::health::Health;
 use super::retry::{Jitter, Retry};
-use super::schedule::{Schedule, SourceRecord};
+use super::secrets::schedule::{Schedule, SourceRecord};
 use super::token::{Answer, Finding, Record, Token, TokenId, Tokens};
 use crate::clock::Time;
 use crate::secrets::plan::Usage;
@@ -25,7 +25,7 @@ const FIRST_TOKENS_MAX: usize = 2;
 const CALL_MAX: Duration = Duration::from_secs(60);
 
 /// The pause after a new token was as unusable as the old one. Such a token cannot be revoked either.
-pub(super) const UNUSABLE_PAUSE: Duration = Duration::from_secs(3600);
+pub(crate) const UNUSABLE_PAUSE: Duration = Duration::from_secs(3600);
 
 /// The kubelet leaves a sidecar this long, if the application has used up the grace period.
 const STOP_MAX: Duration = Duration::from_secs(2);
@@ -34,12 +34,12 @@ const STOP_MAX: Duration = Duration::from_secs(2);
 const STOP_PUSH_MAX: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Settings {
+pub(crate) struct Settings {
     /// The pod can get a new token: with a call to the controller, or with its own login, which counts as a call.
-    pub(super) can_call: bool,
-    pub(super) revokes: bool,
-    pub(super) check_interval: Duration,
-    pub(super) refresh_interval: Duration,
+    pub(crate) can_call: bool,
+    pub(crate) revokes: bool,
+    pub(crate) check_interval: Duration,
+    pub(crate) refresh_interval: Duration,
 }
 
 struct Stop {
@@ -47,7 +47,7 @@ struct Stop {
     revocations: usize,
 }
 
-pub(super) struct Machine {
+pub(crate) struct Machine {
     settings: Settings,
     /// The oldest first.
     tokens: Vec<Token>,
@@ -68,7 +68,7 @@ pub(super) struct Machine {
 
 impl Machine {
     /// `saved`: the last [`Action::Save`] of an earlier start. `current`: which of them is in the file.
-    pub(super) fn new(
+    pub(crate) fn new(
         settings: Settings,
         saved: Vec<Record>,
         current: Option<TokenId>,
@@ -92,27 +92,27 @@ impl Machine {
         }
     }
 
-    pub(super) fn current(&self) -> Option<TokenId> {
+    pub(crate) fn current(&self) -> Option<TokenId> {
         self.current
     }
 
     /// When a call has last brought a token.
-    pub(super) fn called(&self) -> Option<Time> {
+    pub(crate) fn called(&self) -> Option<Time> {
         self.secrets.called
     }
 
     /// Each secret that does not expire has been read since this time, with or without success.
-    pub(super) fn read_since(&self) -> Time {
+    pub(crate) fn read_since(&self) -> Time {
         self.secrets.read_since()
     }
 
     /// `usages`: for each source.
-    pub(super) fn health(&self, usages: &[Usage]) -> Health {
+    pub(crate) fn health(&self, usages: &[Usage]) -> Health {
         let no_token = Health { failure: Some(Failure::NoToken), ..Health::default() };
         self.tokens().current().map_or(no_token, Token::health).merge(self.secrets.health(self.tokens(), usages))
     }
 
-    pub(super) fn step(&mut self, event: Event, now: Time) -> Vec<Action> {
+    pub(crate) fn step(&mut self, event: Event, now: Time) -> Vec<Action> {
         self.now = now;
         self.apply(event, now);
         while let Some(ended) = self.tokens.iter().find(|token| self.end_of(token).is_some_and(|end| end <= now)) {
@@ -146,7 +146,7 @@ impl Machine {
     }
 
     /// When the machine needs [`Event::Tick`], unless another event comes first.
-    pub(super) fn wake_at(&self) -> Option<Time> {
+    pub(crate) fn wake_at(&self) -> Option<Time> {
         if let Some(stop) = &self.stop {
             return (stop.revocations == 0).then_some(stop.since + STOP_PUSH_MAX);
         }

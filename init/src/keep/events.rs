@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use super::schedule::{SecretAction, SecretEvent, SourceId};
+use super::secrets::schedule::{SecretAction, SecretEvent, SourceId};
 use super::token::{Answer, Record, Request, TokenId};
 use crate::clock::Time;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Event {
+pub(crate) enum Event {
     Tick,
     /// More time may have passed than this node has counted.
     ClockJumped,
@@ -34,7 +34,7 @@ pub(super) enum Event {
 
 /// The driver must perform the actions in order. Each `Duration` is a time limit.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Action {
+pub(crate) enum Action {
     Ask(TokenId, Request, Duration),
     Call(Duration),
     Revoke(TokenId, Duration),
@@ -48,7 +48,7 @@ pub(super) enum Action {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Loss {
+pub(crate) enum Loss {
     Expired,
     Revoked,
     Unusable,
@@ -56,14 +56,14 @@ pub(super) enum Loss {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Notice {
+pub(crate) enum Notice {
     MayNotRenew,
     CallsPaused,
     ReplacedTokenEnded,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Exit {
+pub(crate) enum Exit {
     Stopped,
     NoToken,
 }

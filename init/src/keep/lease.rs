@@ -11,30 +11,30 @@ use crate::clock::Time;
 const LAST_RENEWAL: Duration = Duration::from_secs(4);
 
 /// Vault rounds to seconds, and an answer takes time.
-pub(super) const ROUNDING: Duration = Duration::from_secs(2);
+pub(crate) const ROUNDING: Duration = Duration::from_secs(2);
 
 /// The first renewal comes within this time, or within this part of the TTL. It shows a missing permission or a low
 /// maximum TTL early.
 const FIRST_RENEWAL_MAX: Duration = Duration::from_secs(180);
 const FIRST_RENEWAL_PART: u32 = 6;
 
-pub(super) struct Lease {
+pub(crate) struct Lease {
     /// What a renewal gives while the maximum TTL is far.
-    pub(super) length: Duration,
-    pub(super) expires: Time,
+    pub(crate) length: Duration,
+    pub(crate) expires: Time,
     /// `None`: there is no further renewal.
-    pub(super) renew_at: Option<Time>,
+    pub(crate) renew_at: Option<Time>,
     /// Whether a renewal is expected to give the full length.
-    pub(super) extends: bool,
+    pub(crate) extends: bool,
     /// A renewal is due after a third of the lease, not half, so that an outage of half of it cannot end it.
-    pub(super) renews_early: bool,
+    pub(crate) renews_early: bool,
     /// The lease may last this long. For example, another process may have renewed it, and Vault has not answered yet.
     unconfirmed_until: Time,
 }
 
 impl Lease {
     /// A lease from a file. It is renewed at once, which shows whether that works and what is left.
-    pub(super) fn new(length: Duration, expires: Time, renewable: bool, now: Time) -> Self {
+    pub(crate) fn new(length: Duration, expires: Time, renewable: bool, now: Time) -> Self {
         let unconfirmed_until = if renewable { now + length } else { Time::ZERO };
         Self {
             length,
@@ -48,7 +48,7 @@ impl Lease {
 
     /// The init container has just got the lease. A renewal is a write in Vault, and many pods may start together.
     /// Returns when the first request is due.
-    pub(super) fn delay_first_renewal(&mut self, check_interval: Duration, jitter: &mut Jitter) -> Time {
+    pub(crate) fn delay_first_renewal(&mut self, check_interval: Duration, jitter: &mut Jitter) -> Time {
         let longest = FIRST_RENEWAL_MAX.min(self.length / FIRST_RENEWAL_PART).min(check_interval);
         let due = (self.expires + jitter.spread(longest)).saturating_sub(self.length);
         self.renew_at = self.renew_at.map(|at| at.max(due));
@@ -56,17 +56,17 @@ impl Lease {
     }
 
     /// From then on, the lease has certainly ended.
-    pub(super) fn end(&self) -> Time {
+    pub(crate) fn end(&self) -> Time {
         self.expires.max(self.unconfirmed_until)
     }
 
     /// From then on, little is left: a lease that is not extended needs a replacement.
-    pub(super) fn last_third(&self) -> Time {
+    pub(crate) fn last_third(&self) -> Time {
         self.expires.saturating_sub(self.length / 3)
     }
 
     /// `is_capped`: the maximum TTL has cut the lease. Otherwise a shorter lease means a lowered TTL or period.
-    pub(super) fn renewed(&mut self, asked: Time, now: Time, granted: Duration, is_capped: bool, jitter: &mut Jitter) {
+    pub(crate) fn renewed(&mut self, asked: Time, now: Time, granted: Duration, is_capped: bool, jitter: &mut Jitter) {
         self.length = if is_capped { self.length.max(granted) } else { granted };
         self.expires = asked + granted;
         self.extends = !is_capped;
@@ -74,7 +74,7 @@ impl Lease {
         self.schedule(asked, granted, jitter);
     }
 
-    pub(super) fn refused(&mut self, asked: Time, jitter: &mut Jitter) {
+    pub(crate) fn refused(&mut self, asked: Time, jitter: &mut Jitter) {
         self.extends = false;
         if asked < self.expires {
             self.unconfirmed_until = Time::ZERO;
@@ -83,22 +83,22 @@ impl Lease {
     }
 
     /// It lasts until its expiry.
-    pub(super) fn stop_renewing(&mut self) {
+    pub(crate) fn stop_renewing(&mut self) {
         self.extends = false;
         self.renew_at = None;
     }
 
-    pub(super) fn revoked(&mut self, now: Time) {
+    pub(crate) fn revoked(&mut self, now: Time) {
         self.expires = self.expires.min(now);
         self.unconfirmed_until = Time::ZERO;
     }
 
-    pub(super) fn renew_now(&mut self, now: Time) {
+    pub(crate) fn renew_now(&mut self, now: Time) {
         self.renew_at = self.renew_at.map(|_| now);
     }
 
     /// Vault says what is left. The application may have renewed the lease too, also for a shorter time.
-    pub(super) fn observed(&mut self, asked: Time, now: Time, left: Duration) {
+    pub(crate) fn observed(&mut self, asked: Time, now: Time, left: Duration) {
         self.confirm(asked, now, left);
         if self.expires.abs_diff(asked + left) > ROUNDING || self.expires <= asked {
             self.expires = asked + left;

@@ -7,7 +7,7 @@ use std::time::Duration;
 use crate::clock::Time;
 
 /// The least time between two requests. Half of the shortest lease that Vault gives.
-pub(super) const GAP: Duration = Duration::from_millis(500);
+pub(crate) const GAP: Duration = Duration::from_millis(500);
 
 /// The controller gives a pod one secret_id a minute, so a longer wait gains nothing.
 const BACK_OFF_MAX: Duration = Duration::from_secs(60);
@@ -16,15 +16,15 @@ const BACK_OFF_MAX: Duration = Duration::from_secs(60);
 const LIMIT_MIN: Duration = Duration::from_secs(3);
 
 /// Shortens waits by up to a tenth, so that pods that started together do not send their requests together.
-pub(super) struct Jitter(pub(super) u64);
+pub(crate) struct Jitter(pub(crate) u64);
 
 impl Jitter {
-    pub(super) fn apply(&mut self, wait: Duration) -> Duration {
+    pub(crate) fn apply(&mut self, wait: Duration) -> Duration {
         wait - wait / 1000 * self.percent()
     }
 
     /// A time between a fifth of `longest` and all of it.
-    pub(super) fn spread(&mut self, longest: Duration) -> Duration {
+    pub(crate) fn spread(&mut self, longest: Duration) -> Duration {
         longest - longest * 4 / 5 * self.percent() / 100
     }
 
@@ -36,7 +36,7 @@ impl Jitter {
 }
 
 #[derive(Default)]
-pub(super) struct Retry {
+pub(crate) struct Retry {
     started: Option<Time>,
     is_running: bool,
     failures: u32,
@@ -46,25 +46,25 @@ pub(super) struct Retry {
 }
 
 impl Retry {
-    pub(super) fn is_running(&self) -> bool {
+    pub(crate) fn is_running(&self) -> bool {
         self.is_running
     }
 
-    pub(super) fn is_failing(&self) -> bool {
+    pub(crate) fn is_failing(&self) -> bool {
         self.failures > 0
     }
 
-    pub(super) fn is_first_try(&self) -> bool {
+    pub(crate) fn is_first_try(&self) -> bool {
         self.is_running && !self.is_failing()
     }
 
     /// When the latest request started.
-    pub(super) fn started(&self) -> Time {
+    pub(crate) fn started(&self) -> Time {
         self.started.unwrap_or_default()
     }
 
     /// The earliest start of the next request. No wait is longer than half of the time until `expires`.
-    pub(super) fn earliest(&self, expires: Option<Time>) -> Option<Time> {
+    pub(crate) fn earliest(&self, expires: Option<Time>) -> Option<Time> {
         let Some(started) = self.started else { return Some(Time::ZERO) };
         let mut at = self.back_off_until.max(self.asked_until);
         if let Some(half) = half_left(started, expires) {
@@ -74,20 +74,20 @@ impl Retry {
     }
 
     /// Returns the time limit of the request: if it hangs, another one must fit before `expires`.
-    pub(super) fn start(&mut self, now: Time, expires: Option<Time>, limit_max: Duration) -> Duration {
+    pub(crate) fn start(&mut self, now: Time, expires: Option<Time>, limit_max: Duration) -> Duration {
         self.started = Some(now);
         self.is_running = true;
         half_left(now, expires).map_or(limit_max, |half| half.clamp(LIMIT_MIN, limit_max))
     }
 
     /// Returns when the request started.
-    pub(super) fn succeed(&mut self) -> Time {
+    pub(crate) fn succeed(&mut self) -> Time {
         *self = Self { started: self.started, ..Self::default() };
         self.started()
     }
 
     /// Waits 1 s, 2 s, 4 s and so on.
-    pub(super) fn fail(&mut self, now: Time, retry_after: Duration, jitter: &mut Jitter) {
+    pub(crate) fn fail(&mut self, now: Time, retry_after: Duration, jitter: &mut Jitter) {
         self.is_running = false;
         self.back_off_until = now + jitter.apply(Duration::from_secs(1 << self.failures.min(6)).min(BACK_OFF_MAX));
         self.asked_until = now + retry_after;
@@ -95,7 +95,7 @@ impl Retry {
     }
 
     /// The situation has changed, so earlier failures say nothing about the next request.
-    pub(super) fn reset_back_off(&mut self) {
+    pub(crate) fn reset_back_off(&mut self) {
         self.failures = 0;
         self.back_off_until = Time::ZERO;
     }

@@ -6,7 +6,7 @@ use super::scenario::{Kind, secs};
 use super::secret_scenario::{Secret, SecretFault};
 use super::servers::{Route, Servers};
 use crate::clock::Time;
-use crate::keep::schedule::{LeaseId, SourceId};
+use crate::keep::secrets::schedule::{LeaseId, SourceId};
 use crate::keep::token::{Answer, TokenId};
 use crate::secrets::read_vault::lifetime::{Lifetime, ScheduledRotation};
 

@@ -12,7 +12,7 @@ use super::servers::{Route, Servers};
 use crate::clock::Time;
 use crate::keep::decisions::Machine;
 use crate::keep::events::{Action, Event, Exit};
-use crate::keep::schedule::{LeaseId, Outcome, SecretAction, SecretEvent, SourceId, SourceRecord};
+use crate::keep::secrets::schedule::{LeaseId, Outcome, SecretAction, SecretEvent, SourceId, SourceRecord};
 use crate::keep::token::{Answer, Record, Request, TokenId};
 
 type Checked = Result<(), Violation>;

@@ -9,7 +9,7 @@ use super::pod::Pod;
 use super::properties::{Property, Violation};
 use super::scenario::{Scenario, secs};
 use crate::clock::Time;
-use crate::keep::reporter::{MERGE_TIME, ReportAnswer, Reporter};
+use crate::keep::report::reporter::{MERGE_TIME, ReportAnswer, Reporter};
 use crate::keep::retry::GAP;
 use crate::secrets::plan::Usage;
 

@@ -7,7 +7,7 @@ use super::scenario::{Fault, Health, Kind, Scenario, When, secs};
 use super::secret_scenario::{Secret, SecretFault};
 use crate::keep::decisions::Machine;
 use crate::keep::events::{Action, Event};
-use crate::keep::schedule::{LeaseId, Outcome, SecretAction, SecretEvent, SecretNotice, SourceRecord};
+use crate::keep::secrets::schedule::{LeaseId, Outcome, SecretAction, SecretEvent, SecretNotice, SourceRecord};
 use crate::keep::token::{Record, TokenId};
 use crate::secrets::read_vault::lifetime::{Lifetime, ScheduledRotation};
 

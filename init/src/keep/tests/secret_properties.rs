@@ -9,7 +9,7 @@ use super::scenario::{Fault, Health, Kind, secs};
 use super::secret_scenario::{Secret, SecretFault, TOLERABLE_TTL};
 use crate::clock::Time;
 use crate::keep::events::{Action, Event};
-use crate::keep::schedule::{LeaseId, Outcome, SecretAction, SecretEvent, SecretNotice, SourceId};
+use crate::keep::secrets::schedule::{LeaseId, Outcome, SecretAction, SecretEvent, SecretNotice, SourceId};
 use crate::keep::token::{Answer, TokenId};
 use crate::secrets::read_vault::lifetime::Lifetime;
 

@@ -21,11 +21,11 @@ const OUTDATED: &str = "outdated";
 const RESTARTING: &str = "restarting";
 
 /// A read of a source whose change needs a restart.
-pub(super) struct Observation {
-    pub(super) source: usize,
-    pub(super) comparison: Comparison,
+pub(crate) struct Observation {
+    pub(crate) source: usize,
+    pub(crate) comparison: Comparison,
     /// The files still have the earlier values.
-    pub(super) is_held_back: bool,
+    pub(crate) is_held_back: bool,
 }
 
 #[derive(Clone, Default)]
@@ -36,7 +36,7 @@ struct Source {
     is_held_back: bool,
 }
 
-pub(super) struct Application {
+pub(crate) struct Application {
     context: Arc<Context>,
     /// Of the volumes. Empty without ON_CHANGE.
     version: String,
@@ -47,13 +47,13 @@ pub(super) struct Application {
 }
 
 /// Whether the init container has run since the last start of `keep` with ON_CHANGE.
-pub(super) fn has_just_started(context: &Context) -> bool {
+pub(crate) fn has_just_started(context: &Context) -> bool {
     !context.config.credentials_path.join(KNOWN_VERSION).exists()
 }
 
 impl Application {
     /// Before the first read.
-    pub(super) fn open(context: Arc<Context>, volumes: Option<&Volumes>) -> Result<Self, ExitError> {
+    pub(crate) fn open(context: Arc<Context>, volumes: Option<&Volumes>) -> Result<Self, ExitError> {
         let version = read_version(&context, volumes)?;
         let known_version = match read_file(&context.config.credentials_path.join(KNOWN_VERSION), VERSION_BYTES_MAX) {
             _ if context.config.on_change.is_none() => String::new(),
@@ -67,25 +67,25 @@ impl Application {
         Ok(Self { context, was_outdated: version != known_version, version, known_version, sources })
     }
 
-    pub(super) fn version(&self) -> &str {
+    pub(crate) fn version(&self) -> &str {
         &self.version
     }
 
-    pub(super) fn is_outdated(&self) -> bool {
+    pub(crate) fn is_outdated(&self) -> bool {
         self.version != self.known_version
     }
 
-    pub(super) fn has_held_back_values(&self) -> bool {
+    pub(crate) fn has_held_back_values(&self) -> bool {
         self.sources.iter().any(|source| source.is_held_back)
     }
 
     /// The last start of `keep` has asked for a restart, but the init container has not run.
-    pub(super) fn has_missed_restart(&self) -> bool {
+    pub(crate) fn has_missed_restart(&self) -> bool {
         self.known_version == RESTARTING
     }
 
     /// After each read, which may have changed the files.
-    pub(super) fn on_read(&mut self, observation: Option<Observation>, volumes: Option<&Volumes>) {
+    pub(crate) fn on_read(&mut self, observation: Option<Observation>, volumes: Option<&Volumes>) {
         if let Some(Observation { source, comparison, is_held_back }) = observation {
             let source = &mut self.sources[source];
             source.has_changed = *source.first.get_or_insert(comparison.current) != comparison.new;
@@ -102,7 +102,7 @@ impl Application {
         }
     }
 
-    pub(super) fn set_known_version(&mut self, version: String) {
+    pub(crate) fn set_known_version(&mut self, version: String) {
         if version != self.known_version
             && let Err(failure) = self.context.directory.write_private(KNOWN_VERSION, version.as_bytes())
         {
@@ -111,7 +111,7 @@ impl Application {
         self.known_version = version;
     }
 
-    pub(super) fn announce_restart(&self) -> Result<(), ExitError> {
+    pub(crate) fn announce_restart(&self) -> Result<(), ExitError> {
         self.context.directory.write_private(KNOWN_VERSION, RESTARTING.as_bytes())
     }
 }

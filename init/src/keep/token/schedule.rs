@@ -5,46 +5,46 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use wire::report::Failure;
 
-use super::health::{Expiry, Health};
-use super::lease::Lease;
-use super::retry::{Jitter, Retry};
 use crate::clock::Time;
+use crate::keep::health::{Expiry, Health};
+use crate::keep::lease::Lease;
+use crate::keep::retry::{Jitter, Retry};
 
 /// For one request. Vault answers within milliseconds.
-pub(super) const REQUEST_MAX: Duration = Duration::from_secs(10);
+pub(crate) const REQUEST_MAX: Duration = Duration::from_secs(10);
 
 /// A standby of Vault may not know a new token yet. It replicates within a second.
 const REPLICATION_WAIT: Duration = Duration::from_secs(2);
 
 /// Stands for a token, which only the driver has.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub(super) struct TokenId(pub(super) u32);
+pub(crate) struct TokenId(pub(crate) u32);
 
 /// What the next start of `keep` must know about a token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct Record {
-    pub(super) id: TokenId,
-    pub(super) length: Duration,
-    pub(super) expires: Time,
-    pub(super) is_renewable: bool,
-    pub(super) is_batch: bool,
+pub(crate) struct Record {
+    pub(crate) id: TokenId,
+    pub(crate) length: Duration,
+    pub(crate) expires: Time,
+    pub(crate) is_renewable: bool,
+    pub(crate) is_batch: bool,
     /// The application started with this token, and may never read the file again.
-    pub(super) is_first: bool,
-    pub(super) was_renewed: bool,
+    pub(crate) is_first: bool,
+    pub(crate) was_renewed: bool,
     /// With `token_num_uses`: at least this many. Version 0.4.0 ignores it, and does not write it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) uses_left: Option<u32>,
+    pub(crate) uses_left: Option<u32>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Request {
+pub(crate) enum Request {
     Renew,
     Lookup,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Answer {
+pub(crate) enum Answer {
     Renewed {
         granted: Duration,
         is_capped: bool,
@@ -69,7 +69,7 @@ pub(super) enum Answer {
 
 impl Answer {
     /// If Vault has not decided the request: how long it asks to wait.
-    pub(super) fn retry_after(self) -> Option<Duration> {
+    pub(crate) fn retry_after(self) -> Option<Duration> {
         match self {
             Self::Failed { retry_after } => Some(retry_after),
             Self::Untrusted => Some(Duration::ZERO),
@@ -80,55 +80,55 @@ impl Answer {
 
 /// What an answer has shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Finding {
+pub(crate) enum Finding {
     Revoked,
     /// Vault has never accepted the token from this pod.
     Unusable,
     MayNotRenew,
 }
 
-pub(super) struct Token {
+pub(crate) struct Token {
     /// `lease` has the current length and expiry.
-    pub(super) record: Record,
-    pub(super) lease: Lease,
+    pub(crate) record: Record,
+    pub(crate) lease: Lease,
     retry: Retry,
     request: Request,
     check_at: Time,
     /// The last renewal got 403, so a lookup must show why.
     is_in_doubt: bool,
-    pub(super) has_worked: bool,
+    pub(crate) has_worked: bool,
     may_renew: bool,
     is_untrusted: bool,
     /// Vault has not answered for this token since a call, so another call would not fix its error.
-    pub(super) was_called_for: bool,
+    pub(crate) was_called_for: bool,
 }
 
 /// The tokens of the machine, as the schedule of the secrets sees them.
 #[derive(Clone, Copy)]
-pub(super) struct Tokens<'a> {
-    pub(super) all: &'a [Token],
+pub(crate) struct Tokens<'a> {
+    pub(crate) all: &'a [Token],
     /// The token in the file.
-    pub(super) current: Option<TokenId>,
+    pub(crate) current: Option<TokenId>,
 }
 
 impl<'a> Tokens<'a> {
-    pub(super) fn get(self, id: TokenId) -> Option<&'a Token> {
+    pub(crate) fn get(self, id: TokenId) -> Option<&'a Token> {
         self.all.iter().find(|token| token.id() == id)
     }
 
-    pub(super) fn current(self) -> Option<&'a Token> {
+    pub(crate) fn current(self) -> Option<&'a Token> {
         self.get(self.current?)
     }
 
     /// The current token, unless it has no use to spare.
-    pub(super) fn for_reads(self) -> Option<&'a Token> {
+    pub(crate) fn for_reads(self) -> Option<&'a Token> {
         self.current().filter(|token| !token.is_spent())
     }
 }
 
 impl Token {
     /// `has_secrets`: leases may depend on the token, so it is renewed as early as they are.
-    pub(super) fn new(record: Record, has_secrets: bool, now: Time) -> Self {
+    pub(crate) fn new(record: Record, has_secrets: bool, now: Time) -> Self {
         let mut lease = Lease::new(record.length, record.expires, record.is_renewable, now);
         lease.renews_early = has_secrets;
         Self {
@@ -146,57 +146,57 @@ impl Token {
     }
 
     /// A token that has read no secret is still looked up at once, which shows whether it works from this pod.
-    pub(super) fn delay_first_renewal(&mut self, has_secrets: bool, check_interval: Duration, jitter: &mut Jitter) {
+    pub(crate) fn delay_first_renewal(&mut self, has_secrets: bool, check_interval: Duration, jitter: &mut Jitter) {
         let due = self.lease.delay_first_renewal(check_interval, jitter);
         if has_secrets {
             self.check_at = self.check_at.max(due);
         }
     }
 
-    pub(super) fn id(&self) -> TokenId {
+    pub(crate) fn id(&self) -> TokenId {
         self.record.id
     }
 
-    pub(super) fn record(&self) -> Record {
+    pub(crate) fn record(&self) -> Record {
         Record { length: self.lease.length, expires: self.lease.expires, ..self.record }
     }
 
     /// Vault revokes a token at its last use, and its leases with it. So that one is never spent.
-    pub(super) fn spare_uses(&self) -> usize {
+    pub(crate) fn spare_uses(&self) -> usize {
         self.record.uses_left.map_or(usize::MAX, |left| left.saturating_sub(1) as usize)
     }
 
-    pub(super) fn is_spent(&self) -> bool {
+    pub(crate) fn is_spent(&self) -> bool {
         self.spare_uses() == 0
     }
 
     /// A request that fails counts too, because it may have reached Vault.
-    pub(super) fn spend_use(&mut self) {
+    pub(crate) fn spend_use(&mut self) {
         self.record.uses_left = self.record.uses_left.map(|left| left.saturating_sub(1));
         self.settle();
     }
 
     /// A spent token is like one at its maximum TTL.
-    pub(super) fn settle(&mut self) {
+    pub(crate) fn settle(&mut self) {
         if self.is_spent() {
             self.lease.stop_renewing();
         }
     }
 
-    pub(super) fn is_waiting(&self) -> bool {
+    pub(crate) fn is_waiting(&self) -> bool {
         self.retry.is_running()
     }
 
-    pub(super) fn is_first_try(&self) -> bool {
+    pub(crate) fn is_first_try(&self) -> bool {
         self.retry.is_first_try()
     }
 
     /// Whether its requests fail, and no call has tried to fix that.
-    pub(super) fn has_new_error(&self) -> bool {
+    pub(crate) fn has_new_error(&self) -> bool {
         self.retry.is_failing() && !self.was_called_for
     }
 
-    pub(super) fn health(&self) -> Health {
+    pub(crate) fn health(&self) -> Health {
         // A token is replaced when a third is left.
         let warn_from = self.lease.expires.saturating_sub(self.lease.length / 6);
         Health {
@@ -207,7 +207,7 @@ impl Token {
     }
 
     /// From when the token needs a call: for its replacement, or for a new address or CA of Vault.
-    pub(super) fn needs_call_from(&self, is_current: bool, may_help: bool) -> Option<Time> {
+    pub(crate) fn needs_call_from(&self, is_current: bool, may_help: bool) -> Option<Time> {
         let is_failing = self.retry.is_failing();
         let is_new_error = is_failing && may_help && !self.was_called_for;
         if is_new_error && self.is_untrusted {
@@ -219,14 +219,14 @@ impl Token {
     }
 
     /// When to send the next request. `is_checked`: a revocation must be noticed between renewals.
-    pub(super) fn request_at(&self, is_checked: bool) -> Option<Time> {
+    pub(crate) fn request_at(&self, is_checked: bool) -> Option<Time> {
         let check_at = (self.is_in_doubt || is_checked).then_some(self.check_at);
         let due = self.lease.renew_at.into_iter().chain(check_at).min()?;
         Some(due.max(self.retry.earliest(Some(self.lease.expires))?))
     }
 
     /// Returns the request and its time limit.
-    pub(super) fn start_request(&mut self, now: Time) -> (Request, Duration) {
+    pub(crate) fn start_request(&mut self, now: Time) -> (Request, Duration) {
         let renews = self.lease.renew_at.is_some_and(|at| at <= now);
         self.request = if renews { Request::Renew } else { Request::Lookup };
         if renews {
@@ -235,18 +235,18 @@ impl Token {
         (self.request, self.retry.start(now, Some(self.lease.expires), REQUEST_MAX))
     }
 
-    pub(super) fn check_now(&mut self, now: Time) {
+    pub(crate) fn check_now(&mut self, now: Time) {
         self.check_at = now;
     }
 
     /// Asks Vault at once.
-    pub(super) fn ask_now(&mut self, now: Time) {
+    pub(crate) fn ask_now(&mut self, now: Time) {
         self.check_now(now);
         self.lease.renew_now(now);
     }
 
     /// A call has brought the controller's current address and CAs of Vault.
-    pub(super) fn retry_after_call(&mut self, now: Time) {
+    pub(crate) fn retry_after_call(&mut self, now: Time) {
         if self.retry.is_failing() {
             self.was_called_for = true;
             self.ask_now(now);
@@ -254,7 +254,7 @@ impl Token {
         self.retry.reset_back_off();
     }
 
-    pub(super) fn answered(
+    pub(crate) fn answered(
         &mut self,
         answer: Answer,
         now: Time,

@@ -4,16 +4,16 @@ use std::time::Duration;
 
 use wire::report::{Failure, REPEAT_INTERVAL, Report};
 
-use super::health::Health;
-use super::retry::{Jitter, Retry};
 use crate::clock::Time;
 use crate::controller::leader::REPORT_MAX;
+use crate::keep::health::Health;
+use crate::keep::retry::{Jitter, Retry};
 
 /// Changes that `keep` notices within this time become one report, or one reload.
-pub(super) const MERGE_TIME: Duration = Duration::from_secs(1);
+pub(crate) const MERGE_TIME: Duration = Duration::from_secs(1);
 
 /// A shorter failure is not reported: the third try of a request comes within it.
-pub(super) const FAILURE_MIN: Duration = Duration::from_secs(5);
+pub(crate) const FAILURE_MIN: Duration = Duration::from_secs(5);
 
 /// The shortest time between two equal reports. A restart is urgent if the credentials expire soon.
 const REPEAT_MIN: Duration = Duration::from_secs(2);
@@ -31,7 +31,7 @@ const FORGOTTEN_AFTER: Duration = Duration::from_secs(600);
 const NOT_SUPPORTED_WAIT: Duration = Duration::from_secs(300);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum ReportAnswer {
+pub(crate) enum ReportAnswer {
     Accepted,
     Failed { retry_after: Duration },
     NotSupported,
@@ -39,10 +39,10 @@ pub(super) enum ReportAnswer {
 
 /// What needs an Event, but must not stop a restart.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
-pub(super) struct Warnings {
-    pub(super) edit_refused: bool,
-    pub(super) not_encoded: bool,
-    pub(super) rolled_back: bool,
+pub(crate) struct Warnings {
+    pub(crate) edit_refused: bool,
+    pub(crate) not_encoded: bool,
+    pub(crate) rolled_back: bool,
 }
 
 /// A report without its times, which change each second.
@@ -61,9 +61,9 @@ impl Conditions {
     }
 }
 
-pub(super) struct Reporter {
+pub(crate) struct Reporter {
     /// For the next step.
-    pub(super) warnings: Warnings,
+    pub(crate) warnings: Warnings,
     health: Health,
     failing_since: Option<Time>,
     /// What holds since the last step.
@@ -81,7 +81,7 @@ pub(super) struct Reporter {
 }
 
 impl Reporter {
-    pub(super) fn new(seed: u64) -> Self {
+    pub(crate) fn new(seed: u64) -> Self {
         Self {
             warnings: Warnings::default(),
             health: Health::default(),
@@ -99,7 +99,7 @@ impl Reporter {
     }
 
     /// Returns the report to send now. `outdated`: the pod has asked for restarts, and its values have changed.
-    pub(super) fn step(&mut self, health: Health, outdated: bool, now: Time) -> Option<Report> {
+    pub(crate) fn step(&mut self, health: Health, outdated: bool, now: Time) -> Option<Report> {
         self.health = health;
         self.failing_since = health.failure.map(|_| self.failing_since.unwrap_or(now));
         // Any failure must stop a restart.
@@ -123,7 +123,7 @@ impl Reporter {
         Some(self.report(now))
     }
 
-    pub(super) fn answered(&mut self, answer: ReportAnswer, now: Time) {
+    pub(crate) fn answered(&mut self, answer: ReportAnswer, now: Time) {
         match answer {
             ReportAnswer::Accepted => {
                 self.retry.succeed();
@@ -145,7 +145,7 @@ impl Reporter {
     }
 
     /// When the reporter needs a step, unless the health changes first. `now`: the time of the last step.
-    pub(super) fn wake_at(&self, now: Time) -> Option<Time> {
+    pub(crate) fn wake_at(&self, now: Time) -> Option<Time> {
         let changes = [
             self.failing_since.map(|since| since + FAILURE_MIN),
             self.health.expiry.map(|expiry| expiry.warn_from),
@@ -171,7 +171,7 @@ impl Reporter {
         self.health.replaced.map(|replaced| replaced.expires.max(replaced.since) + EXPIRED_VARIABLE_MAX)
     }
 
-    pub(super) fn report(&self, now: Time) -> Report {
+    pub(crate) fn report(&self, now: Time) -> Report {
         let seconds_until = |at: Time| u32::try_from(at.saturating_sub(now).as_secs()).unwrap_or(u32::MAX);
         let Health { expiry, replaced, .. } = self.health;
         let mut report = Report::default();

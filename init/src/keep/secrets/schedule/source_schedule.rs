@@ -34,7 +34,7 @@ const LAST_RESORT_PART: u32 = 15;
 const UNWRITABLE_PART: u32 = 12;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::keep) enum Outcome {
+pub(crate) enum Outcome {
     /// The files have the values now.
     Delivered(Lifetime<LeaseId>),
     /// The files still have the last values.
@@ -45,26 +45,26 @@ pub(in crate::keep) enum Outcome {
 /// What `ready` and the next start of `keep` must know about a source.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(in crate::keep) struct SourceRecord {
+pub(crate) struct SourceRecord {
     /// `None`: never, or when the lease demands it.
-    pub(in crate::keep) read_at: Option<Time>,
+    pub(crate) read_at: Option<Time>,
     /// `None`: the values do not expire.
-    pub(in crate::keep) valid_until: Option<Time>,
+    pub(crate) valid_until: Option<Time>,
     /// The lease of the values in the files.
-    pub(in crate::keep) current: Option<LeaseRecord>,
+    pub(crate) current: Option<LeaseRecord>,
     /// The oldest first.
-    pub(in crate::keep) replaced: Vec<LeaseRecord>,
+    pub(crate) replaced: Vec<LeaseRecord>,
     /// The first scheduled rotation that has not been seen yet. Commit 43b6d7f ignores it, and does not write it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(in crate::keep) rotation_due: Option<Time>,
+    pub(crate) rotation_due: Option<Time>,
     /// The values that were replaced first, if they expire, and their lease. Version 0.4.0 ignores it, and does not write it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(in crate::keep) first_replaced: Option<(Replaced, Option<LeaseId>)>,
+    pub(crate) first_replaced: Option<(Replaced, Option<LeaseId>)>,
 }
 
 impl SourceRecord {
     /// The state file does not have the source.
-    pub(in crate::keep) const UNKNOWN: Self = Self {
+    pub(crate) const UNKNOWN: Self = Self {
         read_at: Some(Time::ZERO),
         valid_until: None,
         current: None,
@@ -73,16 +73,16 @@ impl SourceRecord {
         first_replaced: None,
     };
 
-    pub(in crate::keep) fn leases(&self) -> impl Iterator<Item = &LeaseRecord> {
+    pub(crate) fn leases(&self) -> impl Iterator<Item = &LeaseRecord> {
         self.replaced.iter().chain(&self.current)
     }
 
-    pub(in crate::keep) fn leases_mut(&mut self) -> impl Iterator<Item = &mut LeaseRecord> {
+    pub(crate) fn leases_mut(&mut self) -> impl Iterator<Item = &mut LeaseRecord> {
         self.replaced.iter_mut().chain(&mut self.current)
     }
 
     /// After a read that `token` started at `asked`. `interval` includes the jitter.
-    pub(in crate::keep) fn new(lifetime: Lifetime<LeaseId>, asked: Time, token: TokenId, interval: Duration) -> Self {
+    pub(crate) fn new(lifetime: Lifetime<LeaseId>, asked: Time, token: TokenId, interval: Duration) -> Self {
         let mut record = Self { read_at: None, ..Self::UNKNOWN };
         match lifetime {
             Lifetime::Pinned => {}

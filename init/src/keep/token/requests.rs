@@ -7,11 +7,11 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 
-use super::events::Event;
-use super::token::Answer;
+use super::schedule::Answer;
 use crate::context::Context;
 use crate::exit::{Cause, ExitError};
 use crate::files::token_file;
+use crate::keep::events::Event;
 use crate::log;
 use crate::login::approle::push_handler::PushHandler;
 use crate::login::approle::{call, server};
@@ -31,26 +31,26 @@ static HAS_LIMITED_USES: AtomicBool = AtomicBool::new(false);
 /// A lookup of the token is denied, and no proxy has closed the other way to check it.
 static AVOID_LOOKUP: AtomicBool = AtomicBool::new(false);
 
-pub(super) fn has_limited_uses() -> bool {
+pub(crate) fn has_limited_uses() -> bool {
     HAS_LIMITED_USES.load(Ordering::Relaxed)
 }
 
-pub(super) fn note_uses(are_limited: bool) {
+pub(crate) fn note_uses(are_limited: bool) {
     HAS_LIMITED_USES.fetch_or(are_limited, Ordering::Relaxed);
 }
 
 /// One request with one token.
-pub(super) struct TokenRequest {
-    pub(super) context: Arc<Context>,
-    pub(super) vault_addr: String,
-    pub(super) token: Secret,
+pub(crate) struct TokenRequest {
+    pub(crate) context: Arc<Context>,
+    pub(crate) vault_addr: String,
+    pub(crate) token: Secret,
     /// For the log: "the token" or "a replaced token".
-    pub(super) name: &'static str,
-    pub(super) deadline: Instant,
+    pub(crate) name: &'static str,
+    pub(crate) deadline: Instant,
 }
 
 impl TokenRequest {
-    pub(super) async fn renew(self) -> Answer {
+    pub(crate) async fn renew(self) -> Answer {
         let renewed = async { self.vault()?.renew_self(&self.token.0, self.deadline).await };
         match renewed.await {
             Ok(renewal) => {
@@ -63,7 +63,7 @@ impl TokenRequest {
         }
     }
 
-    pub(super) async fn lookup(self) -> Answer {
+    pub(crate) async fn lookup(self) -> Answer {
         self.try_lookup().await.unwrap_or_else(|error| self.failed("check", &error))
     }
 
@@ -89,7 +89,7 @@ impl TokenRequest {
     }
 
     /// Returns whether the token no longer works. A failure does not fail the pod: the token expires by itself.
-    pub(super) async fn revoke(self) -> bool {
+    pub(crate) async fn revoke(self) -> bool {
         let revoked = async {
             let mut vault = self.vault()?;
             let Err(failed) = vault.revoke_self(&self.token.0, self.deadline).await else { return Ok(()) };
@@ -116,7 +116,7 @@ impl TokenRequest {
         false
     }
 
-    pub(super) fn about_lease<'a>(&'a self, namespace: &'a str, id: &'a str) -> LeaseRequest<'a> {
+    pub(crate) fn about_lease<'a>(&'a self, namespace: &'a str, id: &'a str) -> LeaseRequest<'a> {
         LeaseRequest { token: &self.token.0, namespace, id, deadline: self.deadline }
     }
 
@@ -127,14 +127,14 @@ impl TokenRequest {
     }
 
     /// A new client for each request: the files may have changed, and no connection should stay open for hours.
-    pub(super) fn vault(&self) -> Result<Vault, VaultError> {
+    pub(crate) fn vault(&self) -> Result<Vault, VaultError> {
         let bundle = self.context.vault_cas().or_else(|| token_file::read_cas(&self.context.config.credentials_path));
         client(&self.context, &self.vault_addr, bundle.as_deref())
     }
 }
 
 /// A client with the namespace and the server name of the latest login.
-pub(super) fn client(context: &Context, address: &str, bundle: Option<&[u8]>) -> Result<Vault, VaultError> {
+pub(crate) fn client(context: &Context, address: &str, bundle: Option<&[u8]>) -> Result<Vault, VaultError> {
     let config = &context.config;
     let permanent = |why: String| VaultError::Permanent(why.into());
     let endpoint = Endpoint::parse(address).map_err(|why| permanent(why.to_string()))?;
@@ -142,7 +142,7 @@ pub(super) fn client(context: &Context, address: &str, bundle: Option<&[u8]>) ->
     Vault::new(config, endpoint, bundle, &options, None).map_err(|why| permanent(why.to_string()))
 }
 
-pub(super) fn classify(error: &VaultError) -> Answer {
+pub(crate) fn classify(error: &VaultError) -> Answer {
     match error {
         _ if error.contains(&TOKEN_IS_UNKNOWN) => Answer::Unknown,
         _ if error.contains(&PAST_MAX_TTL) => Answer::Refused,
@@ -154,7 +154,7 @@ pub(super) fn classify(error: &VaultError) -> Answer {
 }
 
 /// Logs in with the service account once.
-pub(super) async fn log_in(login: Arc<ServiceAccountLogin>, limit: Duration) -> Result<Event, ExitError> {
+pub(crate) async fn log_in(login: Arc<ServiceAccountLogin>, limit: Duration) -> Result<Event, ExitError> {
     let (failure, retry_after) = match login.once(Instant::now() + limit).await {
         Ok(_) => return Ok(Event::CallEnded { retry_after: Duration::ZERO }),
         Err(LoginError::Unavailable(failure, error)) => (failure, error.retry_after()),
@@ -168,7 +168,7 @@ pub(super) async fn log_in(login: Arc<ServiceAccountLogin>, limit: Duration) -> 
 }
 
 /// Calls the controller once. `limit` and `stop` apply until the push starts, which must not be cancelled.
-pub(super) async fn call(
+pub(crate) async fn call(
     handler: Arc<PushHandler>,
     limit: Duration,
     mut stop: watch::Receiver<bool>,

@@ -8,15 +8,15 @@ use std::time::Duration;
 use crate::clock::Time;
 
 /// For the answer to the first report.
-pub(super) const FIRST_ANSWER_MAX: Duration = Duration::from_secs(10);
+pub(crate) const FIRST_ANSWER_MAX: Duration = Duration::from_secs(10);
 
 /// After the last answer that says so. Two reports may get lost.
 const CONFIRMED_FOR: Duration = Duration::from_secs(90);
 
 /// Enough for a rollout of ten pods that take three minutes each.
-pub(super) const HOLD_MAX: Duration = Duration::from_secs(1_800);
+pub(crate) const HOLD_MAX: Duration = Duration::from_secs(1_800);
 
-pub(super) struct Hold {
+pub(crate) struct Hold {
     /// Without a confirmation.
     first_wait: Duration,
     outdated_since: Option<Time>,
@@ -24,11 +24,11 @@ pub(super) struct Hold {
 }
 
 impl Hold {
-    pub(super) fn new(first_wait: Duration) -> Self {
+    pub(crate) fn new(first_wait: Duration) -> Self {
         Self { first_wait, outdated_since: None, until: Time::ZERO }
     }
 
-    pub(super) fn step(&mut self, is_outdated: bool, now: Time) {
+    pub(crate) fn step(&mut self, is_outdated: bool, now: Time) {
         if !is_outdated {
             self.outdated_since = None;
         } else if self.outdated_since.is_none() {
@@ -38,18 +38,18 @@ impl Hold {
     }
 
     /// The controller has said whether a restart is under way.
-    pub(super) fn answered(&mut self, is_under_way: bool, now: Time) {
+    pub(crate) fn answered(&mut self, is_under_way: bool, now: Time) {
         if let Some(since) = self.outdated_since {
             self.until = if is_under_way { (now + CONFIRMED_FOR).min(since + HOLD_MAX) } else { now };
         }
     }
 
     /// When it ends. `None`: the next change starts it.
-    pub(super) fn end(&self) -> Option<Time> {
+    pub(crate) fn end(&self) -> Option<Time> {
         self.outdated_since.map(|_| self.until)
     }
 
-    pub(super) fn is_active(&self, now: Time) -> bool {
+    pub(crate) fn is_active(&self, now: Time) -> bool {
         self.end().is_none_or(|end| now < end)
     }
 }

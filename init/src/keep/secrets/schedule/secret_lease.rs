@@ -17,18 +17,18 @@ const REFUSED_PART: u32 = 6;
 
 /// Stands for a `lease_id`, which only the driver has.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(in crate::keep) struct LeaseId(pub(in crate::keep) u32);
+pub(crate) struct LeaseId(pub(crate) u32);
 
 /// What the next start of `keep` must know about a lease.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(in crate::keep) struct LeaseRecord {
-    pub(in crate::keep) id: LeaseId,
+pub(crate) struct LeaseRecord {
+    pub(crate) id: LeaseId,
     /// `None`: the lease or its token has expired or was revoked.
-    pub(in crate::keep) owner: Option<TokenId>,
-    pub(in crate::keep) length: Duration,
-    pub(in crate::keep) expires: Time,
-    pub(in crate::keep) is_renewable: bool,
+    pub(crate) owner: Option<TokenId>,
+    pub(crate) length: Duration,
+    pub(crate) expires: Time,
+    pub(crate) is_renewable: bool,
 }
 
 pub(super) struct SecretLease {

@@ -10,7 +10,7 @@ use tokio::time::{Instant, sleep};
 use wire::proof::VAULT_FILE;
 
 use super::requests::client;
-use super::token::REQUEST_MAX;
+use super::schedule::REQUEST_MAX;
 use crate::config::LoginMethod;
 use crate::context::Context;
 use crate::files::token_file;
@@ -19,7 +19,7 @@ use crate::log;
 /// The kubelet needs a minute or two to update a volume, so this adds little.
 const READ_INTERVAL: Duration = Duration::from_secs(10);
 
-pub(super) async fn follow(context: Arc<Context>) {
+pub(crate) async fn follow(context: Arc<Context>) {
     let mut has_logged = false;
     loop {
         let result = Box::pin(copy_if_changed(&context)).await;

@@ -9,7 +9,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use zeroize::Zeroizing;
 
-use super::token::{Record, TokenId};
+use super::schedule::{Record, TokenId};
 use crate::clock::{Clocks, FOREVER, Time};
 use crate::context::Context;
 use crate::exit::ExitError;
@@ -31,7 +31,7 @@ struct State {
     tokens: Vec<(Secret, Record)>,
 }
 
-pub(super) struct TokenStore {
+pub(crate) struct TokenStore {
     context: Arc<Context>,
     /// From the latest login. It applies to all tokens.
     vault_addr: String,
@@ -41,7 +41,7 @@ pub(super) struct TokenStore {
 
 impl TokenStore {
     /// Returns the tokens of the last start too. Fails if `keep` could not replace the files later.
-    pub(super) fn open(context: Arc<Context>, now: Clocks) -> Result<(Self, Vec<Record>), ExitError> {
+    pub(crate) fn open(context: Arc<Context>, now: Clocks) -> Result<(Self, Vec<Record>), ExitError> {
         for name in token_file::NAMES.into_iter().chain([STATE]) {
             context.directory.check_replaceable(name)?;
         }
@@ -71,25 +71,25 @@ impl TokenStore {
         Ok((store, records))
     }
 
-    pub(super) fn vault_addr(&self) -> &str {
+    pub(crate) fn vault_addr(&self) -> &str {
         &self.vault_addr
     }
 
-    pub(super) fn secret(&self, id: TokenId) -> Option<&Secret> {
+    pub(crate) fn secret(&self, id: TokenId) -> Option<&Secret> {
         self.secrets.iter().find(|(other, _)| *other == id).map(|(_, secret)| secret)
     }
 
-    pub(super) fn read_file(&self) -> io::Result<TokenFile> {
+    pub(crate) fn read_file(&self) -> io::Result<TokenFile> {
         token_file::read(&self.context.config.credentials_path)
     }
 
     /// Which known token is in the file.
-    pub(super) fn id_in_file(&self) -> Option<TokenId> {
+    pub(crate) fn id_in_file(&self) -> Option<TokenId> {
         self.id_of(&self.read_file().ok()?.client_token)
     }
 
     /// Reads the file again, and returns its token if that is new.
-    pub(super) fn new_token(&mut self, now: Time) -> Option<Record> {
+    pub(crate) fn new_token(&mut self, now: Time) -> Option<Record> {
         let file = self.read_file().ok()?;
         let (length, expires) = lease_of(&file, now);
         self.vault_addr = file.vault_addr;
@@ -109,7 +109,7 @@ impl TokenStore {
     }
 
     /// Removes the token from the application's files, unless a push has replaced it. Returns whether it did.
-    pub(super) fn remove(&self, id: TokenId) -> Result<bool, ExitError> {
+    pub(crate) fn remove(&self, id: TokenId) -> Result<bool, ExitError> {
         let is_in_file = self.id_in_file() == Some(id);
         if is_in_file {
             token_file::remove(&self.context.directory, self.context.config.bare_token)?;
@@ -117,7 +117,7 @@ impl TokenStore {
         Ok(is_in_file)
     }
 
-    pub(super) fn save(&mut self, records: &[Record], now: Clocks) -> Result<(), ExitError> {
+    pub(crate) fn save(&mut self, records: &[Record], now: Clocks) -> Result<(), ExitError> {
         self.secrets.retain(|(id, _)| records.iter().any(|record| record.id == *id));
         if records.is_empty() {
             return self.context.directory.remove(STATE);
@@ -131,7 +131,7 @@ impl TokenStore {
         self.context.directory.write_private(STATE, &content)
     }
 
-    pub(super) fn id_of(&self, token: &Secret) -> Option<TokenId> {
+    pub(crate) fn id_of(&self, token: &Secret) -> Option<TokenId> {
         self.secrets.iter().find(|(_, secret)| secret.0 == token.0).map(|(id, _)| *id)
     }
 
@@ -144,7 +144,7 @@ impl TokenStore {
 }
 
 /// The length and the expiry of the login's lease.
-pub(super) fn lease_of(file: &TokenFile, now: Time) -> (Duration, Time) {
+pub(crate) fn lease_of(file: &TokenFile, now: Time) -> (Duration, Time) {
     let length = if file.lease_duration == 0 { FOREVER } else { Duration::from_secs(file.lease_duration.into()) };
     (length, (now + length).saturating_sub(file.age))
 }

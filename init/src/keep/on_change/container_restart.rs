@@ -5,43 +5,43 @@
 
 use std::time::Duration;
 
-use super::health::{Health, Replaced};
-use super::reporter::MERGE_TIME;
-use super::retry::{Jitter, Retry};
-use super::schedule::CALL_INTERVAL;
 use crate::clock::Time;
+use crate::keep::health::{Health, Replaced};
+use crate::keep::report::reporter::MERGE_TIME;
+use crate::keep::retry::{Jitter, Retry};
+use crate::keep::secrets::schedule::CALL_INTERVAL;
 
 /// Replicas do not coordinate, so each waits a random part of it.
 const WAIT_MAX: Duration = Duration::from_secs(60);
 
 /// Between two restarts. The kubelet has no back-off for them.
-pub(super) const INTERVAL_MIN: Duration = Duration::from_secs(60);
+pub(crate) const INTERVAL_MIN: Duration = Duration::from_secs(60);
 
 /// After the kubelet has restarted only `keep`. More exits would put `keep` into its back-off.
-pub(super) const INTERVAL_AFTER_MISS: Duration = Duration::from_secs(3_600);
+pub(crate) const INTERVAL_AFTER_MISS: Duration = Duration::from_secs(3_600);
 
 /// For the check of the login.
 const CHECK_MAX: Duration = Duration::from_secs(30);
 
 #[derive(Clone, Copy, Default)]
-pub(super) struct Situation {
-    pub(super) is_outdated: bool,
-    pub(super) health: Health,
+pub(crate) struct Situation {
+    pub(crate) is_outdated: bool,
+    pub(crate) health: Health,
     /// When a call has last brought a token, if the init container may have to call too.
-    pub(super) called: Option<Time>,
+    pub(crate) called: Option<Time>,
     /// The start of the oldest finished read of a secret that does not expire.
-    pub(super) read_since: Time,
+    pub(crate) read_since: Time,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Step {
+pub(crate) enum Step {
     /// Read the secrets that were last read before this time.
     Read(Time),
     CheckLogin(Duration),
     Exit,
 }
 
-pub(super) struct ContainerRestart {
+pub(crate) struct ContainerRestart {
     not_before: Time,
     /// This pod's part of the wait, in thousandths.
     wait_part: u32,
@@ -55,7 +55,7 @@ pub(super) struct ContainerRestart {
 }
 
 impl ContainerRestart {
-    pub(super) fn new(not_before: Time, seed: u64) -> Self {
+    pub(crate) fn new(not_before: Time, seed: u64) -> Self {
         Self {
             not_before,
             wait_part: (seed % 1_000) as u32,
@@ -68,7 +68,7 @@ impl ContainerRestart {
         }
     }
 
-    pub(super) fn step(&mut self, situation: Situation, now: Time) -> Option<Step> {
+    pub(crate) fn step(&mut self, situation: Situation, now: Time) -> Option<Step> {
         self.situation = situation;
         self.outdated_since = situation.is_outdated.then(|| self.outdated_since.unwrap_or(now));
         if !situation.is_outdated || situation.health.failure.is_some() {
@@ -89,7 +89,7 @@ impl ContainerRestart {
         Some(Step::CheckLogin(self.check.start(now, None, CHECK_MAX)))
     }
 
-    pub(super) fn on_login_checked(&mut self, works: bool, now: Time) {
+    pub(crate) fn on_login_checked(&mut self, works: bool, now: Time) {
         self.login_works = works && self.started.is_some();
         self.started = None;
         if works {
@@ -100,12 +100,12 @@ impl ContainerRestart {
     }
 
     /// Whether the application's credentials need a warning, because the restart has not come in time.
-    pub(super) fn is_late(&self, now: Time) -> bool {
+    pub(crate) fn is_late(&self, now: Time) -> bool {
         self.situation.health.replaced.is_some_and(|replaced| half_time(replaced) <= now)
     }
 
     /// `now`: the time of the last step.
-    pub(super) fn wake_at(&self, now: Time) -> Option<Time> {
+    pub(crate) fn wake_at(&self, now: Time) -> Option<Time> {
         let times = [self.due(), self.situation.health.replaced.map(half_time)];
         times.into_iter().flatten().filter(|at| now < *at).min()
     }

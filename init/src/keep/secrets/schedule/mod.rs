@@ -9,29 +9,29 @@ mod source_schedule;
 
 use std::time::Duration;
 
-pub(super) use self::secret_lease::LeaseId;
+pub(crate) use self::secret_lease::LeaseId;
 use self::source_schedule::SourceSchedule;
-pub(super) use self::source_schedule::{Outcome, SourceRecord};
-use super::health::Health;
-use super::retry::Jitter;
-use super::token::{Answer, TokenId, Tokens};
+pub(crate) use self::source_schedule::{Outcome, SourceRecord};
 use crate::clock::Time;
+use crate::keep::health::Health;
+use crate::keep::retry::Jitter;
+use crate::keep::token::{Answer, TokenId, Tokens};
 use crate::secrets::plan::Usage;
 
 /// A sixth of it is the 5 s in which `keep` recovers from an outage.
-pub(super) const TTL_MIN: Duration = Duration::from_secs(30);
+pub(crate) const TTL_MIN: Duration = Duration::from_secs(30);
 
 /// The controller gives a pod one secret_id in this time.
-pub(super) const CALL_INTERVAL: Duration = Duration::from_secs(60);
+pub(crate) const CALL_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Reads of values that do not expire, at one time. Each has its own connection. The others never wait for them.
 const READS_MAX: usize = 4;
 
 /// The index of a source.
-pub(super) type SourceId = usize;
+pub(crate) type SourceId = usize;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum SecretEvent {
+pub(crate) enum SecretEvent {
     Read(SourceId, Outcome),
     /// [`Answer::Unknown`]: the lease or its token does not exist.
     Renewed(SourceId, LeaseId, Answer),
@@ -40,7 +40,7 @@ pub(super) enum SecretEvent {
 
 /// Each `Duration` is a time limit.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum SecretAction {
+pub(crate) enum SecretAction {
     /// Read the source, and update its files.
     Read(SourceId, TokenId, Duration),
     Renew(SourceId, LeaseId, TokenId, Duration),
@@ -52,7 +52,7 @@ pub(super) enum SecretAction {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum SecretNotice {
+pub(crate) enum SecretNotice {
     Expired,
     /// The TTL of the lease or of its token is below [`TTL_MIN`].
     ShortTtl,
@@ -64,7 +64,7 @@ pub(super) enum SecretNotice {
 
 impl SecretAction {
     /// The token of which it spends a use. With `token_num_uses`, the driver leaves a check out.
-    pub(super) fn spends(&self) -> Option<TokenId> {
+    pub(crate) fn spends(&self) -> Option<TokenId> {
         match self {
             Self::Read(_, token, _) | Self::Renew(_, _, token, _) => Some(*token),
             Self::Check(..) | Self::Save(_) | Self::Log(..) => None,
@@ -78,7 +78,7 @@ fn has_use(id: TokenId, tokens: Tokens, actions: &[SecretAction]) -> bool {
     tokens.get(id).is_some_and(|token| spent < token.spare_uses())
 }
 
-pub(super) struct Schedule {
+pub(crate) struct Schedule {
     sources: Vec<SourceSchedule>,
     saved: Vec<SourceRecord>,
     refresh_interval: Duration,
@@ -86,7 +86,7 @@ pub(super) struct Schedule {
     check_interval: Duration,
     can_call: bool,
     /// When the last call brought a token.
-    pub(super) called: Option<Time>,
+    pub(crate) called: Option<Time>,
     /// What was logged about the configuration. Each notice is logged once.
     notices: Vec<SecretNotice>,
     jitter: Jitter,
@@ -94,7 +94,7 @@ pub(super) struct Schedule {
 
 impl Schedule {
     /// `saved`: from the init container, or the last [`SecretAction::Save`] of an earlier start.
-    pub(super) fn new(
+    pub(crate) fn new(
         saved: Vec<SourceRecord>,
         refresh_interval: Duration,
         can_call: bool,
@@ -107,18 +107,18 @@ impl Schedule {
         Self { sources, saved, refresh_interval, check_interval, can_call, called: None, notices: Vec::new(), jitter }
     }
 
-    pub(super) fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.sources.is_empty()
     }
 
     /// Whether a lease would end with this token.
-    pub(super) fn depends_on(&self, token: TokenId) -> bool {
+    pub(crate) fn depends_on(&self, token: TokenId) -> bool {
         let mut leases = self.sources.iter().flat_map(SourceSchedule::leases);
         leases.any(|lease| lease.owner == Some(token))
     }
 
     /// Returns whether the tokens need a check: a revocation or a new address of Vault may be the cause of an error.
-    pub(super) fn apply(&mut self, event: SecretEvent, now: Time) -> bool {
+    pub(crate) fn apply(&mut self, event: SecretEvent, now: Time) -> bool {
         let answer = match event {
             SecretEvent::Read(id, outcome) => {
                 self.sources[id].on_read_finished(outcome, now, self.refresh_interval, &mut self.jitter);
@@ -142,45 +142,45 @@ impl Schedule {
     }
 
     /// The init container has just fetched the leases of this token.
-    pub(super) fn delay_first_renewals(&mut self, owner: TokenId, check_interval: Duration) {
+    pub(crate) fn delay_first_renewals(&mut self, owner: TokenId, check_interval: Duration) {
         let leases = self.sources.iter_mut().flat_map(SourceSchedule::leases_mut);
         for lease in leases.filter(|lease| lease.owner == Some(owner)) {
             lease.lease.delay_first_renewal(check_interval, &mut self.jitter);
         }
     }
 
-    pub(super) fn retry_after_call(&mut self, now: Time) {
+    pub(crate) fn retry_after_call(&mut self, now: Time) {
         self.called = Some(now);
         self.sources.iter_mut().for_each(SourceSchedule::retry_after_call);
     }
 
-    pub(super) fn clock_jumped(&mut self, now: Time) {
+    pub(crate) fn clock_jumped(&mut self, now: Time) {
         self.sources.iter_mut().for_each(|source| source.clock_jumped(now));
     }
 
     /// Each reason to call the controller: from when it applies, and the expiry that the call must prevent.
-    pub(super) fn needs(&self, tokens: Tokens) -> impl Iterator<Item = (Time, Option<Time>)> {
+    pub(crate) fn needs(&self, tokens: Tokens) -> impl Iterator<Item = (Time, Option<Time>)> {
         self.sources.iter().filter_map(move |source| source.needs_call(tokens))
     }
 
-    pub(super) fn read_since(&self) -> Time {
+    pub(crate) fn read_since(&self) -> Time {
         self.sources.iter().filter_map(SourceSchedule::last_finished_read).min().unwrap_or(Time::MAX)
     }
 
-    pub(super) fn read_again(&mut self, since: Time, now: Time) {
+    pub(crate) fn read_again(&mut self, since: Time, now: Time) {
         self.sources.iter_mut().for_each(|source| source.read_again(since, now));
     }
 
-    pub(super) fn reloaded(&mut self, id: SourceId) {
+    pub(crate) fn reloaded(&mut self, id: SourceId) {
         self.sources[id].first_replaced = None;
     }
 
-    pub(super) fn health(&self, tokens: Tokens, usages: &[Usage]) -> Health {
+    pub(crate) fn health(&self, tokens: Tokens, usages: &[Usage]) -> Health {
         let sources = self.sources.iter().zip(usages);
         sources.map(|(source, usage)| source.health(tokens, *usage)).fold(Health::default(), Health::merge)
     }
 
-    pub(super) fn wake_at(&self, tokens: Tokens, now: Time) -> Option<Time> {
+    pub(crate) fn wake_at(&self, tokens: Tokens, now: Time) -> Option<Time> {
         let has_room = self.reads() < READS_MAX;
         let of_source = |source: &SourceSchedule| {
             let renewals = source.leases().filter_map(|lease| Some(lease.renewal()?.0));
@@ -192,7 +192,7 @@ impl Schedule {
     }
 
     /// `is_stopping`: only the state is saved, so that `ready` and the next start know of revoked tokens.
-    pub(super) fn step(&mut self, tokens: Tokens, is_stopping: bool, now: Time) -> Vec<SecretAction> {
+    pub(crate) fn step(&mut self, tokens: Tokens, is_stopping: bool, now: Time) -> Vec<SecretAction> {
         let mut actions = Vec::new();
         for id in 0..self.sources.len() {
             let has_expired = self.sources[id].settle(tokens, now);

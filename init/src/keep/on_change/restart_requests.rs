@@ -7,14 +7,14 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 use wire::report::Report;
 
-use super::requests::TokenRequest;
-use super::token::{Answer, Record};
-use super::token_store::TokenStore;
 use crate::clock::{Clocks, Time};
 use crate::context::Context;
 use crate::controller::leader::{self, LeaderError};
 use crate::exit::ExitError;
 use crate::files::directory::read_file;
+use crate::keep::token::requests::TokenRequest;
+use crate::keep::token::store::TokenStore;
+use crate::keep::token::{Answer, Record};
 use crate::login::service_account::{LoginError, ServiceAccountLogin};
 
 /// In the credentials directory: the Unix time of the last exit for a restart, in seconds.
@@ -26,12 +26,12 @@ const LAST_RESTART_BYTES_MAX: usize = 64;
 /// The new token is not renewed meanwhile.
 const REVOKE_MAX: Duration = Duration::from_secs(3);
 
-pub(super) fn save_restart_time(context: &Context) -> Result<(), ExitError> {
+pub(crate) fn save_restart_time(context: &Context) -> Result<(), ExitError> {
     context.directory.write_private(LAST_RESTART, Clocks::read().wall.as_secs().to_string().as_bytes())
 }
 
 /// When `interval` has passed since the last restart.
-pub(super) fn after_last_restart(context: &Context, interval: Duration, now: Clocks) -> Time {
+pub(crate) fn after_last_restart(context: &Context, interval: Duration, now: Clocks) -> Time {
     let content = read_file(&context.config.credentials_path.join(LAST_RESTART), LAST_RESTART_BYTES_MAX);
     let Some(seconds) = content.ok().and_then(|text| str::from_utf8(&text).ok()?.parse().ok()) else { return now.boot };
     // The wall clock may have been set back since.
@@ -40,7 +40,7 @@ pub(super) fn after_last_restart(context: &Context, interval: Duration, now: Clo
 }
 
 /// After the restart, and not before it: the application uses their leases until it has exited.
-pub(super) async fn revoke_earlier_tokens(context: &Arc<Context>, tokens: &TokenStore, earlier: Vec<Record>) {
+pub(crate) async fn revoke_earlier_tokens(context: &Arc<Context>, tokens: &TokenStore, earlier: Vec<Record>) {
     let mut revocations = JoinSet::new();
     for record in earlier.into_iter().filter(|record| context.config.revoke_token && !record.is_batch) {
         let Some(token) = tokens.secret(record.id) else { continue };
@@ -57,7 +57,7 @@ pub(super) async fn revoke_earlier_tokens(context: &Arc<Context>, tokens: &Token
 }
 
 /// With a real login. The next start revokes its token.
-pub(super) async fn account_can_log_in(login: Arc<ServiceAccountLogin>, limit: Duration) -> Result<(), String> {
+pub(crate) async fn account_can_log_in(login: Arc<ServiceAccountLogin>, limit: Duration) -> Result<(), String> {
     match login.once(Instant::now() + limit).await {
         Ok(_) => Ok(()),
         Err(LoginError::Unavailable(failure, _) | LoginError::Denied(failure) | LoginError::Failed(failure)) => {
@@ -68,7 +68,7 @@ pub(super) async fn account_can_log_in(login: Arc<ServiceAccountLogin>, limit: D
 
 /// Without a call, which would use the pod's `secret_id` of this minute. The leader accepts a report only from a pod that it
 /// would serve.
-pub(super) async fn controller_would_serve(token: TokenRequest, report: Report) -> Result<(), String> {
+pub(crate) async fn controller_would_serve(token: TokenRequest, report: Report) -> Result<(), String> {
     let context = Arc::clone(&token.context);
     // A token may lack the permission for a lookup.
     if !matches!(token.lookup().await, Answer::Valid(_) | Answer::Forbidden | Answer::Refused) {

@@ -21,7 +21,7 @@ const INTERVAL: Duration = Duration::from_secs(2);
 type Version = BTreeSet<(OsString, u64)>;
 
 #[derive(Default)]
-pub(super) struct Edits {
+pub(crate) struct Edits {
     /// In the order of the plan's volumes.
     copies: Vec<Followed>,
     next_at: Time,
@@ -35,24 +35,24 @@ struct Followed {
 }
 
 impl Edits {
-    pub(super) fn open(plan: Option<&Plan>) -> Result<Self, ExitError> {
+    pub(crate) fn open(plan: Option<&Plan>) -> Result<Self, ExitError> {
         let Some(resolved) = plan.and_then(|plan| plan.resolved.as_ref()) else { return Ok(Self::default()) };
         let follow = |objects| Followed { objects, version: None, is_refused: false };
         let copies = resolved.object_paths(&variables::get)?.into_iter().map(follow).collect();
         Ok(Self { copies, next_at: Time::ZERO })
     }
 
-    pub(super) fn wake_at(&self) -> Option<Time> {
+    pub(crate) fn wake_at(&self) -> Option<Time> {
         (!self.copies.is_empty()).then_some(self.next_at)
     }
 
     /// A copy keeps an earlier text than its object has.
-    pub(super) fn has_refused_one(&self) -> bool {
+    pub(crate) fn has_refused_one(&self) -> bool {
         self.copies.iter().any(|copy| copy.is_refused)
     }
 
     /// Returns whether a file has changed.
-    pub(super) fn step(&mut self, volumes: &Volumes, now: Time) -> bool {
+    pub(crate) fn step(&mut self, volumes: &Volumes, now: Time) -> bool {
         let Some(resolved) = volumes.plan.resolved.as_ref().filter(|_| self.next_at <= now) else { return false };
         self.next_at = now + INTERVAL;
         let mut has_changed = false;

@@ -11,12 +11,8 @@ use wire::warning::Warning;
 
 use super::application::{Application, Observation};
 use super::container_restart::{ContainerRestart, INTERVAL_AFTER_MISS, INTERVAL_MIN, Situation, Step};
-use super::decisions::Machine;
-use super::events::Event;
-use super::health::Health;
 use super::hold::{FIRST_ANSWER_MAX, HOLD_MAX, Hold};
 use super::reload::Reload;
-use super::reporter::{ReportAnswer, Reporter, Warnings};
 use super::restart_requests;
 use crate::clock::{Clocks, Time};
 use crate::config::{LoginMethod, OnChange};
@@ -24,6 +20,10 @@ use crate::context::Context;
 use crate::controller::identity_volume::IdentityVolume;
 use crate::controller::leader::{self, LeaderError};
 use crate::exit::{Cause, ExitError};
+use crate::keep::decisions::Machine;
+use crate::keep::events::Event;
+use crate::keep::health::Health;
+use crate::keep::report::reporter::{ReportAnswer, Reporter, Warnings};
 use crate::log;
 use crate::secrets::plan::Usage;
 use crate::secrets::write_files::Volumes;
@@ -35,7 +35,7 @@ const READ_AGAIN_AFTER: Duration = Duration::from_secs(25);
 const WARN_FOR: Duration = Duration::from_secs(60);
 
 /// What the driver must do for the notifier.
-pub(super) enum Need {
+pub(crate) enum Need {
     Event(Event),
     /// With [`Notifier::check_login`], within this time.
     CheckLogin(Duration),
@@ -50,7 +50,7 @@ enum Completed {
     LoginCheck(Result<(), String>),
 }
 
-pub(super) struct Notifier {
+pub(crate) struct Notifier {
     context: Arc<Context>,
     application: Application,
     reporter: Reporter,
@@ -75,7 +75,7 @@ pub(super) struct Notifier {
 
 impl Notifier {
     /// Before the first read.
-    pub(super) fn open(context: Arc<Context>, volumes: Option<&Volumes>, seed: u64) -> Result<Self, ExitError> {
+    pub(crate) fn open(context: Arc<Context>, volumes: Option<&Volumes>, seed: u64) -> Result<Self, ExitError> {
         let application = Application::open(Arc::clone(&context), volumes)?;
         let mut first_wait = FIRST_ANSWER_MAX;
         let mut container_restart = None;
@@ -113,12 +113,12 @@ impl Notifier {
     }
 
     /// Whether a read that starts now must keep new KV values out of the files.
-    pub(super) fn holds_back(&self, now: Time) -> bool {
+    pub(crate) fn holds_back(&self, now: Time) -> bool {
         self.context.restarts_on_change() && self.hold.is_active(now)
     }
 
     /// After each read of a secret, and after each edit of an object.
-    pub(super) fn on_read(&mut self, observation: Option<Observation>, volumes: Option<&Volumes>) {
+    pub(crate) fn on_read(&mut self, observation: Option<Observation>, volumes: Option<&Volumes>) {
         self.application.on_read(observation, volumes);
         let places = volumes.map(Volumes::fragile_places).unwrap_or_default();
         for place in places.iter().filter(|place| !self.fragile_places.contains(place)) {
@@ -129,12 +129,12 @@ impl Notifier {
     }
 
     /// Vault has returned an older version of a KV secret than before.
-    pub(super) fn on_rollback(&mut self) {
+    pub(crate) fn on_rollback(&mut self) {
         self.rolled_back_until = self.now + WARN_FOR;
     }
 
     /// Starts the requests that are due.
-    pub(super) fn step(&mut self, machine: &Machine, edit_refused: bool, now: Time) -> Vec<Need> {
+    pub(crate) fn step(&mut self, machine: &Machine, edit_refused: bool, now: Time) -> Vec<Need> {
         self.now = now;
         self.reporter.warnings = Warnings {
             edit_refused,
@@ -240,15 +240,15 @@ impl Notifier {
     }
 
     /// What the leader knows already. Sending it again changes nothing.
-    pub(super) fn current_report(&self) -> Report {
+    pub(crate) fn current_report(&self) -> Report {
         self.reporter.report(self.now)
     }
 
-    pub(super) fn check_login(&mut self, check: impl Future<Output = Result<(), String>> + Send + 'static) {
+    pub(crate) fn check_login(&mut self, check: impl Future<Output = Result<(), String>> + Send + 'static) {
         self.requests.spawn(Box::pin(async move { Completed::LoginCheck(check.await) }));
     }
 
-    pub(super) fn wake_at(&self) -> Option<Time> {
+    pub(crate) fn wake_at(&self) -> Option<Time> {
         let times = [
             self.reporter.wake_at(self.now),
             self.reload.wake_at(),
@@ -260,7 +260,7 @@ impl Notifier {
     }
 
     /// Waits for the end of a request. `None`: none is under way.
-    pub(super) async fn next_answer(&mut self, clock: fn() -> Time) -> Option<Result<(), JoinError>> {
+    pub(crate) async fn next_answer(&mut self, clock: fn() -> Time) -> Option<Result<(), JoinError>> {
         Some(self.requests.join_next().await?.map(|completed| match completed {
             Completed::Report(report, result) => self.on_report_finished(&report, result, clock()),
             Completed::Reload(version, result) => self.on_reload_finished(version, result, clock()),

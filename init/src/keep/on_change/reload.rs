@@ -2,27 +2,27 @@
 
 use std::time::Duration;
 
-use super::reporter::MERGE_TIME;
-use super::retry::{Jitter, Retry};
 use crate::clock::Time;
+use crate::keep::report::reporter::MERGE_TIME;
+use crate::keep::retry::{Jitter, Retry};
 
 /// For one request. Prometheus answers only when it has read all its files.
 const REQUEST_MAX: Duration = Duration::from_secs(30);
 
-pub(super) struct Reload {
+pub(crate) struct Reload {
     due: Option<Time>,
     retry: Retry,
     jitter: Jitter,
 }
 
 impl Reload {
-    pub(super) fn new(seed: u64) -> Self {
+    pub(crate) fn new(seed: u64) -> Self {
         Self { due: None, retry: Retry::default(), jitter: Jitter(seed) }
     }
 
     /// `outdated`: the files have changed since the start of the last request that the application accepted. Returns the
     /// time limit of a request that must start now.
-    pub(super) fn step(&mut self, outdated: bool, now: Time) -> Option<Duration> {
+    pub(crate) fn step(&mut self, outdated: bool, now: Time) -> Option<Duration> {
         self.due = outdated.then(|| self.due.unwrap_or(now + MERGE_TIME));
         if self.wake_at().is_none_or(|at| now < at) {
             return None;
@@ -30,7 +30,7 @@ impl Reload {
         Some(self.retry.start(now, None, REQUEST_MAX))
     }
 
-    pub(super) fn answered(&mut self, is_accepted: bool, now: Time) {
+    pub(crate) fn answered(&mut self, is_accepted: bool, now: Time) {
         if is_accepted {
             self.retry.succeed();
             self.due = None;
@@ -39,11 +39,11 @@ impl Reload {
         }
     }
 
-    pub(super) fn is_failing(&self) -> bool {
+    pub(crate) fn is_failing(&self) -> bool {
         self.retry.is_failing()
     }
 
-    pub(super) fn wake_at(&self) -> Option<Time> {
+    pub(crate) fn wake_at(&self) -> Option<Time> {
         Some(self.due?.max(self.retry.earliest(None)?))
     }
 }

@@ -5,16 +5,16 @@ use std::sync::Arc;
 
 use tokio::task::{JoinError, JoinSet};
 
-use super::application::Observation;
-use super::requests::{TokenRequest, classify, has_limited_uses};
 use super::schedule::{CALL_INTERVAL, LeaseId, Outcome, SecretEvent, SecretNotice, SourceId, SourceRecord, TTL_MIN};
-use super::secret_state::{LeaseIds, State};
-use super::token::Answer;
-use super::token_store::TokenStore;
+use super::state::{LeaseIds, State};
 use crate::clock::Clocks;
 use crate::context::Context;
 use crate::exit::{Cause, ExitError};
 use crate::files::SECRET_STATE;
+use crate::keep::on_change::application::Observation;
+use crate::keep::token::Answer;
+use crate::keep::token::requests::{TokenRequest, classify, has_limited_uses};
+use crate::keep::token::store::TokenStore;
 use crate::log;
 use crate::secrets::plan::{Plan, Usage};
 use crate::secrets::read_vault::lifetime::Lifetime;
@@ -49,13 +49,13 @@ enum Completed {
 }
 
 /// What a request has shown, for the machine and for the notifier.
-pub(super) struct Finished {
-    pub(super) event: SecretEvent,
-    pub(super) observation: Option<Observation>,
-    pub(super) is_rolled_back: bool,
+pub(crate) struct Finished {
+    pub(crate) event: SecretEvent,
+    pub(crate) observation: Option<Observation>,
+    pub(crate) is_rolled_back: bool,
 }
 
-pub(super) struct SecretDriver {
+pub(crate) struct SecretDriver {
     shared: Arc<Shared>,
     leases: LeaseIds,
     versions: BTreeMap<String, KvVersion>,
@@ -64,7 +64,7 @@ pub(super) struct SecretDriver {
 
 impl SecretDriver {
     /// Returns a record for each source too. `tokens` must know the token in the file.
-    pub(super) fn open(
+    pub(crate) fn open(
         context: &Context,
         plan: Arc<Plan>,
         tokens: &TokenStore,
@@ -101,12 +101,12 @@ impl SecretDriver {
         Ok((Self { shared, leases: state.leases, versions: state.versions, requests: JoinSet::new() }, records))
     }
 
-    pub(super) fn volumes(&self) -> &Volumes {
+    pub(crate) fn volumes(&self) -> &Volumes {
         &self.shared.volumes
     }
 
     /// `None`: no request is under way.
-    pub(super) async fn next_event(&mut self) -> Option<Result<Finished, JoinError>> {
+    pub(crate) async fn next_event(&mut self) -> Option<Result<Finished, JoinError>> {
         Some(self.requests.join_next().await?.map(|completed| match completed {
             Completed::Read { source, lifetime, version, is_written, observation } => {
                 let outcome = if is_written { Outcome::Delivered } else { Outcome::Unwritable };
@@ -132,7 +132,7 @@ impl SecretDriver {
     }
 
     /// `holds_back`: new KV values must stay out of the files.
-    pub(super) fn read(&mut self, source: SourceId, request: TokenRequest, holds_back: bool) {
+    pub(crate) fn read(&mut self, source: SourceId, request: TokenRequest, holds_back: bool) {
         let shared = Arc::clone(&self.shared);
         self.requests.spawn(Box::pin(async move {
             let failed = |answer| Completed::Other(SecretEvent::Read(source, Outcome::Failed(answer)));
@@ -140,7 +140,7 @@ impl SecretDriver {
         }));
     }
 
-    pub(super) fn renew(&mut self, source: SourceId, lease: LeaseId, request: TokenRequest) {
+    pub(crate) fn renew(&mut self, source: SourceId, lease: LeaseId, request: TokenRequest) {
         let id = self.lease_id(lease);
         let shared = Arc::clone(&self.shared);
         self.requests.spawn(Box::pin(async move {
@@ -148,7 +148,7 @@ impl SecretDriver {
         }));
     }
 
-    pub(super) fn check(&mut self, source: SourceId, lease: LeaseId, request: TokenRequest) {
+    pub(crate) fn check(&mut self, source: SourceId, lease: LeaseId, request: TokenRequest) {
         let id = self.lease_id(lease);
         let shared = Arc::clone(&self.shared);
         self.requests.spawn(Box::pin(async move {
@@ -160,7 +160,7 @@ impl SecretDriver {
         self.leases.get(lease).expect("the machine uses only leases that it has not dropped").to_owned()
     }
 
-    pub(super) fn save(&mut self, records: Vec<SourceRecord>, context: &Context, tokens: &TokenStore, now: Clocks) {
+    pub(crate) fn save(&mut self, records: Vec<SourceRecord>, context: &Context, tokens: &TokenStore, now: Clocks) {
         self.leases.retain(&records);
         let mut owners: Vec<_> =
             records.iter().flat_map(SourceRecord::leases).filter_map(|lease| lease.owner).collect();
@@ -178,7 +178,7 @@ impl SecretDriver {
         }
     }
 
-    pub(super) fn log(&self, source: SourceId, notice: SecretNotice) {
+    pub(crate) fn log(&self, source: SourceId, notice: SecretNotice) {
         let source = &self.shared.plan.sources[source];
         log::error(&match notice {
             SecretNotice::Expired => {

@@ -11,12 +11,12 @@ use serde::{Deserialize, Serialize};
 use zeroize::Zeroizing;
 
 use super::schedule::{LeaseId, SourceRecord};
-use super::token::TokenId;
 use crate::clock::{Clocks, FOREVER, Time};
 use crate::context::Context;
 use crate::exit::{Cause, ExitError};
 use crate::files::directory::{Directory, read_file};
 use crate::files::{KNOWN_VERSION, SECRET_STATE, token_file};
+use crate::keep::token::TokenId;
 use crate::secrets::deliver::Read;
 use crate::secrets::read_vault::Mount;
 use crate::secrets::read_vault::lifetime::Lifetime;
@@ -31,38 +31,38 @@ const TIME_MAX: Duration = FOREVER.saturating_mul(8);
 
 #[derive(Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct State {
+pub(crate) struct State {
     /// Each with its path and parameters.
-    pub(super) sources: Vec<(String, SourceRecord)>,
-    pub(super) leases: LeaseIds,
-    pub(super) owners: Vec<(TokenId, Secret)>,
+    pub(crate) sources: Vec<(String, SourceRecord)>,
+    pub(crate) leases: LeaseIds,
+    pub(crate) owners: Vec<(TokenId, Secret)>,
     /// Only the init container writes them, so a `keep` that restarts looks them up. Version 0.5.0 ignores them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(super) mounts: Vec<Mount>,
+    pub(crate) mounts: Vec<Mount>,
     /// The latest read of each KV source has returned this version. Version 0.5.0 ignores them.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub(super) versions: BTreeMap<String, KvVersion>,
+    pub(crate) versions: BTreeMap<String, KvVersion>,
 }
 
 /// The `lease_id` for which each [`LeaseId`] stands.
 #[derive(Clone, Default, Serialize, Deserialize)]
-pub(super) struct LeaseIds {
+pub(crate) struct LeaseIds {
     ids: Vec<(LeaseId, String)>,
     next: u32,
 }
 
 impl LeaseIds {
-    pub(super) fn get(&self, id: LeaseId) -> Option<&str> {
+    pub(crate) fn get(&self, id: LeaseId) -> Option<&str> {
         self.ids.iter().find(|(other, _)| *other == id).map(|(_, text)| text.as_str())
     }
 
     /// Forgets all leases that are not in `records`.
-    pub(super) fn retain(&mut self, records: &[SourceRecord]) {
+    pub(crate) fn retain(&mut self, records: &[SourceRecord]) {
         self.ids.retain(|(id, _)| records.iter().flat_map(SourceRecord::leases).any(|lease| lease.id == *id));
     }
 
     /// Keeps the `lease_id`, and returns what the machine may know.
-    pub(super) fn register(&mut self, lifetime: Lifetime) -> Lifetime<LeaseId> {
+    pub(crate) fn register(&mut self, lifetime: Lifetime) -> Lifetime<LeaseId> {
         match lifetime {
             Lifetime::Pinned => Lifetime::Pinned,
             Lifetime::Static => Lifetime::Static,
@@ -84,7 +84,7 @@ impl LeaseIds {
 
 impl State {
     /// The times of the result are on the boot clock.
-    pub(super) fn read(directory: &Path, now: Clocks) -> io::Result<Self> {
+    pub(crate) fn read(directory: &Path, now: Clocks) -> io::Result<Self> {
         let content = read_file(&directory.join(SECRET_STATE), BYTES_MAX)?;
         // The parser's error may quote the content.
         let invalid = || io::Error::other("the init container did not write it");
@@ -100,7 +100,7 @@ impl State {
         Ok(state)
     }
 
-    pub(super) fn write(mut self, directory: &Directory, now: Clocks) -> Result<(), ExitError> {
+    pub(crate) fn write(mut self, directory: &Directory, now: Clocks) -> Result<(), ExitError> {
         // Zero means "at once" on both clocks.
         self.convert_times(|time| if time.is_zero() { time } else { (time + now.wall).saturating_sub(now.boot) });
         let content = Zeroizing::new(serde_json::to_vec(&self).expect("strings and numbers can be encoded"));
@@ -129,7 +129,7 @@ pub(crate) fn hand_over(context: &Context, reads: Vec<Read>, mounts: Vec<Mount>)
     let owner = TokenId(0);
     let token = token_file::read(&context.config.credentials_path)
         .map_err(|e| ExitError::new(Cause::Directory, format!("Cannot read {}: {e}.", token_file::NAME)))?;
-    let (_, token_expires) = super::token_store::lease_of(&token, now.boot);
+    let (_, token_expires) = crate::keep::token::store::lease_of(&token, now.boot);
     let mut state = State { mounts, ..State::default() };
     for Read { id, source, lifetime, version, asked } in reads {
         state.versions.extend(version.map(|version| (source.to_string(), version)));

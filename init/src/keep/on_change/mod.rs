@@ -1,0 +1,8 @@
+//! Brings new values to the application, as ON_CHANGE asks: with a reload, a rollout, or a restart in place.
+
+pub(super) mod application;
+mod container_restart;
+pub(super) mod driver;
+mod hold;
+mod reload;
+pub(super) mod restart_requests;

@@ -1,0 +1,3 @@
+//! Tells the controller of failures, expiries and changes.
+
+pub(super) mod reporter;

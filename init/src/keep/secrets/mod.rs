@@ -1,0 +1,6 @@
+//! Keeps the secrets in the pod's volumes up to date, and renews their leases.
+
+pub(super) mod driver;
+pub(super) mod edits;
+pub(super) mod schedule;
+pub(super) mod state;
