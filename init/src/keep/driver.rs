@@ -11,17 +11,19 @@ use tokio::time::{Instant, sleep};
 
 use super::decisions::{Machine, Settings, UNUSABLE_PAUSE};
 use super::events::{Action, Event, Exit, Loss, Notice};
-use super::on_change::application::has_just_started;
-use super::on_change::driver::{Need, Notifier};
+use super::on_change::application::{Observation, has_just_started};
+use super::on_change::driver::{ChangeDriver, Need};
 use super::on_change::restart_requests;
+use super::report::sender::ReportSender;
+use super::report::warnings::ValueWarnings;
 use super::secrets::driver::{Finished, SecretDriver};
 use super::secrets::edits::Edits;
 use super::secrets::schedule::{SecretAction, SecretEvent, SecretNotice};
-use super::token::requests::{self, TokenRequest};
+use super::token::requests::{self, Role, TokenRequest};
 use super::token::store::TokenStore;
 use super::token::vault_ca;
 use super::token::{Request, TokenId};
-use crate::clock::Clocks;
+use crate::clock::{Clocks, Time};
 use crate::config::OnChange;
 use crate::context::Context;
 use crate::exit::{Cause, ExitError};
@@ -41,10 +43,14 @@ struct Driver {
     tokens: TokenStore,
     secrets: Option<SecretDriver>,
     edits: Edits,
-    notifier: Notifier,
+    changes: ChangeDriver,
+    reports: ReportSender,
+    warnings: ValueWarnings,
+    role: Arc<Role>,
     requests: JoinSet<Result<Event, ExitError>>,
     stop: watch::Sender<bool>,
     now: Clocks,
+    last_step: Time,
 }
 
 /// Runs until SIGTERM, or until there is no token and no way to get one.
@@ -61,8 +67,9 @@ pub(crate) async fn run(context: Arc<Context>, login: Login, mut sigterm: Signal
     }
     let now = Clocks::read();
     let (mut tokens, mut saved) = TokenStore::open(Arc::clone(&context), now)?;
+    let role = Arc::new(Role::default());
     if token_file::read_uses(&config.credentials_path).is_some() {
-        requests::note_uses(true);
+        role.note_uses(true);
         log::warning(
             "The role has token_num_uses. Each renewal and each read costs one, so tokens and dynamic credentials are \
              replaced sooner. Set it to 0.",
@@ -80,16 +87,20 @@ pub(crate) async fn run(context: Arc<Context>, login: Login, mut sigterm: Signal
     let (secrets, sources) = secrets.unzip();
     let seed = entropy::random().unwrap_or(0);
     let machine = Machine::new(settings, saved, current, sources.unwrap_or_default(), now.boot, seed);
-    let notifier = Notifier::open(Arc::clone(&context), secrets.as_ref().map(SecretDriver::volumes), seed)?;
+    let volumes = secrets.as_ref().map(SecretDriver::volumes);
     tokio::spawn(vault_ca::follow(Arc::clone(&context)));
     let mut driver = Driver {
+        changes: ChangeDriver::open(Arc::clone(&context), volumes, seed)?,
+        reports: ReportSender::new(Arc::clone(&context), seed),
+        warnings: ValueWarnings::new(volumes),
         edits: Edits::open(context.plan.as_deref())?,
         context,
         login,
         machine,
         tokens,
         secrets,
-        notifier,
+        role,
+        last_step: now.boot,
         requests: JoinSet::new(),
         stop: watch::Sender::new(false),
         now,
@@ -105,7 +116,8 @@ pub(crate) async fn run(context: Arc<Context>, login: Login, mut sigterm: Signal
 impl Driver {
     async fn next_event(&mut self, sigterm: &mut Signal) -> Result<Event, ExitError> {
         let of_others =
-            self.notifier.wake_at().into_iter().chain(self.edits.wake_at()).filter(|_| !*self.stop.borrow());
+            [self.changes.wake_at(self.last_step), self.reports.wake_at(self.last_step), self.edits.wake_at()];
+        let of_others = of_others.into_iter().flatten().filter(|_| !*self.stop.borrow());
         let wake_at = of_others.chain(self.machine.wake_at()).min().unwrap_or(Duration::MAX);
         loop {
             let now = Clocks::read();
@@ -123,14 +135,20 @@ impl Driver {
                 Some(ended) = async { self.secrets.as_mut()?.next_event().await } => {
                     let Finished { event, observation, is_rolled_back } = ended.map_err(|_| ExitError::panicked())?;
                     if is_rolled_back {
-                        self.notifier.on_rollback();
+                        self.warnings.on_rollback(self.last_step);
                     }
                     if let SecretEvent::Read(..) = event {
-                        self.notifier.on_read(observation, self.secrets.as_ref().map(SecretDriver::volumes));
+                        self.on_read(observation);
                     }
                     return Ok(Event::Secret(event));
                 }
-                Some(ended) = self.notifier.next_answer(|| Clocks::read().boot) => {
+                Some(ended) = self.reports.next_answer() => {
+                    if let Some(is_rolling_out) = ended.map_err(|_| ExitError::panicked())? {
+                        self.changes.on_controller_answered(is_rolling_out, Clocks::read().boot);
+                    }
+                    return Ok(Event::Tick);
+                }
+                Some(ended) = self.changes.next_answer() => {
                     return ended.map(|()| Event::Tick).map_err(|_| ExitError::panicked());
                 }
                 () = sleep(wait.min(SLEEP_MAX)) => {}
@@ -149,16 +167,27 @@ impl Driver {
         if let Some(volumes) = self.secrets.as_ref().map(SecretDriver::volumes)
             && self.edits.step(volumes, now.boot)
         {
-            self.notifier.on_read(None, Some(volumes));
+            self.on_read(None);
         }
-        for need in self.notifier.step(&self.machine, self.edits.has_refused_one(), now.boot) {
+        self.last_step = now.boot;
+        for need in self.changes.step(&self.machine, now.boot) {
             match need {
                 Need::Event(event) => self.step_machine(event, now)?,
                 Need::CheckLogin(limit) => self.check_login(limit),
                 Need::Exit(exit) => return End::Break(Err(exit)),
             }
         }
+        let health = self.changes.health(&self.machine, now.boot);
+        let warnings = self.warnings.current(self.edits.has_refused_one(), now.boot);
+        self.reports.step(health, warnings, self.changes.needs_rollout(), now.boot);
         End::Continue(())
+    }
+
+    /// A read of a secret, or an edit of an object, may have changed the files.
+    fn on_read(&mut self, observation: Option<Observation>) {
+        let Some(volumes) = self.secrets.as_ref().map(SecretDriver::volumes) else { return };
+        self.changes.on_read(observation, Some(volumes));
+        self.warnings.check_encodings(volumes, self.last_step);
     }
 
     fn step_machine(&mut self, event: Event, now: Clocks) -> End {
@@ -184,7 +213,7 @@ impl Driver {
                 Err(failure) => return End::Break(Err(failure)),
             },
             Action::Save(records) => {
-                requests::note_uses(records.iter().any(|record| record.uses_left.is_some()));
+                self.role.note_uses(records.iter().any(|record| record.uses_left.is_some()));
                 if let Err(failure) = self.tokens.save(&records, now) {
                     log::error(&format!("{} If `keep` restarts, replaced tokens will expire.", failure.what));
                 }
@@ -208,7 +237,7 @@ impl Driver {
         let Some(mut secrets) = self.secrets.take() else { return };
         match action {
             SecretAction::Read(source, token, limit) => {
-                secrets.read(source, self.request(token, limit), self.notifier.holds_back(now.boot));
+                secrets.read(source, self.request(token, limit), self.changes.holds_back(now.boot));
             }
             SecretAction::Renew(source, lease, token, limit) => {
                 secrets.renew(source, lease, self.request(token, limit));
@@ -227,12 +256,14 @@ impl Driver {
     fn check_login(&mut self, limit: Duration) {
         match (&self.login, self.machine.current()) {
             (Login::ServiceAccount(login), _) => {
-                self.notifier.check_login(restart_requests::account_can_log_in(Arc::clone(login), limit));
+                self.changes.check_login(restart_requests::account_can_log_in(Arc::clone(login), limit));
             }
             (Login::AppRole(_), Some(id)) => {
-                let check =
-                    restart_requests::controller_would_serve(self.request(id, limit), self.notifier.current_report());
-                self.notifier.check_login(check);
+                let check = restart_requests::controller_would_serve(
+                    self.request(id, limit),
+                    self.reports.current_report(self.last_step),
+                );
+                self.changes.check_login(check);
             }
             (Login::AppRole(_), None) => unreachable!("a pod without a token has a failure, which stops the restart"),
         }
@@ -258,6 +289,7 @@ impl Driver {
     fn request(&self, id: TokenId, limit: Duration) -> TokenRequest {
         TokenRequest {
             context: Arc::clone(&self.context),
+            role: Arc::clone(&self.role),
             vault_addr: self.tokens.vault_addr().to_owned(),
             token: self.tokens.secret(id).expect("the machine uses only tokens that it has not dropped").clone(),
             name: if self.machine.current() == Some(id) { "the token" } else { "a replaced token" },

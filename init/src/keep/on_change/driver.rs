@@ -1,29 +1,23 @@
-//! Reports to the controller, and does what ON_CHANGE asks for: a reload, or a restart.
+//! Does what ON_CHANGE asks for: a reload, or a restart.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::task::{JoinError, JoinSet};
-use tokio::time::Instant;
-use wire::proof::CALL_PORT;
-use wire::report::{Failure, Report};
-use wire::warning::Warning;
+use wire::report::Failure;
 
 use super::application::{Application, Observation};
 use super::container_restart::{ContainerRestart, INTERVAL_AFTER_MISS, INTERVAL_MIN, Situation, Step};
 use super::hold::{FIRST_ANSWER_MAX, HOLD_MAX, Hold};
-use super::reload::Reload;
+use super::reload_sender::ReloadSender;
 use super::restart_requests;
 use crate::clock::{Clocks, Time};
 use crate::config::{LoginMethod, OnChange};
 use crate::context::Context;
-use crate::controller::identity_volume::IdentityVolume;
-use crate::controller::leader::{self, LeaderError};
 use crate::exit::{Cause, ExitError};
 use crate::keep::decisions::Machine;
 use crate::keep::events::Event;
 use crate::keep::health::Health;
-use crate::keep::report::reporter::{ReportAnswer, Reporter, Warnings};
 use crate::log;
 use crate::secrets::plan::Usage;
 use crate::secrets::write_files::Volumes;
@@ -31,49 +25,27 @@ use crate::secrets::write_files::Volumes;
 /// While the pod waits for a restart, so that a read comes before each repeated report. The new value may be deleted.
 const READ_AGAIN_AFTER: Duration = Duration::from_secs(25);
 
-/// How long a warning about a new value is reported. One report may get lost.
-const WARN_FOR: Duration = Duration::from_secs(60);
-
-/// What the driver must do for the notifier.
+/// What the driver must do.
 pub(crate) enum Need {
     Event(Event),
-    /// With [`Notifier::check_login`], within this time.
+    /// With [`ChangeDriver::check_login`], within this time.
     CheckLogin(Duration),
     Exit(ExitError),
 }
 
-enum Completed {
-    /// Whether a restart is under way.
-    Report(Report, Result<bool, LeaderError>),
-    /// With the version that the files had at the start of the request.
-    Reload(String, Result<(), String>),
-    LoginCheck(Result<(), String>),
-}
-
-pub(crate) struct Notifier {
+pub(crate) struct ChangeDriver {
     context: Arc<Context>,
     application: Application,
-    reporter: Reporter,
-    reload: Reload,
-    /// The application has accepted a reload, and has the latest files.
-    has_reloaded: bool,
+    reload: Option<ReloadSender>,
     hold: Hold,
     container_restart: Option<ContainerRestart>,
     /// Secrets that were last read before it are read again.
     read_since: Time,
     read_again_at: Option<Time>,
-    /// Those that the init container or `keep` has warned of.
-    fragile_places: Vec<String>,
-    not_encoded_until: Time,
-    rolled_back_until: Time,
-    requests: JoinSet<Completed>,
-    /// The time of the last step.
-    now: Time,
-    /// A failed report was logged, and none was accepted since.
-    has_logged: bool,
+    login_checks: JoinSet<Result<(), String>>,
 }
 
-impl Notifier {
+impl ChangeDriver {
     /// Before the first read.
     pub(crate) fn open(context: Arc<Context>, volumes: Option<&Volumes>, seed: u64) -> Result<Self, ExitError> {
         let application = Application::open(Arc::clone(&context), volumes)?;
@@ -93,22 +65,19 @@ impl Notifier {
             let not_before = restart_requests::after_last_restart(&context, interval, Clocks::read());
             container_restart = Some(ContainerRestart::new(not_before, seed));
         }
+        let reload = match &context.config.on_change {
+            Some(OnChange::Reload(url)) => Some(ReloadSender::new(url.clone(), seed)),
+            _ => None,
+        };
         Ok(Self {
             context,
             application,
-            reporter: Reporter::new(seed),
-            reload: Reload::new(seed),
-            has_reloaded: false,
+            reload,
             hold: Hold::new(first_wait),
             container_restart,
             read_since: Time::ZERO,
             read_again_at: None,
-            fragile_places: volumes.map(Volumes::fragile_places).unwrap_or_default(),
-            not_encoded_until: Time::ZERO,
-            rolled_back_until: Time::ZERO,
-            requests: JoinSet::new(),
-            now: Time::ZERO,
-            has_logged: false,
+            login_checks: JoinSet::new(),
         })
     }
 
@@ -120,29 +89,16 @@ impl Notifier {
     /// After each read of a secret, and after each edit of an object.
     pub(crate) fn on_read(&mut self, observation: Option<Observation>, volumes: Option<&Volumes>) {
         self.application.on_read(observation, volumes);
-        let places = volumes.map(Volumes::fragile_places).unwrap_or_default();
-        for place in places.iter().filter(|place| !self.fragile_places.contains(place)) {
-            log::warning(&Warning::NotEncoded.text(place));
-            self.not_encoded_until = self.now + WARN_FOR;
-        }
-        self.fragile_places = places;
     }
 
-    /// Vault has returned an older version of a KV secret than before.
-    pub(crate) fn on_rollback(&mut self) {
-        self.rolled_back_until = self.now + WARN_FOR;
+    pub(crate) fn on_controller_answered(&mut self, is_rolling_out: bool, now: Time) {
+        self.hold.answered(is_rolling_out, now);
     }
 
     /// Starts the requests that are due.
-    pub(crate) fn step(&mut self, machine: &Machine, edit_refused: bool, now: Time) -> Vec<Need> {
-        self.now = now;
-        self.reporter.warnings = Warnings {
-            edit_refused,
-            not_encoded: now < self.not_encoded_until,
-            rolled_back: now < self.rolled_back_until,
-        };
+    pub(crate) fn step(&mut self, machine: &Machine, now: Time) -> Vec<Need> {
         let mut needs = self.step_reload(now);
-        let mut health = machine.health(&self.usages());
+        let health = machine.health(&self.usages());
         if self.context.restarts_on_change() {
             self.step_reads(now);
             needs.extend(self.step_container_restart(machine, health, now));
@@ -150,31 +106,20 @@ impl Notifier {
         if machine.read_since() < self.read_since {
             needs.push(Need::Event(Event::ReadAgain(self.read_since)));
         }
-        if self.container_restart.as_ref().is_some_and(|restart| !restart.is_late(now)) {
-            health.replaced = None;
-        }
-        self.step_report(health, now);
         needs
     }
 
     /// Until its restart or reload, the application also keeps the values of files.
     fn usages(&self) -> Vec<Usage> {
-        let keeps_files = self.context.restarts_on_change() || self.reload.is_failing();
+        let keeps_files = self.context.restarts_on_change() || self.is_reload_failing();
         let usages = self.context.plan.iter().flat_map(|plan| &plan.usages);
         usages.map(|usage| if *usage == Usage::Updated && keeps_files { Usage::Fixed } else { *usage }).collect()
     }
 
     fn step_reload(&mut self, now: Time) -> Vec<Need> {
-        let Some(OnChange::Reload(url)) = &self.context.config.on_change else { return Vec::new() };
-        if let Some(limit) = self.reload.step(self.application.is_outdated(), now) {
-            let posted = url.clone().post(Instant::now() + limit);
-            let version = self.application.version().to_owned();
-            self.requests.spawn(Box::pin(async move { Completed::Reload(version, posted.await) }));
-        }
-        if !self.has_reloaded {
+        if !self.reload.as_mut().is_some_and(|reload| reload.step(&self.application, now)) {
             return Vec::new();
         }
-        self.has_reloaded = false;
         let updated = self.usages().into_iter().enumerate().filter(|(_, usage)| *usage == Usage::Updated);
         updated.map(|(source, _)| Need::Event(Event::Reloaded(source))).collect()
     }
@@ -221,94 +166,47 @@ impl Notifier {
         saved.err().unwrap_or_else(|| ExitError::new(Cause::Restart, "A secret has changed."))
     }
 
-    fn step_report(&mut self, mut health: Health, now: Time) {
-        if self.context.identity_volume.is_none() {
-            return;
+    fn is_reload_failing(&self) -> bool {
+        self.reload.as_ref().is_some_and(|reload| reload.schedule.is_failing())
+    }
+
+    pub(crate) fn health(&self, machine: &Machine, now: Time) -> Health {
+        let mut health = machine.health(&self.usages());
+        if self.container_restart.as_ref().is_some_and(|restart| !restart.is_late(now)) {
+            health.replaced = None;
         }
         let own_failure = if self.application.has_missed_restart() {
             Some(Failure::NotRestarted)
         } else {
-            self.reload.is_failing().then_some(Failure::Reload)
+            self.is_reload_failing().then_some(Failure::Reload)
         };
-        health.failure = health.failure.or(own_failure);
-        let needs_rollout = matches!(self.context.config.on_change, Some(OnChange::Restart));
-        if let Some(report) = self.reporter.step(health, needs_rollout && self.application.is_outdated(), now) {
-            let context = Arc::clone(&self.context);
-            let sent = async move { Completed::Report(report, leader::report(identity(&context), &report).await) };
-            self.requests.spawn(Box::pin(sent));
-        }
+        Health { failure: health.failure.or(own_failure), ..health }
     }
 
-    /// What the leader knows already. Sending it again changes nothing.
-    pub(crate) fn current_report(&self) -> Report {
-        self.reporter.report(self.now)
+    pub(crate) fn needs_rollout(&self) -> bool {
+        matches!(self.context.config.on_change, Some(OnChange::Restart)) && self.application.is_outdated()
     }
 
     pub(crate) fn check_login(&mut self, check: impl Future<Output = Result<(), String>> + Send + 'static) {
-        self.requests.spawn(Box::pin(async move { Completed::LoginCheck(check.await) }));
+        self.login_checks.spawn(Box::pin(check));
     }
 
-    pub(crate) fn wake_at(&self) -> Option<Time> {
+    pub(crate) fn wake_at(&self, last_step: Time) -> Option<Time> {
         let times = [
-            self.reporter.wake_at(self.now),
-            self.reload.wake_at(),
+            self.reload.as_ref().and_then(|reload| reload.schedule.wake_at()),
             self.read_again_at,
-            self.hold.end().filter(|end| self.now < *end),
-            self.container_restart.as_ref().and_then(|restart| restart.wake_at(self.now)),
+            self.hold.end().filter(|end| last_step < *end),
+            self.container_restart.as_ref().and_then(|restart| restart.wake_at(last_step)),
         ];
         times.into_iter().flatten().min()
     }
 
-    /// Waits for the end of a request. `None`: none is under way.
-    pub(crate) async fn next_answer(&mut self, clock: fn() -> Time) -> Option<Result<(), JoinError>> {
-        Some(self.requests.join_next().await?.map(|completed| match completed {
-            Completed::Report(report, result) => self.on_report_finished(&report, result, clock()),
-            Completed::Reload(version, result) => self.on_reload_finished(version, result, clock()),
-            Completed::LoginCheck(result) => self.on_login_checked(result, clock()),
-        }))
-    }
-
-    fn on_report_finished(&mut self, report: &Report, result: Result<bool, LeaderError>, now: Time) {
-        let (answer, why) = match result {
-            Ok(is_under_way) => {
-                log::debug("Reported to the controller.");
-                self.has_logged = false;
-                // After a failure the leader knows of no restart, although a rollout may go on.
-                if report.outdated && report.failure.is_none() {
-                    self.hold.answered(is_under_way, now);
-                }
-                return self.reporter.answered(ReportAnswer::Accepted, now);
-            }
-            Err(LeaderError::ReportsNotSupported) => {
-                if report.outdated {
-                    self.hold.answered(false, now);
-                }
-                (ReportAnswer::NotSupported, "it is too old. Upgrade it, for Events and restarts.".to_owned())
-            }
-            Err(LeaderError::Refused { why, wait }) => (ReportAnswer::Failed { retry_after: wait }, format!("{why}.")),
-            Err(LeaderError::Unreachable { causes, remedy }) => {
-                (ReportAnswer::Failed { retry_after: Duration::ZERO }, format!("{causes}. {remedy}"))
-            }
-        };
-        if !self.has_logged {
-            let host = &identity(&self.context).controller_host;
-            log::error(&format!("Cannot report to the controller at {host}:{CALL_PORT}: {why} This is logged once."));
+    /// Waits for the end of a request, if one is under way.
+    pub(crate) async fn next_answer(&mut self) -> Option<Result<(), JoinError>> {
+        if let Some(reload) = &mut self.reload {
+            return reload.next_answer(&mut self.application).await;
         }
-        self.has_logged = true;
-        self.reporter.answered(answer, now);
-    }
-
-    fn on_reload_finished(&mut self, version: String, result: Result<(), String>, now: Time) {
-        self.reload.answered(result.is_ok(), now);
-        if let Err(why) = result {
-            return log::error(&format!(
-                "The application has not reloaded its files: {why}. It must answer a POST to the URL in ON_CHANGE with 2xx. \
-                 Trying again."
-            ));
-        }
-        log::debug("The application has reloaded its files.");
-        self.application.set_known_version(version);
-        self.has_reloaded = !self.application.is_outdated();
+        Some(self.login_checks.join_next().await?.map(|result| self.on_login_checked(result, Clocks::read().boot)))
     }
 
     fn on_login_checked(&mut self, result: Result<(), String>, now: Time) {
@@ -319,8 +217,4 @@ impl Notifier {
             log::error(&format!("The containers are not restarted yet, because the next login may fail. {why}"));
         }
     }
-}
-
-fn identity(context: &Context) -> &IdentityVolume {
-    context.identity_volume.as_ref().expect("only a pod with this volume reports")
 }

@@ -5,4 +5,5 @@ mod container_restart;
 pub(super) mod driver;
 mod hold;
 mod reload;
+mod reload_sender;
 pub(super) mod restart_requests;

@@ -46,6 +46,7 @@ pub(crate) async fn revoke_earlier_tokens(context: &Arc<Context>, tokens: &Token
         let Some(token) = tokens.secret(record.id) else { continue };
         let request = TokenRequest {
             context: Arc::clone(context),
+            role: Arc::default(),
             vault_addr: tokens.vault_addr().to_owned(),
             token: token.clone(),
             name: "a token from before the restart",

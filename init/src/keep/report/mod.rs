@@ -1,3 +1,5 @@
 //! Tells the controller of failures, expiries and changes.
 
 pub(super) mod reporter;
+pub(super) mod sender;
+pub(super) mod warnings;

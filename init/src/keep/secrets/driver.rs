@@ -13,7 +13,7 @@ use crate::exit::{Cause, ExitError};
 use crate::files::SECRET_STATE;
 use crate::keep::on_change::application::Observation;
 use crate::keep::token::Answer;
-use crate::keep::token::requests::{TokenRequest, classify, has_limited_uses};
+use crate::keep::token::requests::{TokenRequest, classify};
 use crate::keep::token::store::TokenStore;
 use crate::log;
 use crate::secrets::plan::{Plan, Usage};
@@ -48,7 +48,7 @@ enum Completed {
     Other(SecretEvent),
 }
 
-/// What a request has shown, for the machine and for the notifier.
+/// What a request has shown.
 pub(crate) struct Finished {
     pub(crate) event: SecretEvent,
     pub(crate) observation: Option<Observation>,
@@ -269,7 +269,7 @@ impl Shared {
     }
 
     async fn check(&self, id: SourceId, lease_id: &str, request: &TokenRequest) -> Answer {
-        if has_limited_uses() {
+        if request.role.has_limited_uses() {
             return Answer::Valid(None);
         }
         let source = &self.plan.sources[id];

@@ -25,23 +25,29 @@ const TOKEN_IS_UNKNOWN: [&str; 2] = ["invalid token", "bad token"];
 /// Vault answers 500 with this error, although it works.
 const PAST_MAX_TTL: [&str; 1] = ["past the max TTL"];
 
-/// The role has `token_num_uses`, and a lookup would cost one. All tokens of a pod have the same role.
-static HAS_LIMITED_USES: AtomicBool = AtomicBool::new(false);
-
-/// A lookup of the token is denied, and no proxy has closed the other way to check it.
-static AVOID_LOOKUP: AtomicBool = AtomicBool::new(false);
-
-pub(crate) fn has_limited_uses() -> bool {
-    HAS_LIMITED_USES.load(Ordering::Relaxed)
+/// What earlier answers have shown about the pod's role. All tokens of a pod have the same role.
+#[derive(Default)]
+pub(crate) struct Role {
+    /// The role has `token_num_uses`, and a lookup would cost one.
+    has_limited_uses: AtomicBool,
+    /// A lookup of the token is denied, and no proxy has closed the other way to check it.
+    avoids_lookup: AtomicBool,
 }
 
-pub(crate) fn note_uses(are_limited: bool) {
-    HAS_LIMITED_USES.fetch_or(are_limited, Ordering::Relaxed);
+impl Role {
+    pub(crate) fn has_limited_uses(&self) -> bool {
+        self.has_limited_uses.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn note_uses(&self, are_limited: bool) {
+        self.has_limited_uses.fetch_or(are_limited, Ordering::Relaxed);
+    }
 }
 
 /// One request with one token.
 pub(crate) struct TokenRequest {
     pub(crate) context: Arc<Context>,
+    pub(crate) role: Arc<Role>,
     pub(crate) vault_addr: String,
     pub(crate) token: Secret,
     /// For the log: "the token" or "a replaced token".
@@ -54,7 +60,7 @@ impl TokenRequest {
         let renewed = async { self.vault()?.renew_self(&self.token.0, self.deadline).await };
         match renewed.await {
             Ok(renewal) => {
-                note_uses(renewal.has_limited_uses);
+                self.role.note_uses(renewal.has_limited_uses);
                 let cap = if renewal.is_capped { " It has reached its maximum TTL." } else { "" };
                 log::debug(&format!("Renewed {} for {} s.{cap}", self.name, renewal.lease.as_secs()));
                 Answer::Renewed { granted: renewal.lease, is_capped: renewal.is_capped }
@@ -70,10 +76,10 @@ impl TokenRequest {
     async fn try_lookup(&self) -> Result<Answer, VaultError> {
         let mut vault = self.vault()?;
         let mut undecided = Answer::Refused;
-        if !has_limited_uses() && !AVOID_LOOKUP.load(Ordering::Relaxed) {
+        if !self.role.has_limited_uses() && !self.role.avoids_lookup.load(Ordering::Relaxed) {
             match vault.lookup_self(&self.token.0, self.deadline).await {
                 Ok(found) => {
-                    note_uses(found.num_uses != 0);
+                    self.role.note_uses(found.num_uses != 0);
                     log::debug(&format!("Vault accepts {}.", self.name));
                     return Ok(Answer::Valid((found.ttl > 0).then(|| seconds(found.ttl))));
                 }
@@ -83,7 +89,7 @@ impl TokenRequest {
         }
         let accepted = vault.accepts(&self.token.0, self.deadline).await?;
         if accepted != Some(false) {
-            AVOID_LOOKUP.store(accepted.is_some(), Ordering::Relaxed);
+            self.role.avoids_lookup.store(accepted.is_some(), Ordering::Relaxed);
         }
         Ok(accepted.map_or(undecided, |accepted| if accepted { Answer::Valid(None) } else { Answer::Rejected }))
     }

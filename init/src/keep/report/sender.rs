@@ -1,0 +1,92 @@
+//! Sends the reports that `reporter.rs` asks for.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::task::{JoinError, JoinSet};
+use wire::proof::CALL_PORT;
+use wire::report::Report;
+
+use super::reporter::{ReportAnswer, Reporter, Warnings};
+use crate::clock::{Clocks, Time};
+use crate::context::Context;
+use crate::controller::identity_volume::IdentityVolume;
+use crate::controller::leader::{self, LeaderError};
+use crate::keep::health::Health;
+use crate::log;
+
+pub(crate) struct ReportSender {
+    context: Arc<Context>,
+    reporter: Reporter,
+    requests: JoinSet<(Report, Result<bool, LeaderError>)>,
+    /// A failed report was logged, and none was accepted since.
+    has_logged: bool,
+}
+
+impl ReportSender {
+    pub(crate) fn new(context: Arc<Context>, seed: u64) -> Self {
+        Self { context, reporter: Reporter::new(seed), requests: JoinSet::new(), has_logged: false }
+    }
+
+    pub(crate) fn step(&mut self, health: Health, warnings: Warnings, needs_rollout: bool, now: Time) {
+        if self.context.identity_volume.is_none() {
+            return;
+        }
+        self.reporter.warnings = warnings;
+        if let Some(report) = self.reporter.step(health, needs_rollout, now) {
+            let context = Arc::clone(&self.context);
+            self.requests.spawn(Box::pin(async move { (report, leader::report(identity(&context), &report).await) }));
+        }
+    }
+
+    /// What the leader knows already. Sending it again changes nothing.
+    pub(crate) fn current_report(&self, now: Time) -> Report {
+        self.reporter.report(now)
+    }
+
+    pub(crate) fn wake_at(&self, last_step: Time) -> Option<Time> {
+        self.reporter.wake_at(last_step)
+    }
+
+    /// Waits for the end of a report, if one is under way. The answer may say whether a rollout replaces this pod.
+    pub(crate) async fn next_answer(&mut self) -> Option<Result<Option<bool>, JoinError>> {
+        Some(self.requests.join_next().await?.map(|(report, result)| {
+            let is_rolling_out = match result {
+                // After a failure the leader knows of no restart, although a rollout may go on.
+                Ok(is_under_way) if report.failure.is_none() => Some(is_under_way),
+                Err(LeaderError::ReportsNotSupported) => Some(false),
+                _ => None,
+            };
+            let answer = self.log_result(result);
+            self.reporter.answered(answer, Clocks::read().boot);
+            is_rolling_out.filter(|_| report.outdated)
+        }))
+    }
+
+    fn log_result(&mut self, result: Result<bool, LeaderError>) -> ReportAnswer {
+        let (answer, why) = match result {
+            Ok(_) => {
+                log::debug("Reported to the controller.");
+                self.has_logged = false;
+                return ReportAnswer::Accepted;
+            }
+            Err(LeaderError::ReportsNotSupported) => {
+                (ReportAnswer::NotSupported, "it is too old. Upgrade it, for Events and restarts.".to_owned())
+            }
+            Err(LeaderError::Refused { why, wait }) => (ReportAnswer::Failed { retry_after: wait }, format!("{why}.")),
+            Err(LeaderError::Unreachable { causes, remedy }) => {
+                (ReportAnswer::Failed { retry_after: Duration::ZERO }, format!("{causes}. {remedy}"))
+            }
+        };
+        if !self.has_logged {
+            let host = &identity(&self.context).controller_host;
+            log::error(&format!("Cannot report to the controller at {host}:{CALL_PORT}: {why} This is logged once."));
+        }
+        self.has_logged = true;
+        answer
+    }
+}
+
+fn identity(context: &Context) -> &IdentityVolume {
+    context.identity_volume.as_ref().expect("only a pod with this volume reports")
+}
