@@ -18,6 +18,11 @@ pub(crate) fn now() -> Timestamp {
     Timestamp::now()
 }
 
+/// It differs after each start of the node. A sandbox may hide it.
+pub(crate) fn boot_id() -> String {
+    std::fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_default()
+}
+
 /// One moment on two clocks.
 #[derive(Clone, Copy)]
 pub(crate) struct Clocks {

@@ -48,7 +48,7 @@ impl Context {
             return Err(invalid("SECRET_FILES and SECRET_ENV need a token, so RETRIEVE_TOKEN cannot be false."));
         }
         if let Some(on_change) = &config.on_change {
-            check_on_change(on_change, &config.login, wanted.plan.as_ref(), identity_volume.is_some())?;
+            check_on_change(on_change, wanted.plan.as_ref(), identity_volume.is_some())?;
         }
         Ok(Self {
             directory: Directory::open(&config.credentials_path)?,
@@ -113,20 +113,12 @@ impl Context {
     }
 }
 
-fn check_on_change(
-    on_change: &OnChange,
-    login: &LoginMethod,
-    plan: Option<&Plan>,
-    has_identity: bool,
-) -> Result<(), ExitError> {
+fn check_on_change(on_change: &OnChange, plan: Option<&Plan>, has_identity: bool) -> Result<(), ExitError> {
     let plan = plan.ok_or_else(|| invalid("ON_CHANGE has no effect without secrets. Remove it."))?;
     match on_change {
         OnChange::Restart if !has_identity => {
             Err(invalid("ON_CHANGE=restart needs the volume at IDENTITY_PATH: see docs/authentication.md."))
         }
-        OnChange::RestartContainers if !has_identity && matches!(login, LoginMethod::AppRole(_)) => Err(invalid(
-            "With an AppRole, ON_CHANGE=restart-containers needs the volume at IDENTITY_PATH: see docs/authentication.md.",
-        )),
         OnChange::Reload(_) if !plan.has_files() => {
             Err(invalid("A URL in ON_CHANGE needs files, because variables cannot be reloaded. Write restart."))
         }

@@ -204,6 +204,11 @@ pub(crate) fn leave_message_after(attempt: Option<&str>, text: &str) {
     leave_message(&(first_line.unwrap_or_default() + text));
 }
 
+pub(crate) fn append_to_message(line: &str) {
+    let earlier = std::fs::read_to_string(TERMINATION_LOG).unwrap_or_default();
+    leave_message(format!("{earlier}\n{line}").trim_start());
+}
+
 /// Writes the termination message. Outside of Kubernetes the file does not exist, and it is not created.
 pub(crate) fn leave_message(text: &str) {
     let end = text.floor_char_boundary(TERMINATION_BYTES_MAX);

@@ -9,13 +9,16 @@ mod controller;
 mod entropy;
 mod exit;
 mod files;
+mod hooks;
 mod keep;
 mod log;
 mod login;
 mod net;
+mod restart;
 mod secrets;
 mod variables;
 mod vault;
+mod warnings;
 
 use std::alloc::System;
 use std::process::ExitCode;
@@ -30,10 +33,11 @@ use zeroizing_alloc::ZeroAlloc;
 use crate::config::{Config, Mode};
 use crate::context::Context;
 use crate::exit::{Cause, ExitError};
-use crate::files::token_file;
+use crate::files::token_file::Backup;
 use crate::login::Login;
+use crate::restart::Restart;
 use crate::secrets::deliver::Delivery;
-use crate::secrets::plan;
+use crate::secrets::plan::{self, Wanted};
 use crate::secrets::write_files::Volumes;
 use crate::variables::Command;
 
@@ -51,7 +55,7 @@ fn main() -> ExitCode {
             println!("{}", version());
             return ExitCode::SUCCESS;
         }
-        Some("ready") => return ready(),
+        Some("ready") => return hooks::ready(std::env::args().nth(2).as_deref()),
         // The Go version ignores its arguments.
         _ => {}
     }
@@ -80,23 +84,20 @@ fn version() -> String {
     line
 }
 
-/// For a readiness probe.
-fn ready() -> ExitCode {
-    let directory = config::credentials_path(&variables::get);
-    let problem = match token_file::read(&directory) {
-        Ok(_) => keep::secret_problem(&directory),
-        Err(e) => Some(format!("Cannot use {}: {e}", directory.join(token_file::NAME).display())),
-    };
-    let Some(problem) = problem else { return ExitCode::SUCCESS };
-    println!("{problem}. The log of `keep` says why.");
-    ExitCode::from(Cause::NoToken.code())
-}
-
 fn start(command: Command) -> Result<(), ExitError> {
     let started = Instant::now();
     log::set_debug(config::debug_wanted(&variables::get)?);
     let config = Config::read(&variables::get, command)?;
-    let wanted = plan::read(&variables::get, command)?;
+    if command == Command::Init
+        && let Some(restart) = Restart::find(&config)
+    {
+        return restart.run(config, |config, wanted, backup| run(config, wanted, Some(backup), started));
+    }
+    run(config, plan::read(&variables::get, command)?, None, started)
+}
+
+/// With a `backup`, a failure leaves the files of the last run.
+fn run(config: Config, wanted: Wanted, backup: Option<Backup>, started: Instant) -> Result<(), ExitError> {
     if let Some(warning) = &wanted.unresolved {
         log::warning(warning);
     }
@@ -109,10 +110,12 @@ fn start(command: Command) -> Result<(), ExitError> {
     runtime.block_on(async {
         let sigterm = signal(SignalKind::terminate())
             .map_err(|e| ExitError::new(Cause::Internal, format!("Cannot listen for signals: {e}.")))?;
-        match command {
-            Command::Init => initialize(&context, &login, sigterm, started).await,
-            Command::Keep => keep_token(context, login, sigterm).await,
+        if context.config.command == Command::Keep {
+            return keep_token(context, login, sigterm).await;
         }
+        initialize(&context, &login, backup, sigterm, started).await?;
+        warnings::leave_those_of_the_policy(&variables::get);
+        Ok(())
     })
 }
 
@@ -126,7 +129,13 @@ async fn keep_token(context: Arc<Context>, login: Login, sigterm: Signal) -> Res
     keep::run(context, login, sigterm).await
 }
 
-async fn initialize(context: &Context, login: &Login, mut sigterm: Signal, started: Instant) -> Result<(), ExitError> {
+async fn initialize(
+    context: &Context,
+    login: &Login,
+    backup: Option<Backup>,
+    mut sigterm: Signal,
+    started: Instant,
+) -> Result<(), ExitError> {
     // A TIMEOUT beyond the range of the clock means no deadline.
     let deadline = started.checked_add(Duration::try_from(context.config.timeout).unwrap_or(Duration::ZERO));
     // Before it listens, so that a missing volume costs no secret_id.
@@ -134,7 +143,7 @@ async fn initialize(context: &Context, login: &Login, mut sigterm: Signal, start
     let (logged_in, session) = login.first(&mut sigterm, deadline).await;
     let (Some(volumes), Some(session)) = (volumes, session) else { return logged_in };
     // The port is closed by now: the controller serves an init container again if it still listens after 30 s.
-    let mut delivery = Delivery::new(&context.directory, &volumes, session, deadline);
+    let mut delivery = Delivery::new(&context.directory, &volumes, session, backup, deadline);
     let result = async {
         logged_in?;
         let reads = delivery.write_secrets(&mut sigterm).await?;

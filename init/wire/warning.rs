@@ -1,6 +1,6 @@
 //! The warnings in the termination message of an init container that has succeeded. The controller makes Events of them.
 
-/// What is wrong at a place in a Secret or ConfigMap.
+/// What is wrong at a place in a pod, a Secret or a ConfigMap.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Warning {
@@ -8,14 +8,27 @@ pub enum Warning {
     NoKey,
     /// A value has a special character, and its reference in a file has no `encode`.
     NotEncoded,
+    /// A value is a ciphertext of the transit engine, and stays text.
+    Ciphertext,
+    /// In most images, the directory of the secrets hides another mount of a container.
+    PathConflict,
+    /// The containers have restarted in place without an edit of an object.
+    EditNotApplied,
 }
 
 impl Warning {
+    /// All warnings of this version.
+    pub const ALL: &[Self] =
+        &[Self::NoKey, Self::NotEncoded, Self::Ciphertext, Self::PathConflict, Self::EditNotApplied];
+
     /// Part of the protocol: never changes.
     const fn prefix(self) -> &'static str {
         match self {
             Self::NoKey => "no-key=",
             Self::NotEncoded => "not-encoded=",
+            Self::Ciphertext => "ciphertext=",
+            Self::PathConflict => "path-conflict=",
+            Self::EditNotApplied => "edit-not-applied=",
         }
     }
 
@@ -37,6 +50,19 @@ impl Warning {
                 "The value in {place} has a character such as #, $ or a space, so the application may read only a part \
                  of it. After the key, add encode=json (also for YAML), shell, mysql, xml, properties, url or none, and \
                  restart the pod."
+            ),
+            Self::Ciphertext => format!(
+                "The value in {place} is a ciphertext of the transit engine, and the application gets it as text. If the \
+                 application decrypts it, write vault:: in place of vault:. Otherwise store the value in a KV secret."
+            ),
+            Self::PathConflict => format!(
+                "vault-secrets-path is above another mount of {place}, if /var/run is a link to /run in its image. Such \
+                 a container cannot start. Set automountServiceAccountToken: false if that mount is its token, or mount \
+                 each file of the volume vault-secrets with subPath."
+            ),
+            Self::EditNotApplied => format!(
+                "The containers have restarted, but an edit of {place} could not be resolved. A variable that had no \
+                 reference before gets a new one as text. Fix the cause in the init container's log, and delete the pod."
             ),
         }
     }

@@ -110,11 +110,20 @@ pub fn well_formed(words: &str) -> Option<Reference> {
     reference::parse(words.split_whitespace().next()?).ok().filter(|reference| reference.key.is_some())
 }
 
-/// Ignores what an editor, `echo` or an env file puts around a value.
-fn whole_value(text: &str) -> Option<Vec<Piece<'_>>> {
+/// Whether the value is a ciphertext of the transit engine that reaches the application as text.
+pub fn is_kept_ciphertext(text: &str) -> bool {
+    unwrapped(text).strip_prefix(PREFIX).is_some_and(|words| is_ciphertext(words) && !words.contains('/'))
+}
+
+/// Removes what an editor, `echo` or an env file puts around a value.
+fn unwrapped(text: &str) -> &str {
     let trimmed = text.trim_start_matches('\u{feff}').trim();
     let unquoted = ['"', '\''].into_iter().find_map(|quote| trimmed.strip_prefix(quote)?.strip_suffix(quote));
-    let value = Some(unquoted.unwrap_or(trimmed).trim()).filter(|value| !value.contains('\n'))?;
+    unquoted.unwrap_or(trimmed).trim()
+}
+
+fn whole_value(text: &str) -> Option<Vec<Piece<'_>>> {
+    let value = Some(unwrapped(text)).filter(|value| !value.contains('\n'))?;
     let invalid = |error| Some(vec![Piece::Invalid { line: 1, error }]);
     if value.starts_with(">>vault:") {
         return invalid(TextError::BankVaultsWrite);
@@ -128,7 +137,8 @@ fn whole_value(text: &str) -> Option<Vec<Piece<'_>>> {
         return Some(vec![Piece::Text(before), Piece::Text(":"), Piece::Text(after)]);
     }
     if is_ciphertext(words) {
-        return invalid(TextError::Ciphertext);
+        // Version 0.4.0 took a ciphertext without `/` for text, and some applications decrypt it.
+        return invalid(TextError::Ciphertext).filter(|_| words.contains('/'));
     }
     if words == "login" {
         return invalid(TextError::BankVaultsLogin);

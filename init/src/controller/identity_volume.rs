@@ -17,7 +17,7 @@ use crate::exit::{Cause, ExitError};
 use crate::files::directory::read_file;
 
 pub(crate) struct IdentityVolume {
-    path: PathBuf,
+    pub(crate) path: PathBuf,
     pub(crate) pod_uid: String,
     /// The DNS name of the controller's service.
     pub(crate) controller_host: String,

@@ -67,6 +67,21 @@ impl Directory {
         self.replace(name, content, PRIVATE_MODE).map_err(|e| self.error(name, &e))
     }
 
+    /// A container with our user and a writable mount may overwrite this file.
+    pub(crate) fn write_replaceable(&self, name: &str, content: &[u8]) -> Result<(), ExitError> {
+        self.replace(name, content, FILE_MODE | Mode::WUSR).map_err(|e| self.error(name, &e))
+    }
+
+    /// Refuses a symbolic link, and a file of another user.
+    pub(crate) fn read_own(&self, name: &str, most: usize) -> io::Result<Zeroizing<Vec<u8>>> {
+        // Without NONBLOCK, a named pipe would stop the process.
+        let file = openat(&self.fd, name, OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::CLOEXEC, Mode::empty())?;
+        if fstat(&file)?.st_uid != rustix::process::geteuid().as_raw() {
+            return Err(io::ErrorKind::PermissionDenied.into());
+        }
+        read_open_file(file.into(), most)
+    }
+
     /// Removes a file, if it exists.
     pub(crate) fn remove(&self, name: &str) -> Result<(), ExitError> {
         match unlinkat(&self.fd, name, AtFlags::empty()) {
@@ -150,7 +165,10 @@ impl Directory {
 
 /// Reads a file of at most `most` bytes. The buffer never grows, so it leaves no copy of a secret.
 pub(crate) fn read_file(path: &Path, most: usize) -> io::Result<Zeroizing<Vec<u8>>> {
-    let mut file = File::open(path)?;
+    read_open_file(File::open(path)?, most)
+}
+
+fn read_open_file(mut file: File, most: usize) -> io::Result<Zeroizing<Vec<u8>>> {
     let length = usize::try_from(file.metadata()?.len()).ok().filter(|length| *length <= most);
     let length = length.ok_or_else(|| io::Error::other(format!("it is longer than {most} bytes")))?;
     let mut content = Zeroizing::new(vec![0; length]);
@@ -198,6 +216,19 @@ mod tests {
         Directory::open(dir.path()).ok().unwrap().write("vault-token", b"x").ok().unwrap();
         assert_eq!(std::fs::read_to_string(&victim).unwrap(), "untouched");
         assert!(!dir.path().join("vault-token").is_symlink());
+    }
+
+    #[test]
+    fn only_a_file_of_our_user_is_our_own() {
+        let dir = tempfile::tempdir().unwrap();
+        let directory = Directory::open(dir.path()).unwrap();
+        directory.write("own", b"x").unwrap();
+        symlink("own", dir.path().join("link")).unwrap();
+        // Only root can give a file away, and for any other user a file of root is foreign.
+        directory.write("foreign", b"x").unwrap();
+        let is_root = std::os::unix::fs::chown(dir.path().join("foreign"), Some(4711), None).is_ok();
+        let names = ["own", "link", if is_root { "foreign" } else { "/etc/passwd" }];
+        assert_eq!(names.map(|name| directory.read_own(name, 1 << 20).is_ok()), [true, false, false]);
     }
 
     #[test]

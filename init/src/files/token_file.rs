@@ -57,7 +57,7 @@ pub(crate) fn write(
     }
     write_uses(directory, login, 0)?;
     if bare {
-        directory.write(BARE, login.client_token.0.as_bytes())?;
+        directory.write_replaceable(BARE, login.client_token.0.as_bytes())?;
     }
     directory.write(NAME, &content(login, address))
 }
@@ -88,6 +88,25 @@ fn content(login: &LoginAnswer, address: &str) -> Zeroizing<Vec<u8>> {
 pub(crate) fn remove(directory: &Directory, bare: bool) -> Result<(), ExitError> {
     directory.remove(NAME)?;
     if bare { directory.remove(BARE) } else { Ok(()) }
+}
+
+/// The token's files before a login that may have to be undone.
+pub(crate) struct Backup([Option<Zeroizing<Vec<u8>>>; NAMES.len()]);
+
+impl Backup {
+    pub(crate) fn take(directory: &Path) -> Self {
+        Self(NAMES.map(|name| read_file(&directory.join(name), BODY_BYTES_MAX).ok()))
+    }
+
+    /// An error with one file does not skip the others.
+    pub(crate) fn restore(&self, directory: &Directory) -> Result<(), ExitError> {
+        let results = NAMES.into_iter().zip(&self.0).map(|(name, content)| match content {
+            Some(content) if name == BARE => directory.write_replaceable(name, content),
+            Some(content) => directory.write(name, content),
+            None => directory.remove(name),
+        });
+        results.collect::<Vec<_>>().into_iter().collect()
+    }
 }
 
 pub(crate) fn read_options(directory: &Path) -> io::Result<VaultOptions> {

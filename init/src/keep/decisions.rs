@@ -1,6 +1,6 @@
 //! The decisions of `keep`: an event and the time go in, and actions come out.
 //!
-//! A replaced token is not revoked before the pod ends, because the application's leases depend on it. A token that
+//! A replaced token is not revoked while the application runs, because its leases depend on the token. A token that
 //! does not work is removed from the file, so that `ready` fails, and so does an application that restarts.
 
 use std::time::Duration;
@@ -8,9 +8,9 @@ use std::time::Duration;
 use wire::report::Failure;
 
 use super::events::{Action, Event, Exit, Loss, Notice};
-use super::health::Health;
+use super::health::{Expiry, Health};
 use super::retry::{Jitter, Retry};
-use super::secrets::schedule::{Schedule, SourceRecord};
+use super::secrets::schedule::{Schedule, SecretAction, SourceRecord};
 use super::token::{Answer, Finding, Record, Token, TokenId, Tokens};
 use crate::clock::Time;
 use crate::secrets::plan::Usage;
@@ -32,6 +32,9 @@ const STOP_MAX: Duration = Duration::from_secs(2);
 
 /// The part of [`STOP_MAX`] for a push that is under way. The rest is for revoking its token.
 const STOP_PUSH_MAX: Duration = Duration::from_secs(1);
+
+/// A busy kubelet may need this long from the exit of `keep` to its next start.
+const RESTART_MAX: Duration = Duration::from_secs(60);
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Settings {
@@ -96,14 +99,41 @@ impl Machine {
         self.current
     }
 
-    /// When a call has last brought a token.
-    pub(crate) fn called(&self) -> Option<Time> {
-        self.secrets.called
+    pub(crate) fn secrets(&self) -> &Schedule {
+        &self.secrets
     }
 
-    /// Each secret that does not expire has been read since this time, with or without success.
-    pub(crate) fn read_since(&self) -> Time {
-        self.secrets.read_since()
+    /// Until when containers could start with the files, if `keep` exited now. `None`: it must not exit, because it would
+    /// lose an answer, or because a fault lets the token or a secret expire soon.
+    pub(crate) fn can_restart_until(&self, now: Time) -> Option<Time> {
+        let of_token = self.tokens().current()?.health().expiry;
+        let expiries = || self.secrets.expiries(self.tokens()).chain(of_token);
+        let is_near = |expiry: Expiry| expiry.warn_from <= now && expiry.at < now + RESTART_MAX;
+        if self.calls.is_running() || self.secrets.is_replacing() || expiries().any(is_near) {
+            return None;
+        }
+        expiries().map(|expiry| expiry.at).min()
+    }
+
+    /// All containers have restarted, so they hold only what the files have. This must come before the first step.
+    pub(crate) fn release_unused(&mut self) {
+        let leases = self.secrets.release_replaced();
+        let is_unused = |token: &mut Token| Some(token.id()) != self.current && !self.secrets.depends_on(token.id());
+        let unused = self.tokens.extract_if(.., is_unused).filter(|token| !token.record().is_batch);
+        let revocable: Vec<_> = unused.map(|token| token.id()).collect();
+        for kept in &mut self.tokens {
+            kept.record.is_first = Some(kept.id()) == self.current;
+        }
+        if !self.settings.revokes {
+            return;
+        }
+        if let Some(token) = self.tokens().current().filter(|token| token.record.uses_left.is_none()).map(Token::id) {
+            // Vault revokes the leases of a token with it.
+            let others = leases.into_iter().filter(|(_, _, owner)| !revocable.contains(owner));
+            self.actions
+                .extend(others.map(|(source, lease, _)| Action::Secret(SecretAction::Revoke(source, lease, token))));
+        }
+        self.actions.extend(revocable.into_iter().map(Action::Release));
     }
 
     /// `usages`: for each source.
@@ -168,7 +198,11 @@ impl Machine {
                     self.tokens.iter_mut().for_each(|token| token.check_now(now));
                 }
             }
-            Event::ReadAgain(since) => self.secrets.read_again(since, now),
+            Event::ReadAgain(since) => self.secrets.read_again(since),
+            Event::Refresh => {
+                self.tokens.iter_mut().for_each(|token| token.check_now(now));
+                self.secrets.refresh(now);
+            }
             Event::Reloaded(source) => self.secrets.reloaded(source),
             Event::NewToken(record) => self.add(record, now),
             Event::Answered(id, answer) => self.answered(id, answer, now),

@@ -11,28 +11,29 @@ use tokio::time::{Instant, sleep};
 
 use super::decisions::{Machine, Settings, UNUSABLE_PAUSE};
 use super::events::{Action, Event, Exit, Loss, Notice};
-use super::on_change::application::{Observation, has_just_started};
-use super::on_change::driver::{ChangeDriver, Need};
-use super::on_change::restart_requests;
+use super::on_change::application::Observation;
+use super::on_change::driver::ChangeDriver;
 use super::report::sender::ReportSender;
 use super::report::warnings::ValueWarnings;
+use super::secrets::container_starts::ContainerStarts;
 use super::secrets::driver::{Finished, SecretDriver};
 use super::secrets::edits::Edits;
-use super::secrets::schedule::{SecretAction, SecretEvent, SecretNotice};
+use super::secrets::refresh::Refresh;
+use super::secrets::schedule::{Outcome, SecretAction, SecretEvent, SecretNotice};
 use super::token::requests::{self, Role, TokenRequest};
 use super::token::store::TokenStore;
 use super::token::vault_ca;
-use super::token::{Request, TokenId};
+use super::token::{REQUEST_MAX, Request, TokenId};
 use crate::clock::{Clocks, Time};
 use crate::config::OnChange;
 use crate::context::Context;
 use crate::exit::{Cause, ExitError};
-use crate::files::token_file;
+use crate::files::{restart_mark, token_file};
 use crate::login::Login;
 use crate::{entropy, log};
 
-/// Timers stand still while the node is suspended, so the clocks are read at least this often.
-const SLEEP_MAX: Duration = Duration::from_secs(2);
+/// Timers stand still while the node is suspended, so the clocks are read this often. So is the annotation vault-refresh.
+const SLEEP_MAX: Duration = Duration::from_secs(1);
 
 type End = ControlFlow<Result<(), ExitError>>;
 
@@ -43,6 +44,8 @@ struct Driver {
     tokens: TokenStore,
     secrets: Option<SecretDriver>,
     edits: Edits,
+    refresh: Refresh,
+    container_starts: ContainerStarts,
     changes: ChangeDriver,
     reports: ReportSender,
     warnings: ValueWarnings,
@@ -66,7 +69,7 @@ pub(crate) async fn run(context: Arc<Context>, login: Login, mut sigterm: Signal
         log::debug("There is no volume at IDENTITY_PATH: the token is renewed, but cannot be replaced.");
     }
     let now = Clocks::read();
-    let (mut tokens, mut saved) = TokenStore::open(Arc::clone(&context), now)?;
+    let (mut tokens, saved) = TokenStore::open(Arc::clone(&context), now)?;
     let role = Arc::new(Role::default());
     if token_file::read_uses(&config.credentials_path).is_some() {
         role.note_uses(true);
@@ -76,23 +79,25 @@ pub(crate) async fn run(context: Arc<Context>, login: Login, mut sigterm: Signal
         );
     }
     let current = tokens.id_in_file();
-    let mut earlier = Vec::new();
-    if matches!(config.on_change, Some(OnChange::RestartContainers)) && has_just_started(&context) {
-        earlier.extend(saved.extract_if(.., |record| Some(record.id) != current));
-    }
     // Before the secrets, because the init container's token owns their leases.
-    let mut event = tokens.new_token(now.boot).map_or(Event::Tick, Event::NewToken);
-    restart_requests::revoke_earlier_tokens(&context, &tokens, earlier).await;
+    let first_event = tokens.new_token(now.boot).map_or(Event::Tick, Event::NewToken);
     let secrets = context.plan.clone().map(|plan| SecretDriver::open(&context, plan, &tokens, now)).transpose()?;
     let (secrets, sources) = secrets.unzip();
     let seed = entropy::random().unwrap_or(0);
-    let machine = Machine::new(settings, saved, current, sources.unwrap_or_default(), now.boot, seed);
+    let mut machine = Machine::new(settings, saved, current, sources.unwrap_or_default(), now.boot, seed);
+    if matches!(config.on_change, Some(OnChange::RestartContainers))
+        && restart_mark::has_init_container_run(&context.directory)
+    {
+        machine.release_unused();
+    }
     let volumes = secrets.as_ref().map(SecretDriver::volumes);
     tokio::spawn(vault_ca::follow(Arc::clone(&context)));
     let mut driver = Driver {
         changes: ChangeDriver::open(Arc::clone(&context), volumes, seed)?,
         reports: ReportSender::new(Arc::clone(&context), seed),
         warnings: ValueWarnings::new(volumes),
+        refresh: Refresh::new(&context, seed),
+        container_starts: ContainerStarts::default(),
         edits: Edits::open(context.plan.as_deref())?,
         context,
         login,
@@ -105,6 +110,12 @@ pub(crate) async fn run(context: Arc<Context>, login: Login, mut sigterm: Signal
         stop: watch::Sender::new(false),
         now,
     };
+    if let ControlFlow::Break(result) = driver.step_machine(first_event, Clocks::read()) {
+        return result;
+    }
+    // Until this file exists, a new start releases the unused leases again. No read has run yet.
+    driver.changes.application.save()?;
+    let mut event = Event::Tick;
     loop {
         if let ControlFlow::Break(result) = driver.handle(event) {
             return result;
@@ -115,8 +126,12 @@ pub(crate) async fn run(context: Arc<Context>, login: Login, mut sigterm: Signal
 
 impl Driver {
     async fn next_event(&mut self, sigterm: &mut Signal) -> Result<Event, ExitError> {
-        let of_others =
-            [self.changes.wake_at(self.last_step), self.reports.wake_at(self.last_step), self.edits.wake_at()];
+        let of_others = [
+            self.changes.wake_at(self.last_step),
+            self.reports.wake_at(self.last_step),
+            self.edits.wake_at(),
+            self.container_starts.wake_at,
+        ];
         let of_others = of_others.into_iter().flatten().filter(|_| !*self.stop.borrow());
         let wake_at = of_others.chain(self.machine.wake_at()).min().unwrap_or(Duration::MAX);
         loop {
@@ -125,6 +140,10 @@ impl Driver {
             if now.wall_jumped_since(earlier) {
                 return Ok(Event::ClockJumped);
             }
+            if self.refresh.step(now.boot) {
+                return Ok(Event::Refresh);
+            }
+            let wake_at = wake_at.min(self.refresh.wake_at().unwrap_or(Duration::MAX));
             let Some(wait) = wake_at.checked_sub(now.boot) else { return Ok(Event::Tick) };
             tokio::select! {
                 _ = sigterm.recv() => {
@@ -136,6 +155,9 @@ impl Driver {
                     let Finished { event, observation, is_rolled_back } = ended.map_err(|_| ExitError::panicked())?;
                     if is_rolled_back {
                         self.warnings.on_rollback(self.last_step);
+                    }
+                    if let SecretEvent::Read(source, Outcome::Delivered(_)) = event {
+                        self.container_starts.on_written(source);
                     }
                     if let SecretEvent::Read(..) = event {
                         self.on_read(observation);
@@ -169,13 +191,12 @@ impl Driver {
         {
             self.on_read(None);
         }
+        // The reads above have started with the hold. A later time keeps them from counting for a restart.
+        let now = Clocks::read();
         self.last_step = now.boot;
-        for need in self.changes.step(&self.machine, now.boot) {
-            match need {
-                Need::Event(event) => self.step_machine(event, now)?,
-                Need::CheckLogin(limit) => self.check_login(limit),
-                Need::Exit(exit) => return End::Break(Err(exit)),
-            }
+        match self.step_application(now) {
+            Ok(events) => events.into_iter().try_for_each(|event| self.step_machine(event, now))?,
+            Err(exit) => return End::Break(Err(exit)),
         }
         let health = self.changes.health(&self.machine, now.boot);
         let warnings = self.warnings.current(self.edits.has_refused_one(), now.boot);
@@ -183,10 +204,18 @@ impl Driver {
         End::Continue(())
     }
 
+    fn step_application(&mut self, now: Clocks) -> Result<Vec<Event>, ExitError> {
+        let Some(volumes) = self.secrets.as_ref().map(SecretDriver::volumes) else { return Ok(Vec::new()) };
+        let mut events = self.changes.step(&self.machine, volumes, now)?;
+        let up_to_date = self.container_starts.step(volumes, self.machine.secrets().replaced(), now.boot);
+        events.extend(up_to_date.into_iter().map(Event::Reloaded));
+        Ok(events)
+    }
+
     /// A read of a secret, or an edit of an object, may have changed the files.
     fn on_read(&mut self, observation: Option<Observation>) {
         let Some(volumes) = self.secrets.as_ref().map(SecretDriver::volumes) else { return };
-        self.changes.on_read(observation, Some(volumes));
+        self.changes.application.on_read(observation, Some(volumes));
         self.warnings.check_encodings(volumes, self.last_step);
     }
 
@@ -205,6 +234,10 @@ impl Driver {
             Action::Revoke(id, limit) => self.spawn(id, limit, move |request| async move {
                 Event::RevokeEnded { id, is_revoked: request.revoke().await }
             }),
+            Action::Release(id) => {
+                let request = TokenRequest { name: "a token from before the restart", ..self.request(id, REQUEST_MAX) };
+                tokio::spawn(Box::pin(request.revoke()));
+            }
             Action::Call(limit) => self.spawn_login(limit),
             Action::Remove(id, loss) => match self.tokens.remove(id) {
                 Ok(true) => log_removal(loss),
@@ -245,28 +278,15 @@ impl Driver {
             SecretAction::Check(source, lease, token, limit) => {
                 secrets.check(source, lease, self.request(token, limit));
             }
+            SecretAction::Revoke(source, lease, token) => {
+                secrets.revoke(source, lease, self.request(token, REQUEST_MAX))
+            }
             SecretAction::Save(records) => secrets.save(records, &self.context, &self.tokens, now),
             // Only the controller limits how often a pod gets a token.
             SecretAction::Log(_, SecretNotice::ShortMaxTtl) if matches!(self.login, Login::ServiceAccount(_)) => {}
             SecretAction::Log(source, notice) => secrets.log(source, notice),
         }
         self.secrets = Some(secrets);
-    }
-
-    fn check_login(&mut self, limit: Duration) {
-        match (&self.login, self.machine.current()) {
-            (Login::ServiceAccount(login), _) => {
-                self.changes.check_login(restart_requests::account_can_log_in(Arc::clone(login), limit));
-            }
-            (Login::AppRole(_), Some(id)) => {
-                let check = restart_requests::controller_would_serve(
-                    self.request(id, limit),
-                    self.reports.current_report(self.last_step),
-                );
-                self.changes.check_login(check);
-            }
-            (Login::AppRole(_), None) => unreachable!("a pod without a token has a failure, which stops the restart"),
-        }
     }
 
     fn spawn_login(&mut self, limit: Duration) {

@@ -27,6 +27,8 @@ pub(crate) enum Event {
     Secret(SecretEvent),
     /// Read each secret that does not expire, unless it was read since this time.
     ReadAgain(Time),
+    /// A user asks for the latest secrets, and for a check of all tokens and leases.
+    Refresh,
     /// The application has the latest values of this source.
     Reloaded(SourceId),
     Stop,
@@ -38,6 +40,8 @@ pub(crate) enum Action {
     Ask(TokenId, Request, Duration),
     Call(Duration),
     Revoke(TokenId, Duration),
+    /// Revoke a token that no container holds any more. The machine needs no answer.
+    Release(TokenId),
     /// Remove the file, if it still has this token.
     Remove(TokenId, Loss),
     /// Store these tokens for the next start, and forget all others.

@@ -13,7 +13,7 @@ mod report;
 mod retry;
 mod secrets;
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;
 mod token;
 
 pub(crate) use self::driver::run;

@@ -1,6 +1,6 @@
 //! What the init container does after the login: it reads all secrets, and writes them.
 //!
-//! The application gets all secrets or none. After a failure no file stays, and the token and its leases are revoked.
+//! The application gets all secrets or none. After a failure no new file stays, and the token and its leases are revoked.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -55,6 +55,8 @@ pub(crate) struct Delivery<'a> {
     login: LoginAnswer,
     attempt: Option<String>,
     reader: Reader,
+    /// During a restart in place, the earlier files must outlast a failure.
+    backup: Option<token_file::Backup>,
 }
 
 impl<'a> Delivery<'a> {
@@ -62,12 +64,13 @@ impl<'a> Delivery<'a> {
         credentials: &'a Directory,
         volumes: &'a Volumes,
         session: Session,
+        backup: Option<token_file::Backup>,
         deadline: Option<Instant>,
     ) -> Self {
         let Session { vault, login, attempt } = session;
         let deadline = deadline.unwrap_or_else(|| Instant::now() + FOREVER).max(Instant::now() + READ_MIN);
         let reader = Reader::new(Arc::clone(&volumes.plan), vault, login.client_token.clone(), deadline);
-        Self { credentials, volumes, login, attempt, reader }
+        Self { credentials, volumes, login, attempt, reader, backup }
     }
 
     pub(crate) async fn write_secrets(&mut self, sigterm: &mut Signal) -> Result<Vec<Read<'a>>, ExitError> {
@@ -77,7 +80,7 @@ impl<'a> Delivery<'a> {
             answers = self.reader.read_all() => answers?,
             _ = sigterm.recv() => return Err(ExitError::new(Cause::Terminated, "Terminated while reading the secrets.")),
         };
-        write_files(self.volumes, answers, failures)?;
+        write_files(self.volumes, answers, failures, self.backup.is_some())?;
         let read = |answer: &Fetched| Read {
             id: answer.source,
             source: &plan.sources[answer.source],
@@ -97,8 +100,12 @@ impl<'a> Delivery<'a> {
     /// After a failure, removes the files and revokes the token.
     pub(crate) async fn finish(self, result: Result<(), ExitError>) -> Result<(), ExitError> {
         let plan = &self.volumes.plan;
-        if result.is_err() {
-            remove_files(self.credentials, self.volumes);
+        match (&result, &self.backup) {
+            (Ok(()), _) => {}
+            (Err(_), Some(backup)) => {
+                backup.restore(self.credentials).unwrap_or_else(|failure| log::error(&failure.what))
+            }
+            (Err(_), None) => remove_files(self.credentials, self.volumes),
         }
         let (answers, mut vault) = self.reader.finish().await;
         if result.is_ok() {
@@ -144,7 +151,12 @@ fn check_uses(plan: &Plan, login: &LoginAnswer) -> Result<(), ExitError> {
 }
 
 /// `failures`: the messages of the sources that could not be read.
-fn write_files(volumes: &Volumes, answers: &[Fetched], mut failures: Vec<String>) -> Result<(), ExitError> {
+fn write_files(
+    volumes: &Volumes,
+    answers: &[Fetched],
+    mut failures: Vec<String>,
+    keeps_earlier: bool,
+) -> Result<(), ExitError> {
     let plan = &volumes.plan;
     let values: Vec<_> = answers.iter().map(|answer| (answer.source, &answer.values)).collect();
     failures.extend(entry_errors(plan, &values));
@@ -156,9 +168,16 @@ fn write_files(volumes: &Volumes, answers: &[Fetched], mut failures: Vec<String>
     if !failures.is_empty() {
         return Err(ExitError::new(Cause::Secret, exit::join_errors(&failures)));
     }
-    // The files of an earlier run would take up space, and no container reads them now.
-    volumes.clear()?;
-    volumes.update(&values)?;
+    if !keeps_earlier {
+        // The files of an earlier run would take up space, and no container reads them now.
+        volumes.clear()?;
+    }
+    volumes.replace_all(&values)?;
+    for answer in answers {
+        if let Some(version) = answer.values.version {
+            log::debug(&format!("Wrote version {} of {}.", version.number, plan.sources[answer.source]));
+        }
+    }
     log::debug(&format!("Wrote the secrets of {} paths.", answers.len()));
     Ok(())
 }
@@ -211,10 +230,13 @@ fn log_expiries(plan: &Plan, answers: &[Fetched], login: &LoginAnswer) -> Option
 /// Returns the first warning of each kind, as a line for the termination message.
 fn log_warnings(volumes: &Volumes) -> Vec<String> {
     let start_files = volumes.plan.resolved.as_ref().and_then(|resolved| resolved.start_files.as_ref());
-    let without_key = start_files.and_then(|files| files.without_key.as_ref());
-    let fragile = volumes.fragile_places();
+    let all = [
+        (Warning::NoKey, Vec::from_iter(start_files.and_then(|files| files.without_key.clone()))),
+        (Warning::NotEncoded, volumes.fragile_places()),
+        (Warning::Ciphertext, Vec::from_iter(start_files.and_then(|files| files.ciphertext.clone()))),
+    ];
     let mut lines = Vec::new();
-    for (warning, places) in [(Warning::NoKey, Vec::from_iter(without_key.cloned())), (Warning::NotEncoded, fragile)] {
+    for (warning, places) in all {
         places.iter().for_each(|place| log::warning(&warning.text(place)));
         lines.extend(places.first().map(|place| warning.line(place)));
     }

@@ -22,7 +22,9 @@ mod objects;
 mod on_change;
 mod proxies;
 mod pushes;
+mod refresh;
 mod restarts;
+mod restarts_in_place;
 mod secret_failures;
 mod secrets;
 mod service_account;
@@ -40,5 +42,6 @@ mod support {
     pub(crate) mod harness;
     pub(crate) mod identity;
     pub(crate) mod refusals;
+    pub(crate) mod rig;
     pub(crate) mod secrets;
 }

@@ -20,10 +20,10 @@ const DESCRIPTION: &str =
 const ACCEPTED: &str = "204 No Content";
 
 /// POD_OBJECTS_PATH, with the Secret `a` and the volume for its copy.
-struct Objects(TempDir);
+pub(crate) struct Objects(TempDir);
 
 impl Objects {
-    fn new(config: &str) -> Self {
+    pub(crate) fn new(config: &str) -> Self {
         let objects = Self(tempfile::tempdir().unwrap());
         for directory in ["secret/a", "copy/v"] {
             std::fs::create_dir_all(objects.path(directory)).unwrap();
@@ -33,7 +33,7 @@ impl Objects {
     }
 
     /// Replaces all keys of a Secret, as the kubelet does.
-    fn edit(&self, name: &str, keys: &[(&str, &str)]) {
+    pub(crate) fn edit(&self, name: &str, keys: &[(&str, &str)]) {
         let object = self.path("secret").join(name);
         std::fs::create_dir_all(&object).unwrap();
         let version = tempfile::Builder::new().prefix("..version").tempdir_in(&object).unwrap().keep();
@@ -54,11 +54,11 @@ impl Objects {
         self.0.path().join(name)
     }
 
-    fn copy(&self, name: &str) -> String {
+    pub(crate) fn copy(&self, name: &str) -> String {
         std::fs::read_to_string(self.path("copy/v").join(name)).unwrap()
     }
 
-    fn variables<'a>(&'a self, more: &[(&'a str, &'a str)]) -> Vec<(&'a str, &'a str)> {
+    pub(crate) fn variables<'a>(&'a self, more: &[(&'a str, &'a str)]) -> Vec<(&'a str, &'a str)> {
         [&[("POD_OBJECTS_PATH", self.0.path().to_str().unwrap()), ("POD_OBJECTS", DESCRIPTION)], more].concat()
     }
 }
@@ -209,4 +209,19 @@ sandboxed_test!(warning_goes_to_the_controller, async {
     assert!(warning.contains("secret/a, key config, line 1") && !warning.contains("CANARY"), "{warning}");
     let end = init.end().await;
     assert!(end.code == Some(0) && end.log.contains(&format!("level=warning msg=\"{warning}")), "{}", end.log);
+});
+
+sandboxed_test!(ciphertext_and_the_policys_findings_are_warnings, async {
+    const CIPHERTEXT: &str = "vault:v1:8SDd3WHDOjf7mq69CyCqYjBXAiQQAVZRkFM13ok4";
+    let vault = FakeVault::good().await;
+    let objects = Objects::new(CIPHERTEXT);
+    let of_policy = vec![("CIPHERTEXT_VARIABLE", "app/A"), ("SECRETS_PATH_CONFLICT", "app")];
+    for (env, lines) in [
+        (objects.variables(&[("SECRET_RESOLVE", "secret/a")]), "ciphertext=secret/a, key config"),
+        (of_policy, "ciphertext=the variable app/A\npath-conflict=the container app"),
+    ] {
+        let end = SecretVolumes::new().pushed(&vault, &env).await.end().await;
+        assert_eq!((end.code, end.message), (Some(0), format!("attempt=a1\n{lines}")), "{}", end.log);
+    }
+    assert_eq!(objects.copy("config"), CIPHERTEXT);
 });

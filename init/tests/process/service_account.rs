@@ -17,7 +17,7 @@ pub(crate) fn logs_in(path: &str) -> Answer {
 /// A pod whose token has the audience `vault`.
 pub(crate) struct Pod {
     address: String,
-    token_path: String,
+    pub(crate) token_path: String,
     _volume: TempDir,
 }
 

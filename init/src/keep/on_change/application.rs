@@ -5,6 +5,8 @@
 
 use std::sync::Arc;
 
+use wire::report::Failure;
+
 use crate::config::OnChange;
 use crate::context::Context;
 use crate::exit::ExitError;
@@ -16,14 +18,14 @@ use crate::secrets::write_files::{Comparison, Digest, Volumes};
 /// 29 bytes for each volume, with a wide margin.
 const VERSION_BYTES_MAX: usize = 64 << 10;
 
-/// No volume has these versions.
+/// No volume has this version.
 const OUTDATED: &str = "outdated";
-const RESTARTING: &str = "restarting";
 
 /// A read of a source whose change needs a restart.
 pub(crate) struct Observation {
     pub(crate) source: usize,
     pub(crate) comparison: Comparison,
+    pub(crate) expires: bool,
     /// The files still have the earlier values.
     pub(crate) is_held_back: bool,
 }
@@ -33,6 +35,7 @@ struct Source {
     /// Of the values that the files had when `keep` started.
     first: Option<Digest>,
     has_changed: bool,
+    expires: bool,
     is_held_back: bool,
 }
 
@@ -46,11 +49,6 @@ pub(crate) struct Application {
     sources: Vec<Source>,
 }
 
-/// Whether the init container has run since the last start of `keep` with ON_CHANGE.
-pub(crate) fn has_just_started(context: &Context) -> bool {
-    !context.config.credentials_path.join(KNOWN_VERSION).exists()
-}
-
 impl Application {
     /// Before the first read.
     pub(crate) fn open(context: Arc<Context>, volumes: Option<&Volumes>) -> Result<Self, ExitError> {
@@ -58,13 +56,17 @@ impl Application {
         let known_version = match read_file(&context.config.credentials_path.join(KNOWN_VERSION), VERSION_BYTES_MAX) {
             _ if context.config.on_change.is_none() => String::new(),
             Ok(known) => String::from_utf8_lossy(&known).into_owned(),
-            Err(_) => {
-                context.directory.write_private(KNOWN_VERSION, version.as_bytes())?;
-                version.clone()
-            }
+            Err(_) => version.clone(),
         };
         let sources = vec![Source::default(); context.plan.as_ref().map_or(0, |plan| plan.sources.len())];
         Ok(Self { context, was_outdated: version != known_version, version, known_version, sources })
+    }
+
+    pub(crate) fn save(&self) -> Result<(), ExitError> {
+        if self.context.config.on_change.is_none() {
+            return Ok(());
+        }
+        self.context.directory.write_private(KNOWN_VERSION, self.known_version.as_bytes())
     }
 
     pub(crate) fn version(&self) -> &str {
@@ -79,16 +81,24 @@ impl Application {
         self.sources.iter().any(|source| source.is_held_back)
     }
 
-    /// The last start of `keep` has asked for a restart, but the init container has not run.
-    pub(crate) fn has_missed_restart(&self) -> bool {
-        self.known_version == RESTARTING
+    /// Whether a change is not the regular replacement of credentials that still work.
+    pub(crate) fn has_urgent_change(&self) -> bool {
+        self.was_outdated || self.sources.iter().any(|source| source.has_changed && !source.expires)
+    }
+
+    /// Whether the files lack a change after this failed read, or have a value that was deleted since.
+    pub(crate) fn needs_read(&self, source: usize, failure: Failure) -> bool {
+        let source = &self.sources[source];
+        let may_be_held_back = self.was_outdated && source.first.is_none();
+        may_be_held_back || failure == Failure::NotWritten || (failure == Failure::Refused && source.has_changed)
     }
 
     /// After each read, which may have changed the files.
     pub(crate) fn on_read(&mut self, observation: Option<Observation>, volumes: Option<&Volumes>) {
-        if let Some(Observation { source, comparison, is_held_back }) = observation {
+        if let Some(Observation { source, comparison, expires, is_held_back }) = observation {
             let source = &mut self.sources[source];
             source.has_changed = *source.first.get_or_insert(comparison.current) != comparison.new;
+            source.expires = expires;
             source.is_held_back = is_held_back;
         }
         match read_version(&self.context, volumes) {
@@ -109,10 +119,6 @@ impl Application {
             log::error(&format!("{} If `keep` restarts, it may repeat or miss a change.", failure.what));
         }
         self.known_version = version;
-    }
-
-    pub(crate) fn announce_restart(&self) -> Result<(), ExitError> {
-        self.context.directory.write_private(KNOWN_VERSION, RESTARTING.as_bytes())
     }
 }
 

@@ -4,6 +4,6 @@ pub(super) mod application;
 mod container_restart;
 pub(super) mod driver;
 mod hold;
+mod in_place;
 mod reload;
 mod reload_sender;
-pub(super) mod restart_requests;

@@ -21,7 +21,7 @@ const REPEAT_MIN: Duration = Duration::from_secs(2);
 /// The leader answers the first report of a change before it has read the workload. The second answer is the real one.
 const SECOND_REPORT_AFTER: Duration = Duration::from_secs(5);
 
-/// How long an expired variable is reported. Afterwards its container may have restarted, which `keep` cannot see.
+/// How long an expired variable is reported. The application may have needed it only at its start.
 const EXPIRED_VARIABLE_MAX: Duration = Duration::from_secs(300);
 
 /// The controller has long forgotten a report by then, so its end needs no report.
@@ -171,7 +171,7 @@ impl Reporter {
         self.health.replaced.map(|replaced| replaced.expires.max(replaced.since) + EXPIRED_VARIABLE_MAX)
     }
 
-    pub(crate) fn report(&self, now: Time) -> Report {
+    fn report(&self, now: Time) -> Report {
         let seconds_until = |at: Time| u32::try_from(at.saturating_sub(now).as_secs()).unwrap_or(u32::MAX);
         let Health { expiry, replaced, .. } = self.health;
         let mut report = Report::default();

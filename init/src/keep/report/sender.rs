@@ -39,11 +39,6 @@ impl ReportSender {
         }
     }
 
-    /// What the leader knows already. Sending it again changes nothing.
-    pub(crate) fn current_report(&self, now: Time) -> Report {
-        self.reporter.report(now)
-    }
-
     pub(crate) fn wake_at(&self, last_step: Time) -> Option<Time> {
         self.reporter.wake_at(last_step)
     }

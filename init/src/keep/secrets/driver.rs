@@ -156,6 +156,13 @@ impl SecretDriver {
         }));
     }
 
+    /// Nothing waits for the answer, because the lease expires anyway.
+    pub(crate) fn revoke(&self, source: SourceId, lease: LeaseId, request: TokenRequest) {
+        let id = self.lease_id(lease);
+        let shared = Arc::clone(&self.shared);
+        tokio::spawn(Box::pin(async move { shared.revoke(source, &id, &request).await }));
+    }
+
     fn lease_id(&self, lease: LeaseId) -> String {
         self.leases.get(lease).expect("the machine uses only leases that it has not dropped").to_owned()
     }
@@ -166,9 +173,13 @@ impl SecretDriver {
             records.iter().flat_map(SourceRecord::leases).filter_map(|lease| lease.owner).collect();
         owners.sort_unstable();
         owners.dedup();
+        let Shared { plan, volumes, .. } = &*self.shared;
+        let readers = plan.sources.iter().zip(&plan.variable_readers);
+        let in_variables = readers.filter(|(_, containers)| !containers.is_empty() && volumes.shows_container_starts());
         let state = State {
+            in_variables: in_variables.map(|(source, _)| source.to_string()).collect(),
             owners: owners.into_iter().filter_map(|id| Some((id, tokens.secret(id)?.clone()))).collect(),
-            sources: self.shared.plan.sources.iter().map(ToString::to_string).zip(records).collect(),
+            sources: plan.sources.iter().map(ToString::to_string).zip(records).collect(),
             leases: self.leases.clone(),
             mounts: Vec::new(),
             versions: self.versions.clone(),
@@ -218,7 +229,7 @@ impl Shared {
             request.context.restarts_on_change() && !(expires && self.plan.usages[id] == Usage::Finished);
         let may_hold_back = holds_back && lifetime == Lifetime::Static && self.plan.is_in_file(id);
         let written = if needs_restart {
-            self.observe_and_write(id, &values, may_hold_back).map(Some)
+            self.observe_and_write(id, &values, expires, may_hold_back).map(Some)
         } else {
             self.write(id, &values).map(|()| None)
         };
@@ -234,7 +245,13 @@ impl Shared {
         })
     }
 
-    fn observe_and_write(&self, id: SourceId, values: &Values, may_hold_back: bool) -> Result<Observation, ExitError> {
+    fn observe_and_write(
+        &self,
+        id: SourceId,
+        values: &Values,
+        expires: bool,
+        may_hold_back: bool,
+    ) -> Result<Observation, ExitError> {
         let comparison = self.volumes.compare(id, values)?;
         let is_held_back = may_hold_back && comparison.new != comparison.current;
         if is_held_back {
@@ -242,12 +259,13 @@ impl Shared {
         } else {
             self.write(id, values)?;
         }
-        Ok(Observation { source: id, comparison, is_held_back })
+        Ok(Observation { source: id, comparison, expires, is_held_back })
     }
 
     fn write(&self, id: SourceId, values: &Values) -> Result<(), ExitError> {
         if self.volumes.update(&[(id, values)])? {
-            log::debug(&format!("Updated the files of {}.", self.plan.sources[id]));
+            let version = values.version.map(|version| format!(" to version {}", version.number)).unwrap_or_default();
+            log::debug(&format!("Updated the files of {}{version}.", self.plan.sources[id]));
         }
         Ok(())
     }
@@ -266,6 +284,25 @@ impl Shared {
         let permission = format!("The token needs the permission `update` on {}sys/leases/renew.", source.namespace());
         let answer = failed(&format!("renew the lease of {source}"), &error, &permission);
         if error.contains(&LEASE_IS_UNKNOWN) { Answer::Unknown } else { answer }
+    }
+
+    async fn revoke(&self, id: SourceId, lease_id: &str, request: &TokenRequest) {
+        let source = &self.plan.sources[id];
+        let lease = request.about_lease(source.namespace(), lease_id);
+        let revoked = async { request.vault()?.revoke_lease(&lease).await };
+        let what = format!("the lease of {source} from before the restart");
+        match revoked.await {
+            Ok(()) => log::debug(&format!("Revoked {what}.")),
+            // Few roles have this permission, so its lack is no error.
+            Err(error) if classify(&error) == Answer::Forbidden => log::debug(&format!(
+                "No longer renewing {what}. It stays valid until it expires, because the token lacks the permission \
+                 `update` on {}sys/leases/revoke.",
+                source.namespace()
+            )),
+            Err(error) => {
+                log::error(&format!("Cannot revoke {what}, so it stays valid until it expires: {}.", error.text()))
+            }
+        }
     }
 
     async fn check(&self, id: SourceId, lease_id: &str, request: &TokenRequest) -> Answer {

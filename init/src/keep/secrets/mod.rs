@@ -1,6 +1,8 @@
 //! Keeps the secrets in the pod's volumes up to date, and renews their leases.
 
+pub(super) mod container_starts;
 pub(super) mod driver;
 pub(super) mod edits;
+pub(super) mod refresh;
 pub(super) mod schedule;
 pub(super) mod state;

@@ -42,6 +42,9 @@ pub(crate) struct State {
     /// The latest read of each KV source has returned this version. Version 0.5.0 ignores them.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) versions: BTreeMap<String, KvVersion>,
+    /// Running containers have these sources in variables, and `keep` can see their restarts. Version 0.5.0 ignores them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) in_variables: Vec<String>,
 }
 
 /// The `lease_id` for which each [`LeaseId`] stands.
@@ -146,16 +149,25 @@ pub(crate) fn hand_over(context: &Context, reads: Vec<Read>, mounts: Vec<Mount>)
     state.write(&context.directory, now)
 }
 
-/// For `ready`: why the secrets in the files cannot be used.
-pub(crate) fn secret_problem(directory: &Path) -> Option<String> {
+/// For `ready`: why the secrets cannot be used. `with_variables`: those that the containers have started with count too.
+pub(crate) fn secret_problem(directory: &Path, with_variables: bool) -> Option<String> {
+    const SEE_LOG: &str = "The log of `keep` says why.";
     let now = Clocks::read();
-    match State::read(directory, now) {
-        Ok(state) => {
-            let has_expired = |record: &SourceRecord| record.valid_until.is_some_and(|until| until <= now.boot);
-            let (name, _) = state.sources.iter().find(|(_, record)| has_expired(record))?;
-            Some(format!("The secret from {name} has expired or was revoked"))
+    let state = match State::read(directory, now) {
+        Ok(state) => state,
+        Err(e) if e.kind() == io::ErrorKind::NotFound => return None,
+        Err(e) => return Some(format!("Cannot use {}: {e}. {SEE_LOG}", directory.join(SECRET_STATE).display())),
+    };
+    state.sources.iter().find_map(|(name, record)| {
+        if record.valid_until.is_some_and(|until| until <= now.boot) {
+            return Some(format!("The secret from {name} has expired or was revoked. {SEE_LOG}"));
         }
-        Err(e) if e.kind() == io::ErrorKind::NotFound => None,
-        Err(e) => Some(format!("Cannot use {}: {e}", directory.join(SECRET_STATE).display())),
-    }
+        let (first, _) = record.first_replaced.filter(|_| with_variables && state.in_variables.contains(name))?;
+        (first.expires <= now.boot).then(|| {
+            format!(
+                "A variable has a secret from {name} that has expired or was revoked. Restart the pod, and add the \
+                 annotation pod.boostport.com/vault-on-change."
+            )
+        })
+    })
 }

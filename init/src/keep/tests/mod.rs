@@ -7,11 +7,12 @@ mod examples;
 mod pod;
 mod properties;
 mod reports;
+mod restarts;
 mod scenario;
 mod secret_examples;
 mod secret_properties;
 mod secret_scenario;
-pub(super) mod seeded_bugs;
+pub(crate) mod seeded_bugs;
 mod servers;
 mod uses;
 
@@ -67,6 +68,11 @@ fn credentials_outlast_outages_of_half_a_ttl() {
 #[test]
 fn properties_of_secrets_hold_with_any_faults() {
     assert_properties(&any_faults(), SECRET_SCENARIOS);
+}
+
+#[test]
+fn restarts_in_place_and_refreshes_outlast_any_kill() {
+    assert_properties(&restarts::scenarios(), SECRET_SCENARIOS);
 }
 
 #[test]

@@ -5,6 +5,7 @@ use std::time::Duration;
 use super::engines::{Engines, Value};
 use super::properties::{Observer, Violation};
 use super::reports::Reports;
+use super::restarts::Files;
 use super::scenario::{Fault, Health, Kind, Scenario, TTL_MIN, When, secs};
 use super::secret_properties::SecretObserver;
 use super::secret_scenario::SecretFault;
@@ -45,7 +46,8 @@ pub(super) struct Pod {
     pub(super) route: Route,
     /// `None`: `keep` does not run.
     pub(super) machine: Option<Machine>,
-    saved: Vec<Record>,
+    pub(super) saved: Vec<Record>,
+    pub(super) files: Files,
     pending: Vec<(Time, Pending)>,
     kill_after_push: bool,
     kill_after_write: bool,
@@ -68,6 +70,7 @@ impl Pod {
             route: Route::default(),
             machine: None,
             saved: Vec::new(),
+            files: Files::default(),
             pending: Vec::new(),
             kill_after_push: false,
             kill_after_write: false,
@@ -107,16 +110,20 @@ impl Pod {
     }
 
     fn start_keep(&mut self) -> Checked {
+        self.start_keep_with(|_| {})
+    }
+
+    pub(super) fn start_keep_with(&mut self, prepare: fn(&mut Machine)) -> Checked {
         let scenario = &self.servers.scenario;
         let known = self.file.filter(|id| self.saved.iter().any(|record| record.id == *id));
         let (saved, sources) = (self.saved.clone(), self.saved_sources.clone());
-        self.machine = Some(Machine::new(scenario.settings, saved, known, sources, self.now, scenario.seed));
+        prepare(self.machine.insert(Machine::new(scenario.settings, saved, known, sources, self.now, scenario.seed)));
         self.observer.keep_started(self.now);
         self.reports.keep_started(self.now);
         self.step(self.file.filter(|_| known.is_none()).map_or(Event::Tick, |id| self.new_token(id)))
     }
 
-    fn kill_keep(&mut self) {
+    pub(super) fn kill_keep(&mut self) {
         self.machine = None;
         self.secret_observer.keep_ended();
         self.pending.clear();
@@ -176,6 +183,11 @@ impl Pod {
                 self.kill_keep();
                 self.now += secs(seconds);
                 self.start_keep()?;
+            }
+            Fault::RestartInPlace(steps) => self.restart_in_place(steps)?,
+            Fault::Refresh => {
+                self.secret_observer.refreshed(self.now);
+                self.step(Event::Refresh)?;
             }
             Fault::KillAfterPush | Fault::RestartAll if std::mem::replace(&mut self.had_unknown_token, true) => {}
             Fault::KillAfterPush => self.kill_after_push = true,
@@ -288,7 +300,14 @@ impl Pod {
         let actions = machine.step(event, self.now);
         self.check_step(event, &actions)?;
         self.check_secret_step(event, &actions)?;
-        actions.into_iter().for_each(|action| self.perform(action));
+        for action in actions {
+            if self.files.take_step().is_err() {
+                self.kill_keep();
+                return Ok(());
+            }
+            self.check_release(&action)?;
+            self.perform(action);
+        }
         self.report_at(self.now)?;
         self.check_state()?;
         self.check_file()
@@ -323,7 +342,9 @@ impl Pod {
             Action::Secret(SecretAction::Save(records)) => return self.saved_sources = records,
             Action::Remove(id, _) => return self.file = self.file.filter(|in_file| *in_file != id),
             Action::Save(records) => return self.saved = records,
-            Action::Log(_) | Action::Secret(SecretAction::Log(..)) => return,
+            Action::Release(_) | Action::Log(_) | Action::Secret(SecretAction::Revoke(..) | SecretAction::Log(..)) => {
+                return;
+            }
             Action::Exit(Exit::Stopped | Exit::NoToken) => return self.kill_keep(),
         };
         let is_late = hangs || self.now + limit < answer_at;

@@ -43,6 +43,8 @@ pub(super) enum Property {
     Reports,
     /// With `token_num_uses`, no last use is spent, and a new token comes in time. No other property applies then.
     Uses,
+    /// A restart in place needs no server. Afterwards `keep` renews what the files have, and nothing else.
+    Restart,
 }
 
 #[derive(Debug)]

@@ -48,12 +48,12 @@ impl Reports {
 
     pub(super) fn keep_started(&mut self, now: Time) {
         self.reporter = Reporter::new(now.as_secs());
+        self.last = None;
         self.resumed(now);
     }
 
     pub(super) fn resumed(&mut self, now: Time) {
         self.outdated_since = None;
-        self.last = None;
         self.running_since = now;
         self.stepped = now;
     }

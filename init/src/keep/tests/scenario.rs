@@ -94,6 +94,10 @@ pub(super) enum Fault {
     KillAfterPush,
     /// All containers restart, and the init container logs in again.
     RestartAll,
+    /// `keep` restarts all containers, if the machine allows it. One process is killed after this many steps of all.
+    RestartInPlace(u32),
+    /// A user sets the annotation vault-refresh.
+    Refresh,
     Secret(SecretFault),
 }
 

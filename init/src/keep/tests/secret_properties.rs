@@ -33,6 +33,8 @@ struct Reads {
     /// From `Retry-After`.
     asked_until: Time,
     unwritable: Option<Time>,
+    /// A user has asked for a refresh then, and Vault has decided no read since.
+    refreshed: Option<Time>,
 }
 
 #[derive(Default)]
@@ -50,10 +52,21 @@ impl SecretObserver {
         self.sources = values.iter().map(reads).collect();
     }
 
+    pub(super) fn containers_restarted(&mut self, values: &[Value]) {
+        for (reads, value) in self.sources.iter_mut().zip(values) {
+            reads.leases.retain(|id| Value::Lease(*id) == *value);
+        }
+    }
+
+    pub(super) fn refreshed(&mut self, now: Time) {
+        self.sources.iter_mut().for_each(|reads| reads.refreshed = Some(now));
+    }
+
     pub(super) fn keep_ended(&mut self) {
         for reads in &mut self.sources {
             reads.interruptions += usize::from(reads.is_running);
             reads.was_interrupted |= std::mem::take(&mut reads.is_running);
+            reads.refreshed = None;
             // Each start shortens the wait by its jitter.
             (reads.started, reads.unwritable, reads.decided) = (None, None, Time::ZERO);
         }
@@ -68,6 +81,7 @@ impl SecretObserver {
             Outcome::Failed(Answer::Untrusted | Answer::Unknown) => {}
             _ => reads.decided = reads.started.unwrap_or_default(),
         }
+        reads.refreshed = reads.refreshed.filter(|at| reads.decided < *at);
         match outcome {
             Outcome::Delivered(Lifetime::Lease { id, .. }) => {
                 reads.leases.push(id);
@@ -191,6 +205,7 @@ impl Pod {
                 Secret::ScheduledRole { delay, .. } => ROUNDING + delay,
                 _ => ROUNDING,
             },
+            Value::Version(_) if reads.refreshed.is_some() => BACK_OFF,
             Value::Password { .. } | Value::Version(_) => interval + BACK_OFF,
             _ => BACK_OFF,
         };
@@ -240,6 +255,7 @@ impl Pod {
         self.ensure(has_gap && !reads.is_running, Property::Reads, "two reads within half a second")?;
         let has_reason = match self.values[source] {
             Value::Pinned => false,
+            Value::Version(_) if reads.refreshed.is_some() => true,
             Value::Version(_) => reads.decided + scenario.settings.refresh_interval * 9 / 10 <= self.now,
             Value::Password { .. } | Value::Token { .. } => true,
             Value::Certificate { issued, expires } => {

@@ -54,6 +54,7 @@ fn model_finds_each_bug() {
             "tokens" => scenario().boxed(),
             "tolerable-faults" => tolerable_faults().boxed(),
             "any-faults" => any_faults().boxed(),
+            "restarts" => super::restarts::scenarios().boxed(),
             other => panic!("{name} has unknown scenarios: {other}"),
         };
         ACTIVE_BUG.set(name);

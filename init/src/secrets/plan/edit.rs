@@ -11,7 +11,7 @@ use references::uses::Place;
 use super::objects::{self, PodObjects};
 use super::snapshot::Snapshot;
 use super::template::{Resolved, Template};
-use super::{Entry, Plan};
+use super::{Entry, Plan, Wanted};
 use crate::exit::ExitError;
 use crate::secrets::tree::Tree;
 use crate::variables::Get;
@@ -55,6 +55,24 @@ impl Plan {
             templates.push(Template::parse(text, get, find)?);
         }
         Ok(Edit { volume, files: start_files.copies.swap_remove(volume), templates })
+    }
+
+    /// Whether the objects have an edit that `keep` cannot apply: in a variable, or with a new reference.
+    pub(crate) fn needs_full_run(&self, now: &Wanted, get: Get<'_>) -> bool {
+        let (Some(resolved), Some(new)) = (&self.resolved, &now.plan) else { return false };
+        let is_same_part = |own: usize, other: usize| {
+            let own = &self.entries[own];
+            let other = &new.entries[other];
+            self.sources[own.source] == new.sources[other.source]
+                && own.key == other.key
+                && own.options == other.options
+        };
+        self.variable_templates().count() != new.variable_templates().count()
+            || self
+                .variable_templates()
+                .zip(new.variable_templates())
+                .any(|(own, other)| !own.is_same(other, is_same_part))
+            || (0..resolved.volumes.len()).any(|volume| self.read_edit(resolved, volume, get).is_err())
     }
 
     fn find_part(&self, known: &[usize], line: Line) -> Option<usize> {

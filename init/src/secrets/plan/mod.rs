@@ -11,6 +11,7 @@ pub(crate) mod template;
 #[cfg(test)]
 pub(super) mod tests;
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -50,6 +51,8 @@ pub(crate) struct Plan {
     pub(crate) sources: Vec<Source>,
     /// For each source.
     pub(crate) usages: Vec<Usage>,
+    /// For each source, the running containers that have it in a variable.
+    pub(crate) variable_readers: Vec<BTreeSet<String>>,
     /// SECRET_REFRESH_INTERVAL: how often `keep` reads a static secret again.
     pub(crate) refresh_interval: Duration,
     /// DISCARD_TOKEN: the token is never written, and is revoked after the last read.
@@ -83,7 +86,9 @@ pub(crate) fn read(get: Get<'_>, command: Command) -> Result<Wanted, ExitError> 
     if get("SECRET_RESOLVE").is_some() {
         plan.add_objects(objects.transpose()?.as_ref(), get)?;
     }
-    plan.usages = plan.find_usages(&Readers::read(get));
+    let readers = Readers::read(get);
+    plan.usages = plan.find_usages(&readers);
+    plan.variable_readers = plan.find_variable_readers(&readers);
     let is_empty = plan.entries.is_empty() && plan.resolved.is_none();
     if is_empty && plan.discard_token {
         return Err(invalid("DISCARD_TOKEN needs SECRET_FILES or SECRET_ENV: the pod would get nothing."));
@@ -97,6 +102,7 @@ impl Plan {
         let mut plan = Self {
             sources: Vec::new(),
             usages: Vec::new(),
+            variable_readers: Vec::new(),
             refresh_interval: interval(get, "SECRET_REFRESH_INTERVAL", REFRESH_INTERVAL)?,
             discard_token: flag(get, "DISCARD_TOKEN", false)?,
             revokes_unused_token: flag(get, "REVOKE_UNUSED_TOKEN", false)?,
@@ -162,6 +168,28 @@ impl Plan {
             }
         }
         usages
+    }
+
+    fn find_variable_readers(&self, readers: &Readers) -> Vec<BTreeSet<String>> {
+        let mut containers = vec![BTreeSet::new(); self.sources.len()];
+        let mut add = |entry: &Entry, container: &String| {
+            containers[entry.source].extend((!readers.exits(container)).then(|| container.clone()));
+        };
+        for entry in &self.entries {
+            if let Target::Variable { container, .. } = &entry.target {
+                add(entry, container);
+            }
+        }
+        for template in self.variable_templates() {
+            if let Destination::Variable { container, .. } = &template.destination {
+                template.parts().for_each(|number| add(&self.entries[number], container));
+            }
+        }
+        containers
+    }
+
+    fn variable_templates(&self) -> impl Iterator<Item = &Template> {
+        self.resolved.iter().flat_map(|resolved| &resolved.templates).filter(|template| template.volume().is_none())
     }
 
     /// `objects`: `None` in `keep`.

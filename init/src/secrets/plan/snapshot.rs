@@ -41,7 +41,7 @@ pub(crate) struct Text {
     pub(crate) content: Secret,
 }
 
-#[derive(Serialize, Deserialize)]
+#[derive(PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) enum Destination {
     /// `volume`: an index into [`Snapshot::volumes`].
@@ -57,6 +57,8 @@ pub(crate) struct StartFiles {
     pub(crate) copies: Vec<Tree>,
     /// The place of the first `${vault:PATH}` without a key.
     pub(crate) without_key: Option<String>,
+    /// The place of the first ciphertext of the transit engine.
+    pub(crate) ciphertext: Option<String>,
 }
 
 impl Text {
@@ -81,12 +83,15 @@ impl Snapshot {
         }
         let mut bytes = 0;
         let mut without_key = None;
+        let mut ciphertext = None;
         for used in uses {
             let origin = used.key.origin();
             let missing = || failed(format!("There is no {origin}. Add the key, or make its use optional."));
             let value = pod.value(&used.key)?.ok_or_else(missing)?;
             let line = text::line_without_key(&text::searchable(&value));
             without_key = without_key.or(line.map(|line| format!("{origin}, line {line}")));
+            ciphertext =
+                ciphertext.or(str::from_utf8(&value).is_ok_and(text::is_kept_ciphertext).then(|| origin.clone()));
             let Some(destination) = snapshot.destination(used) else { continue };
             bytes += value.len();
             if bytes > TOTAL_BYTES_MAX {
@@ -114,7 +119,7 @@ impl Snapshot {
             }
         }
         let content = serde_json::to_vec(&snapshot).expect("strings and numbers can be encoded").into();
-        Ok((snapshot, StartFiles { snapshot: File { mode: PRIVATE_MODE, content }, copies, without_key }))
+        Ok((snapshot, StartFiles { snapshot: File { mode: PRIVATE_MODE, content }, copies, without_key, ciphertext }))
     }
 
     pub(super) fn load(env_path: &Path) -> Result<Self, ExitError> {

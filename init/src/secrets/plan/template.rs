@@ -115,6 +115,18 @@ impl Template {
         })
     }
 
+    /// Whether both write the same text to the same place. `is_same_part` compares an entry of each plan.
+    pub(super) fn is_same(&self, other: &Self, is_same_part: impl Fn(usize, usize) -> bool) -> bool {
+        let is_same_segment = |pair: (&Segment, &Segment)| match pair {
+            (Segment::Text(own), Segment::Text(other)) => own.0 == other.0,
+            (Segment::Part(own), Segment::Part(other)) => is_same_part(*own, *other),
+            _ => false,
+        };
+        self.destination == other.destination
+            && self.segments.len() == other.segments.len()
+            && self.segments.iter().zip(&other.segments).all(is_same_segment)
+    }
+
     /// The pieces of the content, in order. `part` returns the value of an entry.
     pub(crate) fn pieces<'a>(&'a self, part: impl Fn(usize) -> Option<&'a [u8]>) -> Option<Vec<&'a [u8]>> {
         let piece = |segment: &'a Segment| match segment {

@@ -37,6 +37,10 @@ impl<'a> Generations<'a> {
         Ok(tree)
     }
 
+    pub(super) fn was_read(self, path: &str) -> io::Result<bool> {
+        self.current()?.map_or(Ok(false), |generation| nofollow::was_read(self.0, &format!("{generation}/{path}")))
+    }
+
     /// Writes a generation that no name points to yet, and returns it. A file that is the same in `current` stays the
     /// same file, with its modification time.
     pub(super) fn prepare(self, tree: &Tree, current: &Tree) -> io::Result<String> {

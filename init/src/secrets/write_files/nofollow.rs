@@ -2,12 +2,13 @@
 //!
 //! Another container may be able to write to the volume. It must not make this one read or write elsewhere.
 
-use std::fs::File;
+use std::fs::{File, FileTimes};
 use std::io::{self, Read as _, Write as _};
+use std::time::UNIX_EPOCH;
 
 use references::line::NAME_BYTES_MAX;
 use rustix::fd::{AsFd as _, BorrowedFd, OwnedFd};
-use rustix::fs::{AtFlags, Dir, Mode, OFlags, fchmod, fstat, linkat, mkdirat, openat, unlinkat};
+use rustix::fs::{AtFlags, Dir, Mode, OFlags, fchmod, fstat, linkat, mkdirat, openat, statat, unlinkat};
 use rustix::io::Errno;
 use zeroize::Zeroizing;
 
@@ -59,6 +60,7 @@ pub(super) fn create(root: BorrowedFd<'_>, path: &str, mode: u32, content: &[u8]
     let mut file =
         File::from(openat(&parent, name, FLAGS | OFlags::WRONLY | OFlags::CREATE | OFlags::EXCL, Mode::RUSR)?);
     file.write_all(content)?;
+    file.set_times(FileTimes::new().set_accessed(UNIX_EPOCH))?;
     Ok(fchmod(&file, Mode::from_raw_mode(mode))?)
 }
 
@@ -66,11 +68,19 @@ pub(super) fn create(root: BorrowedFd<'_>, path: &str, mode: u32, content: &[u8]
 pub(super) fn read(root: BorrowedFd<'_>, path: &str, most: usize) -> io::Result<Zeroizing<Vec<u8>>> {
     let (parent, name) = parent(root, path, false)?;
     // Without NONBLOCK, a named pipe would stop the process.
-    let mut file = File::from(openat(&parent, name, FLAGS | OFlags::NONBLOCK, Mode::empty())?);
+    let open = |flags| openat(&parent, name, FLAGS | OFlags::NONBLOCK | flags, Mode::empty());
+    // Only the owner of a file may leave its access time alone.
+    let mut file = File::from(open(OFlags::NOATIME).or_else(|_| open(OFlags::empty()))?);
     let length = usize::try_from(file.metadata()?.len()).ok().filter(|length| *length <= most);
     let mut content = Zeroizing::new(vec![0; length.ok_or(io::ErrorKind::FileTooLarge)?]);
     file.read_exact(&mut content)?;
     Ok(content)
+}
+
+/// Whether another program has read a file. [`create`] sets the access time to zero, and [`read`] leaves it alone.
+pub(super) fn was_read(root: BorrowedFd<'_>, path: &str) -> io::Result<bool> {
+    let (parent, name) = parent(root, path, false)?;
+    Ok(statat(parent, name, AtFlags::SYMLINK_NOFOLLOW)?.st_atime != 0)
 }
 
 /// The names in a directory. `path` is empty, or ends with a slash.

@@ -8,8 +8,10 @@ use std::sync::Arc;
 use references::encoding::is_fragile;
 use references::line::Target;
 use ring::digest::{Context, SHA256, SHA256_OUTPUT_LEN};
+use rustix::fs::{StatVfsMountFlags, fstatvfs};
 use zeroize::Zeroizing;
 
+use super::env_file;
 use super::generations::Generations;
 use super::render::{Trees, edit_name, render};
 use crate::exit::{Cause, ExitError};
@@ -73,6 +75,23 @@ impl Volumes {
     pub(crate) fn update(&self, answers: &[(usize, &Values)]) -> Result<bool, ExitError> {
         let current = self.read()?;
         self.replace(&current, &render(&self.plan, answers, &current)?)
+    }
+
+    /// Writes all sources, and takes nothing from the current files.
+    pub(crate) fn replace_all(&self, answers: &[(usize, &Values)]) -> Result<(), ExitError> {
+        self.replace(&self.read()?, &render(&self.plan, answers, &Trees::default())?).map(drop)
+    }
+
+    /// The kubelet reads the file of a container's variables only when it starts that container.
+    pub(crate) fn has_started_with_current_variables(&self, container: &str) -> bool {
+        let was_read = |env| apply(env, |generations| generations.was_read(&env_file::file_name(container)));
+        self.env.as_ref().is_some_and(|env| was_read(env).unwrap_or(false))
+    }
+
+    /// A volume without access times hides the start of a container.
+    pub(crate) fn shows_container_starts(&self) -> bool {
+        let mount = self.env.as_ref().and_then(|env| fstatvfs(env.fd()).ok());
+        mount.is_some_and(|mount| !mount.f_flag.contains(StatVfsMountFlags::NOATIME))
     }
 
     /// Writes a copy again, with the current values. Returns whether a file has changed.

@@ -181,6 +181,12 @@ impl Init {
         self.directory.path().join(name)
     }
 
+    /// Runs a probe or a hook in this container.
+    pub(crate) async fn exec(&self, args: &[&str]) -> End {
+        let env = [("CREDENTIALS_PATH", self.directory.path().to_str().unwrap())];
+        Self::start_in(tempfile::tempdir().unwrap(), &env, args).end().await
+    }
+
     pub(crate) async fn kill(mut self) -> End {
         self.child.start_kill().unwrap();
         self.end().await

@@ -79,6 +79,8 @@ pub(crate) struct PodTask {
     /// The last warning, which is not repeated.
     last_event: String,
     tasks: Vec<AbortHandle>,
+    /// The task that updates the volumes reads the pod from here.
+    for_volumes: watch::Sender<Pod>,
     sender: mpsc::Sender<Message>,
     receiver: mpsc::Receiver<Message>,
     gone: bool,
@@ -118,6 +120,7 @@ impl PodTask {
             published: None,
             last_event: String::new(),
             tasks: Vec::new(),
+            for_volumes: watch::Sender::new(pod.clone()),
             sender,
             receiver,
             gone: false,
@@ -168,6 +171,9 @@ impl PodTask {
             Some(mut pod) if alive => {
                 // The local status is newer than the one from the API server.
                 pod.status = self.pod.status.take();
+                if pod.metadata.annotations != self.pod.metadata.annotations {
+                    self.for_volumes.send_replace(pod.clone());
+                }
                 self.pod = pod;
             }
             _ => self.gone = true,

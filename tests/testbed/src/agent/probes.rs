@@ -141,7 +141,7 @@ async fn once(probe: &Probe, container: &Container, target: &Target) -> Result<(
             let port = port(&action.port, container)?;
             TcpStream::connect((target.ip, port)).await.map(drop).context("cannot connect")
         } else if let Some(action) = &probe.exec {
-            execute(action.command.as_deref().unwrap_or_default(), target).await
+            execute(action.command.as_deref().unwrap_or_default(), target.pid).await
         } else {
             bail!("the testbed does not support the probe's action")
         }
@@ -192,8 +192,8 @@ fn port(port: &IntOrString, container: &Container) -> Result<u16> {
     u16::try_from(number).with_context(|| format!("{number} is not a valid port"))
 }
 
-async fn execute(command: &[String], target: &Target) -> Result<()> {
-    let output = inside(target.pid, command).stdin(Stdio::null()).output().await?;
+pub(crate) async fn execute(command: &[String], pid: u32) -> Result<()> {
+    let output = inside(pid, command).stdin(Stdio::null()).output().await?;
     ensure!(output.status.success(), "{command:?}: {}", output.status);
     Ok(())
 }

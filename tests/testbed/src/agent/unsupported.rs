@@ -86,8 +86,8 @@ pub(crate) fn unsupported(pod: &Pod) -> Vec<String> {
     for kind in ["initContainers", "containers"] {
         for (path, container) in items(&spec, "spec", kind) {
             check(container, &path, CONTAINER, &mut found);
-            // Only without hooks, as the Vault Agent Injector writes it.
-            check(&container["lifecycle"], &format!("{path}.lifecycle"), &[], &mut found);
+            check(&container["lifecycle"], &format!("{path}.lifecycle"), &["preStop"], &mut found);
+            check(&container["lifecycle"]["preStop"], &format!("{path}.lifecycle.preStop"), &["exec"], &mut found);
             for probe in ["startupProbe", "livenessProbe", "readinessProbe"] {
                 check(&container[probe], &format!("{path}.{probe}"), PROBE, &mut found);
             }
@@ -152,7 +152,7 @@ mod tests {
         let spec = json!({
             "hostPID": true,
             "hostUsers": false,
-            "containers": [{"name": "a", "lifecycle": {"preStop": {}}, "livenessProbe": {"grpc": {"port": 1}}}],
+            "containers": [{"name": "a", "lifecycle": {"postStart": {}}, "livenessProbe": {"grpc": {"port": 1}}}],
             "volumes": [{"name": "v", "nfs": {"server": "s", "path": "/"}}],
         });
         assert_eq!(
@@ -160,7 +160,7 @@ mod tests {
             [
                 "spec.hostPID",
                 "spec.hostUsers",
-                "spec.containers[0].lifecycle.preStop",
+                "spec.containers[0].lifecycle.postStart",
                 "spec.containers[0].livenessProbe.grpc",
                 "spec.volumes[0].nfs"
             ]

@@ -9,11 +9,13 @@ mod source_schedule;
 
 use std::time::Duration;
 
+use wire::report::Failure;
+
 pub(crate) use self::secret_lease::LeaseId;
 use self::source_schedule::SourceSchedule;
 pub(crate) use self::source_schedule::{Outcome, SourceRecord};
 use crate::clock::Time;
-use crate::keep::health::Health;
+use crate::keep::health::{Expiry, Health};
 use crate::keep::retry::Jitter;
 use crate::keep::token::{Answer, TokenId, Tokens};
 use crate::secrets::plan::Usage;
@@ -46,6 +48,8 @@ pub(crate) enum SecretAction {
     Renew(SourceId, LeaseId, TokenId, Duration),
     /// Ask whether the lease was revoked.
     Check(SourceId, LeaseId, TokenId, Duration),
+    /// No container holds the lease any more. The machine needs no answer.
+    Revoke(SourceId, LeaseId, TokenId),
     /// Store one record for each source, and forget all other leases.
     Save(Vec<SourceRecord>),
     Log(SourceId, SecretNotice),
@@ -63,11 +67,11 @@ pub(crate) enum SecretNotice {
 }
 
 impl SecretAction {
-    /// The token of which it spends a use. With `token_num_uses`, the driver leaves a check out.
+    /// The token of which it spends a use. With `token_num_uses`, there are no checks and revocations.
     pub(crate) fn spends(&self) -> Option<TokenId> {
         match self {
             Self::Read(_, token, _) | Self::Renew(_, _, token, _) => Some(*token),
-            Self::Check(..) | Self::Save(_) | Self::Log(..) => None,
+            Self::Check(..) | Self::Revoke(..) | Self::Save(_) | Self::Log(..) => None,
         }
     }
 }
@@ -86,7 +90,9 @@ pub(crate) struct Schedule {
     check_interval: Duration,
     can_call: bool,
     /// When the last call brought a token.
-    pub(crate) called: Option<Time>,
+    called: Option<Time>,
+    /// Each secret that does not expire needs a read that starts at this time or later.
+    wanted_read: Time,
     /// What was logged about the configuration. Each notice is logged once.
     notices: Vec<SecretNotice>,
     jitter: Jitter,
@@ -104,7 +110,17 @@ impl Schedule {
         let mut jitter = Jitter(!seed);
         let sources = saved.iter().map(|record| SourceSchedule::new(record, now, &mut jitter)).collect();
         let check_interval = jitter.apply(refresh_interval);
-        Self { sources, saved, refresh_interval, check_interval, can_call, called: None, notices: Vec::new(), jitter }
+        Self {
+            sources,
+            saved,
+            refresh_interval,
+            check_interval,
+            can_call,
+            called: None,
+            wanted_read: Time::ZERO,
+            notices: Vec::new(),
+            jitter,
+        }
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -163,12 +179,46 @@ impl Schedule {
         self.sources.iter().filter_map(move |source| source.needs_call(tokens))
     }
 
+    /// Each secret that does not expire has been read since this time, with or without success.
     pub(crate) fn read_since(&self) -> Time {
         self.sources.iter().filter_map(SourceSchedule::last_finished_read).min().unwrap_or(Time::MAX)
     }
 
-    pub(crate) fn read_again(&mut self, since: Time, now: Time) {
-        self.sources.iter_mut().for_each(|source| source.read_again(since, now));
+    pub(crate) fn read_again(&mut self, since: Time) {
+        self.wanted_read = self.wanted_read.max(since);
+    }
+
+    pub(crate) fn refresh(&mut self, now: Time) {
+        self.read_again(now);
+        self.sources.iter_mut().for_each(|source| source.refresh(now));
+    }
+
+    /// The sources that do not expire, and whose last read has failed.
+    pub(crate) fn failed_reads(&self) -> impl Iterator<Item = (SourceId, Failure)> {
+        let sources = self.sources.iter().enumerate().filter(|(_, source)| !source.expires());
+        sources.filter_map(|(id, source)| Some((id, source.failure?)))
+    }
+
+    /// The sources of which the application may hold earlier credentials.
+    pub(crate) fn replaced(&self) -> Vec<SourceId> {
+        (0..self.sources.len()).filter(|id| self.sources[*id].first_replaced.is_some()).collect()
+    }
+
+    pub(crate) fn is_replacing(&self) -> bool {
+        self.sources.iter().any(SourceSchedule::is_replacing)
+    }
+
+    pub(crate) fn expiries(&self, tokens: Tokens) -> impl Iterator<Item = Expiry> {
+        self.sources.iter().filter_map(move |source| source.health(tokens, Usage::Updated).expiry)
+    }
+
+    /// Gives up the leases that are not in the files. Returns each with its owner.
+    pub(crate) fn release_replaced(&mut self) -> Vec<(SourceId, LeaseId, TokenId)> {
+        let mut released = Vec::new();
+        for (id, source) in self.sources.iter_mut().enumerate() {
+            released.extend(source.release_replaced().iter().filter_map(|lease| Some((id, lease.id, lease.owner?))));
+        }
+        released
     }
 
     pub(crate) fn reloaded(&mut self, id: SourceId) {
@@ -185,8 +235,9 @@ impl Schedule {
         let of_source = |source: &SourceSchedule| {
             let renewals = source.leases().filter_map(|lease| Some(lease.renewal()?.0));
             let read = source.next_read(tokens, now).filter(|_| has_room || source.expires());
-            let check = source.current.as_ref().and_then(|lease| Some(lease.next_check(self.check_interval)?.0));
-            renewals.chain(check).chain(read).chain(source.next_expiry(tokens)).min()
+            let interval = |id| (Some(id) == source.current_id()).then_some(self.check_interval);
+            let checks = source.leases().filter_map(|lease| Some(lease.next_check(interval(lease.id))?.0));
+            renewals.chain(checks).chain(read).chain(source.next_expiry(tokens)).min()
         };
         self.sources.iter().filter_map(of_source).min()
     }
@@ -202,17 +253,18 @@ impl Schedule {
             let notices =
                 has_expired.then_some(SecretNotice::Expired).into_iter().chain(self.new_notice(id, tokens, now));
             actions.extend(notices.map(|notice| SecretAction::Log(id, notice)));
+            self.sources[id].read_again(self.wanted_read, now);
+            let current = self.sources[id].current_id();
             for lease in self.sources[id].leases_mut() {
                 if let Some((_, token)) = lease.renewal().filter(|(at, _)| *at <= now)
                     && has_use(token, tokens, &actions)
                 {
                     actions.push(SecretAction::Renew(id, lease.id, token, lease.start_renewal(now)));
                 }
-            }
-            if let Some(lease) = &mut self.sources[id].current
-                && let Some((_, token)) = lease.next_check(self.check_interval).filter(|(at, _)| *at <= now)
-            {
-                actions.push(SecretAction::Check(id, lease.id, token, lease.start_check(now)));
+                let interval = (Some(lease.id) == current).then_some(self.check_interval);
+                if let Some((_, token)) = lease.next_check(interval).filter(|(at, _)| *at <= now) {
+                    actions.push(SecretAction::Check(id, lease.id, token, lease.start_check(now)));
+                }
             }
         }
         if let Some(token) = tokens.current.filter(|_| !is_stopping) {

@@ -15,6 +15,9 @@ use crate::keep::token::{Answer, REQUEST_MAX, Token, TokenId, Tokens};
 const REFUSED_MAX: Duration = Duration::from_secs(60);
 const REFUSED_PART: u32 = 6;
 
+/// A check that a user has asked for is repeated after this time, until Vault answers it.
+const CHECK_AGAIN_AFTER: Duration = Duration::from_secs(10);
+
 /// Stands for a `lease_id`, which only the driver has.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct LeaseId(pub(crate) u32);
@@ -40,7 +43,9 @@ pub(super) struct SecretLease {
     pub(super) retry: Retry,
     /// When a request about the lease last started, or `keep` did.
     checked: Time,
-    is_checking: bool,
+    checking_since: Option<Time>,
+    /// A user has asked for a check that starts at this time or later.
+    pub(super) wanted_check: Option<Time>,
     /// Vault has refused each renewal since then, although the maximum TTL was not in sight.
     refused_since: Option<Time>,
 }
@@ -58,7 +63,8 @@ impl SecretLease {
             lease,
             retry: Retry::default(),
             checked: now,
-            is_checking: false,
+            checking_since: None,
+            wanted_check: None,
             refused_since: None,
         }
     }
@@ -134,20 +140,25 @@ impl SecretLease {
     }
 
     /// When to ask whether the lease was revoked, and with which token. A renewal shows that too, but may be days away.
-    pub(super) fn next_check(&self, interval: Duration) -> Option<(Time, TokenId)> {
-        let owner = self.owner.filter(|_| !self.is_checking)?;
-        Some((self.checked + interval, owner))
+    /// Only the lease in the files has an `interval`.
+    pub(super) fn next_check(&self, interval: Option<Duration>) -> Option<(Time, TokenId)> {
+        let owner = self.owner.filter(|_| self.checking_since.is_none())?;
+        let regular = interval.map(|interval| self.checked + interval);
+        Some((regular.into_iter().chain(self.wanted_check).min()?, owner))
     }
 
     /// Returns the time limit of the request.
     pub(super) fn start_check(&mut self, now: Time) -> Duration {
         self.checked = now;
-        self.is_checking = true;
+        self.checking_since = Some(now);
         REQUEST_MAX
     }
 
     pub(super) fn on_checked(&mut self, answer: Answer, now: Time) {
-        self.is_checking = false;
+        let started = self.checking_since.take();
+        if self.wanted_check.take_if(|wanted| Some(*wanted) <= started).is_some() {
+            self.wanted_check = answer.retry_after().map(|wait| now + wait.max(CHECK_AGAIN_AFTER));
+        }
         match answer {
             Answer::Unknown => self.lease.revoked(now),
             // A policy may allow renewals and no lookups.

@@ -124,7 +124,7 @@ pub(super) struct SourceSchedule {
     paused_until: Time,
     has_expired: bool,
     /// Why the last read has delivered nothing.
-    failure: Option<Failure>,
+    pub(super) failure: Option<Failure>,
     pub(super) first_replaced: Option<(Replaced, Option<LeaseId>)>,
     /// The start of the last read that has ended.
     last_finished_read: Time,
@@ -182,6 +182,27 @@ impl SourceSchedule {
         if self.last_finished_read().is_some_and(|at| at < since) {
             self.read_at = self.read_at.min(Some(now));
         }
+    }
+
+    /// The cause of an earlier error may be what the user has just fixed.
+    pub(super) fn refresh(&mut self, now: Time) {
+        self.retry.reset_back_off();
+        self.leases_mut().for_each(|lease| lease.wanted_check = Some(now));
+    }
+
+    /// Gives up all leases but the one in the files, and returns them.
+    pub(super) fn release_replaced(&mut self) -> Vec<SecretLease> {
+        self.first_replaced = None;
+        std::mem::take(&mut self.replaced)
+    }
+
+    /// The files have, or may soon have, credentials that the saved state does not describe.
+    pub(super) fn is_replacing(&self) -> bool {
+        self.expires() && (self.is_reading() || self.read_at == Some(Time::ZERO))
+    }
+
+    pub(super) fn current_id(&self) -> Option<LeaseId> {
+        self.current.as_ref().map(|lease| lease.id)
     }
 
     pub(super) fn expires(&self) -> bool {
@@ -341,7 +362,7 @@ impl SourceSchedule {
         if self.expires() && self.first_replaced.is_none() {
             // For a lease, `settle` follows the expiry.
             let first = Replaced { expires: self.unleased_expires.unwrap_or(now), since: now };
-            self.first_replaced = Some((first, self.current.as_ref().map(|lease| lease.id)));
+            self.first_replaced = Some((first, self.current_id()));
         }
         self.read_at = record.read_at;
         self.rotation_due = record.rotation_due;

@@ -10,9 +10,10 @@ use kube::api::{DeleteParams, Preconditions};
 use rustix::process::Signal;
 use tokio::sync::watch;
 use tokio::task::AbortHandle;
-use tokio::time::{Instant, sleep, sleep_until};
+use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 
 use super::super::container::{signal, signal_group};
+use super::super::probes::execute;
 use super::super::record::{Kind, State};
 use super::{Command, Message, PodTask, RETRY};
 use crate::network::{PodNetwork, next_pod_ip};
@@ -48,6 +49,7 @@ impl PodTask {
     /// Stops a deleted pod: first its main containers, then its sidecars. Then deletes the object.
     pub(super) async fn end(&mut self, updates: &mut watch::Receiver<Option<Pod>>) {
         let deadline = Instant::now() + self.grace();
+        let _or_too_late = timeout_at(deadline, self.run_pre_stop_hooks()).await;
         for kinds in [[Kind::Init, Kind::Main], [Kind::Sidecar, Kind::Sidecar]] {
             self.signal_kinds(&kinds, Signal::TERM);
             self.wait_for_ends(&kinds, deadline, updates).await;
@@ -59,6 +61,19 @@ impl PodTask {
             sleep(RETRY).await;
         }
         self.delete_object().await;
+    }
+
+    /// As with a kubelet, the hook of a sidecar does not wait for the main containers.
+    async fn run_pre_stop_hooks(&mut self) {
+        let hooks = self.containers.iter().zip(&self.live).filter_map(|(container, live)| {
+            let hook = container.lifecycle.as_ref()?.pre_stop.as_ref()?.exec.as_ref()?;
+            Some(execute(hook.command.as_deref()?, live.as_ref()?.pid))
+        });
+        for result in futures::future::join_all(hooks).await {
+            if let Err(error) = result {
+                self.record_warning("FailedPreStopHook", &format!("{error:#}")).await;
+            }
+        }
     }
 
     /// Removes all containers, and keeps the network and the volumes. As with a kubelet, the status then has no exit code

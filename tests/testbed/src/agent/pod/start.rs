@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use anyhow::{Context as _, Result, bail};
 use k8s_openapi::api::core::v1::Container;
 use k8s_openapi::jiff::Timestamp;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 use super::super::container::{self, PodSettings, Running};
 use super::super::env::{Fields, resolve};
@@ -39,14 +39,18 @@ impl PodTask {
         Ok(())
     }
 
-    /// Updates volumes from changed ConfigMaps and Secrets, as a kubelet does.
+    /// Updates volumes from changed ConfigMaps and Secrets, as a kubelet does. A changed annotation does that at once.
     fn refresh_volumes(&mut self, ips: Vec<String>) {
-        let (context, pod) = (self.context.clone(), self.pod.clone());
+        let context = self.context.clone();
+        let mut pods = self.for_volumes.subscribe();
         let directory = self.directory.clone();
         let host_ip = context.node_ip.to_string();
         let task = tokio::spawn(async move {
             loop {
-                sleep(context.volume_refresh).await;
+                if let Ok(Err(_pod_is_gone)) = timeout(context.volume_refresh, pods.changed()).await {
+                    return;
+                }
+                let pod = pods.borrow_and_update().clone();
                 let fields = Fields { pod: &pod, pod_ips: &ips, host_ip: &host_ip };
                 // Fails if an object was deleted; the pod keeps the old files.
                 let _ = volumes::write(&context.client, &fields, &directory).await;

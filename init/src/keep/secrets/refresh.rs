@@ -1,0 +1,114 @@
+//! Follows the annotation `pod.boostport.com/vault-refresh`. The kubelet writes its value next to the token of the login.
+
+use std::hash::{DefaultHasher, Hasher as _};
+use std::path::PathBuf;
+use std::time::Duration;
+
+use crate::clock::Time;
+use crate::config::LoginMethod;
+use crate::context::Context;
+use crate::files::directory::read_file;
+use crate::log;
+
+const FILE: &str = "refresh";
+
+/// Kubernetes allows a pod this much in all its annotations.
+const BYTES_MAX: usize = 256 << 10;
+
+/// Each pod waits a random part of this time, so that Vault does not get all reads at once.
+const SPREAD_MILLIS: u64 = 2_000;
+
+/// The least time between two rounds. A user who may annotate pods must not be able to flood Vault.
+const INTERVAL_MIN: Duration = Duration::from_secs(10);
+
+pub(crate) struct Refresh {
+    path: Option<PathBuf>,
+    schedule: Schedule,
+}
+
+impl Refresh {
+    pub(crate) fn new(context: &Context, seed: u64) -> Self {
+        let path = match &context.config.login {
+            LoginMethod::AppRole(_) => context.identity_volume.as_ref().map(|volume| volume.path.join(FILE)),
+            LoginMethod::ServiceAccount(account) => Some(account.token_path.with_file_name(FILE)),
+        };
+        Self { path, schedule: Schedule::new(Duration::from_millis(seed % SPREAD_MILLIS)) }
+    }
+
+    /// Reads the annotation, and returns whether a round starts now.
+    pub(crate) fn step(&mut self, now: Time) -> bool {
+        if let Some(value) = self.path.as_ref().and_then(|path| read_file(path, BYTES_MAX).ok()) {
+            self.schedule.observe(&value, now);
+        }
+        let starts = self.schedule.take_round(now);
+        if starts {
+            log::debug("Reading the secrets and checking the leases, as the annotation vault-refresh asks.");
+        }
+        starts
+    }
+
+    pub(crate) fn wake_at(&self) -> Option<Time> {
+        self.schedule.due
+    }
+}
+
+struct Schedule {
+    delay: Duration,
+    value_hash: Option<u64>,
+    /// The round at the start does not delay the round for the first edit.
+    has_seen_edit: bool,
+    due: Option<Time>,
+    not_before: Time,
+}
+
+impl Schedule {
+    fn new(delay: Duration) -> Self {
+        Self { delay, value_hash: None, has_seen_edit: false, due: None, not_before: Time::ZERO }
+    }
+
+    fn observe(&mut self, value: &[u8], now: Time) {
+        let mut hasher = DefaultHasher::new();
+        hasher.write(value);
+        let earlier = self.value_hash.replace(hasher.finish());
+        let is_edit = earlier.is_some() && earlier != self.value_hash;
+        self.has_seen_edit |= is_edit;
+        // The first value may have been set after the last read, while `keep` did not run.
+        if is_edit || (earlier.is_none() && !value.is_empty()) {
+            self.due.get_or_insert((now + self.delay).max(self.not_before));
+        }
+    }
+
+    fn take_round(&mut self, now: Time) -> bool {
+        let starts = self.due.take_if(|due| *due <= now).is_some();
+        if starts && self.has_seen_edit {
+            self.not_before = now + INTERVAL_MIN;
+        }
+        starts
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The seconds of all rounds within a minute.
+    fn rounds(value_at: fn(u64) -> String) -> Vec<u64> {
+        let mut schedule = Schedule::new(Duration::from_secs(1));
+        let starts_round = |second: &u64| {
+            schedule.observe(value_at(*second).as_bytes(), Duration::from_secs(*second));
+            schedule.take_round(Duration::from_secs(*second))
+        };
+        (0..60).filter(starts_round).collect()
+    }
+
+    #[test]
+    fn only_a_value_causes_a_round_at_the_start() {
+        assert_eq!(rounds(|_| String::new()), [0; 0]);
+        assert_eq!(rounds(|_| "a".to_owned()), [1]);
+    }
+
+    #[test]
+    fn edits_cause_one_round_in_ten_seconds_and_one_after_the_last() {
+        assert_eq!(rounds(|second| second.clamp(2, 15).to_string()), [1, 4, 14, 24]);
+    }
+}
