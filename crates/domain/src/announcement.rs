@@ -55,8 +55,8 @@ pub enum Announcement {
     /// The pod reads a reference from a Secret or ConfigMap as text. With the init container's message.
     ReferenceNotResolved(String),
     Oversight(Oversight),
-    /// With the object, the key and the line.
-    InObject(Warning, String),
+    /// The text names the place, such as an object with a key and a line.
+    FromPod(Warning, String),
     /// A copy of a Secret or ConfigMap keeps its last text.
     EditRefused,
     /// Vault has returned an older version of a KV secret than the pod had.
@@ -103,9 +103,10 @@ impl Announcement {
             Self::Reopened => "SecretIdDeliveredAgain",
             Self::CaConfigMapNotWritten(_) => "CAConfigMapNotWritten",
             Self::NotInjected | Self::Oversight(Oversight::NoLabel) => "PodNotInjected",
-            Self::InObject(Warning::NotEncoded, _) => "SecretNotEncoded",
-            Self::ReferenceNotResolved(_) | Self::Oversight(_) | Self::InObject(..) => "ReferenceNotResolved",
-            Self::EditRefused => "EditNotApplied",
+            Self::FromPod(Warning::NotEncoded, _) => "SecretNotEncoded",
+            Self::FromPod(Warning::PathConflict, _) => "SecretsPathConflict",
+            Self::EditRefused | Self::FromPod(Warning::EditNotApplied, _) => "EditNotApplied",
+            Self::ReferenceNotResolved(_) | Self::Oversight(_) | Self::FromPod(..) => "ReferenceNotResolved",
             Self::RolledBack => "SecretRolledBack",
             Self::RefreshFailed(_) => "SecretRefreshFailed",
             Self::RefreshRecovered => "SecretRefreshRecovered",
@@ -156,7 +157,7 @@ impl Announcement {
             Self::ReferenceNotResolved(warning) => format!("The init container warns: {warning}"),
             Self::Oversight(Oversight::NoLabel) => "This pod has annotations of kubernetes-vault, but not the label pod.boostport.com/vault-approle or vault-role. It gets no secrets, and each vault: reference stays text. Add the label to its pod template. If the application has stored that text as its password, change the password.".into(),
             Self::Oversight(Oversight::ReferenceInArguments(container)) => format!("The container {container} has a vault: reference in its command or args, where it stays text. Put the reference into an environment variable, and write $(NAME) in its place."),
-            Self::InObject(warning, place) => warning.text(place),
+            Self::FromPod(warning, place) => warning.text(place),
             Self::EditRefused => "A Secret or ConfigMap of this pod was edited, but the pod keeps its last text: the edit has a new or invalid reference, or cannot be written. The log of keep has the cause. Restart the pod to get the edit.".into(),
             Self::RolledBack => "Vault has an older version of a KV secret than this pod had, as after a restored snapshot. The pod follows Vault, and the log of keep names the secret. If that value is outdated, write the current one again: see docs/recovery.md.".into(),
             Self::RefreshFailed(failure) => format!("keep cannot refresh this pod's secrets: {}", sentences(&refresh_problem(*failure))),

@@ -282,6 +282,13 @@ pub fn runs_beside(pod: &Pod) -> bool {
     is_sidecar(pod) && pod.phase != Phase::Pending
 }
 
+/// Whether `keep` may have restarted all containers. The init container then exits at once, and needs no push.
+pub fn may_restart_in_place(pod: &Pod) -> bool {
+    let Some(RoleRequest { target: Target::Init { status, .. }, .. }) = &pod.role_request else { return false };
+    // The kubelet removes the containers for such a restart, so their last state has no id.
+    pod.has_keep && status.last.as_ref().is_some_and(|end| end.id.is_none())
+}
+
 fn candidate(pod: &Pod, role_request: &RoleRequest) -> Result<Option<Candidate>, PodError> {
     let missing = |name, of: fn(&Misspelt) -> &Option<Arc<str>>| {
         PodError::AnnotationMissing(name, role_request.misspelt.as_deref().and_then(|misspelt| of(misspelt).clone()))

@@ -8,6 +8,7 @@ mod decode;
 mod tests;
 
 use async_trait::async_trait;
+use k8s_openapi::api::core::v1::Pod;
 use kube::api::{Api, ApiResource, DynamicObject, GroupVersionKind, ListParams, Patch, PatchParams};
 use serde_json::{Value, json};
 
@@ -23,6 +24,9 @@ const GUARD_MESSAGE: &str = "kubernetes-vault may change only";
 
 /// Flux removes the fields of managers whose names start with `kubectl`, and keeps this one's.
 const MANAGER: &str = "kubernetes-vault";
+
+/// This many pods have about 2 MB. With more old pods, the rollout of a DaemonSet counts as unfinished.
+const OLD_PODS_MAX: u32 = 200;
 
 pub struct KubeWorkloads(pub kube::Client);
 
@@ -50,6 +54,18 @@ impl KubeWorkloads {
         decode::owner(&owner.namespace, &self.get(&owner).await?["metadata"], &[OwnerKind::Deployment])
     }
 
+    /// The status of a DaemonSet does not say which of its pods are available.
+    async fn may_have_ready_old_pod(&self, daemon_set: &Owner, object: &Value) -> Result<bool, Obstacle> {
+        let Some(selector) = decode::old_pods_selector(object) else { return Ok(true) };
+        let params = ListParams::default().labels(&selector).limit(OLD_PODS_MAX);
+        let list = answered(pod_api(&self.0, Some(&daemon_set.namespace)).list(&params))
+            .await
+            .map_err(|error| obstacle(&error))?;
+        let has_more = list.metadata.continue_.is_some_and(|token| !token.is_empty());
+        let mut origins = list.items.iter().map(|pod| origin_of(&daemon_set.namespace, pod));
+        Ok(has_more || origins.any(|origin| origin.is_ready && origin.owner.as_ref() == Ok(daemon_set)))
+    }
+
     async fn check_guard(&self, workload: &Owner) -> Result<(), Obstacle> {
         // The same field as in a restart, so that no other policy has a reason of its own to refuse it.
         let forbidden = json!({"spec": template_with("must-be-refused")});
@@ -74,7 +90,7 @@ impl Workloads for KubeWorkloads {
         if object.metadata.deletion_timestamp.is_some() {
             return Ok(None);
         }
-        let mut origin = decode::origin(&pod.namespace, &json!({"metadata": object.metadata, "status": object.status}));
+        let mut origin = origin_of(&pod.namespace, &object);
         if let Ok(owner) = origin.owner {
             origin.owner = self.workload_of(owner).await;
         }
@@ -82,7 +98,19 @@ impl Workloads for KubeWorkloads {
     }
 
     async fn read(&self, owner: &Owner) -> Result<Workload, Obstacle> {
-        Ok(decode::workload(owner, &self.get(owner).await?))
+        let object = self.get(owner).await?;
+        let mut workload = decode::workload(owner, &object);
+        let status = &mut workload.status;
+        // A DaemonSet cannot replace its pod on a dead node. It has finished when all its available pods are new.
+        let may_have_finished =
+            status.is_current && status.old_pods > 0 && (1..=status.new_pods).contains(&status.available);
+        if owner.kind == OwnerKind::DaemonSet
+            && may_have_finished
+            && !self.may_have_ready_old_pod(owner, &object).await?
+        {
+            status.old_pods = 0;
+        }
+        Ok(workload)
     }
 
     async fn restart(&self, workload: &Workload, now: Timestamp) -> Result<Option<Workload>, Obstacle> {
@@ -99,6 +127,10 @@ impl Workloads for KubeWorkloads {
             Err(error) => Err(obstacle(&error)),
         }
     }
+}
+
+fn origin_of(namespace: &str, pod: &Pod) -> Origin {
+    decode::origin(namespace, &json!({"metadata": pod.metadata, "status": pod.status}))
 }
 
 fn template_with(restarted_at: &str) -> Value {

@@ -18,7 +18,7 @@ use domain::backoff::{ATTEMPT, DIAL, ROLE};
 use domain::explain::{self, AddressTaken, Work};
 use domain::ids::{InstanceKey, PodRef, PodUid, RoleName, Timestamp};
 use domain::limits::Limit;
-use domain::pod::{Candidate, Pod, StartOutcome, runs_beside};
+use domain::pod::{Candidate, Pod, StartOutcome, may_restart_in_place, runs_beside};
 
 /// A login takes milliseconds. Pods that wait longer get an Event.
 const LOGIN_GRACE: Duration = Duration::from_secs(2);
@@ -29,6 +29,12 @@ const ADDRESS_PAUSE: Duration = Duration::from_secs(1);
 /// Failed dials before an Event: about 5 s. An init container needs milliseconds until it listens, a NetworkPolicy
 /// sometimes a second.
 const DIALS_PER_EVENT: u32 = 10;
+
+/// After a restart in place, a busy kubelet may report the exit of the init container this late.
+const LATE_STATUS_MAX: Duration = Duration::from_secs(30);
+
+/// Meanwhile such a pod looks this often whether Vault is back.
+const QUIET_PAUSE: Duration = Duration::from_secs(1);
 
 /// The ledger is full, or this replica no longer leads: nothing is urgent then.
 const LEDGER_PAUSE: Duration = Duration::from_secs(2);
@@ -185,7 +191,7 @@ impl Instance {
         match (self.stage, &task.role) {
             (Stage::Waiting, Some(_)) => {
                 self.delay = None;
-                self.check_vault(&pod.reference, login, ctx)?;
+                self.check_vault(pod, login, ctx)?;
                 if let Err(conflict) = addresses.reserve(pod) {
                     if let AddressTaken::Shared(ip) = conflict {
                         ctx.announce(&pod.reference, Announcement::AddressShared(ip));
@@ -212,7 +218,9 @@ impl Instance {
     ) -> Option<Duration> {
         self.issued |= report.issued;
         self.blocked &= matches!(report.end, AttemptEnd::CircuitOpen);
-        announce_failure(pod, &self.role, &progress, &report, ctx);
+        if !(matches!(report.end, AttemptEnd::Unreachable) && self.may_have_exited(pod)) {
+            announce_failure(pod, &self.role, &progress, &report, ctx);
+        }
         let failures = progress.attempt_failures;
         let jitter = ctx.jitter();
         let is_last = matches!(report.end, AttemptEnd::Settled | AttemptEnd::Closed);
@@ -293,7 +301,18 @@ impl Instance {
         self.seen_at.elapsed().max(by_kubelet.unwrap_or_default().saturating_sub(Duration::from_secs(1)))
     }
 
-    fn check_vault(&mut self, pod: &PodRef, login: Login, ctx: &Context) -> Result<(), RetryAt> {
+    /// Whether the init container may be done without a push. It then needs no Event about a missing one.
+    fn may_have_exited(&self, pod: &Pod) -> bool {
+        may_restart_in_place(pod) && self.seen_at.elapsed() < LATE_STATUS_MAX
+    }
+
+    fn check_vault(&mut self, pod: &Pod, login: Login, ctx: &Context) -> Result<(), RetryAt> {
+        let must_wait =
+            || matches!(login, Login::PendingSince(_)) || ctx.breakers().blocked(&self.role, Instant::now()).is_some();
+        if self.may_have_exited(pod) && must_wait() {
+            return Err(Some(Instant::now() + QUIET_PAUSE));
+        }
+        let pod = &pod.reference;
         let Login::PendingSince(since) = login else {
             return self.blocked_until(pod, ctx).map_or(Ok(()), |until| Err(Some(until)));
         };

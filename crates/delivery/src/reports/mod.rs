@@ -84,7 +84,7 @@ impl Reports {
         session.ports.metrics.often_restarted(0);
     }
 
-    /// Records a report from the address `from`. Returns whether a restart of the pod is under way.
+    /// Records a report from the address `from`. Returns whether the pod should keep its old files until its restart.
     pub async fn receive(&self, caller: &ProvenPod, from: IpAddr, report: Report) -> Result<bool, CallError> {
         let session = self.0.lock().upgrade().ok_or(CallError::NotLeading)?;
         let start = session.pauses.lock().start_of_next(&caller.pod.uid, from);
@@ -114,7 +114,7 @@ impl Session {
             None => self.read_pod(&caller.pod).await?,
         };
         let role = report::authorize(caller, from, &pod, &self.ports.rules.borrow(), now)?;
-        let origin = if is_new && report.outdated { Some(self.read_origin(caller).await?) } else { None };
+        let origin = if is_new && report.outdated { Some(self.read_origin(&caller.pod).await?) } else { None };
         let is_under_way = self.table.lock().record(pod, role, origin, report, now)?;
         if is_new {
             self.changed.notify_one();
@@ -128,12 +128,12 @@ impl Session {
         found.map_err(|error| CallError::Unavailable(error.to_string().into()))?.map(Arc::new).ok_or(CallError::Gone)
     }
 
-    async fn read_origin(&self, caller: &ProvenPod) -> Result<Origin, CallError> {
+    async fn read_origin(&self, pod: &PodRef) -> Result<Origin, CallError> {
         let Some(restarts) = &self.restarts else {
             return Ok(Origin::blocked(Obstacle::Disabled));
         };
         let _reading = permit(&self.reads).await;
-        restarts.workloads.origin(&caller.pod).await.map_err(CallError::Unavailable)?.ok_or(CallError::Gone)
+        restarts.workloads.origin(pod).await.map_err(CallError::Unavailable)?.ok_or(CallError::Gone)
     }
 
     async fn run_rounds(&self) {
@@ -192,6 +192,13 @@ impl Session {
 
     /// A report outlives its pod, and a pod that is gone needs no Event.
     async fn announce(&self, pod: PodRef, what: Announcement) {
+        // The pod may have recovered since its last report.
+        if matches!(what, Announcement::RestartBlocked(Obstacle::Unready))
+            && let Ok(Ok(origin @ Origin { is_ready: true, .. })) = timeout(CONFIRM_MAX, self.read_origin(&pod)).await
+        {
+            self.table.lock().refresh(&pod.uid, Some(origin));
+            return;
+        }
         let is_gone = match timeout(CONFIRM_MAX, self.read_pod(&pod)).await {
             Ok(Ok(found)) => found.deleting || found.reference.uid != pod.uid,
             Ok(Err(error)) => error == CallError::Gone,

@@ -52,9 +52,9 @@ fn warnings(pod: &Pod, now: Timestamp) -> Vec<Announcement> {
     }
     let message = pod.success_message().unwrap_or_default();
     let mut warnings = Vec::from_iter(pod.oversight.clone().map(Announcement::Oversight));
-    for warning in [Warning::NoKey, Warning::NotEncoded] {
+    for &warning in Warning::ALL {
         let place = warning.place_in(message).map(|place| place.replace(char::is_control, " "));
-        warnings.extend(place.map(|place| Announcement::InObject(warning, place)));
+        warnings.extend(place.map(|place| Announcement::FromPod(warning, place)));
     }
     if let Some(seconds) = wire::report::parse_expiry(message)
         && !pod.has_keep

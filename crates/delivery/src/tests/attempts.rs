@@ -7,7 +7,7 @@ use super::fixtures::{pod, running, with_status};
 use crate::ports::PodEvent;
 use domain::announcement::Announcement;
 use domain::delivery::Answer;
-use domain::pod::{ContainerState, Termination};
+use domain::pod::{ContainerState, Pod, RoleRequest, Target, Termination};
 
 const IP: &str = "10.0.0.1";
 
@@ -57,6 +57,23 @@ async fn vault_is_not_asked_without_a_handshake() {
     assert_eq!(env.count(|call| *call == Call::Claim), 1);
     env.answers(IP, [status(200)]);
     env.until("delivered", |w| w.announced("SecretIdDelivered") == 1).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn late_status_of_a_restart_in_place_is_no_alarm() {
+    for (not_logged_in, reason) in [(None, "InitContainerUnreachable"), (Some("sealed"), "VaultUnavailable")] {
+        let env = TestEnv::new();
+        env.with(|state| state.not_logged_in = not_logged_in);
+        env.start();
+        let mut restarted = Pod { has_keep: true, ..pod("web-0", IP) };
+        if let Some(RoleRequest { target: Target::Init { status, .. }, .. }) = &mut restarted.role_request {
+            status.last = Some(Termination { id: None, exit_code: 137, at: None, message: None });
+        }
+        env.apply(&restarted).await;
+        env.advance(25).await;
+        assert_eq!((env.with(|state| state.announcements.len()), env.wraps()), (0, 0));
+        env.until("announced", |w| w.announced(reason) > 0).await;
+    }
 }
 
 #[tokio::test(start_paused = true)]

@@ -25,6 +25,9 @@ const FORGET_AFTER: Duration = REPEAT_INTERVAL.saturating_mul(3);
 /// Until a pod is read again. In between, a repeated report costs the API server nothing.
 const READ_AGAIN_AFTER: Duration = Duration::from_secs(300);
 
+/// An outdated pod is read sooner, because it keeps its old files only while it is ready.
+const READ_OUTDATED_AGAIN_AFTER: Duration = Duration::from_secs(45);
+
 /// The API server keeps an Event for an hour.
 const ANNOUNCE_AGAIN_AFTER: Duration = Duration::from_secs(1_200);
 
@@ -93,13 +96,14 @@ impl Table {
         let is_recent = now < entry.read_at.plus(READ_AGAIN_AFTER);
         let knows_origin = entry.origin.as_ref().is_some_and(|(origin, _)| match &origin.owner {
             // Its restart depends on whether the pod is ready now.
-            Ok(owner) => owner.kind != OwnerKind::StatefulSet,
+            Ok(owner) => owner.kind != OwnerKind::StatefulSet && now < entry.read_at.plus(READ_OUTDATED_AGAIN_AFTER),
             Err(obstacle) => !matches!(obstacle, Obstacle::ApiServer(_)),
         });
         (is_recent && (knows_origin || !report.outdated)).then(|| entry.pod.clone())
     }
 
-    /// `origin`: of an outdated pod that was read for this report. Returns whether its restart is under way.
+    /// `origin`: of an outdated pod that was read for this report. Returns whether the pod should keep its old files
+    /// until its restart. A pod that is not ready may need the new ones to recover.
     pub fn record(
         &mut self,
         pod: Arc<Pod>,
@@ -136,10 +140,10 @@ impl Table {
         entry.report.recovered = recovered;
         entry.reported_at = now;
         entry.first_time_left = report.replaced_expires_in.map(|left| entry.first_time_left.unwrap_or(left));
-        Ok(matches!(entry.request(), Some(Ok(_))) && entry.obstacle().is_none())
+        Ok(matches!(entry.request(), Some(Ok(request)) if request.is_ready) && entry.obstacle().is_none())
     }
 
-    /// Just before a restart. `origin`: `None` if the pod is gone. Returns its request, if that still holds.
+    /// The pod was read again. `origin`: `None` if the pod is gone. Returns its request, if that still holds.
     pub fn refresh(&mut self, uid: &PodUid, origin: Option<Origin>) -> Option<Request> {
         let Some(origin) = origin else {
             self.remove(uid);
@@ -147,6 +151,9 @@ impl Table {
         };
         let entry = self.entries.get_mut(uid)?;
         let (known, _) = entry.origin.as_mut()?;
+        if origin.is_ready {
+            entry.announced.obstacle.take_if(|obstacle| *obstacle == Obstacle::Unready);
+        }
         *known = origin;
         entry.request()?.ok()
     }
@@ -305,10 +312,7 @@ impl Entry {
         }
         if self.report.not_encoded && !self.announced.not_encoded {
             self.announced.not_encoded = true;
-            return Some(Announcement::InObject(
-                Warning::NotEncoded,
-                "a file, which the log of keep names,".to_owned(),
-            ));
+            return Some(Announcement::FromPod(Warning::NotEncoded, "a file, which the log of keep names,".to_owned()));
         }
         if self.announced.expiry {
             return None;

@@ -56,6 +56,17 @@ pub(super) fn workload(reference: &Owner, object: &Value) -> Workload {
     }
 }
 
+/// Selects the pods of a DaemonSet that have an earlier template. The API server has validated the labels.
+pub(super) fn old_pods_selector(daemon_set: &Value) -> Option<String> {
+    let annotations = &daemon_set["metadata"]["annotations"];
+    let generation: u64 = text(&annotations["deprecated.daemonset.template.generation"])?.parse().ok()?;
+    let mut selector = format!("pod-template-generation,pod-template-generation!={generation}");
+    for (name, value) in daemon_set["spec"]["selector"]["matchLabels"].as_object().into_iter().flatten() {
+        selector += &format!(",{name}={}", value.as_str()?);
+    }
+    Some(selector)
+}
+
 fn obstacle(spec: &Value) -> Option<Obstacle> {
     let strategy = text(&spec["strategy"]["type"]).or(text(&spec["updateStrategy"]["type"]));
     if spec["template"]["metadata"]["annotations"][ON_CHANGE_ANNOTATION] != "restart" {

@@ -55,6 +55,25 @@ fn daemon_set_rolls_out_while_it_has_old_pods() {
     }
 }
 
+#[tokio::test]
+async fn old_pod_on_a_dead_node_does_not_prolong_a_rollout() {
+    let status = json!({"observedGeneration": 2, "currentNumberScheduled": 3, "updatedNumberScheduled": 2, "numberAvailable": 2});
+    let mut daemon_set = workload(json!({}), &status);
+    daemon_set["metadata"]["annotations"] = json!({"deprecated.daemonset.template.generation": "2"});
+    for (ready, owner_uid, is_rolling_out) in [("True", "uid", true), ("False", "uid", false), ("True", "other", false)]
+    {
+        let mut metadata = owned_by("apps/v1", "DaemonSet", "web");
+        metadata["ownerReferences"][0]["uid"] = json!(owner_uid);
+        let old = json!({"metadata": metadata, "status": {"conditions": [{"type": "Ready", "status": ready}]}});
+        let api = FakeApi::new(
+            [Answer::Json(200, daemon_set.clone())],
+            Answer::Json(200, json!({"metadata": {}, "items": [old]})),
+        );
+        let read = KubeWorkloads(api.client()).read(&owner("DaemonSet")).await.unwrap();
+        assert_eq!(read.status.is_rolling_out(false), is_rolling_out);
+    }
+}
+
 #[test]
 fn deployment_tells_of_its_deadline_and_its_operator() {
     let status = json!({"conditions": [{"type": "Progressing", "reason": "ProgressDeadlineExceeded"}]});

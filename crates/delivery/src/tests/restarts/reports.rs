@@ -1,6 +1,7 @@
 //! Who may report, and the answer.
 
 use super::application::Spec;
+use super::kubernetes::{Kind, PodState};
 use super::{Rig, api};
 use crate::tests::env::TestEnv;
 use crate::tests::fixtures::{pod, token_of, with_status};
@@ -61,7 +62,8 @@ async fn each_warning_of_a_starting_pod_comes_once() {
     let env = TestEnv::new();
     let ports = env.ports();
     tokio::spawn(async move { crate::reports::warn_starting_pods(&ports).await });
-    let message = Some("attempt=a\nno-key=secret/a, key k, line 1\nnot-encoded=secret/a, key k, line 2".into());
+    let message =
+        Some("attempt=a\nno-key=secret/a, key k, line 1\nnot-encoded=secret/a, key k, line 2\npath-conflict=a".into());
     let state = ContainerState::Terminated(Termination { id: None, exit_code: 0, at: None, message });
     let starting =
         Pod { oversight: Some(domain::pod::Oversight::ReferenceInArguments("app".into())), ..pod("a", "10.0.0.1") };
@@ -70,5 +72,29 @@ async fn each_warning_of_a_starting_pod_comes_once() {
         env.apply(pod).await;
     }
     env.advance(1).await;
-    assert_eq!(["ReferenceNotResolved", "SecretNotEncoded"].map(|reason| env.announced(reason)), [2, 1]);
+    assert_eq!(
+        ["ReferenceNotResolved", "SecretNotEncoded", "SecretsPathConflict"].map(|reason| env.announced(reason)),
+        [2, 1, 1]
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_a_ready_pod_keeps_its_old_files() {
+    let rig = Rig::changed(Spec::HEALTHY).await;
+    let (pod, report) = rig.due_reports().remove(0);
+    assert_eq!(rig.reports.receive(&token_of(&pod), pod.ips[0], report).await, Ok(true));
+    rig.env.advance(60).await;
+    rig.api.with(0, |application| application.workload.pods[0].state = PodState::Unready);
+    assert_eq!(rig.reports.receive(&token_of(&pod), pod.ips[0], report).await, Ok(false));
+}
+
+#[tokio::test(start_paused = true)]
+async fn pod_that_has_recovered_is_not_told_to_be_deleted() {
+    let rig = Rig::changed(Spec { kind: Kind::OrderedReady, ..Spec::HEALTHY }).await;
+    let (pod, report) = rig.due_reports().remove(0);
+    rig.api.with(0, |application| application.workload.pods[0].state = PodState::Unready);
+    rig.reports.receive(&token_of(&pod), pod.ips[0], report).await.unwrap();
+    rig.api.with(0, |application| application.workload.pods[0].state = PodState::Ready);
+    rig.env.advance(5).await;
+    assert_eq!((rig.env.announced("RestartBlocked"), rig.restarts("shop").len()), (0, 1));
 }
