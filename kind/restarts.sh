@@ -1,12 +1,12 @@
 # shellcheck shell=bash disable=SC2154
-# Checks `restart-containers` on a real kubelet: a StatefulSet recovers from the rotation of its static role. kind/readme
-# sources this, and charts.sh has loaded the image with PostgreSQL.
+# Checks `restart-containers`, `vault-refresh` and `vault-readiness` on a real kubelet. kind/readme sources this, and
+# charts.sh has loaded the image with PostgreSQL.
 
 client_pods() {
     kubectl -n restarts get pods --selector=app=client --output=jsonpath="{range .items[*]}$1 {end}"
 }
 
-add_static_role() {
+add_database_roles() {
     local address
     kubectl -n restarts wait pod/database --for=condition=Ready --timeout="${POD_SECONDS}s"
     address=$(kubectl -n restarts get pod database --output=jsonpath='{.status.hostIP}')
@@ -16,12 +16,73 @@ add_static_role() {
         connection_url="postgresql://{{username}}:{{password}}@$address/postgres?sslmode=disable" \
         username=postgres password=password-of-admin
     vault write database/static-roles/app db_name=postgres username=app rotation_period=24h
+    vault write database/roles/app db_name=postgres default_ttl=1h creation_statements='CREATE ROLE "{{name}}"'
+}
+
+refresh() {
+    kubectl -n restarts annotate pods --overwrite "$@" "pod.boostport.com/vault-refresh=$EPOCHREALTIME" >>"$log"
+}
+
+# pod_field POD JSONPATH
+pod_field() {
+    kubectl -n restarts get pod "$1" --output=jsonpath="$2"
+}
+
+# `await` gives up long before the default refresh interval.
+check_refresh_and_edit() {
+    local config=(kubectl -n restarts exec web -c app -- cat /config/config) before
+    vault kv put secret/restarts/default password=second >>"$log"
+    before=$(date +%s%3N)
+    refresh web
+    await "text second" "${config[@]}"
+    say "a refresh has reached the file after $(($(date +%s%3N) - before)) ms"
+    # shellcheck disable=SC2016 # It is a reference.
+    kubectl -n restarts patch configmap web --patch='{"data": {"config": "edit ${vault:secret/restarts/default#password}"}}' >>"$log"
+    # Any new annotation spares the kubelet's wait of a minute.
+    kubectl -n restarts annotate pod web edited=true >>"$log"
+    await "edit second" "${config[@]}"
+}
+
+check_readiness() {
+    local state='{.status.conditions[?(@.type=="Ready")].status}/{.status.containerStatuses[0].restartCount}'
+    vault lease revoke -sync -prefix database/creds/app >>"$log"
+    refresh web
+    await False/0 pod_field web "$state"
+    await "A variable has a secret from database/creds/app" kubectl -n restarts describe pod web
+    kubectl -n restarts exec web -c app -- touch /exit
+    await True/1 pod_field web "$state"
+}
+
+# A pod may restart one second after its read, and then has new logs.
+has_new_password() {
+    kubectl -n restarts logs "$1" --all-containers | grep -E 'Updated the files|restart with the files' && echo "it has"
+}
+
+check_restart_while_sealed() {
+    local state='{.status.containerStatuses[0].ready}/{.status.containerStatuses[0].restartCount}' uids
+    await "true/0 true/0" client_pods "$state"
+    uids=$(client_pods '{.metadata.uid}')
+    vault write -f database/rotate-role/app >>"$log"
+    refresh --selector=app=client
+    await "it has" has_new_password client-0
+    await "it has" has_new_password client-1
+    { vault operator seal && client_pods "$state"; } >>"$log"
+    await "true/1 true/1" client_pods "$state"
+    vault operator unseal "$(sed -n 's/^Unseal Key: //p' "$log.vault")" >>"$log"
+    [[ $(client_pods '{.metadata.uid}') == "$uids" ]] || give_up "restart-containers has replaced a pod"
+    [[ ! $(kubectl -n restarts get events) =~ InitContainerUnreachable|VaultUnavailable ]] ||
+        give_up "the controller warns of a restart in place"
+}
+
+check_draining_worker() {
+    await "the pod is being deleted" kubectl -n restarts logs worker -c vault-keep
+    kubectl -n restarts exec worker -c vault-keep -- /kubernetes-vault-init ready || give_up "a draining pod has lost its sidecar"
+    kubectl -n restarts exec worker -c app -- touch /exit
 }
 
 # check_restarts approle|role
 check_restarts() {
-    local label=pod.boostport.com/vault-$1 role=restarts.default uids
-    local state='{.status.containerStatuses[0].ready}/{.status.containerStatuses[0].restartCount}'
+    local label=pod.boostport.com/vault-$1 role=restarts.default
     if [[ -z ${has_servers:-} ]]; then
         say "LEFT OUT: restart-containers, which needs the Debian packages postgresql and nginx"
         return
@@ -29,23 +90,29 @@ check_restarts() {
     {
         kubectl create namespace restarts
         if [[ $1 == approle ]]; then
-            sh "$IMAGES_DIR/kubernetes-vault/vault/add-application.sh" --apply --read database/static-creds/app restarts default
+            sh "$IMAGES_DIR/kubernetes-vault/vault/add-application.sh" --apply \
+                --read database/static-creds/app --read database/creds/app restarts default
         else
             role=applications
-            echo 'path "database/static-creds/app" { capabilities = ["read"] }' | vault policy write static-role -
+            echo 'path "database/+/app" { capabilities = ["read"] }' | vault policy write static-role -
             vault write auth/kubernetes-vault-jwt/role/applications role_type=jwt \
                 token_policies=kubernetes-vault-applications,static-role
         fi
         await default kubectl -n restarts get serviceaccounts --output=name
         sed "s|LOGIN}|$label: $role}|" "$KIND_DIR/restarts.yaml" | kubectl -n restarts apply -f -
-        add_static_role
+        add_database_roles
+        vault kv put secret/restarts/default password=first
+        sed "s|LOGIN}|$label: $role}|" "$KIND_DIR/restarts-pods.yaml" | kubectl -n restarts apply -f -
         kubectl -n restarts scale statefulset client --replicas=2
     } >>"$log" 2>&1
-    await "true/0 true/0" client_pods "$state"
-    uids=$(client_pods '{.metadata.uid}')
-    vault write -f database/rotate-role/app >>"$log"
-    await "true/1 true/1" client_pods "$state"
-    [[ $(client_pods '{.metadata.uid}') == "$uids" ]] || give_up "restart-containers has replaced a pod"
-    await "Revoked a token from before the restart" kubectl -n restarts logs client-0 -c vault-keep
+    await first kubectl -n restarts logs run-secrets -c app
+    await written kubectl -n restarts logs own-token -c app
+    await "true true" kubectl -n restarts get pods --selector=app=single --output=jsonpath='{..containerStatuses[0].ready}'
+    kubectl -n restarts delete pod worker --wait=false >>"$log"
+    await "Stopping container vault-keep" kubectl -n restarts describe pod worker
+    check_refresh_and_edit
+    check_readiness
+    check_restart_while_sealed
+    check_draining_worker
     { kubectl -n restarts get events && vault secrets disable database && kubectl delete namespace restarts; } >>"$log" 2>&1
 }

@@ -42,7 +42,6 @@ spec:
       labels: {app: client, LOGIN}
       annotations:
         pod.boostport.com/vault-on-change: restart-containers
-        pod.boostport.com/vault-refresh-interval: 5s
     spec:
       terminationGracePeriodSeconds: 1
       containers:

@@ -5,6 +5,8 @@ PODS=100
 STARTS=11
 CHANGES=3
 IDLE_SECONDS=30
+# Longer than the default of restarts.interval.
+QUIET_SECONDS=65
 # A start takes less than a second.
 SEALED_SECONDS=20
 
@@ -25,13 +27,14 @@ start_times() {
     done
 }
 
-# Each change follows the previous one at once, so it waits for most of the interval.
+# change_times PAUSE: without a pause before it, a change waits for most of the interval.
 change_times() {
     local before
     for change in $(seq "$CHANGES"); do
+        sleep "$1"
         before=$(now)
-        quietly vault kv patch internal/database/config password="changed-$change"
-        await "changed-$change" request_any web
+        quietly vault kv patch internal/database/config password="changed-$1-$change"
+        await "changed-$1-$change" request_any web
         echo $(($(now) - before))
         settle web 2
     done
@@ -55,8 +58,10 @@ measure() {
         .apiVersion = "v1" | .kind = "Pod" | .metadata.generateName = "single-"' >"$WORK/$1.json"
     start_times "$WORK/$1.json" >"$WORK/times"
     row "kubectl create to the application's start" "$(median <"$WORK/times") ms"
-    change_times >"$WORK/times"
-    row "vault kv patch to the new value" "$(median <"$WORK/times") ms"
+    change_times "$QUIET_SECONDS" >"$WORK/times"
+    row "vault kv patch to the new value, a single change" "$(median <"$WORK/times") ms"
+    change_times 0 >"$WORK/times"
+    row "the same, for changes in a row" "$(median <"$WORK/times") ms"
     quietly vault kv patch internal/database/config password=db-secret-password
     await db-secret-password request_any web
     scale 0

@@ -103,3 +103,9 @@ variables:
     expression: |-
       !variables.keep ? 600
         : 5 * [[object.spec.?terminationGracePeriodSeconds.orValue(0), dyn(120)].max(), dyn(86400)].min()
+  # The kubelet updates this file of the login's volume as soon as the annotation changes.
+  - name: refreshSources
+    expression: |-
+      !variables.keep ? [] : [dyn({'downwardAPI': {'items': [{
+        'path': dyn('refresh'), 'fieldRef': dyn({'fieldPath': "metadata.annotations['pod.boostport.com/vault-refresh']"})
+      }]}})]

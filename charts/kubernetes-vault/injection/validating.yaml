@@ -25,13 +25,14 @@ variables:
         c.name == variables.annotations[?('pod.boostport.com/' + variables.marker)].orValue(''))
   - name: hasOurAudience
     expression: |-
-      object.spec.?volumes.orValue([]).exists(volume, volume.?projected.?sources.orValue([]).exists(source,
-        source.?serviceAccountToken.?audience.orValue('') == variables.audience))
+      object.spec.?volumes.orValue([]).exists(volume, dyn(volume).?projected.?sources.orValue(null) != null &&
+        volume.projected.sources.exists(source, source.?serviceAccountToken.?audience.orValue('') == variables.audience))
   - name: options
     expression: |-
       [variables.label, 'vault-containers', 'vault-cpu', 'vault-credentials', 'vault-discard-token', variables.marker,
-        'vault-keep', 'vault-memory', 'vault-on-change', 'vault-readiness', 'vault-refresh-interval', 'vault-resolve',
-        'vault-run-as-user', 'vault-secret-env', 'vault-secret-files', 'vault-secrets-path', 'vault-unresolved-references']
+        'vault-keep', 'vault-memory', 'vault-on-change', 'vault-readiness', 'vault-refresh', 'vault-refresh-interval',
+        'vault-resolve', 'vault-run-as-user', 'vault-secret-env', 'vault-secret-files', 'vault-secrets-path',
+        'vault-unresolved-references']
   # The mutating policy writes vault-escaped.
   - name: unknownAnnotations
     expression: |-
@@ -104,6 +105,12 @@ validations:
       !variables.watched || !object.spec.?hostNetwork.orValue(false) ||
         !variables.annotations[?'pod.boostport.com/vault-on-change'].orValue('').startsWith('http')
     message: With hostNetwork, the URL in vault-on-change would reach the node. Write restart. See docs/annotations.md
+  - expression: |-
+      !variables.watched || object.spec.?initContainers.orValue([]).all(c,
+        c.name != 'vault-keep' || !('keep' in c.?args.orValue([])) || c.?restartPolicy.orValue('') == 'Always')
+    message: >-
+      The sidecar vault-keep lacks restartPolicy: Always, so the pod would never start. A mutating webhook that was built
+      before Kubernetes 1.28 removes this field: upgrade that webhook, or exempt the pod from it. See docs/annotations.md
   # An API server without the feature drops the rule after the mutating policy has added it.
   - expression: |-
       !variables.watched || variables.annotations[?'pod.boostport.com/vault-on-change'].orValue('') != 'restart-containers' ||

@@ -19,7 +19,7 @@
           ?'audience': optional.ofNonZeroValue(dyn(variables.loginAudience)),
           'expirationSeconds': dyn(variables.identitySeconds),
           'path': dyn('token')
-        }})] + dyn(variables.vaultCaSources)
+        }})] + dyn(variables.vaultCaSources) + dyn(variables.refreshSources)
       })}] +
       (!variables.reports ? [] : [{'name': dyn('vault-identity'), 'projected': dyn({'sources': [
         {'serviceAccountToken': {

@@ -106,6 +106,14 @@ pub(crate) fn unparsable(error: &dyn Display) -> Message {
     invalid(cause, remedy)
 }
 
+pub(crate) fn ciphertext() -> Message {
+    advice(
+        "ciphertext",
+        "The value is a ciphertext of the transit engine, and the application gets it as text.",
+        format!("Store the value in a KV secret. If the application decrypts it, add {IGNORE}."),
+    )
+}
+
 fn invalid(cause: &str, remedy: &str) -> Message {
     error("malformed", format!("The reference is invalid: {cause}."), format!("{remedy}."))
 }
@@ -176,6 +184,17 @@ pub(crate) fn refused(words_of_policy: &str) -> Message {
 pub(crate) fn refused_with_token(words_of_policy: &str) -> Message {
     let cause = "The admission policy would refuse this pod, unless its service account mounts no token.";
     advice("uncertain-pod", cause, format!("{words_of_policy}."))
+}
+
+pub(crate) fn path_conflict(container: &str) -> Message {
+    advice(
+        "uncertain-pod",
+        format!(
+            "In most images /var/run is /run. Then vault-secrets-path hides another mount, and {container} cannot start."
+        ),
+        "Set automountServiceAccountToken: false if that mount is its token, or mount each file of the volume vault-secrets \
+         with subPath.",
+    )
 }
 
 pub(crate) fn unless_operator_adds(kind: &str, message: Message) -> Message {

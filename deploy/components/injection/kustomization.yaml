@@ -146,6 +146,17 @@ patches:
       - {op: add, path: /pod/metadata/annotations/pod.boostport.com~1vault-init-container, value: vault-init}
   - target: {annotationSelector: vault-pending, labelSelector: pod.boostport.com/vault-role}
     path: service-account.yaml
+  - target: {annotationSelector: "vault-pending, pod.boostport.com/vault-on-change"}
+    patch: |
+      - {op: add, path: /metadata/annotations/pod.boostport.com~1vault-keep, value: "true"}
+  # The last volume is that of the login.
+  - target: {annotationSelector: "vault-pending, pod.boostport.com/vault-keep=true"}
+    patch: |
+      - op: add
+        path: /pod/spec/volumes/-1/projected/sources/-
+        value:
+          downwardAPI:
+            items: [{path: refresh, fieldRef: {fieldPath: "metadata.annotations['pod.boostport.com/vault-refresh']"}}]
   - target: {annotationSelector: "vault-pending, pod.boostport.com/vault-secret-files"}
     patch: |
       - op: add
@@ -179,7 +190,6 @@ patches:
       - {op: add, path: /variable, value: {name: ON_CHANGE}}
       - {op: copy, from: /pod/metadata/annotations/pod.boostport.com~1vault-on-change, path: /variable/value}
       - {op: move, from: /variable, path: /init/env/-}
-      - {op: add, path: /metadata/annotations/pod.boostport.com~1vault-keep, value: "true"}
   - target: {annotationSelector: "vault-pending, pod.boostport.com/vault-cpu"}
     patch: |
       - {op: copy, from: /pod/metadata/annotations/pod.boostport.com~1vault-cpu, path: /init/resources/requests/cpu}

@@ -25,8 +25,8 @@ const VALUES: &str = "--set=injection.image.tag=golden,calls.enabled=true,restar
 const UNWATCHED: &str = "unwatched";
 const NEEDS_1_36: &str = "on-change-restart-containers.yaml";
 
-/// Another installation or another service account would admit these, so `lint` must not refuse them.
-const DEPENDS_ON_CLUSTER: [&str; 2] = ["refused-namespace.yaml", "refused-run-secrets.yaml"];
+/// Another installation would admit this pod, so `lint` must not refuse it.
+const DEPENDS_ON_CLUSTER: &str = "refused-namespace.yaml";
 
 /// The content of each file, by its name.
 type Files = BTreeMap<String, String>;
@@ -71,7 +71,7 @@ pub(super) fn agree_with_lint() -> Result<()> {
     for (name, result) in read(&directory.join("results"))? {
         let is_refused = result.starts_with("refused:");
         let paths = [Some(format!("pods/{name}")), (!is_refused).then(|| format!("results/{name}"))];
-        if name == "no-label.yaml" || is_refused && !DEPENDS_ON_CLUSTER.contains(&name.as_str()) {
+        if name == "no-label.yaml" || is_refused && name != DEPENDS_ON_CLUSTER {
             expected.extend(paths.iter().flatten().cloned());
         }
         files.extend(paths.into_iter().flatten());

@@ -76,7 +76,6 @@ fn annotations() -> Vec<(Value, &'static str)> {
             "must be restart, restart-containers, or a URL on loopback",
         ),
         (&[FILES, ("on-change", "restart")], "set calls.enabled and restarts.enabled"),
-        (&[FILES, ("on-change", "restart-containers")], "before it restarts: set calls.enabled"),
         (&[FILES, ("on-change", "http://localhost"), ("keep", "false")], "remove one of these annotations"),
         (&[FILES, ("on-change", "http://localhost"), ("discard-token", "true")], "vault-on-change needs the token"),
         (&[("on-change", "http://localhost")], "has no effect without a secret"),

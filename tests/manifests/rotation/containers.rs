@@ -25,11 +25,14 @@ pub(super) async fn recover(bed: &Testbed) -> Result<()> {
 
         shell.one("vault write -f database/rotate-role/fixed").await?;
         ensure!(wait_for_pods(bed, 1).await? == before, "a pod was replaced");
-        poll_until("the revocation of the first leases", LIMIT, || async {
-            let users = postgres.users().await?;
-            Ok((users.len() == first_users.len() && users.iter().all(|user| !first_users.contains(user))).then_some(()))
-        })
-        .await?;
+        ensure!(postgres.users().await? == first_users, "the restart has changed the database's users");
+        let warnings = list(bed, "/api/v1/{}/events?fieldSelector=type=Warning").await?;
+        ensure!(
+            !warnings.iter().any(|event| event["reportingComponent"].to_string().contains("kubernetes-vault")),
+            "{warnings:?}"
+        );
+        let unused = bed.vault()?.list("auth/kubernetes-vault/role/rotation.default/secret-id").await?;
+        ensure!(unused.is_empty(), "a secret_id is left");
         let sets = list(bed, "/apis/apps/v1/{}/statefulsets").await?;
         ensure!(sets.iter().all(|set| set["metadata"]["generation"] == 1), "a StatefulSet has a new revision");
         Ok(())

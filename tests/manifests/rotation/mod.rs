@@ -3,6 +3,7 @@
 mod containers;
 mod database;
 mod guard;
+mod leak;
 mod rollouts;
 mod workloads;
 
@@ -19,6 +20,7 @@ cases! {
     Cluster: rotation_fails_no_call_to_the_database = database::no_call_fails,
     Cluster: rotation_restarts_each_kind_or_says_why_not = workloads::kinds,
     Cluster: rotation_restarts_containers_in_place = containers::recover,
+    Cluster: rotation_replaces_a_leaked_secret_at_once = leak::recipe,
     ApiServer: rotation_model_has_the_real_rollouts = rollouts::are_as_in_the_model,
     ApiServer: rotation_may_change_only_the_timestamp = guard::holds,
 }

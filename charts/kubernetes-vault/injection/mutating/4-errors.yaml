@@ -93,16 +93,7 @@
         .filter(new, c.mounts.exists(own, (own.mountPath + '/').startsWith(new.mountPath + '/')))
         .map(new, 'The container ' + c.name + ' has a mount at or below ' + new.mountPath + ': move that mount, ' +
           'mount the volume ' + new.name + ' at another path yourself, or leave the container out of vault-containers')
-        .join('. ')).filter(error, error != '') +
-      // In nearly all images, /var/run is a link to /run. A runtime cannot create a mount point in a read-only mount.
-      (!variables.hasFiles || !variables.secretsPath.matches('^(/var)?/run(/|$)') ? [] :
-        [variables.secretsPath.find('/run.*') + '/'].map(path, variables.containers.transformList(i, c,
-          variables.newMounts[i].exists(new, new.name == 'vault-secrets') &&
-            (dyn(c.mounts) + dyn(variables.newMounts[i])).exists(other, other.name != 'vault-secrets' &&
-              ['', '/var'].exists(start, (other.mountPath + '/').startsWith(start + path))),
-          'vault-secrets-path is above another mount of the container ' + c.name + ', because /var/run is /run: set ' +
-          'automountServiceAccountToken: false if that is its token, or mount each file of the volume vault-secrets ' +
-          'with subPath'))[0])
+        .join('. ')).filter(error, error != '')
   - name: envLineErrors
     expression: |-
       size(variables.envLines) > 256 ? ['vault-secret-env has more than 256 lines: use vault-secret-files'] :

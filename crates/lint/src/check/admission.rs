@@ -31,6 +31,7 @@ pub(super) fn check(objects: &[Object<'_>], pods: &[(&Object<'_>, Pod<'_>)], fin
     for ((object, pod), number) in pods.iter().zip(number_of_pod) {
         let message = match &verdicts[number] {
             Ok(Verdict::Admitted) => continue,
+            Ok(Verdict::PathConflict(container)) => message::path_conflict(container),
             Ok(Verdict::Refused(words)) => pod.unless_completed(object, message::refused(words)),
             Ok(Verdict::RefusedWithToken(words)) => message::refused_with_token(words),
             Err(failure) => message::unchecked_pod(*failure),

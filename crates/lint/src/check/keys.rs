@@ -5,7 +5,7 @@ use std::cell::Cell;
 use std::collections::{BTreeMap, HashMap};
 
 use references::description::Description;
-use references::text::searchable;
+use references::text::{is_kept_ciphertext, searchable};
 use references::uses::{KeyNames, Place as UsePlace, uses};
 
 use super::Results;
@@ -84,6 +84,11 @@ impl<'a> Keys<'a> {
         for entry in &keys.all {
             for (key, references) in &entry.references {
                 results.remember(&references.found, |line| entry.location(key, line));
+            }
+            for (key, content) in &entry.data.values {
+                if str::from_utf8(&content.bytes).is_ok_and(is_kept_ciphertext) && entry.is_checked() {
+                    results.findings.add(entry.location(key, 1), message::ciphertext());
+                }
             }
         }
         for (object, data) in existing.iter().filter_map(with_data) {

@@ -4,7 +4,7 @@ use std::collections::{BTreeSet, HashMap};
 
 use references::Source;
 use references::line::{self, Line, REFERENCES_MAX};
-use references::text::Position;
+use references::text::{Position, is_kept_ciphertext};
 use references::variable::{has_refused_notation, is_valid_name};
 
 use super::keys::Keys;
@@ -181,7 +181,7 @@ impl<'a, 'r> PodCheck<'a, 'r> {
             let name = variable.text_at(&["name"]).unwrap_or_default();
             let value = variable.text_at(&["value"]).unwrap_or_default();
             let found = search(value);
-            if found.is_empty() && !has_refused_notation(value) {
+            if found.is_empty() && !has_refused_notation(value) && !is_kept_ciphertext(value) {
                 continue;
             }
             let target = format!("{}/{name}", container.name);
@@ -190,6 +190,10 @@ impl<'a, 'r> PodCheck<'a, 'r> {
             let location = location_of(found.first_line());
             self.results.remember(&found, location_of);
             if self.secret_env.defines(&container.name, name) || self.is_text(&target, &found) {
+                continue;
+            }
+            if is_kept_ciphertext(value) {
+                self.results.findings.add(location, message::ciphertext());
                 continue;
             }
             if self.pod.init_container.is_some() {

@@ -59,6 +59,8 @@ static FOR_ROLE: LazyLock<Result<Policies, Failure>> = LazyLock::new(|| {
 #[derive(Clone)]
 pub(crate) enum Verdict {
     Admitted,
+    /// The pod is admitted, but with most images this container would not start.
+    PathConflict(String),
     Refused(String),
     /// The pod is admitted only if its service account has `automountServiceAccountToken: false`.
     RefusedWithToken(String),
@@ -96,12 +98,21 @@ pub(crate) fn on_large_stack<T: Send>(work: impl FnOnce() -> T + Send) -> Option
 }
 
 fn verdict(request: &Request, deadline: &Deadline) -> Result<Verdict, Failure> {
-    let refusal = |has_token| admit(&mut request.pod(has_token)?, deadline);
-    Ok(match (refusal(request.mounts_token.unwrap_or(true))?, request.mounts_token) {
-        (None, _) => Verdict::Admitted,
+    let mut pod = request.pod(request.mounts_token.unwrap_or(true))?;
+    Ok(match (admit(&mut pod, deadline)?, request.mounts_token) {
+        (None, _) => path_conflict(&pod).map_or(Verdict::Admitted, Verdict::PathConflict),
         (Some(message), Some(_)) => Verdict::Refused(message),
-        (Some(message), None) => refusal(false)?.map_or(Verdict::RefusedWithToken(message), Verdict::Refused),
+        (Some(message), None) => {
+            admit(&mut request.pod(false)?, deadline)?.map_or(Verdict::RefusedWithToken(message), Verdict::Refused)
+        }
     })
+}
+
+/// The policy passes this warning to the init container.
+fn path_conflict(pod: &Json) -> Option<String> {
+    let variables = pod["spec"]["initContainers"][0]["env"].as_array()?;
+    let conflict = variables.iter().find(|variable| variable["name"] == "SECRETS_PATH_CONFLICT")?;
+    conflict["value"].as_str().map(str::to_owned)
 }
 
 /// Completes a labelled pod. Returns the message of its refusal.

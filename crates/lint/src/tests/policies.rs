@@ -101,6 +101,25 @@ fn unknown_service_account_may_mount_no_token() {
 }
 
 #[test]
+fn path_that_most_images_cannot_use_is_advice() {
+    let mut pod = with_options(&[("secret-files", "a=secret/a#k"), ("secrets-path", "/run/secrets")]);
+    for (mounts_token, expected) in [(true, &["uncertain-pod"][..]), (false, &[])] {
+        pod["spec"]["template"]["spec"]["automountServiceAccountToken"] = json!(mounts_token);
+        assert_eq!(codes(std::slice::from_ref(&pod)), expected);
+    }
+}
+
+#[test]
+fn ciphertext_without_an_escape_is_advice() {
+    for (prefix, expected) in [("vault:", &["ciphertext"][..]), ("vault::", &[])] {
+        let value = format!("{prefix}v1:8SDd3WHDOjf7mq69CyCqYjBXAiQQAVZRkFM13ok4");
+        assert_eq!(codes(&[labelled(with_variable(&value), &[])]), expected);
+        let reader = labelled(with_key_of("a"), &[("resolve", "secret/a")]);
+        assert_eq!(codes(&[secret("a", &[("password", &value)]), reader]), expected);
+    }
+}
+
+#[test]
 fn failure_of_the_evaluator_is_advice() {
     for spec in [json!({"containers": "CANARY"}), json!({"containers": [1], "volumes": ["CANARY"]})] {
         let mut pod = with_options(&[]);

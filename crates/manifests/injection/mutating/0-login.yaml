@@ -15,7 +15,7 @@
           'path': dyn('token')
         }},
         {'configMap': {'name': dyn(variables.caConfigMap)}}
-      ]})}]
+      ] + dyn(variables.refreshSources)})}]
   - name: loginMounts
     expression: |-
       [dyn({'name': dyn('vault-identity'), 'mountPath': dyn('/var/run/secrets/kubernetes-vault'), 'readOnly': dyn(true)})]
@@ -39,8 +39,5 @@
           'The ' + (has(variables.options.approle) ? 'annotation' : 'label') + ' pod.boostport.com/vault-approle ' +
           'must name an AppRole, such as team-shop.db: up to 253 letters, digits and "_", with "-" and "." inside',
         variables.onChange != 'restart' || variables.calls ? '' :
-          'With vault-on-change: restart, the pod calls the controller: set calls.enabled and restarts.enabled in the chart',
-        variables.onChange != 'restart-containers' || variables.calls ? '' :
-          'With vault-on-change: restart-containers, the pod asks the controller before it restarts: set calls.enabled ' +
-          'in the chart'
+          'With vault-on-change: restart, the pod calls the controller: set calls.enabled and restarts.enabled in the chart'
       ]

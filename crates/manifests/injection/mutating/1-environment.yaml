@@ -53,7 +53,7 @@
   # For each container, the variables with "vault:" in them. A pod has few, so the longer patterns cost little.
   #
   # All that resembles a reference counts as one, so that a malformed one does not become a password: it has "#", or it
-  # has "/" and is not an address. validating.yaml has the same rule, apart from a ciphertext of the transit engine.
+  # has "/" and is not an address. validating.yaml has the same rule.
   - name: candidates
     expression: |-
       variables.containers.map(c, c.env.transformList(j, e, has(e.value) && e.value.matches('(?i)vault:'), {
@@ -62,7 +62,8 @@
         'value': dyn(e.value),
         'kind': dyn(
           !e.value.matches(r'(?i)^\s*(vault:|(["\x27]|>>)vault:.*#)') ? 'text'
-          : e.value.matches(r'^[^:]*:([^:][^#]*)?#|^vault:login$|^vault:v[0-9]+:[A-Za-z0-9+/=]{20,}\s*$') ? 'reference'
+          : e.value.matches(r'^[^:]*:([^:][^#]*)?#|^vault:login$') ? 'reference'
+          : e.value.matches(r'^vault:v[0-9]+:[A-Za-z0-9+=]{20,}\s*$') ? 'ciphertext'
           : e.value.matches('^[^:]*::') ? 'escaped'
           : e.value.contains('/') && !e.value.matches(r'^[^:]*:([0-9]+[/,?]|//)') ? 'reference'
           : 'text')

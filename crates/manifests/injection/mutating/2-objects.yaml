@@ -13,11 +13,13 @@
       variables.unresolved == 'ignore' ? '' : variables.containers.map(c, c.env.map(e,
         has(e.value) && e.value.contains('vault%3A') && e.value.matches(r'vault%3A[A-Za-z_][\w.~%-]*%2F[\w.~%-]*%23\w'),
         c.name + '/' + e.name).join(', ')).filter(names, names != '').join(', ')
-  # For each volume, its sources. `object` is empty for a token or the downward API.
+  # For each volume, its sources. `object` is empty for a token or the downward API. Unlike other lists, `sources` can
+  # be null.
   - name: volumeSources
     expression: |-
       variables.ownVolumes.map(v, v.name.startsWith('kube-api-access-') ? [] :
-        (has(v.secret) || has(v.configMap) ? [dyn(v)] : v.?projected.?sources.orValue([])).map(s,
+        (has(v.secret) || has(v.configMap) ? [dyn(v)] :
+          dyn(v).?projected.?sources.orValue(null) == null ? [] : v.projected.sources).map(s,
           [s.?secret.or(s.?configMap).orValue({})].map(source, {
             'object': dyn(
               has(s.secret) ? 'secret/' + source.?secretName.or(source.?name).orValue('')

@@ -46,11 +46,21 @@
     expression: |-
       !variables.resolves && !(variables.secretEnv + variables.options[?'secret-files'].orValue('')).contains('(POD_') ? [] :
         [['POD_NAME', 'metadata.name'], ['POD_NAMESPACE', 'metadata.namespace'], ['POD_IP', 'status.podIP']]
-  # With these two, `keep` knows which credentials the application still holds. Most pods need neither.
+  # With these, `keep` knows which credentials the application still holds. Most pods need none of them.
   - name: exitingContainers
     expression: |-
       !variables.keep ? '' :
         variables.ownInitContainers.map(c, c.?restartPolicy.orValue('') != 'Always', c.?name.orValue('')).join(',')
+  - name: sharedVolumes
+    expression: |-
+      variables.exitingContainers == '' ? [] : [variables.containers.map(c, !(c.name in variables.exitingContainers.split(',')),
+        c.mounts.map(m, m.name).join(',')).join(',').split(',')].map(mounted, variables.ownVolumes.map(v,
+          v.name in mounted && !(has(v.secret) || has(v.configMap) || has(v.projected) || has(v.downwardAPI) || has(v.image)),
+          string(v.name)))[0]
+  - name: writingContainers
+    expression: |-
+      size(variables.sharedVolumes) == 0 ? '' : variables.containers.map(c, c.name in variables.exitingContainers.split(',') &&
+        c.mounts.exists(m, !m.?readOnly.orValue(false) && m.name in variables.sharedVolumes), c.name).join(',')
   - name: fileMounts
     expression: |-
       !variables.keep ? [] : variables.containers.transformList(i, c, (dyn(c.mounts) + dyn(variables.newMounts[i]))
@@ -63,6 +73,26 @@
     expression: |-
       variables.credentials == 'none' && !variables.keep && !('discard-token' in variables.options) &&
         !variables.containers.exists(c, c.mounts.exists(m, m.name == 'vault-credentials'))
+  # A container with a writable mount may create the file `token` itself, and cannot replace that of another user.
+  - name: hasBareToken
+    expression: |-
+      variables.credentials == 'token' && (has(variables.options.credentials) || variables.ownContainers.all(c,
+        c.?image.orValue('').matches('(^|/)(vault|vault-enterprise|openbao|consul-template)([:@]|$)') ||
+        c.?volumeMounts.orValue([]).all(m, m.name != 'vault-credentials' || m.?readOnly.orValue(false))))
+  # The init container warns of the first item of these two lists.
+  - name: ciphertexts
+    expression: |-
+      variables.unresolved == 'ignore' ? [] : variables.candidates.transformList(i, found, found.exists(e, e.kind == 'ciphertext'),
+        variables.containers[i].name + '/' + found.filter(e, e.kind == 'ciphertext')[0].name)
+  # In nearly all images, /var/run is a link to /run. A runtime cannot create a mount point in a read-only mount.
+  - name: pathConflicts
+    expression: |-
+      !variables.hasFiles || !variables.secretsPath.matches('^(/var)?/run(/|$)') ? [] :
+        [variables.secretsPath.find('/run.*') + '/'].map(path, variables.containers.transformList(i, c,
+          variables.newMounts[i].exists(new, new.name == 'vault-secrets') &&
+            (dyn(c.mounts) + dyn(variables.newMounts[i])).exists(other, other.name != 'vault-secrets' &&
+              ['', '/var'].exists(start, (other.mountPath + '/').startsWith(start + path))),
+          c.name))[0]
   # See containerPatches. A webhook may keep only one definition of a name, which DUPLICATE_VARIABLES then shows.
   - name: definesTwice
     expression: variables.resolves && variables.keyRefs.exists(refs, refs.exists(ref, ref.object in variables.resolved))
@@ -79,17 +109,20 @@
         ['SECRET_RESOLVE', variables.resolved.join(',')],
         ['POD_OBJECTS', size(variables.objects) > 0 ? variables.description.replace('$', '$$') : ''],
         ['ENCODED_VARIABLES', variables.encodedVariables.replace('$', '$$')],
+        ['CIPHERTEXT_VARIABLE', string(variables.ciphertexts[?0].orValue('')).replace('$', '$$')],
+        ['SECRETS_PATH_CONFLICT', string(variables.pathConflicts[?0].orValue(''))],
         ['UNRESOLVED_REFERENCES', size(variables.objects) > 0 || variables.encodedVariables != '' ? string(variables.unresolved) : ''],
         ['DUPLICATE_VARIABLES', variables.definesTwice ? 'first' : ''],
         ['DUPLICATE_VARIABLES', variables.definesTwice ? '$(DUPLICATE_VARIABLES),last' : ''],
         ['RETRIEVE_TOKEN', variables.logsIn ? '' : 'false'],
         ['UNWRAP_SECRET', variables.credentials == 'wrapped-secret-id' ? 'false' : ''],
         ['DISCARD_TOKEN', variables.discardToken ? 'true' : ''],
-        ['BARE_TOKEN', variables.credentials == 'token' ? 'true' : ''],
+        ['BARE_TOKEN', variables.hasBareToken ? 'true' : ''],
         ['REVOKE_UNUSED_TOKEN', variables.hidesToken ? 'true' : ''],
         ['SECRET_REFRESH_INTERVAL', string(variables.options[?'refresh-interval'].orValue(''))],
         ['ON_CHANGE', variables.onChange.replace('$', '$$')],
         ['INIT_CONTAINERS', string(variables.exitingContainers)],
+        ['WRITING_INIT_CONTAINERS', string(variables.writingContainers)],
         ['POD_MOUNTS', variables.hasPartialMounts ? variables.fileMounts.join('\n').replace('$', '$$') : '']
       ].filter(pair, pair[1] != '').map(pair, {'name': dyn(pair[0]), 'value': dyn(pair[1])})
   - name: podLevel
@@ -179,7 +212,12 @@
           'args': dyn(['keep']),
           'restartPolicy': dyn('Always'),
           ?'readinessProbe': !variables.hasReadiness ? optional.none() : optional.of(dyn({
-            'exec': dyn({'command': ['/kubernetes-vault-init', 'ready']}), 'periodSeconds': dyn(5), 'timeoutSeconds': dyn(5)
+            'exec': dyn({'command': ['/kubernetes-vault-init', 'ready', '--variables']}),
+            'periodSeconds': dyn(5),
+            'timeoutSeconds': dyn(5)
+          })),
+          ?'lifecycle': variables.onChange != 'restart-containers' ? optional.none() : optional.of(dyn({
+            'preStop': {'exec': {'command': ['/kubernetes-vault-init', 'ready', '--terminating']}}
           })),
           ?'restartPolicyRules': variables.onChange != 'restart-containers' ? optional.none() : optional.of(dyn([
             {'action': dyn('RestartAllContainers'), 'exitCodes': dyn({'operator': dyn('In'), 'values': dyn([12])})}

@@ -15,4 +15,4 @@ spec:
         - {name: ENCODING, value: "vault:secret/shop/db#password encode=yaml"}
         - {name: UNCLOSED, value: "a ${vault:secret/shop/db#password"}
         - {name: BANK_VAULTS, value: "vault:login"}
-        - {name: CIPHERTEXT, value: "vault:v1:8SDd3WHDOjf7mq69CyCqYjBXAiQQAVZRkFM13ok4"}
+        - {name: CIPHERTEXT, value: "vault:v1:8SDd3WHDOjf7mq69CyCq/jBXAiQQAVZRkFM13ok4"}

@@ -164,6 +164,12 @@ spec:
           path: token
       - configMap:
           name: kubernetes-vault-ca
+      - downwardAPI:
+          items:
+          - fieldRef:
+              apiVersion: v1
+              fieldPath: metadata.annotations['pod.boostport.com/vault-refresh']
+            path: refresh
   - emptyDir:
       medium: Memory
       sizeLimit: 32Mi

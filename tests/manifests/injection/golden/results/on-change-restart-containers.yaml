@@ -86,6 +86,13 @@ spec:
       value: restart-containers
     image: localhost/kubernetes-vault/init:golden
     imagePullPolicy: IfNotPresent
+    lifecycle:
+      preStop:
+        exec:
+          command:
+          - /kubernetes-vault-init
+          - ready
+          - --terminating
     name: vault-keep
     resources:
       limits:
@@ -152,6 +159,12 @@ spec:
           path: token
       - configMap:
           name: kubernetes-vault-ca
+      - downwardAPI:
+          items:
+          - fieldRef:
+              apiVersion: v1
+              fieldPath: metadata.annotations['pod.boostport.com/vault-refresh']
+            path: refresh
   - emptyDir:
       medium: Memory
       sizeLimit: 32Mi

@@ -92,6 +92,7 @@ spec:
         command:
         - /kubernetes-vault-init
         - ready
+        - --variables
       failureThreshold: 3
       periodSeconds: 5
       successThreshold: 1
@@ -155,6 +156,12 @@ spec:
       - serviceAccountToken:
           expirationSeconds: 600
           path: token
+      - downwardAPI:
+          items:
+          - fieldRef:
+              apiVersion: v1
+              fieldPath: metadata.annotations['pod.boostport.com/vault-refresh']
+            path: refresh
   - name: vault-identity
     projected:
       defaultMode: 420

@@ -147,6 +147,12 @@ spec:
       - serviceAccountToken:
           expirationSeconds: 600
           path: token
+      - downwardAPI:
+          items:
+          - fieldRef:
+              apiVersion: v1
+              fieldPath: metadata.annotations['pod.boostport.com/vault-refresh']
+            path: refresh
   - name: vault-identity
     projected:
       defaultMode: 420

@@ -1,0 +1,222 @@
+apiVersion: v1
+kind: Pod
+metadata:
+  annotations:
+    backup.velero.io/backup-volumes-excludes: vault-credentials,vault-env
+    pod.boostport.com/vault-approle: shop.db
+    pod.boostport.com/vault-init-container: vault-init
+    pod.boostport.com/vault-keep: 'true'
+    pod.boostport.com/vault-refresh: '1'
+    pod.boostport.com/vault-secret-env: USER=database/creds/app#username
+  labels:
+    pod.boostport.com/vault-approle: shop.db
+  name: web
+spec:
+  automountServiceAccountToken: false
+  containers:
+  - env:
+    - name: USER
+      valueFrom:
+        fileKeyRef:
+          key: USER
+          optional: false
+          path: app.env
+          volumeName: vault-env
+    image: app
+    imagePullPolicy: Always
+    name: app
+    resources: {}
+    terminationMessagePath: /dev/termination-log
+    terminationMessagePolicy: File
+    volumeMounts:
+    - mountPath: /shared
+      name: shared
+    - mountPath: /empty
+      name: empty
+  dnsPolicy: ClusterFirst
+  enableServiceLinks: true
+  initContainers:
+  - env:
+    - name: VAULT_ROLE_ID
+      valueFrom:
+        configMapKeyRef:
+          key: shop.db
+          name: kubernetes-vault-role-ids
+    - name: CALL_AFTER
+      value: 2s
+    - name: SECRET_ENV
+      value: |-
+        render/USER=database/creds/app#username
+        migrate/USER=database/creds/app#username
+        app/USER=database/creds/app#username
+    - name: INIT_CONTAINERS
+      value: render,migrate
+    - name: WRITING_INIT_CONTAINERS
+      value: render
+    image: localhost/kubernetes-vault/init:golden
+    imagePullPolicy: IfNotPresent
+    name: vault-init
+    resources:
+      limits:
+        cpu: 250m
+        memory: 64Mi
+      requests:
+        cpu: 10m
+        memory: 8Mi
+    securityContext:
+      allowPrivilegeEscalation: false
+      capabilities:
+        drop:
+        - ALL
+      readOnlyRootFilesystem: true
+      runAsNonRoot: true
+      seccompProfile:
+        type: RuntimeDefault
+    terminationMessagePath: /dev/termination-log
+    terminationMessagePolicy: File
+    volumeMounts:
+    - mountPath: /var/run/secrets/boostport.com
+      name: vault-credentials
+    - mountPath: /var/run/secrets/kubernetes-vault
+      name: vault-identity
+      readOnly: true
+    - mountPath: /vault/env
+      name: vault-env
+  - args:
+    - keep
+    env:
+    - name: VAULT_ROLE_ID
+      valueFrom:
+        configMapKeyRef:
+          key: shop.db
+          name: kubernetes-vault-role-ids
+    - name: CALL_AFTER
+      value: 2s
+    - name: SECRET_ENV
+      value: |-
+        render/USER=database/creds/app#username
+        migrate/USER=database/creds/app#username
+        app/USER=database/creds/app#username
+    - name: INIT_CONTAINERS
+      value: render,migrate
+    - name: WRITING_INIT_CONTAINERS
+      value: render
+    image: localhost/kubernetes-vault/init:golden
+    imagePullPolicy: IfNotPresent
+    name: vault-keep
+    resources:
+      limits:
+        cpu: 250m
+        memory: 64Mi
+      requests:
+        cpu: 10m
+        memory: 8Mi
+    restartPolicy: Always
+    securityContext:
+      allowPrivilegeEscalation: false
+      capabilities:
+        drop:
+        - ALL
+      readOnlyRootFilesystem: true
+      runAsNonRoot: true
+      seccompProfile:
+        type: RuntimeDefault
+    terminationMessagePath: /dev/termination-log
+    terminationMessagePolicy: File
+    volumeMounts:
+    - mountPath: /var/run/secrets/boostport.com
+      name: vault-credentials
+    - mountPath: /var/run/secrets/kubernetes-vault
+      name: vault-identity
+      readOnly: true
+    - mountPath: /vault/env
+      name: vault-env
+  - env:
+    - name: USER
+      valueFrom:
+        fileKeyRef:
+          key: USER
+          optional: false
+          path: render.env
+          volumeName: vault-env
+    image: app
+    imagePullPolicy: Always
+    name: render
+    resources: {}
+    terminationMessagePath: /dev/termination-log
+    terminationMessagePolicy: File
+    volumeMounts:
+    - mountPath: /shared
+      name: shared
+  - env:
+    - name: USER
+      valueFrom:
+        fileKeyRef:
+          key: USER
+          optional: false
+          path: migrate.env
+          volumeName: vault-env
+    image: app
+    imagePullPolicy: Always
+    name: migrate
+    resources: {}
+    terminationMessagePath: /dev/termination-log
+    terminationMessagePolicy: File
+    volumeMounts:
+    - mountPath: /shared
+      name: shared
+      readOnly: true
+    - mountPath: /tmp
+      name: scratch
+    - mountPath: /empty
+      name: empty
+  preemptionPolicy: PreemptLowerPriority
+  priority: 0
+  restartPolicy: Always
+  schedulerName: default-scheduler
+  securityContext: {}
+  serviceAccount: default
+  serviceAccountName: default
+  terminationGracePeriodSeconds: 30
+  tolerations:
+  - effect: NoExecute
+    key: node.kubernetes.io/not-ready
+    operator: Exists
+    tolerationSeconds: 300
+  - effect: NoExecute
+    key: node.kubernetes.io/unreachable
+    operator: Exists
+    tolerationSeconds: 300
+  volumes:
+  - emptyDir: {}
+    name: shared
+  - emptyDir: {}
+    name: scratch
+  - name: empty
+    projected:
+      defaultMode: 420
+      sources: null
+  - emptyDir:
+      medium: Memory
+      sizeLimit: 2Mi
+    name: vault-credentials
+  - name: vault-identity
+    projected:
+      defaultMode: 420
+      sources:
+      - serviceAccountToken:
+          audience: kubernetes-vault://golden/kubernetes-vault
+          expirationSeconds: 600
+          path: token
+      - configMap:
+          name: kubernetes-vault-ca
+      - downwardAPI:
+          items:
+          - fieldRef:
+              apiVersion: v1
+              fieldPath: metadata.annotations['pod.boostport.com/vault-refresh']
+            path: refresh
+  - emptyDir:
+      medium: Memory
+      sizeLimit: 32Mi
+    name: vault-env
