@@ -39,7 +39,7 @@ Exit codes:
      (the controller: it cannot use Kubernetes, Vault or its storage)
   2  the command line or the configuration is invalid";
 
-/// Gives every annotated pod a single-use, response-wrapped AppRole secret_id from Vault.
+/// Gives Kubernetes pods their secrets from Vault, as environment variables and files, or a Vault token of their own.
 ///
 /// Without a command, runs the controller.
 #[derive(Parser, Clone, PartialEq, Eq, Debug)]
@@ -103,7 +103,7 @@ pub enum Command {
         #[arg(short, long, value_name = "FORMAT", default_value = "text", value_parser = one_of(&Output::ALL))]
         output: Output,
     },
-    /// Explain why a pod has no secret_id yet. Exits with 0 if it has one or will get one.
+    /// Explain why a pod waits. Exits with 0 if it has its token and secrets, or will get them.
     ///
     /// Asks the controller in this container, which asks the leader.
     Explain {

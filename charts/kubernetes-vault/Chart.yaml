@@ -1,6 +1,6 @@
 apiVersion: v2
 name: kubernetes-vault
-description: Gives each pod its own Vault token, with a single-use, response-wrapped AppRole secret_id
+description: Gives Kubernetes pods their secrets from Vault, as environment variables and files, or a Vault token of their own
 type: application
 version: 0.6.0
 appVersion: 0.6.0
