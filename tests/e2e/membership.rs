@@ -10,6 +10,7 @@ use support::installation::cluster::{Cluster, LIMIT, eventually};
 use support::installation::controller::{NAME, persistent_set, sample, stateful_set};
 use support::installation::replicas::{Replicas, read};
 use support::installation::setup::Plan;
+use support::pages::block;
 use testbed::Signal;
 
 use crate::helpers::clusters::cases;
@@ -111,12 +112,19 @@ async fn recover_restores_a_cluster_that_lost_two_volumes(cluster: Arc<Cluster>)
         "forms the cluster again from its own ledger, with epoch 1".to_owned(),
         format!("The voters {} were not found:", voters.join(", ")),
     ];
-    recover(&replicas, survivor, &["recover"], &[&plan[..], &pods].concat()).await?;
+    recover(&replicas, survivor, &["recover"], &[&plan[..], &pods, &shown("recover-plan")?].concat()).await?;
     let done = [format!("Node {node} has formed the cluster again, with epoch 1.")];
-    recover(&replicas, survivor, &["recover", "--yes"], &done).await?;
+    recover(&replicas, survivor, &["recover", "--yes"], &[&done[..], &shown("recover-done")?].concat()).await?;
     replicas.settled(3).await?;
     replicas.serve_new_pods("after", 1).await?;
     replicas.served_once(2).await
+}
+
+/// The output that docs/commands.md shows, in the parts between its numbers and IDs.
+fn shown(marker: &str) -> Result<Vec<String>> {
+    let text = block("docs/commands.md", marker)?;
+    let words: Vec<&str> = text.split_whitespace().collect();
+    Ok(words.split(|word| word.contains(char::is_numeric)).map(|part| part.join(" ")).collect())
 }
 
 /// Runs the command until it succeeds with this output.

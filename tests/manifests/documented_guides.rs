@@ -3,9 +3,9 @@
 use anyhow::{Context as _, Result, ensure};
 use testbed::Testbed;
 
-use crate::documented_commands::{READ, REMOVE_MANIFESTS, REMOVE_RELEASE, WAIT, uninstall};
+use crate::documented_commands::{REMOVE_MANIFESTS, REMOVE_RELEASE, WAIT, uninstall};
 use crate::helpers::clusters::{cases, file};
-use crate::helpers::pages::{MONITORING, other_steps, replaced, steps};
+use crate::helpers::pages::{MONITORING, OTHER, other_steps, replaced, shows, steps};
 use crate::helpers::shell::Shell;
 
 cases! {
@@ -22,7 +22,7 @@ async fn follow(bed: &Testbed, shell: &Shell, tool: &str, monitoring: &[String])
     // The testbed does not serve logs to Helm.
     let install: Vec<String> = install.iter().map(|command| command.replace(" --logs", "")).collect();
     let printed = shell.all(&install).await?;
-    ensure!(printed.contains(READ), "the sample has read no secret:\n{printed}");
+    shows(OTHER, "sample-output", &printed)?;
     shell.all(&replaced(steps(MONITORING, "certificate")?, "kubernetes-vault-pki", "pki")?).await?;
     shell.all(monitoring).await?;
     shell.one("kubectl -n kubernetes-vault get servicemonitor,prometheusrule kubernetes-vault").await?;
@@ -32,7 +32,13 @@ async fn follow(bed: &Testbed, shell: &Shell, tool: &str, monitoring: &[String])
 async fn kustomize(bed: &Testbed) -> Result<()> {
     let monitoring = ["kubectl apply -k deploy/monitoring-tls".to_owned()];
     follow(bed, &Shell::new(bed, true)?, "kustomize", &monitoring).await?;
+    change_token(&Shell::new(bed, true)?).await?;
     remove(bed, &REMOVE_MANIFESTS).await
+}
+
+async fn change_token(shell: &Shell) -> Result<()> {
+    shell.all(&other_steps(&["change-token"])?).await?;
+    shell.one(r#"vault token lookup "$NEW" && ! vault token lookup "$OLD""#).await.map(drop)
 }
 
 async fn remove(bed: &Testbed, markers: &[&str]) -> Result<()> {

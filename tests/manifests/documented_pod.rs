@@ -12,6 +12,7 @@ use crate::helpers::shell::Shell;
 
 cases! {
     NoServer: the_readme_shows_the_pod_that_it_applies = readme_pod,
+    NoServer: tutorials_show_the_manifests_that_they_apply = tutorial_manifests,
 }
 
 fn yaml_blocks(text: &str) -> impl Iterator<Item = &str> {
@@ -24,6 +25,15 @@ fn readme_pod() -> Result<()> {
     let mut applied = example.lines();
     for line in yaml_blocks(&readme).next().context("the README has no pod")?.lines() {
         ensure!(applied.any(|other| other == line), "examples/hello.yaml lacks the README's line {line:?}");
+    }
+    Ok(())
+}
+
+fn tutorial_manifests() -> Result<()> {
+    for (tutorial, name) in [("docs/first-secret.md", "web"), ("docs/rotating-credentials.md", "orders")] {
+        let example = page(&format!("charts/kubernetes-vault/examples/{name}.yaml"))?;
+        let applied = example.lines().skip_while(|line| line.starts_with('#'));
+        ensure!(block(tutorial, "manifest")?.lines().eq(applied), "{tutorial} differs from examples/{name}.yaml");
     }
     Ok(())
 }

@@ -90,5 +90,14 @@ fn main() -> ExitCode {
             }),
         }
     }
+    let name = "service_account_uses_vault_namespaces";
+    if std::env::var_os("KV_OPENBAO").is_some_and(|version| !version.is_empty()) {
+        runner.add(name, with_nodes, Access::Exclusive, async |bed| {
+            clusters::empty(bed).await?;
+            Box::pin(service_account::several_vaults::namespaces(bed)).await
+        });
+    } else {
+        runner.add_ignored(name, "KV_OPENBAO=default");
+    }
     runner.run()
 }

@@ -1,4 +1,4 @@
-//! Runs the commands of the tutorial for database credentials, and of the how-to pages for a running installation.
+//! Runs the commands of the tutorials and of the how-to pages for a running installation, and compares their output.
 
 use anyhow::{Result, ensure};
 use serde_json::{Value, json};
@@ -10,13 +10,17 @@ use testbed::{Testbed, poll_until};
 use crate::helpers::LIMIT;
 use crate::helpers::clusters::{cases, file};
 use crate::helpers::helm::remove_release;
-use crate::helpers::pages::{APPLICATIONS, INSTALLATION, MONITORING, RECOVERY, steps};
+use crate::helpers::pages::{APPLICATIONS, INSTALLATION, MONITORING, RECOVERY, shows, steps, wait_until_shown};
 use crate::helpers::shell::Shell;
 
 cases! {
+    Cluster: manual_shows_a_first_secret_and_its_errors = first_secret,
     Cluster: manual_rotates_database_credentials = tutorial,
     Cluster: manual_has_the_events_of_a_second_month = second_month,
 }
+
+const FIRST_SECRET: &str = "docs/first-secret.md";
+const TROUBLESHOOTING: &str = "docs/troubleshooting.md";
 
 /// Runs `case`, and removes what it has installed.
 async fn with_shell(bed: &Testbed, case: impl AsyncFnOnce(&Shell) -> Result<()>) -> Result<()> {
@@ -26,8 +30,47 @@ async fn with_shell(bed: &Testbed, case: impl AsyncFnOnce(&Shell) -> Result<()>)
     for path in ["auth/staging", "auth/staging-jwt", "mounts/staging-pki", "mounts/staging-secret", "mounts/database"] {
         bed.vault()?.delete(&format!("sys/{path}")).await?;
     }
-    shell.one("vault policy list | grep -E 'shop|staging' | xargs -r -n 1 vault policy delete || true").await?;
+    shell.one("vault policy list | grep -E 'shop|staging|hello' | xargs -r -n 1 vault policy delete || true").await?;
     result.and(remove_release(bed).await)
+}
+
+async fn first_secret(bed: &Testbed) -> Result<()> {
+    let result = with_shell(bed, async |shell| {
+        let follow = async |marker| shell.all(&steps(FIRST_SECRET, marker)?).await;
+        shell.all(&[steps("README.md", "install")?, steps("README.md", "application")?].concat()).await?;
+        shows(FIRST_SECRET, "first-output", &follow("variable-and-file").await?)?;
+        wait_until_shown(shell, "kubectl -n shop logs deployment/web -c web", FIRST_SECRET, "second-output").await?;
+        shell.one("REGISTRY=localhost/kubernetes-vault").await?;
+        shows(FIRST_SECRET, "token-output", &follow("token").await?)?;
+        for marker in ["other-namespace", "other-role-id"] {
+            follow(marker).await?;
+            wait_until_shown(shell, "kubectl describe pod guest", FIRST_SECRET, &format!("{marker}-output")).await?;
+        }
+        credential_files(shell).await?;
+        shell.all(&steps(TROUBLESHOOTING, "typo")?).await?;
+        for marker in ["describe", "explain", "check", "refused"] {
+            let command = block(TROUBLESHOOTING, marker)?;
+            wait_until_shown(shell, &command, TROUBLESHOOTING, &format!("{marker}-output")).await?;
+        }
+        follow("clean-up").await.map(drop)
+    })
+    .await;
+    let left = ["job/hello", "pod/guest", "configmap/kubernetes-vault-role-ids", "configmap/kubernetes-vault-ca"];
+    bed.kubectl(&[&["delete", "--ignore-not-found", "--cascade=foreground"][..], &left].concat()).await?;
+    result
+}
+
+async fn credential_files(shell: &Shell) -> Result<()> {
+    for mode in ["token", "secret-id", "wrapped-secret-id"] {
+        let run = format!(
+            "kubectl -n shop run {mode} --restart=Never --image=busybox --labels=pod.boostport.com/vault-approle=shop.web \
+             --annotations=pod.boostport.com/vault-credentials={mode} --command -- \
+             cat /var/run/secrets/boostport.com/vault-{mode}"
+        );
+        shell.one(&run).await?;
+        wait_until_shown(shell, &format!("kubectl -n shop logs {mode}"), "docs/init-container.md", mode).await?;
+    }
+    Ok(())
 }
 
 async fn tutorial(bed: &Testbed) -> Result<()> {
@@ -41,7 +84,7 @@ async fn tutorial(bed: &Testbed) -> Result<()> {
             printed.lines().filter(|line| line.starts_with("logged in as v-kubernet-orders-")).collect();
         ensure!(users.iter().any(|user| *user != users[0]) && printed.contains("WorkloadRestarted"), "{printed}");
         ensure!(!printed.contains("psql: error"), "{printed}");
-        Ok(())
+        shows("docs/rotating-credentials.md", "output", &printed)
     })
     .await
 }
@@ -49,16 +92,18 @@ async fn tutorial(bed: &Testbed) -> Result<()> {
 async fn second_month(bed: &Testbed) -> Result<()> {
     with_shell(bed, async |shell| {
         let follow = async |page, marker| shell.all(&steps(page, marker)?).await;
-        for marker in ["variables", "vault", "install", "check"] {
+        let compare = async |page, marker| shows(page, &format!("{marker}-output"), &follow(page, marker).await?);
+        for marker in ["variables", "vault", "install"] {
             follow(INSTALLATION, marker).await?;
         }
-        follow(APPLICATIONS, "add-application").await?;
+        compare(INSTALLATION, "check").await?;
+        compare(APPLICATIONS, "add-application").await?;
         // So that the lock-out has a token to revoke.
         deploy(bed, "secret", &json!({"pod.boostport.com/vault-discard-token": "false"}), "echo $PASSWORD").await?;
         wait_for_log(shell, "correct-horse").await?;
         monitor(bed, shell).await?;
 
-        follow(RECOVERY, "lock-out").await?;
+        shows(APPLICATIONS, "remove-application-output", &follow(RECOVERY, "lock-out").await?)?;
         ensure!(
             bed.vault()?.list("sys/leases/lookup/auth/kubernetes-vault/login").await?.is_empty(),
             "a token is left"
@@ -75,10 +120,11 @@ async fn second_month(bed: &Testbed) -> Result<()> {
         let changed = follow(APPLICATIONS, "change").await?
             + &shell.one("vault policy read shop.web | grep -c pki || true").await?;
         ensure!(changed.ends_with("\n0\n"), "{changed}");
+        shows(APPLICATIONS, "change-output", &changed)?;
 
         follow(INSTALLATION, "remove-release").await?;
         shell.one("kubectl delete namespace shop kubernetes-vault").await?;
-        follow("docs/several-clusters.md", "second").await?;
+        compare("docs/several-clusters.md", "second").await?;
         deploy(bed, "staging-secret", &json!({}), "echo $PASSWORD").await?;
         wait_for_log(shell, "only-for-staging").await
     })
@@ -113,8 +159,8 @@ async fn monitor(bed: &Testbed, shell: &Shell) -> Result<()> {
     let kinds = file(bed, "kinds.yaml", include_str!("helpers/operator-kinds.yaml"))?;
     bed.kubectl(&["apply", "--server-side", "-f", &kinds]).await?;
     bed.kubectl(&["wait", "--for=condition=Established", "--timeout=60s", "-f", &kinds]).await?;
-    shell.all(&[steps(MONITORING, "certificate")?, steps(MONITORING, "enable")?].concat()).await?;
-    shell.one("kubectl -n kubernetes-vault get servicemonitor,prometheusrule kubernetes-vault").await.map(drop)
+    let printed = shell.all(&[steps(MONITORING, "certificate")?, steps(MONITORING, "enable")?].concat()).await?;
+    shows(MONITORING, "enable-output", &printed)
 }
 
 async fn certificate(bed: &Testbed, shell: &Shell) -> Result<()> {
@@ -122,7 +168,8 @@ async fn certificate(bed: &Testbed, shell: &Shell) -> Result<()> {
         vault write pki/roles/web allow_any_name=true key_type=ec ttl=1h";
     shell.one(pki).await?;
     shell.all(&steps(APPLICATIONS, "certificate")?).await?;
-    let annotations: Value = serde_yaml::from_str(&block(APPLICATIONS, "certificate-annotations")?)?;
-    deploy(bed, "secret", &annotations, "head -qn 1 /vault/secrets/tls/tls.crt /vault/secrets/tls/tls.key").await?;
+    let shown: Value = serde_yaml::from_str(&block(APPLICATIONS, "certificate-deployment")?)?;
+    let annotations = &shown["spec"]["template"]["metadata"]["annotations"];
+    deploy(bed, "secret", annotations, "head -qn 1 /vault/secrets/tls/tls.crt /vault/secrets/tls/tls.key").await?;
     wait_for_log(shell, "BEGIN CERTIFICATE-----\n-----BEGIN EC PRIVATE KEY").await
 }

@@ -8,13 +8,14 @@ use regex::Regex;
 use support::paths::repository;
 
 use crate::helpers::clusters::cases;
-use crate::helpers::pages::{all_steps, page, printed_commands};
+use crate::helpers::pages::{all_steps, is_excerpt, page, printed_commands};
 
 cases! {
     NoServer: no_command_does_harm_when_a_variable_is_empty = no_harm,
     NoServer: helm_commands_keep_the_users_image = one_chart,
     NoServer: the_security_page_names_existing_tests = named_tests,
     NoServer: pages_have_the_headings_that_messages_name = named_headings,
+    NoServer: shown_output_may_omit_text_but_not_change_it = excerpts,
 }
 
 /// An empty value here makes vault and kubectl use the reader's own token, server or cluster.
@@ -48,6 +49,21 @@ fn one_chart() -> Result<()> {
             let has_image = command.contains("/image.yaml") || command.contains("reuse-values");
             ensure!(has_image, "{name} leaves the image out of the release's values: {command}");
         }
+    }
+    Ok(())
+}
+
+fn excerpts() -> Result<()> {
+    let printed = "Exit Code:  10\nNormal 5s (x2 over 6s) took 68 ms\nlease 21600 s";
+    for (shown, fits) in [
+        ("Exit Code: 10 Normal 0s took 3 ms", true),
+        ("Exit Code: ...\n...\nlease", true),
+        ("Exit Code: 11", false),
+        ("Exit Code: 10 lease", false),
+        ("lease ... Exit", false),
+        ("lease 3600 s", false),
+    ] {
+        ensure!(is_excerpt(shown, printed) == fits, "{shown}");
     }
     Ok(())
 }

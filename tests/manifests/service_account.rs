@@ -1,5 +1,8 @@
 //! The label `vault-role`, without a controller, on a real Vault: the pages for it, and the errors that people make.
 
+mod migrations;
+pub(crate) mod several_vaults;
+
 use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
 use support::pages::block;
@@ -16,6 +19,8 @@ cases! {
     Cluster: service_account_errors_name_their_remedy = errors,
     Cluster: service_account_reads_only_its_own_path = own_path,
     Cluster: service_account_serves_a_stock_vault_agent = stock_agent,
+    Cluster: service_account_uses_several_vaults_and_mounts = several_vaults::vaults_and_mounts,
+    Cluster: migration_pages_give_pods_their_secrets = migrations::follow,
 }
 
 const PAGE: &str = "docs/service-account-login.md";
@@ -100,8 +105,8 @@ async fn tutorial(bed: &Testbed) -> Result<()> {
         let objects = block(MIGRATION, "orgchart")?.replace("registry.example/orgchart", image);
         let path = file(bed, "orgchart.yaml", &objects)?;
         shell.one(&format!("kubectl apply -f '{path}' && kubectl rollout status deployment/orgchart")).await?;
-        let expected = "postgresql://db-readonly-username:db-secret-password@postgres:5432/wizard\n";
-        poll_until(expected, LIMIT, || async {
+        let expected = block(MIGRATION, "orgchart-output")?;
+        poll_until(&expected, LIMIT, || async {
             Ok((shell.one("kubectl logs deployment/orgchart -c orgchart").await? == expected).then_some(()))
         })
         .await?;

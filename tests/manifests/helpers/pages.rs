@@ -1,8 +1,15 @@
-//! Reads the commands of README.md, of docs/ and of a script's output.
+//! Reads the commands of README.md, of docs/ and of a script's output, and compares the output that a page shows.
+
+use std::sync::LazyLock;
 
 use anyhow::{Context as _, Result, ensure};
+use regex::Regex;
 use support::pages::{block, shell_blocks};
 use support::paths::repository;
+use testbed::poll_until;
+
+use super::LIMIT;
+use super::shell::Shell;
 
 pub(crate) const INSTALLATION: &str = "docs/install.md";
 pub(crate) const APPLICATIONS: &str = "docs/manage-applications.md";
@@ -51,4 +58,33 @@ pub(crate) fn replaced(commands: Vec<String>, text: &str, by: &str) -> Result<Ve
 /// The commands in a script's output, indented by two.
 pub(crate) fn printed_commands(printed: &str) -> Vec<String> {
     commands(printed.lines().filter(|line| line.starts_with("  ")))
+}
+
+/// Checks that `printed` contains the output that the page shows after this marker.
+pub(crate) fn shows(page: &str, marker: &str, printed: &str) -> Result<()> {
+    let shown = block(page, marker)?;
+    ensure!(is_excerpt(&shown, printed), "{page} shows:\n{shown}\nbut the output is:\n{printed}");
+    Ok(())
+}
+
+/// Repeats the command until it prints what the page shows. Its exit code does not matter.
+pub(crate) async fn wait_until_shown(shell: &Shell, command: &str, page: &str, marker: &str) -> Result<()> {
+    let (command, shown) = (format!("{} || true", command.trim_end()), block(page, marker)?);
+    let is_shown = || async { Ok(is_excerpt(&shown, &shell.one(&command).await?).then_some(())) };
+    match poll_until(marker, LIMIT, is_shown).await {
+        Ok(()) => Ok(()),
+        // One more run, for a message with both texts.
+        Err(_) => shows(page, marker, &shell.one(&command).await?),
+    }
+}
+
+/// In `shown`, `...` stands for any text. White space and durations below 1,000 units may differ.
+pub(crate) fn is_excerpt(shown: &str, printed: &str) -> bool {
+    static DURATION: LazyLock<Regex> = LazyLock::new(|| {
+        Regex::new(r"\b(\d+m)?\d{1,3}(\.\d+)? ?m?s\b( \(x\d+ over \w+\))?").expect("this is a regular expression")
+    });
+    let normal = |text| DURATION.replace_all(text, "1s").split_whitespace().collect::<Vec<_>>().join(" ");
+    let printed = normal(printed);
+    let mut parts = shown.split("...").map(normal);
+    parts.try_fold(printed.as_str(), |rest, part| Some(rest.split_once(&part)?.1)).is_some()
 }

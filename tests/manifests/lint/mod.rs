@@ -1,5 +1,6 @@
 //! `lint` with the real Helm and Kustomize, and the warnings for what it was not asked to check.
 
+mod findings;
 mod patches;
 mod recipes;
 
@@ -12,13 +13,14 @@ use testbed::{Testbed, poll_until};
 use crate::helpers::LIMIT;
 use crate::helpers::clusters::{cases, file};
 use crate::helpers::helm::remove_release;
-use crate::helpers::pages::steps;
+use crate::helpers::pages::{shows, steps};
 use crate::helpers::shell::Shell;
 
 cases! {
     Cluster: lint_makes_a_chart_work_at_the_first_attempt = first_attempt,
     Cluster: lint_refuses_in_helm_with_the_cause = without_pods,
     Cluster: lint_patches_give_the_result_of_fix = patches::equal_fix,
+    NoServer: lint_prints_what_its_page_shows = findings::examples,
 }
 
 const PAGE: &str = "docs/helm-charts.md";
@@ -48,6 +50,7 @@ async fn first_attempt(bed: &Testbed) -> Result<()> {
         recipes::least_privileges(&shell).await?;
         recipes::keys_exist(bed, &shell).await?;
         shell.all(&steps(PAGE, "post-renderer")?).await?;
+        shows(PAGE, "post-renderer-output", &shell.one("kubectl -n shop get deployment blog -o yaml").await?)?;
         wait_for(&shell, "logs hook -c app", "blog two").await?;
         wait_for(&shell, "logs deployment/blog -c app", "one mysql://blog:th%23ree@db password=th#ree first-rule")
             .await?;
@@ -127,6 +130,9 @@ async fn without_pods(bed: &Testbed) -> Result<()> {
     let with_socket = format!("! perl -e '{WITH_SOCKET}' {refused}");
     for command in [format!("! {refused}"), format!("! {refused} > log 2>&1 && cat log"), with_socket] {
         let printed = shell.one(&command).await?;
+        if !command.contains("perl") {
+            shows(PAGE, "refused-output", &printed)?;
+        }
         ensure!(printed.contains("(blog/templates/objects.yaml): ConfigMap blog, key my.cnf"), "{printed}");
         ensure!(
             printed.contains("error[malformed]: The reference is invalid") && !printed.contains("apiVersion"),

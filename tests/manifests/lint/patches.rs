@@ -8,7 +8,7 @@ use testbed::Testbed;
 
 use super::{PAGE, shell_with_chart};
 use crate::helpers::clusters::file;
-use crate::helpers::pages::steps;
+use crate::helpers::pages::{shows, steps};
 use crate::helpers::shell::Shell;
 
 /// A strategic merge patch would damage each of these objects.
@@ -18,6 +18,7 @@ pub(super) async fn equal_fix(bed: &Testbed) -> Result<()> {
     let shell = shell_with_chart(bed).await?;
     shell.one("helm template blog \"$CHART\" --values values.yaml > all.yaml").await?;
     compare(&shell, &steps(PAGE, "patches")?.join("\n")).await?;
+    shows(PAGE, "patches-output", &shell.one("cat kustomization.yaml").await?)?;
     argo_plugin(bed, &shell).await?;
 
     shell.one(&format!("cp {} all.yaml", file(bed, "lists.yaml", LISTS)?)).await?;

@@ -6,7 +6,7 @@ use testbed::Testbed;
 
 use super::{FLAGS, PAGE, wait_for};
 use crate::helpers::clusters::file;
-use crate::helpers::pages::steps;
+use crate::helpers::pages::{replaced, shows, steps};
 use crate::helpers::shell::Shell;
 
 const RECIPES: &str = "docs/check-a-release.md";
@@ -14,6 +14,8 @@ const RECIPES: &str = "docs/check-a-release.md";
 /// The pods that start afterwards show that the new policy is enough.
 pub(super) async fn least_privileges(shell: &Shell) -> Result<()> {
     shell.all(&steps(RECIPES, "list")?).await?;
+    let as_table = replaced(steps(RECIPES, "list")?, " -o json > references.json", "")?;
+    shows(RECIPES, "table", &shell.all(&as_table).await?)?;
     shell.one(&block(RECIPES, "policy")?).await?;
     let policy = shell.one("vault policy read shop.blog | jq -c .path").await?;
     ensure!(policy.trim() == r#"{"secret/data/shop/blog":{"capabilities":["read"]}}"#, "{policy}");
@@ -38,7 +40,7 @@ pub(super) async fn keys_exist(bed: &Testbed, shell: &Shell) -> Result<()> {
 pub(super) async fn users_of_a_secret(shell: &Shell) -> Result<()> {
     let printed = shell.one(&block(RECIPES, "users")?).await?;
     ensure!(printed.starts_with("Deployment/blog\nPod/blog-") && printed.ends_with("Pod/hook\n"), "{printed}");
-    Ok(())
+    shows(RECIPES, "users-output", &printed)
 }
 
 pub(super) async fn existing_secret(shell: &Shell) -> Result<()> {
