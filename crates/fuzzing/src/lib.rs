@@ -15,7 +15,7 @@ use std::{env, fs};
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 
-/// For each target. All targets together take a few seconds without optimisation.
+/// Each target gets this many, unless `KV_MUTATIONS` sets another number.
 const MUTATIONS: usize = 500;
 
 /// Few enough that many inputs stay valid.
@@ -63,7 +63,8 @@ fn run_mutations(seeds: &[&[u8]], property: &dyn Fn(&[u8]) -> Option<()>) {
         assert!(accepts(seed), "the parser rejects the seed b\"{}\"", seed.escape_ascii());
     }
     let mut rng = StdRng::seed_from_u64(1);
-    let inputs = (0..MUTATIONS).map(|_| mutation(seeds, &mut rng));
+    let count = env::var("KV_MUTATIONS").map_or(MUTATIONS, |text| text.parse().expect("KV_MUTATIONS is a number"));
+    let inputs = (0..count).map(|_| mutation(seeds, &mut rng));
     let accepted = inputs.filter(|input| accepts(input) && !seeds.contains(&input.as_slice())).count();
     assert!(accepted > 0, "the parser rejects each mutation, so the property was checked only for the seeds");
 }
