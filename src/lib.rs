@@ -1,4 +1,4 @@
-//! kubernetes-vault: gives every annotated pod a single-use, response-wrapped AppRole `secret_id`.
+//! kubernetes-vault: gives pods a single-use AppRole `secret_id`, with which they get their token and secrets from Vault.
 //!
 //! This package is the program: [`app`] is the controller, and [`commands`] has the other commands. Its libraries are
 //! in `crates/`.

@@ -131,7 +131,7 @@ async fn same_pods(bed: &Testbed) -> Result<()> {
             // A patch cannot list containers or mounts, so only the policy has these.
             for container in expected[2]["initContainers"].as_array_mut().into_iter().flatten() {
                 if let Some(env) = container.get_mut("env").and_then(Value::as_array_mut) {
-                    let names = ["INIT_CONTAINERS", "POD_MOUNTS", "REVOKE_UNUSED_TOKEN"];
+                    let names = ["INIT_CONTAINERS", "WRITING_INIT_CONTAINERS", "POD_MOUNTS", "REVOKE_UNUSED_TOKEN"];
                     env.retain(|variable| names.iter().all(|name| variable["name"] != *name));
                 }
             }

@@ -13,6 +13,9 @@ pub const ACCOUNT_ROLE_LABEL: &str = "pod.boostport.com/vault-role";
 /// With the value `ignore`, the application resolves references itself.
 pub const UNRESOLVED_ANNOTATION: &str = "pod.boostport.com/vault-unresolved-references";
 
+/// A new value makes `keep` read the secrets now.
+pub const REFRESH_ANNOTATION: &str = "pod.boostport.com/vault-refresh";
+
 /// Lines `CONTAINER/VARIABLE`: the variables whose `vault:` value is text, because their author escaped it.
 pub const ESCAPED_ANNOTATION: &str = "pod.boostport.com/vault-escaped";
 
@@ -20,7 +23,7 @@ pub const ESCAPED_ANNOTATION: &str = "pod.boostport.com/vault-escaped";
 pub const ERROR_ANNOTATION: &str = "pod.boostport.com/vault-error";
 
 /// They have the prefix of the controller's annotations, but are not misspellings of them.
-pub const POLICY_ANNOTATIONS: [&str; 18] = [
+pub const POLICY_ANNOTATIONS: [&str; 19] = [
     ACCOUNT_ROLE_LABEL,
     ON_CHANGE_ANNOTATION,
     "pod.boostport.com/vault-resolve",
@@ -33,6 +36,7 @@ pub const POLICY_ANNOTATIONS: [&str; 18] = [
     "pod.boostport.com/vault-containers",
     "pod.boostport.com/vault-credentials",
     "pod.boostport.com/vault-discard-token",
+    REFRESH_ANNOTATION,
     "pod.boostport.com/vault-refresh-interval",
     "pod.boostport.com/vault-run-as-user",
     "pod.boostport.com/vault-cpu",

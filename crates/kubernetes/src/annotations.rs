@@ -8,7 +8,7 @@ use std::sync::Arc;
 use serde::Deserialize;
 use serde::de::{Deserializer, IgnoredAny, MapAccess, Visitor};
 
-use domain::label::{POLICY_ANNOTATIONS, UNRESOLVED_ANNOTATION};
+use domain::label::{POLICY_ANNOTATIONS, REFRESH_ANNOTATION, UNRESOLVED_ANNOTATION};
 use domain::pod::{CONTAINER_ANNOTATION, LOGIN_ANNOTATION, Misspelt, ROLE_ANNOTATION};
 
 /// Longer than any name of an AppRole (512 bytes) or a container (63). Each pending pod may have 256 KiB of
@@ -106,6 +106,8 @@ impl AnnotationName {
             CONTAINER_ANNOTATION => return Self::Container,
             LOGIN_ANNOTATION => return Self::LoginContainer,
             UNRESOLVED_ANNOTATION => return Self::Unresolved,
+            // After a leak, a user may annotate all pods, also those without secrets.
+            REFRESH_ANNOTATION => return Self::Other,
             _ if POLICY_ANNOTATIONS.contains(&name) => return Self::OfPolicy,
             _ => {}
         }

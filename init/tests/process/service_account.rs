@@ -158,3 +158,14 @@ sandboxed_test!(keep_logs_in_with_the_current_token_and_reports, async {
     keep.wait_for_log("Renewed the token").await;
     assert!(vault.seen()[4].body.contains(&token("replaced")));
 });
+
+sandboxed_test!(wrong_namespace_or_mount_has_its_own_remedy, async {
+    for (status, error, variable, remedy) in [
+        (404, "namespace not found", ("VAULT_NAMESPACE", "taem"), "`vault namespace list`"),
+        (403, "permission denied", ("VAULT_AUTH_MOUNT", "/v1/auth/team"), "serviceAccountLogin.mount to team."),
+    ] {
+        let vault = FakeVault::start(move |_, _| errors(status, error)).await;
+        let end = Pod::new(&vault).init(&[variable, ("TIMEOUT", "3s")]).end().await;
+        assert!(end.code == Some(11) && end.message.contains(remedy), "{}", end.log);
+    }
+});

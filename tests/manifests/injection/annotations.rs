@@ -29,7 +29,10 @@ pub(super) fn agree() -> Result<()> {
     for file in std::fs::read_dir(repository().join("crates/manifests/injection/mutating"))? {
         mutating += &std::fs::read_to_string(file?.path())?;
     }
-    let mut used = names(&mutating, r"(?:variables\.options(?:\[\?'|\.\?)|\n *: name == ')([a-z-]+)")?;
+    let mut used = names(
+        &mutating,
+        r"(?:variables\.options(?:\[\?'|\.\?)|\n *: name == '|annotations\['pod.boostport.com/vault-)([a-z-]+)",
+    )?;
     used.extend(LOGINS.map(String::from));
 
     let component = read("deploy/components/injection/kustomization.yaml")?;

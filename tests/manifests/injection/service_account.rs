@@ -38,8 +38,8 @@ async fn without_reports(release: &Release<'_>) -> Result<()> {
     let stored = release.accepted(&with_secret(&[("keep", "true"), ("role", "long.name")])).await?;
     let spec = &stored["spec"];
     ensure!(names(&spec["volumes"]) == ["vault-credentials", "vault-login", "vault-env"], "{stored}");
-    let token = json!([{"serviceAccountToken": {"expirationSeconds": 600, "path": "token"}}]);
-    ensure!(named(&spec["volumes"], "vault-login")["projected"]["sources"] == token, "{stored}");
+    let token = json!({"serviceAccountToken": {"expirationSeconds": 600, "path": "token"}});
+    ensure!(named(&spec["volumes"], "vault-login")["projected"]["sources"][0] == token, "{stored}");
     ensure!(spec["containers"][0]["volumeMounts"].is_null(), "the application sees a token: {stored}");
     let variables = ["VAULT_AUTH_ROLE", "SECRET_ENV", "VAULT_ADDR", "VAULT_AUTH_MOUNT"];
     ensure!(names(&spec["initContainers"][1]["env"]) == variables, "{stored}");

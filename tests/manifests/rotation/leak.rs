@@ -7,7 +7,7 @@ use testbed::{Testbed, poll_until};
 
 use super::{NAMESPACE, SECRET, apply, template, with_installation};
 use crate::helpers::LIMIT;
-use crate::helpers::pages::{RECOVERY, replaced, steps};
+use crate::helpers::pages::{RECOVERY, replaced, shows, steps};
 
 const LOGINS: [&str; 2] = ["approle", "role"];
 const SCRIPT: &str = "trap exit TERM; cd /vault/secrets; while sleep 0.5; do echo $(cat password) $(cat user); done";
@@ -31,7 +31,7 @@ pub(super) async fn recipe(bed: &Testbed) -> Result<()> {
         ensure!(users.len() == LOGINS.len() && users.iter().all(|user| !leaked_users.contains(user)), "{users:?}");
         let logs = shell.all(&in_namespace("leak-check")?).await?;
         ensure!(logs.matches(&format!("Updated the files of {SECRET} to version ")).count() == LOGINS.len(), "{logs}");
-        Ok(())
+        shows(RECOVERY, "leak-log", &logs.replace(SECRET, "secret/shop/web"))
     });
     result.await.and(bed.vault()?.delete("sys/mounts/database").await)
 }

@@ -2,7 +2,7 @@
 # `kubectl exec`, so this does both with the nodes' files. It passes all other commands on.
 set -euo pipefail
 
-arguments=("$@") namespace=() selection=() verb='' target='' container='' lines=+1 follow=()
+arguments=("$@") namespace=() selection=() verb='' target='' container='' lines=+1 follow=() has_prefix=''
 
 die() {
     echo "kubectl in the testbed: $*" >&2
@@ -19,6 +19,7 @@ while (($#)); do
     --selector=*) selection=("$1") ;;
     --tail=*) lines=${1#*=} ;;
     -f | --follow) follow=(--follow) ;;
+    --prefix) has_prefix=1 ;;
     -i | -t | -it) ;;
     --)
         shift
@@ -53,11 +54,11 @@ pod/* | pods/*) selection=(--field-selector "metadata.name=${target#*/}") ;;
 esac
 # Like kubectl, it prefers a pod that is not being deleted.
 pods=$("$kubectl" "${namespace[@]}" get pods "${selection[@]}" \
-    -o jsonpath='{range .items[*]}{.metadata.uid} {.spec.containers[0].name} {.metadata.deletionTimestamp}{"\n"}{end}' |
-    sort --stable --key=3)
+    -o jsonpath='{range .items[*]}{.metadata.uid} {.metadata.name} {.spec.containers[0].name} {.metadata.deletionTimestamp}{"\n"}{end}' |
+    sort --stable --key=4)
 [[ -n $pods ]] || die "there is no such pod"
 
-while read -r uid first _; do
+while read -r uid name first _; do
     # One directory for each start of the container.
     start=$(printf '%s\n' /run/testbed/*/nodes/*/kubelet/pods/"$uid/containers/${container:-$first}"/* | sort -V | tail -1)
     [[ -e $start/log ]] || die "the container ${container:-$first} has not started"
@@ -66,7 +67,11 @@ while read -r uid first _; do
         mapfile -d '' -t environment <"/proc/$pid/environ"
         exec nsenter --target "$pid" --mount --net --uts --root --wd -- /usr/bin/env -i "${environment[@]}" "$@"
     fi
-    tail -n "$lines" "${follow[@]}" "$start/log"
+    if [[ -n $has_prefix ]]; then
+        tail -n "$lines" "${follow[@]}" "$start/log" | sed --unbuffered "s|^|[pod/$name/${container:-$first}] |"
+    else
+        tail -n "$lines" "${follow[@]}" "$start/log"
+    fi
     # Like kubectl: all pods of a selector, but one of a Deployment.
     [[ -z $target ]] || break
 done <<<"$pods"

@@ -105,7 +105,9 @@ fn field(key: &str, node: &Node) -> Json {
         }
         (_, None) => Json::Null,
         // These may be passwords, and the evaluator does not zero its memory.
-        (_, Some(text)) if ["value", "args", "command"].contains(&key) && !mentions_vault(text) => json!("text"),
+        (_, Some(text)) if ["value", "args", "command"].contains(&key) && !mentions_vault(text) && text != "keep" => {
+            json!("text")
+        }
         (Value::Scalar(scalar), Some(text)) if scalar.is_plain && scalar.tag.is_none() => typed(text),
         (_, Some(text)) => json!(text),
     }

@@ -104,6 +104,8 @@ fn named_cause(login: &ServiceAccount, claims: &Claims, error: &VaultError) -> O
         "The role has a namespace selector, and Vault may not read namespaces. Give the service account of Vault's \
          reviewer token the permission `get` on namespaces."
             .to_owned()
+    } else if says(&["namespace not found"]) {
+        "Vault has no such namespace. Set VAULT_NAMESPACE to one in `vault namespace list`.".to_owned()
     } else if says(&["namespace not authorized"]) {
         format!(
             "The role is for other namespaces. Add {namespace} to those in `vault read {path}`: `vault write {path} \
@@ -171,6 +173,11 @@ fn of_times(claims: &Claims, times: LoginTimes) -> Option<String> {
 /// For "permission denied", most likely first.
 fn checklist(login: &ServiceAccount, claims: &Claims) -> String {
     let mount = &login.mount;
+    if let Some(mount) = mount.strip_prefix("v1/auth/") {
+        return format!(
+            "The mount is written as a part of a URL. Set the chart's serviceAccountLogin.mount to {mount}."
+        );
+    }
     if let Some((vault_namespace, mount)) = mount.split_once("/auth/") {
         return format!(
             "The mount seems to start with a Vault namespace. Set the chart's serviceAccountLogin.mount to {mount}, and \
