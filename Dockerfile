@@ -18,8 +18,7 @@ COPY . .
 RUN cargo fetch --locked && cp "${CARGO_HOME:-$HOME/.cargo}"/registry/cache/*/librocksdb-sys-*.crate /rocksdb.crate
 
 FROM source AS build-init
-RUN RUSTFLAGS="$RUSTFLAGS -C link-arg=-Wl,--no-eh-frame-hdr,-T,init/no-unwind-tables.ld" \
-    cargo build --locked --target host-tuple --profile init --package kubernetes-vault-init \
+RUN cargo build --locked --target host-tuple --profile init --package kubernetes-vault-init \
     && bash release/layer init target/*/init /layer
 
 FROM scratch AS init

@@ -51,8 +51,6 @@ in
       "crates/references"
       "init"
     ];
-    rustflags = [ "-C link-arg=-Wl,--no-eh-frame-hdr,-T,init/no-unwind-tables.ld" ];
-    linkerScripts = [ "init/no-unwind-tables.ld" ];
   };
   sample-app = static {
     package = "sample-app";

@@ -10,8 +10,6 @@
   # The crates and other files that the program is made of.
   paths,
   rustflags ? [ ],
-  # Files that `rustflags` names. The first derivation needs them too, because it links the stand-ins.
-  linkerScripts ? [ ],
   nativeBuildInputs ? [ ],
   env ? { },
 }:
@@ -49,7 +47,7 @@ let
     common
     // {
       pname = "${package}-dependencies";
-      src = source linkerScripts;
+      src = source [ ];
       # Without this, cargo would take the stand-ins for our crates: it compares times, and all files in the store have
       # the same.
       installPhase = ''

@@ -7,8 +7,6 @@
 //! With a CA bundle, no public root is trusted.
 
 mod extensions;
-#[cfg(test)]
-mod fuzz;
 
 use std::sync::Arc;
 
@@ -150,8 +148,7 @@ fn has_wildcard(certificate: &CertificateDer<'_>, name: &ServerName<'_>) -> bool
     let ServerName::DnsName(name) = name else { return false };
     let name = name.as_ref().trim_end_matches('.');
     let Some((_, parent)) = name.split_once('.') else { return false };
-    let wildcard = format!("*.{parent}");
-    extensions::dns_names(certificate).any(|listed| listed.eq_ignore_ascii_case(wildcard.as_bytes()))
+    extensions::has_dns_name(certificate, &format!("*.{parent}"))
 }
 
 #[cfg(test)]

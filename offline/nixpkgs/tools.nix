@@ -20,7 +20,7 @@ let
   # Programs outside of the sandbox, such as kind, are only for the apps.
   link = program: ''
     ln -s "${machine.elsewhere.${program} or "$(type -P ${program})"}" $out/bin/${program} ||
-      { echo "this machine has no ${program}: see offline/README.md" >&2; exit 1; }
+      { echo "this machine has no ${program}: run offline/install, and start the app e2e through offline/kind" >&2; exit 1; }
   '';
   links = names: builtins.concatStringsSep "" (map link (builtins.filter builtins.isString (builtins.split "[ \n]+" names)));
   package = name: names: make name (links names);

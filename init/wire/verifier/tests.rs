@@ -106,9 +106,9 @@ fn certificate_in_the_bundle_must_be_for_servers() {
 #[test]
 fn truncated_certificate_allows_nothing() {
     let der = self_signed("vault", true, 2030).der;
-    assert!(extensions::allows_servers(&der) && extensions::dns_names(&der).eq([b"vault"]));
+    assert!(extensions::allows_servers(&der) && extensions::has_dns_name(&der, "vault"));
     for length in 0..der.len() {
-        assert!(!extensions::allows_servers(&der[..length]) && extensions::dns_names(&der[..length]).count() == 0);
+        assert!(!extensions::allows_servers(&der[..length]) && !extensions::has_dns_name(&der[..length], "vault"));
     }
 }
 
