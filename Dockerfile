@@ -2,22 +2,20 @@
 #
 #   docker build --target controller --tag localhost/kubernetes-vault/controller:0.6.0 .
 #
-# The other targets are `init` and `sample-app`. `make images` builds all three.
+# The other targets are `init` and `sample-app`. `make images` builds all three, and `make init-image` only `init`.
 
 # A Debian with the Rust of rust-toolchain.toml.
 ARG BASE=docker.io/library/rust:1.95.0-slim-bookworm
 
-FROM ${BASE} AS compilers
-RUN apt-get update && apt-get install --yes --no-install-recommends g++ libclang-dev && rm -rf /var/lib/apt/lists/*
+FROM ${BASE} AS c-compiler
+RUN apt-get update && apt-get install --yes --no-install-recommends gcc libc6-dev && rm -rf /var/lib/apt/lists/*
 # The flags of nix/programs.nix. With --target, they do not apply to build scripts.
 ENV RUSTFLAGS="--cfg tokio_unstable -C target-feature=+crt-static -C link-arg=-Wl,-z,pack-relative-relocs"
 
-FROM compilers AS source
+# The init image comes first, because Docker without BuildKit runs all stages before its target.
+FROM c-compiler AS build-init
 WORKDIR /source
 COPY . .
-RUN cargo fetch --locked && cp "${CARGO_HOME:-$HOME/.cargo}"/registry/cache/*/librocksdb-sys-*.crate /rocksdb.crate
-
-FROM source AS build-init
 RUN cargo build --locked --target host-tuple --profile init --package kubernetes-vault-init \
     && bash release/layer init target/*/init /layer
 
@@ -26,6 +24,14 @@ COPY --from=build-init /layer /
 LABEL org.opencontainers.image.title=kubernetes-vault/init org.opencontainers.image.licenses=Apache-2.0
 USER 65532:65532
 ENTRYPOINT ["/kubernetes-vault-init"]
+
+FROM c-compiler AS compilers
+RUN apt-get update && apt-get install --yes --no-install-recommends g++ libclang-dev && rm -rf /var/lib/apt/lists/*
+
+FROM compilers AS source
+WORKDIR /source
+COPY . .
+RUN cargo fetch --locked && cp "${CARGO_HOME:-$HOME/.cargo}"/registry/cache/*/librocksdb-sys-*.crate /rocksdb.crate
 
 FROM source AS build-sample-app
 RUN cargo build --locked --target host-tuple --profile init --package sample-app \

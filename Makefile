@@ -35,13 +35,13 @@ demo: ## delivers secrets on a real control plane with a real Vault (ARGS=--exit
 test: ## the tests that need no root, container engine or Nix, apart from the slow cases
 	@scripts/test
 
+.PHONY: init-image
+init-image: ## for a trial: only the init image and the Helm chart, in target/init-image. REGISTRY pushes the image
+	@release/images --init "$(TARGET)/init-image"
+
 .PHONY: images
 images: ## the images and the Helm chart, in target/images. REGISTRY=registry.example/path pushes the images
 	@release/images "$(TARGET)/images"
-
-.PHONY: bench
-bench: prerequisites ## speed and memory on the testbed, as a table and target/bench.json
-	@scripts/bench $(ARGS)
 
 .PHONY: docs
 docs: ## builds the manual into target/manual, and checks its links
@@ -98,7 +98,7 @@ generate: ready ## writes the files that .gitattributes marks as generated
 ##@ All tests, and their parts
 
 .PHONY: test-all
-test-all: check ## `make check`, `make test`, `make kind-smoke`, and the parts from test-slow to test-release
+test-all: check ## `make check`, `make test`, and the parts from test-slow to test-apps
 	@KV_KUBERNETES=$${KV_KUBERNETES:-default} $(MAKE) test
 	@$(MAKE) test-rest
 
@@ -110,7 +110,7 @@ test-rest: test-slow ## only what `make test-all` adds to `make check` and `make
 test-slow: ## the next three parts, side by side where they can be
 	@scripts/test --slow
 
-# The parts of `make test-all`, apart from `make kind-smoke`. tests/changed-paths.tsv says which change needs which.
+# The parts of `make test-all`. tests/changed-paths.tsv says which change needs which.
 
 .PHONY: test-slow-cases test-faults test-scripts rustdoc
 test-slow-cases: ## whole installation guides, rolling updates, outages, expiring leases
@@ -138,12 +138,17 @@ test-images: ## builds the images, and tests their init container
 test-nix: ## the flake's checks, and a second build with the same digests
 test-registry: ## pushes the images and the chart to a registry, and signs them
 test-release: ## a release has the same images
-REST := demo old-servers old-label updates seeds seeded-bugs install arm64 images nix registry release
+test-apps: ## `nix run .#demo`, and `nix run .#e2e` with the cases of `make kind-smoke`
+REST := demo old-servers old-label updates seeds seeded-bugs install arm64 images nix registry release apps
 .PHONY: $(REST:%=test-%)
 $(REST:%=test-%):
 	@scripts/test-rest $(@:test-%=%)
 
 ##@ Other checks
+
+.PHONY: bench
+bench: prerequisites ## speed and memory on the testbed, as a table and target/bench.json
+	@scripts/bench $(ARGS)
 
 .PHONY: versions
 versions: ready ## the main cases and the label with each tested version of Kubernetes, Vault and OpenBao (ARGS=--newest)
@@ -192,8 +197,9 @@ set-version: ## sets the product's version in all files: VERSION=1.2.3
 # Kind clusters: docs/contributing/kind.md. offline/kind only adds what the machine lacks.
 
 .PHONY: kind-smoke
+kind-smoke: export KV_TRIAL_IMAGES := $(TARGET)/init-image
 kind-smoke: ## the main end-to-end cases on a real kubelet (left out where no container engine can run)
-	@offline/kind --optional bash -c 'make ready images && kind/suite one-node'
+	@offline/kind --optional bash -c 'make ready images init-image && kind/suite one-node'
 
 .PHONY: test-dockerfile
 test-dockerfile: ## `make kind-smoke` with the images of the Dockerfile. Not part of `make test-all`

@@ -35,6 +35,10 @@ let
     inherit manifests;
     default = packages.images;
     images = import ./images.nix { inherit pkgs images manifests; };
+    init-with-chart = import ./init-with-chart.nix {
+      inherit pkgs;
+      image = images.init;
+    };
     sbom = import ./sbom.nix { inherit pkgs; };
   }
   // programs
