@@ -12,12 +12,11 @@ needs_go() {
         fail "Go 1.26 or later is missing (found: ${found:-none})" "install it from https://go.dev/dl/ and put its bin directory on PATH"
 }
 
-# Prints the paths of the testbed's kube-apiserver, etcd and Vault, one per line, and with --helm of Helm. Gets them if
-# they are not in the cache. KV_KUBERNETES and KV_VAULT select other versions.
-# shellcheck disable=SC2120 # offline/kind passes --helm
+# Prints the paths of the testbed's kube-apiserver, etcd, Vault and Helm, one per line. Gets them if they are not in the
+# cache. KV_KUBERNETES and KV_VAULT select other versions.
 testbed_servers() {
-    "$REPOSITORY/scripts/prerequisites" --demo >&2 && "$REPOSITORY/scripts/programs" testbed >&2 || exit 1
-    "$TARGET/debug/testbed" build --print "$@"
+    "$REPOSITORY/scripts/prerequisites" --demo >&2 || exit 1
+    (cd "$REPOSITORY" && cargo run --quiet --target-dir "$TARGET/get-servers" --package kubernetes-vault-test-servers -- --programs)
 }
 
 # The directory with kubectl and the Kubernetes servers.

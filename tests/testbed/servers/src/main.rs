@@ -1,4 +1,6 @@
 //! The command `get-servers`: gets the servers and Helm, and prints the directories of Kubernetes, etcd and Helm.
+//!
+//! With `--programs` it prints the paths of kube-apiserver, etcd, Vault and Helm instead.
 
 use std::process::ExitCode;
 
@@ -15,8 +17,17 @@ fn main() -> ExitCode {
 }
 
 fn get_all() -> Result<()> {
-    for server in [servers::KUBERNETES, servers::ETCD, servers::HELM] {
-        println!("{}", server.directory()?.display());
+    let kubernetes = servers::KUBERNETES.directory()?;
+    let etcd = servers::ETCD.directory()?;
+    let helm = servers::HELM.directory()?;
+    let vault = servers::vault()?;
+    let paths = if std::env::args().any(|argument| argument == "--programs") {
+        vec![kubernetes.join("kube-apiserver"), etcd.join("etcd"), vault, helm.join("helm")]
+    } else {
+        vec![kubernetes, etcd, helm]
+    };
+    for path in paths {
+        println!("{}", path.display());
     }
-    servers::vault().map(drop)
+    Ok(())
 }
