@@ -22,6 +22,8 @@ NODE_IMAGE=${KV_KIND_NODE_IMAGE:-docker.io/kindest/node:v1.37.0@sha256:a1ed56cfb
 VAULT_IMAGE=${KV_KIND_VAULT_IMAGE:-docker.io/hashicorp/vault:2.0.1}
 # Another run takes ten minutes for all cases, and longer on a busy or new machine.
 LOCK_PATIENCE_SECONDS=2700
+# For each request of a report about a failure, when the API server may be gone.
+REPORT_SECONDS=10
 # Shared by all users and caches of a machine. The file stays empty.
 LOCK=${KV_KIND_LOCK:-/tmp/kubernetes-vault-kind.lock}
 export KIND_EXPERIMENTAL_DOCKER_NETWORK=$NETWORK
@@ -41,7 +43,7 @@ needs() {
     local program
     for program; do
         command -v "$program" >/dev/null ||
-            fail "$program is not on PATH" "install it, or use \`nix run .#e2e\` or \`make e2e-kind\`, which bring it"
+            fail "$program is not on PATH" "install it, or use \`make e2e-kind\`. For \`nix run .#e2e\`, add it to nix/tools.nix"
     done
 }
 
@@ -63,6 +65,7 @@ CONTAINER_LABEL=kubernetes-vault.suite
 OF_A_RUN=$CLUSTER_PREFIX-of-a-run
 
 engine_answers() {
+    needs timeout
     command -v docker >/dev/null && timeout 10 docker version >/dev/null 2>&1
 }
 
@@ -91,9 +94,14 @@ image_of() {
 
 # copy_libraries PROGRAM ROOT: copies what a program of this machine needs to run in an empty image.
 copy_libraries() {
-    local library
-    # A static program has none.
-    { ldd "$1" 2>/dev/null || true; } | sed -nE 's#^\s*([^/]+ => )?(/.*) \(0x.*#\2#p' | while read -r library; do
+    local library listed
+    needs ldd
+    # ldd fails for a static program, which needs no library.
+    listed=$(LC_ALL=C ldd "$1" 2>&1) || [[ $listed == *"not a dynamic executable"* ]] ||
+        fail "ldd cannot read $1 ($listed)" "install the program again"
+    [[ $listed != *"not found"* ]] ||
+        fail "$1 lacks libraries ($(grep 'not found' <<<"$listed" | xargs))" "install them, and put this machine's own ldd first on PATH"
+    sed -nE 's#^\s*([^/]+ => )?(/.*) \(0x.*#\2#p' <<<"$listed" | while read -r library; do
         install -D "$library" "$2$library"
     done
 }
@@ -117,6 +125,22 @@ tag_image() {
     done
 }
 
+# Prints the pods, the newest Events, and the log of each container that has failed or is running without being ready.
+show_cluster() {
+    local kubectl=(kubectl "--request-timeout=${REPORT_SECONDS}s") namespace pod container previous
+    "${kubectl[@]}" get pods --all-namespaces || return 0
+    "${kubectl[@]}" get events --all-namespaces --sort-by=.metadata.creationTimestamp | tail -40 || true
+    "${kubectl[@]}" get pods --all-namespaces --output=json | jq -r '.items[] | .metadata as $pod
+        | .status | .initContainerStatuses[]?, .containerStatuses[]?
+        | (.state.running != null and .lastState.terminated.exitCode > 0) as $previous
+        | select((.state.terminated // .lastState.terminated).exitCode > 0 or (.state.running and (.ready | not)))
+        | "\($pod.namespace) \($pod.name) \(.name) \($previous)"' |
+        while read -r namespace pod container previous; do
+            say "the log of $container in $namespace/$pod:"
+            "${kubectl[@]}" -n "$namespace" logs "$pod" -c "$container" --previous="$previous" --tail=20
+        done || true
+} >&2
+
 kubeconfig_of() {
     echo "$KIND_CACHE/$1.kubeconfig"
 }
@@ -125,6 +149,7 @@ kubeconfig_of() {
 # other's cluster. A script inherits the lock from the script that called it.
 take_lock() {
     [[ -z ${KV_KIND_LOCKED:-} ]] || return 0
+    needs flock
     mkdir -p "$KIND_CACHE"
     [[ -e $LOCK ]] || : >>"$LOCK"
     exec 7<"$LOCK"

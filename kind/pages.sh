@@ -1,0 +1,50 @@
+# shellcheck shell=bash disable=SC2034,SC2154
+# Runs the marked commands of a page on our cluster. The script that sources this sets $work, the reader's directory,
+# and $log. Its trap for EXIT calls report_failure.
+
+# For the commands of one section, and for one pod to start. Both take seconds, unless the machine is busy.
+SECTION_SECONDS=300
+POD_SECONDS=120
+# The first minor version of Kubernetes that has MutatingAdmissionPolicy by default.
+LABEL_SINCE=36
+
+[[ ${KUBECONFIG:-} == "$KIND_CACHE"/* ]] || fail "KUBECONFIG is not one of our clusters" "kind/up makes one, and prints its kubeconfig"
+# A script may exit while its output goes to the log. The report must still reach the terminal.
+exec 6>&2
+
+# report_failure EXIT_CODE: shows the state of the cluster before it is removed.
+report_failure() {
+    (($1 != 0)) || return 0
+    show_cluster
+    say "the documented commands have failed. This is the end of $log:"
+    tail -20 "$log" >&2
+} 2>&6
+
+# give_up PROBLEM
+give_up() {
+    say "$1" 2>>"$log"
+    exit 1
+}
+
+# follow PAGE MARKER [PROMISE...]: runs the commands with this marker. They must print each promise.
+follow() {
+    local commands promise
+    commands=$(bash "$REPOSITORY/scripts/blocks" "$REPOSITORY/$1" "$2")
+    echo "$commands" >>"$log"
+    # Variables stay set for the next section, as in the reader's shell.
+    printf '%s\n' "set -a" "source variables" "$commands" "export -p >variables" >"$work/section"
+    (cd "$work" && touch variables && timeout "$SECTION_SECONDS" bash -euo pipefail section) 2>&1 </dev/null |
+        tee "$work/output" >>"$log" || give_up "the commands of $1, '$2', fail"
+    for promise in "${@:3}"; do
+        grep -qF "$promise" "$work/output" || give_up "the commands of $1, '$2', do not print \"$promise\""
+    done
+}
+
+# await TEXT COMMAND...: waits until the command prints the text.
+await() {
+    local deadline=$((SECONDS + POD_SECONDS))
+    until [[ $("${@:2}" 2>&1) == *"$1"* ]]; do
+        ((SECONDS < deadline)) || { "${@:2}" >>"$log" 2>&1 || true; give_up "\`${*:2}\` does not print \"$1\""; }
+        sleep 0.5
+    done
+}
