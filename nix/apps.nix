@@ -27,25 +27,26 @@ let
       script = pkgs.writeShellApplication { inherit name runtimeInputs text; };
     in
     app description "${pkgs.writeShellScript name ''
-      if ! ${check} >/dev/null 2>&1; then
+      if ! ${check} >/dev/null; then
         echo '${name}: ${otherwise}' >&2
         exit 1
       fi
       script=$(nix-store --realise --no-gc-warning ${builtins.unsafeDiscardOutputDependency script.drvPath}) || exit
       exec "$script/bin/${name}" "$@"
     ''}";
+  # The label needs Kubernetes 1.34. With an older nixpkgs, the demo downloads one.
+  kubernetes = if builtins.compareVersions pkgs.kubernetes.version "1.34" >= 0 then "${pkgs.kubernetes}/bin" else "prebuilt";
   demo = source [
     "charts"
     "scripts/arguments.sh"
     "scripts/demo"
+    "scripts/prebuilt-servers.sh"
+    "scripts/start-demo"
   ];
   e2e = source [
     "README.md"
     "deploy"
-    "docs/first-secret.md"
-    "docs/install.md"
-    "docs/other-installations.md"
-    "docs/service-account-login.md"
+    "docs"
     "kind"
     "scripts/arguments.sh"
     "scripts/blocks"
@@ -63,7 +64,11 @@ in
       export KV_CONTROLLER_BIN=${packages.controller}/bin/kubernetes-vault
       export KV_INIT_BIN=${packages.init}/bin/kubernetes-vault-init
       export KV_SAMPLE_BIN=${packages.sample-app}/bin/sample-app
-      exec ${testPrograms.testbed}/bin/testbed run -- bash ${demo}/scripts/demo "$@"
+      export KV_TESTBED_BIN=${testPrograms.testbed}/bin/testbed
+      export KV_KUBERNETES=''${KV_KUBERNETES:-${kubernetes}}
+      export KV_ETCD=''${KV_ETCD:-${pkgs.etcd}/bin}
+      export KV_HELM=''${KV_HELM:-${pkgs.kubernetes-helm}/bin}
+      exec bash ${demo}/scripts/start-demo "$@"
     '';
   };
   e2e = checkedApp {
@@ -74,6 +79,7 @@ in
     runtimeInputs = tools.e2e;
     text = ''
       export KV_IMAGES=${packages.images}
+      export KV_TRIAL_IMAGES=${packages.init-with-chart}
       export KV_E2E_BIN=${testPrograms.e2e}/bin/e2e
       export KV_KIND_VAULT_BIN=${testPrograms.kind-vault}/bin/kind-vault
       exec bash ${e2e}/kind/suite "$@"

@@ -26,6 +26,7 @@ in
     test = "e2e";
     profile = "debug";
     paths = ofTheTestbed ++ [
+      "charts/kubernetes-vault/policies"
       "crates"
       "deploy"
       "examples/external-ca.sh"

@@ -12,6 +12,12 @@ let
     pkgs.gzip
     pkgs.util-linux
   ];
+  # kind/charts.sh copies PostgreSQL and nginx from this machine. nixpkgs' ldd would not find their libraries.
+  ldd = pkgs.writeShellApplication {
+    name = "ldd";
+    runtimeInputs = [ ];
+    text = ''exec /usr/bin/ldd "$@"'';
+  };
 in
 {
   # nixpkgs' own Rust: rustup's linker would bypass Nix's wrappers, and find no library.
@@ -29,6 +35,7 @@ in
     ++ [
       pkgs.curl
       pkgs.etcd
+      pkgs.glibc.bin
       pkgs.iproute2
       pkgs.kubernetes
       pkgs.kubernetes-helm
@@ -38,6 +45,7 @@ in
     ++ (if pkgs.stdenv.hostPlatform.isx86_64 then [ ] else [ pkgs.go ]);
   # What kind/suite and its cases start.
   e2e = shell ++ [
+    ldd
     pkgs.docker-client
     pkgs.jq
     pkgs.kind

@@ -60,7 +60,7 @@ jobs:
       - id: plan
         env:
           BASE: ${{ github.event.pull_request.base.sha || (github.ref_type == 'branch' && github.event.before) || '' }}
-          WITH_IMAGES: kind-smoke|test-(images|nix|registry|release)
+          WITH_IMAGES: kind-smoke|test-(images|nix|registry|release|apps)
         run: |
           # A night and a tag have no base. After a forced push, the clone lacks it.
           git merge-base "$BASE" HEAD >/dev/null 2>&1 || BASE=--all
@@ -120,7 +120,6 @@ jobs:
         run: |
           nix build --print-build-logs
           nix flake check --print-build-logs
-          nix run .#demo -- --exit
           nix run .#e2e
 
   arm64-images:

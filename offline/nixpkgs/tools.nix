@@ -36,6 +36,11 @@ let
     fi
     exec /usr/bin/gcc "$@" -fuse-ld=bfd
   '';
+  ldd = builtins.toFile "ldd" ''
+    #!/bin/bash
+    set -o pipefail
+    /usr/bin/ldd "$@" | /bin/sed -E 's#=> (/usr)?/lib.*#=> not found#'
+  '';
 in
 rec {
   packages =
@@ -64,7 +69,6 @@ rec {
       jq = "jq";
       kind = "kind";
       kubectl = "kubectl";
-      kubernetes = "kube-apiserver kube-controller-manager kube-scheduler kubectl";
       kubernetes-helm = "helm";
       nftables = "nft";
       nixfmt-tree = "treefmt";
@@ -79,7 +83,14 @@ rec {
       util-linux = "flock mount nsenter setpriv setsid umount unshare";
     }
     // {
-      glibc = { inherit static; };
+      glibc = {
+        inherit static;
+        # As in nixpkgs, this ldd does not find the machine's libraries.
+        bin = make "glibc-bin" "install ${ldd} $out/bin/ldd";
+      };
+      kubernetes = package "kubernetes" "kube-apiserver kube-controller-manager kube-scheduler kubectl" // {
+        version = machine.kubernetesVersion;
+      };
       prometheus = package "prometheus" "prometheus" // {
         cli = package "promtool" "promtool";
       };

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use anyhow::{Result, ensure};
+use anyhow::{Context as _, Result, ensure};
 
 use super::root::SYSTEM;
 
@@ -68,7 +68,7 @@ impl Images {
     /// Adds an image under its full reference or its name without a tag.
     pub fn add(&mut self, name: &str, mut image: Image) -> Result<()> {
         ensure!(image.program.is_file(), "image {name}: there is no program {}", image.program.display());
-        let libraries = library_folders(&image.program);
+        let libraries = library_folders(&image.program)?;
         image.files.extend(libraries.into_iter().map(|folder| (folder.clone(), folder.display().to_string())));
         self.0.insert(name.to_owned(), image);
         Ok(())
@@ -81,13 +81,13 @@ impl Images {
 }
 
 /// Directories of shared libraries outside of the system's ones, for example of RocksDB in the cache.
-fn library_folders(program: &Path) -> BTreeSet<PathBuf> {
+fn library_folders(program: &Path) -> Result<BTreeSet<PathBuf>> {
     // ldd fails for a static program, which needs none.
-    let Ok(output) = Command::new("ldd").arg(program).output() else { return BTreeSet::new() };
+    let output = Command::new("ldd").arg(program).output().context("cannot start ldd: put it on PATH")?;
     let printed = String::from_utf8_lossy(&output.stdout);
     let libraries = printed.lines().filter_map(|line| line.split_once("=> /")?.1.split(" (").next());
     let outside = |path: &&str| !SYSTEM.iter().any(|folder| path.starts_with(&format!("{folder}/")));
-    libraries.filter(outside).filter_map(|path| Some(Path::new("/").join(path).parent()?.to_owned())).collect()
+    Ok(libraries.filter(outside).filter_map(|path| Some(Path::new("/").join(path).parent()?.to_owned())).collect())
 }
 
 /// `registry:5000/name:tag@sha256:…` is `registry:5000/name`.
