@@ -20,7 +20,7 @@ let
   # Programs outside of the sandbox, such as kind, are only for the apps.
   link = program: ''
     ln -s "${machine.elsewhere.${program} or "$(type -P ${program})"}" $out/bin/${program} ||
-      { echo "this machine has no ${program}: see offline/README.md" >&2; exit 1; }
+      { echo "this machine has no ${program}: run offline/install, and start the app e2e through offline/kind" >&2; exit 1; }
   '';
   links = names: builtins.concatStringsSep "" (map link (builtins.filter builtins.isString (builtins.split "[ \n]+" names)));
   package = name: names: make name (links names);
@@ -35,6 +35,11 @@ let
       exit 1
     fi
     exec /usr/bin/gcc "$@" -fuse-ld=bfd
+  '';
+  ldd = builtins.toFile "ldd" ''
+    #!/bin/bash
+    set -o pipefail
+    /usr/bin/ldd "$@" | /bin/sed -E 's#=> (/usr)?/lib.*#=> not found#'
   '';
 in
 rec {
@@ -64,7 +69,6 @@ rec {
       jq = "jq";
       kind = "kind";
       kubectl = "kubectl";
-      kubernetes = "kube-apiserver kube-controller-manager kube-scheduler kubectl";
       kubernetes-helm = "helm";
       nftables = "nft";
       nixfmt-tree = "treefmt";
@@ -79,7 +83,14 @@ rec {
       util-linux = "flock mount nsenter setpriv setsid umount unshare";
     }
     // {
-      glibc = { inherit static; };
+      glibc = {
+        inherit static;
+        # As in nixpkgs, this ldd does not find the machine's libraries.
+        bin = make "glibc-bin" "install ${ldd} $out/bin/ldd";
+      };
+      kubernetes = package "kubernetes" "kube-apiserver kube-controller-manager kube-scheduler kubectl" // {
+        version = machine.kubernetesVersion;
+      };
       prometheus = package "prometheus" "prometheus" // {
         cli = package "promtool" "promtool";
       };
