@@ -26,6 +26,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rustix::process::{Resource, Rlimit, setrlimit};
+use tokio::runtime::{Builder, Runtime};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::time::Instant;
 use zeroizing_alloc::ZeroAlloc;
@@ -91,7 +92,7 @@ fn start(command: Command) -> Result<(), ExitError> {
     if command == Command::Init
         && let Some(restart) = Restart::find(&config)
     {
-        return restart.run(config, |config, wanted, backup| run(config, wanted, Some(backup), started));
+        return restart.run(config, &runtime()?, |config, wanted, backup| run(config, wanted, Some(backup), started));
     }
     run(config, plan::read(&variables::get, command)?, None, started)
 }
@@ -103,11 +104,7 @@ fn run(config: Config, wanted: Wanted, backup: Option<Backup>, started: Instant)
     }
     let context = Arc::new(Context::open(config, wanted)?);
     let login = Login::new(Arc::clone(&context));
-    let runtime = tokio::runtime::Builder::new_current_thread()
-        .enable_all()
-        .build()
-        .map_err(|e| ExitError::new(Cause::Internal, format!("Cannot start: {e}.")))?;
-    runtime.block_on(async {
+    runtime()?.block_on(async {
         let sigterm = signal(SignalKind::terminate())
             .map_err(|e| ExitError::new(Cause::Internal, format!("Cannot listen for signals: {e}.")))?;
         if context.config.command == Command::Keep {
@@ -117,6 +114,11 @@ fn run(config: Config, wanted: Wanted, backup: Option<Backup>, started: Instant)
         warnings::leave_those_of_the_policy(&variables::get);
         Ok(())
     })
+}
+
+fn runtime() -> Result<Runtime, ExitError> {
+    let built = Builder::new_current_thread().enable_all().build();
+    built.map_err(|e| ExitError::new(Cause::Internal, format!("Cannot start: {e}.")))
 }
 
 async fn keep_token(context: Arc<Context>, login: Login, sigterm: Signal) -> Result<(), ExitError> {

@@ -1,8 +1,10 @@
 //! The init container's run during a restart in place. `keep` has prepared the volumes, so it needs no server.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use jiff::SignedDuration;
+use tokio::runtime::Runtime;
 use wire::warning::Warning;
 
 use crate::clock::{self, Clocks};
@@ -14,10 +16,13 @@ use crate::files::token_file::{self, Backup};
 use crate::secrets::plan::{self, Wanted};
 use crate::secrets::write_files::Volumes;
 use crate::variables::{self, Command};
-use crate::{log, warnings};
+use crate::{keep, log, warnings};
 
 /// The application is down while a login is tried. A push, or a call after 2 s, fits into this time.
 const LOGIN_MAX: SignedDuration = SignedDuration::from_secs(10);
+
+/// A Vault that works answers within this time. Without an answer, the token counts as valid.
+const TOKEN_CHECK_MAX: Duration = Duration::from_secs(1);
 
 pub(crate) struct Restart {
     credentials: Directory,
@@ -57,16 +62,20 @@ impl Restart {
     pub(crate) fn run(
         mut self,
         mut config: Config,
+        runtime: &Runtime,
         full_run: impl FnOnce(Config, Wanted, Backup) -> Result<(), ExitError>,
     ) -> Result<(), ExitError> {
-        let is_second_run = self.mark.is_consumed;
+        let directory = config.credentials_path.clone();
+        let needs_login = self.mark.needs_login;
         self.mark.consume(&self.credentials)?;
         let wanted = plan::read(&variables::get, Command::Init);
         let is_edited =
             wanted.as_ref().map_or(true, |wanted| self.volumes.plan.needs_full_run(wanted, &variables::get));
-        if is_edited || is_second_run {
+        // An application that sees the token may revoke it when it exits, as Spring Vault does.
+        let is_revoked = || config.bare_token && runtime.block_on(keep::is_token_revoked(&config, TOKEN_CHECK_MAX));
+        if is_edited || needs_login || is_revoked() {
             config.timeout = config.timeout.min(LOGIN_MAX);
-            let backup = Backup::take(&config.credentials_path);
+            let backup = Backup::take(&directory);
             match wanted.and_then(|wanted| full_run(config, wanted, backup)) {
                 Err(failure) if failure.cause != Cause::Terminated && self.has_usable_files() => {
                     log::error(&failure.what)
@@ -77,6 +86,7 @@ impl Restart {
         if is_edited {
             warnings::leave(Warning::EditNotApplied, "a Secret or ConfigMap");
         }
+        keep::log_versions(&directory);
         log::debug("The containers restart with the files that `keep` has written.");
         Ok(())
     }

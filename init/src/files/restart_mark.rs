@@ -36,7 +36,8 @@ pub(crate) struct Mark {
     pub(crate) valid_until: Time,
     /// How often `keep` has exited for this restart.
     pub(crate) exits: u32,
-    pub(crate) is_consumed: bool,
+    /// The init container tries a login first, and uses the files only if that fails.
+    pub(crate) needs_login: bool,
 }
 
 impl Mark {
@@ -57,7 +58,7 @@ impl Mark {
     /// The file stays until `keep` starts. If the init container is killed now, its next run can still use the volumes.
     pub(crate) fn consume(&mut self, files: &impl OwnFiles) -> Result<(), ExitError> {
         files.delete(KNOWN_VERSION)?;
-        self.is_consumed = true;
+        self.needs_login = true;
         self.save(files)
     }
 

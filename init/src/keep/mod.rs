@@ -17,4 +17,5 @@ pub(crate) mod tests;
 mod token;
 
 pub(crate) use self::driver::run;
-pub(crate) use self::secrets::state::{hand_over, secret_problem};
+pub(crate) use self::secrets::state::{hand_over, log_versions, secret_problem};
+pub(crate) use self::token::requests::is_token_revoked;

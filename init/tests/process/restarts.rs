@@ -27,6 +27,16 @@ sandboxed_test!(value_that_is_changed_back_withdraws_the_report, async {
     }
 });
 
+sandboxed_test!(container_that_has_started_with_a_withdrawn_value_is_outdated, async {
+    let rig = Rig::new().await;
+    let _keep = rig.start(&[("SECRET_ENV", "app/A=kv/a#k"), OFTEN, RESTART]).await;
+    rig.set(1);
+    assert_eq!(rig.controller.report(UNDER_WAY).await, "outdated");
+    assert_eq!(rig.variables(), "A='CANARY-1'\n");
+    rig.set(0);
+    assert_eq!(rig.controller.report(UNDER_WAY).await, "outdated");
+});
+
 sandboxed_test!(deleted_value_is_noticed_before_the_next_refresh, async {
     let rig = Rig::new().await;
     let _keep = rig.start(&[KV_FILE, USER, RESTART]).await;

@@ -8,7 +8,7 @@ use tempfile::TempDir;
 
 use crate::objects::Objects;
 use crate::service_account::LOGIN;
-use crate::support::fake_vault::{Answer, REVOKE, denied, errors};
+use crate::support::fake_vault::{Answer, PREFLIGHT, REVOKE, denied, errors};
 use crate::support::harness::{End, Init, sandboxed_test};
 use crate::support::identity::variable;
 use crate::support::rig::{
@@ -18,11 +18,13 @@ use crate::support::secrets::CREDS;
 
 const ENV: Variables = &[KV_FILE, USER, RESTART_CONTAINERS];
 const MARK: &str = ".keep-restart";
+const TOKEN_REVOKED: usize = 403;
 const REVOKE_LEASE: &str = "sys/leases/revoke";
 
 fn with_one_short_lease(path: &str, n: usize, value: usize) -> Answer {
     match path {
         CREDS if value != SEALED => credentials(n, if n == 0 { 9 } else { 3600 }),
+        PREFLIGHT if value == TOKEN_REVOKED => denied(),
         REVOKE_LEASE => denied(),
         "kv/data/missing" => errors(404, ""),
         _ => answer(path, n, value),
@@ -189,4 +191,21 @@ sandboxed_test!(old_kubelet_is_reported_after_the_second_exit, async {
     keep.wait_for_log("restarted only this container").await;
     while !rig.controller.report(ACCEPTED).await.contains("failure=not-restarted") {}
     assert_eq!(rig.reads(REVOKE) + rig.reads(REVOKE_LEASE), 0);
+});
+
+sandboxed_test!(token_that_the_application_has_revoked_is_replaced, async {
+    let env = [ENV, &[("BARE_TOKEN", "true")]].concat();
+    let (rig, files) = exited(&env, 0).await;
+    let mark = std::fs::read(files.path().join(MARK)).unwrap();
+    rig.set(SEALED);
+    let end = restart(&rig, files, &env).await;
+    assert!(end.log.contains("The files have version 0 of kv/a.") && rig.reads(LOGIN) == 1, "{}", end.log);
+    std::fs::write(end.directory.path().join(MARK), mark).unwrap();
+    rig.set(TOKEN_REVOKED);
+    assert_eq!(restart(&rig, end.directory, &env).await.file("token"), "CANARY-1");
+});
+
+sandboxed_test!(unreadable_secret_stops_no_restart_after_sigkill, async {
+    let (rig, files) = exited(ENV, DELETED).await;
+    exit_for_restart(rig.keep(files, ENV)).await;
 });

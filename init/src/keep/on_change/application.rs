@@ -26,6 +26,8 @@ pub(crate) struct Observation {
     pub(crate) source: usize,
     pub(crate) comparison: Comparison,
     pub(crate) expires: bool,
+    /// A container has started with the variables that the files had before this read.
+    pub(crate) has_container_started: bool,
     /// The files still have the earlier values.
     pub(crate) is_held_back: bool,
 }
@@ -35,6 +37,8 @@ struct Source {
     /// Of the values that the files had when `keep` started.
     first: Option<Digest>,
     has_changed: bool,
+    /// A container has started with a later value, so the return of the first one is a change too.
+    has_reached_container: bool,
     expires: bool,
     is_held_back: bool,
 }
@@ -88,16 +92,23 @@ impl Application {
 
     /// Whether the files lack a change after this failed read, or have a value that was deleted since.
     pub(crate) fn needs_read(&self, source: usize, failure: Failure) -> bool {
+        let is_in_file = self.context.plan.as_ref().is_some_and(|plan| plan.is_in_file(source));
         let source = &self.sources[source];
-        let may_be_held_back = self.was_outdated && source.first.is_none();
-        may_be_held_back || failure == Failure::NotWritten || (failure == Failure::Refused && source.has_changed)
+        match failure {
+            Failure::NotWritten => true,
+            Failure::Refused => source.has_changed,
+            // An earlier start of `keep` may have held a new value back.
+            _ => self.was_outdated && source.first.is_none() && is_in_file,
+        }
     }
 
     /// After each read, which may have changed the files.
     pub(crate) fn on_read(&mut self, observation: Option<Observation>, volumes: Option<&Volumes>) {
-        if let Some(Observation { source, comparison, expires, is_held_back }) = observation {
+        if let Some(Observation { source, comparison, expires, has_container_started, is_held_back }) = observation {
             let source = &mut self.sources[source];
-            source.has_changed = *source.first.get_or_insert(comparison.current) != comparison.new;
+            let first = *source.first.get_or_insert(comparison.current);
+            source.has_reached_container |= has_container_started && first != comparison.current;
+            source.has_changed = first != comparison.new || source.has_reached_container;
             source.expires = expires;
             source.is_held_back = is_held_back;
         }

@@ -67,6 +67,11 @@ impl ContainerRestart {
         situation.are_changes_written
     }
 
+    /// Whether the credentials were revoked right after the last restart. The application may do that whenever it exits.
+    pub(super) fn may_be_a_loop(&self) -> bool {
+        self.replaced.is_some_and(|replaced| replaced.expires <= replaced.since && replaced.since < self.not_before)
+    }
+
     /// Whether the application's credentials need a warning, because the restart has not come in time.
     pub(super) fn is_late(&self, now: Time) -> bool {
         self.replaced.is_some_and(|replaced| half_time(replaced) <= now)
@@ -125,6 +130,16 @@ mod tests {
     #[test]
     fn changed_password_does_not_wait_for_an_expiry() {
         assert_eq!(exit(500, EXPIRING, Situation { is_urgent: true, ..EXPIRING }), Some(130));
+    }
+
+    #[test]
+    fn only_a_revocation_right_after_a_restart_may_be_a_loop() {
+        for (since, expires, expected) in [(2, 2, true), (2, 20, false), (70, 70, false)] {
+            let mut restart = ContainerRestart::new(secs(60), 0);
+            let replaced = Some(Replaced { since: secs(since), expires: secs(expires) });
+            restart.step(Situation { replaced, ..EXPIRING }, secs(since));
+            assert_eq!(restart.may_be_a_loop(), expected);
+        }
     }
 
     #[test]

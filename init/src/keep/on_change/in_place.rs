@@ -84,7 +84,7 @@ impl InPlace {
             boot_id: clock::boot_id(),
             valid_until: valid_until.unwrap_or_default(),
             exits: self.misses.saturating_add(1),
-            is_consumed: false,
+            needs_login: self.schedule.may_be_a_loop(),
         };
         mark.leave(&self.context.directory, now)?;
         Err(ExitError::new(Cause::Restart, "A secret has changed."))

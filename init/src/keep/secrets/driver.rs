@@ -253,13 +253,15 @@ impl Shared {
         may_hold_back: bool,
     ) -> Result<Observation, ExitError> {
         let comparison = self.volumes.compare(id, values)?;
+        let has_container_started =
+            self.plan.variable_readers[id].iter().any(|name| self.volumes.has_started_with_current_variables(name));
         let is_held_back = may_hold_back && comparison.new != comparison.current;
         if is_held_back {
             log::debug(&format!("The new values of {} wait for the restart.", self.plan.sources[id]));
         } else {
             self.write(id, values)?;
         }
-        Ok(Observation { source: id, comparison, expires, is_held_back })
+        Ok(Observation { source: id, comparison, expires, has_container_started, is_held_back })
     }
 
     fn write(&self, id: SourceId, values: &Values) -> Result<(), ExitError> {

@@ -17,6 +17,7 @@ use crate::exit::{Cause, ExitError};
 use crate::files::directory::{Directory, read_file};
 use crate::files::{KNOWN_VERSION, SECRET_STATE, token_file};
 use crate::keep::token::TokenId;
+use crate::log;
 use crate::secrets::deliver::Read;
 use crate::secrets::read_vault::Mount;
 use crate::secrets::read_vault::lifetime::Lifetime;
@@ -147,6 +148,13 @@ pub(crate) fn hand_over(context: &Context, reads: Vec<Read>, mounts: Vec<Mount>)
         state.owners.push((owner, token.client_token));
     }
     state.write(&context.directory, now)
+}
+
+/// The log of the `keep` that has written the files is hard to find after a restart.
+pub(crate) fn log_versions(directory: &Path) {
+    for (source, version) in State::read(directory, Clocks::read()).unwrap_or_default().versions {
+        log::debug(&format!("The files have version {} of {source}.", version.number));
+    }
 }
 
 /// For `ready`: why the secrets cannot be used. `with_variables`: those that the containers have started with count too.

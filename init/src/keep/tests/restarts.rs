@@ -93,7 +93,7 @@ impl Pod {
 
     fn exit_with_mark(&self, valid_until: Time) -> Result<(), ExitError> {
         let volumes_version = format!("{:?}", self.values);
-        let mark = Mark { volumes_version, boot_id: BOOT.to_owned(), valid_until, exits: 1, is_consumed: false };
+        let mark = Mark { volumes_version, boot_id: BOOT.to_owned(), valid_until, exits: 1, needs_login: false };
         mark.leave(&self.files, Clocks { boot: self.now, wall: self.now })?;
         self.files.take_step()
     }

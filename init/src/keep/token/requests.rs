@@ -8,6 +8,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 
 use super::schedule::Answer;
+use crate::config::Config;
 use crate::context::Context;
 use crate::exit::{Cause, ExitError};
 use crate::files::token_file;
@@ -135,17 +136,24 @@ impl TokenRequest {
     /// A new client for each request: the files may have changed, and no connection should stay open for hours.
     pub(crate) fn vault(&self) -> Result<Vault, VaultError> {
         let bundle = self.context.vault_cas().or_else(|| token_file::read_cas(&self.context.config.credentials_path));
-        client(&self.context, &self.vault_addr, bundle.as_deref())
+        client(&self.context.config, &self.vault_addr, bundle.as_deref())
     }
 }
 
 /// A client with the namespace and the server name of the latest login.
-pub(crate) fn client(context: &Context, address: &str, bundle: Option<&[u8]>) -> Result<Vault, VaultError> {
-    let config = &context.config;
+pub(crate) fn client(config: &Config, address: &str, bundle: Option<&[u8]>) -> Result<Vault, VaultError> {
     let permanent = |why: String| VaultError::Permanent(why.into());
     let endpoint = Endpoint::parse(address).map_err(|why| permanent(why.to_string()))?;
     let options = token_file::read_options(&config.credentials_path).map_err(|e| permanent(e.to_string()))?;
     Vault::new(config, endpoint, bundle, &options, None).map_err(|why| permanent(why.to_string()))
+}
+
+/// Whether Vault says within `limit` that it no longer accepts the token in the file. This costs the token no use.
+pub(crate) async fn is_token_revoked(config: &Config, limit: Duration) -> bool {
+    let Ok(file) = token_file::read(&config.credentials_path) else { return false };
+    let cas = token_file::read_cas(&config.credentials_path);
+    let Ok(mut vault) = client(config, &file.vault_addr, cas.as_deref()) else { return false };
+    vault.accepts(&file.client_token.0, Instant::now() + limit).await == Ok(Some(false))
 }
 
 pub(crate) fn classify(error: &VaultError) -> Answer {

@@ -41,7 +41,8 @@ async fn copy_if_changed(context: &Context) -> Result<(), String> {
     }
     // Without a token, the next login writes the file.
     let Ok(address) = token_file::read(directory).map(|file| file.vault_addr) else { return Ok(()) };
-    let verified = async { client(context, &address, Some(&pem))?.try_connection(Instant::now() + REQUEST_MAX).await };
+    let verified =
+        async { client(&context.config, &address, Some(&pem))?.try_connection(Instant::now() + REQUEST_MAX).await };
     verified.await.map_err(|error| {
         format!("The new CAs in {origin} do not verify Vault yet, so ca.crt keeps the old ones: {}.", error.text())
     })?;
