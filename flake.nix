@@ -1,5 +1,5 @@
 {
-  description = "Hands every Kubernetes pod a single-use, response-wrapped AppRole secret_id from HashiCorp Vault";
+  description = "Gives Kubernetes pods their secrets and tokens from HashiCorp Vault or OpenBao";
 
   # The only input. Without internet, offline/nix replaces it.
   inputs.nixpkgs.url = "github:NixOS/nixpkgs/nixos-unstable";
