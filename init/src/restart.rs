@@ -78,7 +78,7 @@ impl Restart {
             let backup = Backup::take(&directory);
             match wanted.and_then(|wanted| full_run(config, wanted, backup)) {
                 Err(failure) if failure.cause != Cause::Terminated && self.has_usable_files() => {
-                    log::error(&failure.what)
+                    log::error(&failure.what);
                 }
                 result => return result,
             }

@@ -279,7 +279,7 @@ impl Driver {
                 secrets.check(source, lease, self.request(token, limit));
             }
             SecretAction::Revoke(source, lease, token) => {
-                secrets.revoke(source, lease, self.request(token, REQUEST_MAX))
+                secrets.revoke(source, lease, self.request(token, REQUEST_MAX));
             }
             SecretAction::Save(records) => secrets.save(records, &self.context, &self.tokens, now),
             // Only the controller limits how often a pod gets a token.

@@ -103,7 +103,7 @@ impl<'a> Delivery<'a> {
         match (&result, &self.backup) {
             (Ok(()), _) => {}
             (Err(_), Some(backup)) => {
-                backup.restore(self.credentials).unwrap_or_else(|failure| log::error(&failure.what))
+                backup.restore(self.credentials).unwrap_or_else(|failure| log::error(&failure.what));
             }
             (Err(_), None) => remove_files(self.credentials, self.volumes),
         }

@@ -122,7 +122,7 @@ sandboxed_test!(mark_counts_only_with_its_own_valid_files, async {
         &|files| std::fs::write(files.join(MARK), "{").unwrap(),
         &|files| std::fs::write(files.join("vault-token"), "").unwrap(),
         &|files| {
-            std::fs::rename(files.join(MARK), files.join("a")).and_then(|()| symlink("a", files.join(MARK))).unwrap()
+            std::fs::rename(files.join(MARK), files.join("a")).and_then(|()| symlink("a", files.join(MARK))).unwrap();
         },
         &|_| std::fs::remove_file(rig.volumes.path("..data/a")).unwrap(),
     ];

@@ -302,7 +302,7 @@ impl Shared {
                 source.namespace()
             )),
             Err(error) => {
-                log::error(&format!("Cannot revoke {what}, so it stays valid until it expires: {}.", error.text()))
+                log::error(&format!("Cannot revoke {what}, so it stays valid until it expires: {}.", error.text()));
             }
         }
     }
