@@ -21,7 +21,7 @@ spec:
     - name: app
       image: busybox:1.37
       command: [sh, -c, "until rm /exit 2>/dev/null; do sleep 1; done"]
-      env: [{name: USER, value: "vault:database/creds/app#username"}]
+      env: [{name: USER, value: "vault:database/creds/web#username"}]
       volumeMounts: [{name: config, mountPath: /config}]
   volumes:
     - {name: config, configMap: {name: web}}

@@ -12,11 +12,11 @@ add_database_roles() {
     address=$(kubectl -n restarts get pod database --output=jsonpath='{.status.hostIP}')
     kubectl -n restarts create configmap database --from-literal=host="$address"
     vault secrets enable database
-    vault write database/config/postgres plugin_name=postgresql-database-plugin allowed_roles=app \
+    vault write database/config/postgres plugin_name=postgresql-database-plugin allowed_roles=app,web \
         connection_url="postgresql://{{username}}:{{password}}@$address/postgres?sslmode=disable" \
         username=postgres password=password-of-admin
     vault write database/static-roles/app db_name=postgres username=app rotation_period=24h
-    vault write database/roles/app db_name=postgres default_ttl=1h creation_statements='CREATE ROLE "{{name}}"'
+    vault write database/roles/web db_name=postgres default_ttl=1h creation_statements='CREATE ROLE "{{name}}"'
 }
 
 refresh() {
@@ -45,10 +45,10 @@ check_refresh_and_edit() {
 
 check_readiness() {
     local state='{.status.conditions[?(@.type=="Ready")].status}/{.status.containerStatuses[0].restartCount}'
-    vault lease revoke -sync -prefix database/creds/app >>"$log"
+    vault lease revoke -sync -prefix database/creds/web >>"$log"
     refresh web
     await False/0 pod_field web "$state"
-    await "A variable has a secret from database/creds/app" kubectl -n restarts describe pod web
+    await "A variable has a secret from database/creds/web" kubectl -n restarts describe pod web
     kubectl -n restarts exec web -c app -- touch /exit
     await True/1 pod_field web "$state"
 }
@@ -91,10 +91,10 @@ check_restarts() {
         kubectl create namespace restarts
         if [[ $1 == approle ]]; then
             sh "$IMAGES_DIR/kubernetes-vault/vault/add-application.sh" --apply \
-                --read database/static-creds/app --read database/creds/app restarts default
+                --read database/static-creds/app --read database/creds/web restarts default
         else
             role=applications
-            echo 'path "database/+/app" { capabilities = ["read"] }' | vault policy write static-role -
+            echo 'path "database/*" { capabilities = ["read"] }' | vault policy write static-role -
             vault write auth/kubernetes-vault-jwt/role/applications role_type=jwt \
                 token_policies=kubernetes-vault-applications,static-role
         fi
