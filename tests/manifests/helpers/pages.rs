@@ -69,7 +69,8 @@ pub(crate) fn shows(page: &str, marker: &str, printed: &str) -> Result<()> {
 
 /// Repeats the command until it prints what the page shows. Its exit code does not matter.
 pub(crate) async fn wait_until_shown(shell: &Shell, command: &str, page: &str, marker: &str) -> Result<()> {
-    let (command, shown) = (format!("{} || true", command.trim_end()), block(page, marker)?);
+    let command = format!("{} || true", command.trim_end());
+    let shown = block(page, marker)?;
     let is_shown = || async { Ok(is_excerpt(&shown, &shell.one(&command).await?).then_some(())) };
     match poll_until(marker, LIMIT, is_shown).await {
         Ok(()) => Ok(()),

@@ -10,7 +10,8 @@ use support::programs;
 use crate::helpers::pages::{is_excerpt, page};
 
 pub(super) fn examples() -> Result<()> {
-    let (text, directory) = (page("docs/lint.md")?, tempfile::tempdir()?);
+    let text = page("docs/lint.md")?;
+    let directory = tempfile::tempdir()?;
     let mut documented = BTreeSet::new();
     for section in text.split("\n### ").skip(1) {
         let code = section.lines().next().context("a heading is empty")?;
