@@ -10,6 +10,7 @@ use support::installation::cluster::{Cluster, LIMIT, eventually};
 use support::installation::controller::documents;
 use support::installation::replicas::{Replicas, check_duration};
 use support::installation::setup::{Plan, Policy};
+use support::pages::block;
 use testbed::Signal;
 use testbed::network::BRIDGE_IP;
 use tokio::io::copy_bidirectional;
@@ -23,7 +24,7 @@ const GO_VERSION: &str = include_str!("../fixtures/reference/kubernetes-vault.ya
 const PODS: usize = 10;
 /// A pod created after the failure, which only the next leader can serve.
 const AFTERWARDS: usize = 1;
-/// Two busy cores run all other cases as well. `make operator` measures the real targets, a fifth of these.
+/// Two busy cores run all other cases as well. `make bench` measures the real targets, a fifth of these.
 const KILLED: Duration = Duration::from_millis(6_000);
 const STOPPED: Duration = Duration::from_millis(2_000);
 const PARTED: Duration = Duration::from_millis(10_000);
@@ -145,7 +146,10 @@ async fn the_go_versions_manifests_survive_a_lost_leader(cluster: Arc<Cluster>) 
     // Its storage went with its container: it joins as a new node and replaces the old one.
     replicas.settled(3).await?;
     replicas.roll("Deployment").await?;
-    replicas.settled(3).await?;
+    let leader = replicas.settled(3).await?;
     replicas.serve_new_pods("after", 1).await?;
+    let status = String::from_utf8(replicas.run(&leader, &["status"]).await?.stdout)?;
+    let shown = block("docs/from-the-go-version.md", "status-output")?;
+    ensure!(status.contains(shown.trim()), "the page shows:\n{shown}\nbut the status is:\n{status}");
     replicas.served_once(PODS + AFTERWARDS + 1).await
 }

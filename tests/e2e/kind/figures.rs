@@ -89,7 +89,7 @@ fn median(values: &mut [f64]) -> Result<f64> {
     Ok((middle * 100.0).round() / 100.0)
 }
 
-/// Writes the rows that `make operator` adds to its table.
+/// Writes the rows that `make bench` adds to its table.
 fn write(rows: &[Row]) -> Result<()> {
     let rows: Vec<Value> = rows
         .iter()

@@ -11,6 +11,7 @@ use crate::helpers::helm::remove_release;
 use crate::helpers::pages::{shows, steps};
 use crate::helpers::shell::Shell;
 
+const BANK_VAULTS: &str = "docs/from-bank-vaults.md";
 const OPERATORS: &str = "docs/from-operators.md";
 const DELETE: &str =
     "kubectl delete --ignore-not-found --cascade=foreground deployment/web secret/web-vault serviceaccount/web";
@@ -49,9 +50,9 @@ pub(super) async fn follow(bed: &Testbed) -> Result<()> {
 }
 
 async fn from_webhooks(bed: &Testbed, shell: &Shell) -> Result<()> {
-    save(bed, shell, "web.yaml", &block("docs/from-bank-vaults.md", "deployment")?).await?;
-    shell.one("kubectl apply -f web.yaml").await?;
-    has_password(shell, "printenv PASSWORD").await?;
+    save(bed, shell, "web.yaml", &block(BANK_VAULTS, "deployment")?).await?;
+    shows(BANK_VAULTS, "move-output", &shell.all(&steps(BANK_VAULTS, "move")?).await?)?;
+    shell.one(DELETE).await?;
 
     save(bed, shell, "release.yaml", RELEASE).await?;
     save(bed, shell, "kustomization.yaml", &block(MIGRATION, "patch")?).await?;
