@@ -52,7 +52,7 @@ pub(super) async fn follow(bed: &Testbed) -> Result<()> {
 async fn from_webhooks(bed: &Testbed, shell: &Shell) -> Result<()> {
     save(bed, shell, "web.yaml", &block(BANK_VAULTS, "deployment")?).await?;
     shows(BANK_VAULTS, "move-output", &shell.all(&steps(BANK_VAULTS, "move")?).await?)?;
-    shell.one(DELETE).await?;
+    has_password(shell, "printenv PASSWORD").await?;
 
     save(bed, shell, "release.yaml", RELEASE).await?;
     save(bed, shell, "kustomization.yaml", &block(MIGRATION, "patch")?).await?;
