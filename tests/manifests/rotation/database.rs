@@ -8,7 +8,7 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, ensure};
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use jiff::Timestamp;
-use serde_json::{Value, json};
+use serde_json::json;
 use support::postgres::Postgres;
 use testbed::network::BRIDGE_IP;
 use testbed::{Signal, Testbed, poll_until};
@@ -16,6 +16,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep_until, timeout_at};
 
+use super::cache::Cache;
 use super::{NAMESPACE, SECRET, apply, list, template, with_installation, workload};
 use crate::helpers::LIMIT;
 use crate::helpers::shell::Shell;
@@ -40,10 +41,11 @@ pub(super) async fn no_call_fails(bed: &Testbed) -> Result<()> {
     let postgres = Postgres::start().await?;
     postgres.mount(bed.vault()?, "database", TTL, max_ttl).await?;
     let result = with_installation(bed, async |shell| {
-        start(bed, shell, &postgres).await?;
+        let cache = &Cache::start(bed).await?;
+        start(bed, shell, cache, &postgres).await?;
         let (answers, end) = (Answers::default(), Instant::now() + Duration::from_secs(seconds));
-        let clients = futures::future::try_join_all(DEPLOYMENTS.map(|(name, ..)| call_forever(bed, name, &answers)));
-        let scenario = pin!(change_secrets(bed, shell, &answers, max_ttl, end));
+        let clients = futures::future::try_join_all(DEPLOYMENTS.map(|(name, ..)| call_forever(cache, name, &answers)));
+        let scenario = pin!(change_secrets(bed, shell, cache, &answers, max_ttl, end));
         let changes = tokio::select! {
             changes = scenario => changes?,
             failed = clients => return failed.map(drop),
@@ -56,7 +58,7 @@ pub(super) async fn no_call_fails(bed: &Testbed) -> Result<()> {
     result.await.and(bed.vault()?.delete("sys/mounts/database").await)
 }
 
-async fn start(bed: &Testbed, shell: &Shell, postgres: &Postgres) -> Result<()> {
+async fn start(bed: &Testbed, shell: &Shell, cache: &Cache, postgres: &Postgres) -> Result<()> {
     let policies = "token_policies=kubernetes-vault-applications,rotation.default";
     shell.one(&format!("vault write auth/kubernetes-vault-jwt/role/applications role_type=jwt {policies}")).await?;
     let variables = [
@@ -80,30 +82,20 @@ async fn start(bed: &Testbed, shell: &Shell, postgres: &Postgres) -> Result<()> 
         apply(bed, &[workload("Deployment", &template, json!({"replicas": replicas})), service]).await?;
     }
     for (name, _, replicas) in DEPLOYMENTS {
-        poll_until(name, LIMIT, || async { Ok((endpoints(bed, name).await?.len() == replicas).then_some(())) }).await?;
+        poll_until(name, LIMIT, || async { Ok((cache.endpoints(name).len() == replicas).then_some(())) }).await?;
     }
     Ok(())
 }
 
-/// The addresses to which kube-proxy would send a call.
-async fn endpoints(bed: &Testbed, service: &str) -> Result<Vec<String>> {
-    let path =
-        format!("/apis/discovery.k8s.io/v1/{{}}/endpointslices?labelSelector=kubernetes.io/service-name={service}");
-    let slices = list(bed, &path).await?;
-    let all = slices.iter().filter_map(|slice| slice["endpoints"].as_array()).flatten();
-    let ready = all.filter(|endpoint| endpoint["conditions"]["ready"] == true);
-    Ok(ready.filter_map(|endpoint| Some(endpoint["addresses"][0].as_str()?.to_owned())).collect())
-}
-
 /// Returns at the first call that fails.
-async fn call_forever(bed: &Testbed, name: &'static str, answers: &Answers) -> Result<()> {
+async fn call_forever(cache: &Cache, name: &'static str, answers: &Answers) -> Result<()> {
     let start = Instant::now();
     let due = stream::iter(0_u32..).then(async |n| {
         sleep_until(start + CALL_INTERVAL * n).await;
         Ok(n)
     });
     due.try_for_each_concurrent(PARALLEL_CALLS, async |n| {
-        let answer = call(bed, name, n as usize).await;
+        let answer = call(cache, name, n as usize).await;
         let answer = answer.with_context(|| format!("call {n} of {name}, after {:?}", start.elapsed()))?;
         answers.borrow_mut().insert(name, answer);
         Ok(())
@@ -111,19 +103,19 @@ async fn call_forever(bed: &Testbed, name: &'static str, answers: &Answers) -> R
     .await
 }
 
-async fn call(bed: &Testbed, name: &str, n: usize) -> Result<String> {
-    let deadline = Instant::now() + CALL_LIMIT;
-    let endpoints = timeout_at(deadline, endpoints(bed, name)).await.context("the API server does not answer")??;
+async fn call(cache: &Cache, name: &str, n: usize) -> Result<String> {
+    let endpoints = cache.endpoints(name);
     ensure!(!endpoints.is_empty(), "no pod is ready");
     let address = &endpoints[n % endpoints.len()];
-    timeout_at(deadline, call_pod(address)).await.with_context(|| format!("the pod at {address} does not answer"))?
+    call_pod(address).await.with_context(|| format!("the pod at {address}"))
 }
 
 async fn call_pod(address: &str) -> Result<String> {
-    let mut connection = TcpStream::connect((address, 8080)).await?;
+    let deadline = Instant::now() + CALL_LIMIT;
+    let mut connection = timeout_at(deadline, TcpStream::connect((address, 8080))).await.context("no connection")??;
     connection.write_all(b"\n").await?;
     let mut answer = String::new();
-    connection.read_to_string(&mut answer).await?;
+    timeout_at(deadline, connection.read_to_string(&mut answer)).await.context("no answer")??;
     ensure!(answer.contains(" v-") && !answer.starts_with("failed"), "the application answers {answer:?}");
     Ok(answer)
 }
@@ -132,13 +124,14 @@ async fn call_pod(address: &str) -> Result<String> {
 async fn change_secrets(
     bed: &Testbed,
     shell: &Shell,
+    cache: &Cache,
     answers: &Answers,
     max_ttl: u64,
     end: Instant,
 ) -> Result<Vec<Timestamp>> {
     let mut changes = Vec::new();
     for colour in ["green", "blue"] {
-        wait_for_new_credentials(bed, Duration::from_secs(max_ttl) + LIMIT).await?;
+        wait_for_new_credentials(cache, Duration::from_secs(max_ttl) + LIMIT).await?;
         changes.push(Timestamp::now());
         shell.one(&format!("vault kv put {SECRET} colour={colour}")).await?;
         if colour == "green" {
@@ -146,7 +139,7 @@ async fn change_secrets(
         }
         poll_until(colour, LIMIT, || async {
             let has_arrived = answers.borrow().values().all(|answer| answer.starts_with(colour));
-            Ok((has_arrived && generations(bed).await?.is_some()).then_some(()))
+            Ok((has_arrived && generations(cache).is_some()).then_some(()))
         })
         .await?;
     }
@@ -155,21 +148,14 @@ async fn change_secrets(
 }
 
 /// Of the Deployments, unless one is rolling out.
-async fn generations(bed: &Testbed) -> Result<Option<Vec<i64>>> {
-    let all = list(bed, "/apis/apps/v1/{}/deployments").await?;
-    let generation = |one: &Value| {
-        let (status, generation) = (&one["status"], &one["metadata"]["generation"]);
-        let counts = ["replicas", "updatedReplicas", "availableReplicas"];
-        let is_done = counts.iter().all(|count| status[count] == one["spec"]["replicas"]);
-        generation.as_i64().filter(|_| is_done && status["observedGeneration"] == *generation)
-    };
-    Ok(all.iter().map(generation).collect())
+fn generations(cache: &Cache) -> Option<Vec<i64>> {
+    DEPLOYMENTS.iter().map(|(name, ..)| cache.generation(name)).collect()
 }
 
-async fn wait_for_new_credentials(bed: &Testbed, limit: Duration) -> Result<()> {
-    let before = poll_until("the end of all rollouts", LIMIT, || generations(bed)).await?;
+async fn wait_for_new_credentials(cache: &Cache, limit: Duration) -> Result<()> {
+    let before = poll_until("the end of all rollouts", LIMIT, || async { Ok(generations(cache)) }).await?;
     poll_until("a rollout of each Deployment before the maximum TTL", limit, || async {
-        Ok(generations(bed).await?.filter(|now| now.iter().zip(&before).all(|(now, before)| now > before)).map(drop))
+        Ok(generations(cache).filter(|now| now.iter().zip(&before).all(|(now, before)| now > before)).map(drop))
     })
     .await
 }

@@ -1,5 +1,6 @@
 //! `vault-on-change` with the chart, the real controller manager and a real PostgreSQL server.
 
+mod cache;
 mod containers;
 mod database;
 mod guard;
