@@ -12,6 +12,7 @@ mod chart_objects;
 mod chart_pods;
 mod chart_values;
 mod command;
+mod comparison;
 mod component;
 mod documented_commands;
 mod documented_guides;
@@ -99,5 +100,6 @@ fn main() -> ExitCode {
     } else {
         runner.add_ignored(name, "KV_OPENBAO=default");
     }
+    comparison::add_cases(&mut runner);
     runner.run()
 }

@@ -47,7 +47,7 @@ cases! {
     NoServer: injection_has_defaults_for_reused_values = rendering::defaults,
 }
 
-const PREFIX: &str = "pod.boostport.com/vault-";
+pub(crate) const PREFIX: &str = "pod.boostport.com/vault-";
 
 /// An installation of the chart in the namespace `name`. It watches the namespaces that start with `name-`.
 pub(crate) struct Release<'a> {
@@ -157,12 +157,12 @@ async fn create_namespace(bed: &Testbed, name: &str) -> Result<()> {
     Ok(())
 }
 
-async fn dry_run(bed: &Testbed, namespace: &str, pod: &Value) -> Result<Result<Value, String>> {
+pub(crate) async fn dry_run(bed: &Testbed, namespace: &str, pod: &Value) -> Result<Result<Value, String>> {
     post(bed, &format!("/api/v1/namespaces/{namespace}/pods?dryRun=All&fieldValidation=Strict"), pod).await
 }
 
 /// The stored object, or the API server's message. As JSON, because the type `Pod` has no `fileKeyRef`.
-async fn post(bed: &Testbed, path: &str, object: &Value) -> Result<Result<Value, String>> {
+pub(crate) async fn post(bed: &Testbed, path: &str, object: &Value) -> Result<Result<Value, String>> {
     let request = http::Request::post(path).header("content-type", "application/json");
     match bed.client().request(request.body(serde_json::to_vec(object)?)?).await {
         Ok(stored) => Ok(Ok(stored)),

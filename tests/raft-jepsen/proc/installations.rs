@@ -73,6 +73,8 @@ pub(crate) const FROM_0_4: &[Part] =
     &[Part { name: "from-0-4", way: Way::Chart, secrets: Secrets::BothWays, first_pod: 25_000 }];
 pub(crate) const FROM_0_5: &[Part] =
     &[Part { name: "from-0-5", way: Way::Chart, secrets: Secrets::BothWays, first_pod: 9_000 }];
+pub(crate) const FROM_0_6: &[Part] =
+    &[Part { name: "from-0-6", way: Way::Chart, secrets: Secrets::BothWays, first_pod: 57_500 }];
 
 pub(crate) async fn run(cluster: &Arc<Cluster>, previous: &Path, parts: &[Part]) -> Result<()> {
     for part in parts {

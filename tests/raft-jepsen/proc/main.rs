@@ -28,11 +28,12 @@ use support::paths::repository;
 use testbed::runner::{Access, Pool, Runner};
 
 /// Each case of [`installations`], with the variable that names its released controller, and the version of that.
-const INSTALLATIONS: [(&str, &str, &str, &[installations::Part]); 4] = [
+const INSTALLATIONS: [(&str, &str, &str, &[installations::Part]); 5] = [
     ("installations", "KV_PREVIOUS_BIN", "0.2.0", installations::FROM_0_2),
     ("installations_with_secrets", "KV_LAST_BIN", "0.3.0", installations::FROM_0_3),
     ("installations_from_0_4", "KV_0_4_BIN", "0.4.0", installations::FROM_0_4),
     ("installations_from_0_5", "KV_0_5_BIN", "0.5.0", installations::FROM_0_5),
+    ("installations_from_0_6", "KV_0_6_BIN", "0.6.0", installations::FROM_0_6),
 ];
 
 fn main() -> Result<ExitCode> {

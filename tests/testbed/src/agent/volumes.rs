@@ -149,9 +149,10 @@ pub(crate) fn mount_disk(kubelet: &Path, path: &str, bytes: u64) -> Result<PathB
 
 async fn fill(client: &Client, fields: &Fields<'_>, volume: &Volume, path: &Path) -> Result<()> {
     let namespace = fields.pod.metadata.namespace.as_deref().unwrap_or("default");
-    if volume.empty_dir.is_some() {
-        // Like a kubelet, allows access for all users.
-        fs::set_permissions(path, Permissions::from_mode(0o777))?;
+    if let Some(source) = &volume.empty_dir {
+        // A kubelet allows access for all users. The root of a tmpfs is also sticky.
+        let mode = if source.medium.as_deref() == Some("Memory") { 0o1777 } else { 0o777 };
+        fs::set_permissions(path, Permissions::from_mode(mode))?;
     }
     if let Some(source) = &volume.config_map {
         let data = required(config_map(client, namespace, &source.name).await?, source.optional, &source.name)?;
