@@ -70,3 +70,24 @@ spec:
       command: [sh, -ec, "echo written >/credentials/token; cat /credentials/token"]
       securityContext: {runAsUser: 4711}
       volumeMounts: [{name: vault-credentials, mountPath: /credentials}]
+---
+# The application shares its processes, so that the test can kill the sidecar.
+apiVersion: v1
+kind: Pod
+metadata:
+  name: own-token-with-keep
+  labels: {LOGIN}
+  annotations:
+    pod.boostport.com/vault-keep: "true"
+spec:
+  shareProcessNamespace: true
+  terminationGracePeriodSeconds: 1
+  containers:
+    - name: app
+      image: busybox:1.37
+      command: [sh, -ec, "echo written >/credentials/token; stat -c %a /credentials; sleep 3600"]
+      securityContext: {runAsUser: 4711}
+      volumeMounts: [{name: vault-credentials, mountPath: /credentials}]
+    - name: root
+      image: busybox:1.37
+      command: [sleep, "3600"]

@@ -1,5 +1,5 @@
 # shellcheck shell=bash disable=SC2154
-# Checks `restart-containers`, `vault-refresh` and `vault-readiness` on a real kubelet. kind/readme sources this, and
+# Checks both restarts, `vault-refresh` and `vault-readiness` on a real kubelet. kind/readme sources this, and
 # charts.sh has loaded the image with PostgreSQL.
 
 client_pods() {
@@ -80,6 +80,44 @@ check_draining_worker() {
     kubectl -n restarts exec worker -c app -- touch /exit
 }
 
+check_token_of_another_user() {
+    local pod=own-token-with-keep
+    await 1777 kubectl -n restarts logs $pod -c app
+    kubectl -n restarts wait pod/$pod --for=condition=Ready --timeout="${POD_SECONDS}s" >>"$log"
+    # shellcheck disable=SC2016 # The pod's shell expands it.
+    kubectl -n restarts exec $pod -c root -- sh -c 'kill -KILL $(pidof kubernetes-vault-init)'
+    await 1/true pod_field $pod '{.status.initContainerStatuses[1].restartCount}/{.status.initContainerStatuses[1].ready}'
+    refresh $pod
+    await "Asking Vault" kubectl -n restarts logs $pod -c vault-keep
+    await written kubectl -n restarts exec $pod -c app -- cat /credentials/token
+}
+
+# has_valid_user POD
+has_valid_user() {
+    local user
+    # shellcheck disable=SC2016 # The pod's shell expands it.
+    user=$(kubectl -n restarts exec "$1" -c app -- sh -c 'echo "$PGUSER"') &&
+        kubectl -n restarts exec database -- psql postgresql://postgres:password-of-admin@127.0.0.1 \
+            --command="SELECT 'it' || ' has' FROM pg_roles WHERE rolname = '$user'"
+}
+
+# This follows the recipe for a leaked secret.
+check_stateful_set_recovers() {
+    local ready=(kubectl -n restarts get statefulset queue '--output=jsonpath=ready={.status.readyReplicas}')
+    {
+        helm upgrade kubernetes-vault "$IMAGES_DIR/kubernetes-vault" -n kubernetes-vault --reuse-values \
+            --set restarts.enabled=true --wait
+        kubectl -n restarts apply -f "$KIND_DIR/restarts-queue.yaml"
+    } >>"$log"
+    await ready=2 "${ready[@]}"
+    vault lease revoke -sync -prefix database/creds/web >>"$log"
+    refresh --selector=app=queue
+    await "it has" has_valid_user queue-1
+    await "it has" has_valid_user queue-0
+    await ready=2 "${ready[@]}"
+    say "a StatefulSet with vault-readiness has recovered from a revocation"
+}
+
 # check_restarts approle|role
 check_restarts() {
     local label=pod.boostport.com/vault-$1 role=restarts.default
@@ -112,7 +150,10 @@ check_restarts() {
     await "Stopping container vault-keep" kubectl -n restarts describe pod worker
     check_refresh_and_edit
     check_readiness
+    check_token_of_another_user
     check_restart_while_sealed
     check_draining_worker
+    # Only this installation has a controller.
+    [[ $1 != approle ]] || check_stateful_set_recovers
     { kubectl -n restarts get events && vault secrets disable database && kubectl delete namespace restarts; } >>"$log" 2>&1
 }

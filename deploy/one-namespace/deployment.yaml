@@ -18,6 +18,9 @@ spec:
     metadata:
       labels:
         app.kubernetes.io/name: kubernetes-vault
+      annotations:
+        # A new replica needs no old volume. With several replicas, the disruption budget protects the quorum.
+        cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: raft
     spec:
       securityContext:
         runAsNonRoot: true

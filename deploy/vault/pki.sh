@@ -147,8 +147,8 @@ ${VAULT_CACERT:-vault-ca.crt} must be the CA that signed Vault's certificate.
 
   kubectl $create
   TOKEN=\$($vault token create -role=kubernetes-vault -field=token) &&
-    kubectl -n $namespace create secret generic kubernetes-vault --from-literal=addr=$addr \\
-      --from-literal=token="\${TOKEN:?}" --dry-run=client -o yaml | kubectl apply -f -
+    : "\${TOKEN:?}" && printf %s "\${TOKEN:?}" | kubectl -n $namespace create secret generic kubernetes-vault \\
+      --from-literal=addr=$addr --from-file=token=/dev/stdin --dry-run=client -o yaml | kubectl apply -f -
   kubectl -n $namespace create secret generic kubernetes-vault-tls \\
     --from-file=vault-ca.crt=${VAULT_CACERT:-vault-ca.crt} --dry-run=client -o yaml | kubectl apply -f -
   kubectl -n $namespace delete --ignore-not-found deployment kubernetes-vault

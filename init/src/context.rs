@@ -106,7 +106,7 @@ impl Context {
         match bundle {
             Some(pem) => self.directory.write(token_file::CA, pem)?,
             // Vault now has a public certificate, which the bundle of an earlier login would reject.
-            None if self.config.command == Command::Keep => self.directory.remove(token_file::CA)?,
+            None if self.config.command == Command::Keep => token_file::remove_cas(&self.directory)?,
             None => {}
         }
         token_file::write(&self.directory, login, address, options, self.config.bare_token)

@@ -8,7 +8,8 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use crate::exit::Cause;
-use crate::files::{TERMINATING, token_file};
+use crate::files::state_files::TERMINATING;
+use crate::files::token_file;
 use crate::{config, keep, variables};
 
 pub(crate) fn ready(option: Option<&str>) -> ExitCode {

@@ -145,7 +145,7 @@ async fn initialize(
     let (logged_in, session) = login.first(&mut sigterm, deadline).await;
     let (Some(volumes), Some(session)) = (volumes, session) else { return logged_in };
     // The port is closed by now: the controller serves an init container again if it still listens after 30 s.
-    let mut delivery = Delivery::new(&context.directory, &volumes, session, backup, deadline);
+    let mut delivery = Delivery::new(context, &volumes, session, backup, deadline);
     let result = async {
         logged_in?;
         let reads = delivery.write_secrets(&mut sigterm).await?;

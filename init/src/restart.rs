@@ -11,7 +11,8 @@ use crate::clock::{self, Clocks};
 use crate::config::Config;
 use crate::exit::{Cause, ExitError};
 use crate::files::directory::Directory;
-use crate::files::restart_mark::{self, Mark};
+use crate::files::restart_mark::Mark;
+use crate::files::state_files::RESTART_MARK;
 use crate::files::token_file::{self, Backup};
 use crate::secrets::plan::{self, Wanted};
 use crate::secrets::write_files::Volumes;
@@ -34,9 +35,7 @@ pub(crate) struct Restart {
 impl Restart {
     /// Returns `None` if the init container must log in as usual.
     pub(crate) fn find(config: &Config) -> Option<Self> {
-        if !config.credentials_path.join(restart_mark::NAME).exists() {
-            return None;
-        }
+        config.credentials_path.join(RESTART_MARK).symlink_metadata().ok()?;
         let found = Self::open(config).filter(Self::has_usable_files);
         if found.is_none() {
             log::debug("The files from before the restart are incomplete, changed or expired. Logging in.");
@@ -75,7 +74,7 @@ impl Restart {
         let is_revoked = || config.bare_token && runtime.block_on(keep::is_token_revoked(&config, TOKEN_CHECK_MAX));
         if is_edited || needs_login || is_revoked() {
             config.timeout = config.timeout.min(LOGIN_MAX);
-            let backup = Backup::take(&directory);
+            let backup = Backup::take(&self.credentials, config.bare_token);
             match wanted.and_then(|wanted| full_run(config, wanted, backup)) {
                 Err(failure) if failure.cause != Cause::Terminated && self.has_usable_files() => {
                     log::error(&failure.what);

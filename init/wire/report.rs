@@ -5,6 +5,8 @@
 
 use std::time::Duration;
 
+use crate::warning::Warning;
+
 /// The path of a report.
 pub const PATH: &str = "/v1/report";
 
@@ -76,6 +78,8 @@ pub struct Report {
     /// A new value has a special character, and its reference in a file has no `encode`.
     pub not_encoded: bool,
     rolled_back: bool,
+    null_value: bool,
+    kept_escape: bool,
 }
 
 impl Report {
@@ -90,6 +94,27 @@ impl Report {
         self.rolled_back = rolled_back;
     }
 
+    /// Whether a new value needs this warning.
+    #[must_use]
+    pub fn has_warning(&self, warning: Warning) -> bool {
+        match warning {
+            Warning::NotEncoded => self.not_encoded,
+            Warning::NullValue => self.null_value,
+            Warning::KeptEscape => self.kept_escape,
+            _ => false,
+        }
+    }
+
+    /// Adds a warning about a new value, and ignores any other. Version 0.6.0 reads only [`Warning::NotEncoded`].
+    pub fn add_warning(&mut self, warning: Warning) {
+        match warning {
+            Warning::NotEncoded => self.not_encoded = true,
+            Warning::NullValue => self.null_value = true,
+            Warning::KeptEscape => self.kept_escape = true,
+            _ => {}
+        }
+    }
+
     /// For example `outdated&replaced-expires-in=1200`.
     #[must_use]
     pub fn query(&self) -> String {
@@ -102,6 +127,8 @@ impl Report {
             self.edit_refused.then(|| "edit-refused".to_owned()),
             self.not_encoded.then(|| "not-encoded".to_owned()),
             self.rolled_back.then(|| "rolled-back".to_owned()),
+            self.null_value.then(|| "null-value".to_owned()),
+            self.kept_escape.then(|| "kept-escape".to_owned()),
         ];
         parts.into_iter().flatten().collect::<Vec<_>>().join("&")
     }
@@ -117,6 +144,8 @@ impl Report {
                 ("edit-refused", "") => report.edit_refused = true,
                 ("not-encoded", "") => report.not_encoded = true,
                 ("rolled-back", "") => report.rolled_back = true,
+                ("null-value", "") => report.null_value = true,
+                ("kept-escape", "") => report.kept_escape = true,
                 ("failure", code) => report.failure = Some(Failure::ALL.into_iter().find(|one| one.code() == code)?),
                 ("expires-in", seconds) => report.expires_in = Some(seconds.parse().ok()?),
                 ("replaced-expires-in", seconds) => report.replaced_expires_in = Some(seconds.parse().ok()?),
@@ -146,7 +175,7 @@ mod tests {
     #[test]
     fn report_is_parsed_from_its_query() {
         let full = "outdated&failure=no-token&expires-in=0&replaced-expires-in=4294967295&recovered&edit-refused&not-encoded\
-             &rolled-back";
+             &rolled-back&null-value&kept-escape";
         assert_eq!(Report::parse(full).unwrap().query(), full);
         for failure in Failure::ALL {
             let report = Report { failure: Some(failure), ..Report::default() };

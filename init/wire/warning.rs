@@ -14,12 +14,26 @@ pub enum Warning {
     PathConflict,
     /// The containers have restarted in place without an edit of an object.
     EditNotApplied,
+    /// A container may write its own file `token`, so the pod lacks ours.
+    NoTokenFile,
+    /// A key has the JSON value `null`, and the application gets that word.
+    NullValue,
+    /// `encode=json` has escaped a character inside the single quotes of YAML, which keep the escape.
+    KeptEscape,
 }
 
 impl Warning {
     /// All warnings of this version.
-    pub const ALL: &[Self] =
-        &[Self::NoKey, Self::NotEncoded, Self::Ciphertext, Self::PathConflict, Self::EditNotApplied];
+    pub const ALL: &[Self] = &[
+        Self::NoKey,
+        Self::NotEncoded,
+        Self::Ciphertext,
+        Self::PathConflict,
+        Self::EditNotApplied,
+        Self::NoTokenFile,
+        Self::NullValue,
+        Self::KeptEscape,
+    ];
 
     /// Part of the protocol: never changes.
     const fn prefix(self) -> &'static str {
@@ -29,6 +43,9 @@ impl Warning {
             Self::Ciphertext => "ciphertext=",
             Self::PathConflict => "path-conflict=",
             Self::EditNotApplied => "edit-not-applied=",
+            Self::NoTokenFile => "no-token-file=",
+            Self::NullValue => "null-value=",
+            Self::KeptEscape => "kept-escape=",
         }
     }
 
@@ -63,6 +80,20 @@ impl Warning {
             Self::EditNotApplied => format!(
                 "The containers have restarted, but an edit of {place} could not be resolved. A variable that had no \
                  reference before gets a new one as text. Fix the cause in the init container's log, and delete the pod."
+            ),
+            Self::NoTokenFile => format!(
+                "The pod does not get the file `token`, because {place} mounts vault-credentials without readOnly, and \
+                 may write its own. To get the file, add the annotation pod.boostport.com/vault-credentials: token, or \
+                 make each such mount readOnly."
+            ),
+            Self::NullValue => format!(
+                "The value of {place} is null in Vault, so the application gets the text null. Write a value, or remove \
+                 the reference. If that text is meant, store it as a string."
+            ),
+            Self::KeptEscape => format!(
+                "The value in {place} has a character that encode=json escapes, and YAML keeps that escape in single \
+                 quotes. So the application reads a changed value. Put the reference in double quotes, or choose a value \
+                 without quotes, backslashes and line breaks."
             ),
         }
     }

@@ -96,6 +96,7 @@ pub async fn run(config: Config, stop: CancellationToken) -> Result<(), Error> {
         () = stop.cancelled() => None,
         ended = &mut vault_task => Some(Err(vault_ended(ended))),
         started = starting => Some(started),
+        never = control_socket::answer_while_starting(&config, &state, &issuer) => match never {},
     };
     let ended = match started {
         None => Ok(()),
@@ -140,7 +141,7 @@ pub async fn run(config: Config, stop: CancellationToken) -> Result<(), Error> {
             }
             tracing::info!(version = env!("CARGO_PKG_VERSION"), "kubernetes-vault has started");
             tasks.spawn(measure_storage(config.raft_dir.clone(), metrics.clone()));
-            let deliveries = Deliveries::new(ports, config.limits, metrics, queries, authentication, not_injected);
+            let deliveries = Deliveries::new(ports, &config, metrics, queries, authentication, not_injected);
             deliver_until_stopped(&config, node, deliveries, (vault_task, watch_task), &stop, &raft_stop).await
         }
     };

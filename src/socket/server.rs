@@ -32,6 +32,8 @@ const TRANSFER_LIMIT: Duration = Duration::from_secs(5);
 /// For checking whether a process still listens on an old socket.
 const PROBE_LIMIT: Duration = Duration::from_secs(1);
 
+type ControlOrRefusal = Result<Arc<dyn Control>, String>;
+
 /// Why there is no control socket. The controller works without it.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum BindError {
@@ -78,6 +80,15 @@ impl Socket {
 
     /// Answers requests until `stop`.
     pub(crate) async fn serve(self, control: Arc<dyn Control>, stop: CancellationToken) {
+        self.serve_with(|| Ok(control.clone()), stop).await;
+    }
+
+    /// Answers each request with an error, until this future is dropped.
+    pub(crate) async fn refuse_all(self, why: impl Fn() -> String) {
+        self.serve_with(|| Err(why()), CancellationToken::new()).await;
+    }
+
+    async fn serve_with(self, control: impl Fn() -> ControlOrRefusal, stop: CancellationToken) {
         let connections = Arc::new(Semaphore::new(MAX_CONNECTIONS));
         loop {
             let accepted = tokio::select! {
@@ -87,13 +98,13 @@ impl Socket {
             let Some((stream, _)) = accepted else { continue };
             // At the limit, close new connections: the existing ones have a time limit.
             let Ok(place) = connections.clone().try_acquire_owned() else { continue };
-            let control = control.clone();
+            let control = control();
             let stop = stop.clone();
             tokio::spawn(async move {
                 let _place = place;
                 tokio::select! {
                     () = stop.cancelled() => {}
-                    done = serve_connection(stream, &*control) => {
+                    done = serve_connection(stream, control) => {
                         if let Err(error) = done {
                             tracing::debug!(%error, "a connection to the control socket failed");
                         }
@@ -131,11 +142,12 @@ async fn remove_stale(path: &Path) -> Result<(), BindError> {
     }
 }
 
-async fn serve_connection(mut stream: UnixStream, control: &dyn Control) -> io::Result<()> {
+async fn serve_connection(mut stream: UnixStream, control: ControlOrRefusal) -> io::Result<()> {
     let answer = match timeout(TRANSFER_LIMIT, read_line(&mut stream)).await {
-        Ok(line) => match parse_request(&line?) {
-            Ok(request) => answer(request, control).await,
-            Err(error) => Answer::Error(error.to_string()),
+        Ok(line) => match (parse_request(&line?), control) {
+            (Ok(request), Ok(control)) => answer(request, &*control).await,
+            (Ok(_), Err(why)) => Answer::Error(why),
+            (Err(error), _) => Answer::Error(error.to_string()),
         },
         Err(_) => Answer::Error("no request arrived in time".to_owned()),
     };

@@ -38,14 +38,16 @@ fn annotations() -> Result<()> {
 fn secret_keys() -> Result<()> {
     let keys = "--set-string=vault.secretKeys.addr=VAULT.url,vault.secretKeys.token=1";
     let set = object("StatefulSet", &[keys])?;
+    let annotations = &set["spec"]["template"]["metadata"]["annotations"];
+    ensure!(annotations["cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes"] == "raft", "{annotations}");
     let notes = helm(&["install", "a", ".", "--dry-run=client", "--set=watchNamespace=a", keys])?;
     let notes = String::from_utf8(notes.stdout)?;
     let env = &set["spec"]["template"]["spec"]["containers"][0]["env"];
     for (index, name, key) in [(0, "VAULT_ADDR", "VAULT.url"), (1, "VAULT_TOKEN", "1")] {
         let source = json!({"secretKeyRef": {"name": "kubernetes-vault", "key": key}});
         ensure!(env[index] == json!({"name": name, "valueFrom": source}), "{env}");
-        ensure!(notes.contains(&format!("--from-literal={key}=")), "{notes}");
     }
+    ensure!(notes.contains("--from-literal=VAULT.url=") && notes.contains("--from-file=1=/dev/stdin"), "{notes}");
     ensure_refused(&["--set=vault.secretKeys.addr=a/b"], "at '/vault/secretKeys/addr'")?;
     ensure_refused(&["--set=vault.secretKeys.addr=token"], "name the same key")?;
     ensure_refused(&["--set=vault.secretKeys.token=own,vault.token=a"], "under the key own")

@@ -137,12 +137,16 @@ async fn use_installation(bed: &Testbed, shell: &Shell, install: &[String], temp
     for annotation in ["\"helm.sh/resource-policy\":\"keep\"", "Prune=false", "IgnoreExtraneous"] {
         ensure!(annotations.matches(annotation).count() == 2, "no {annotation} in {annotations}");
     }
-    shell.all(&[steps(RECOVERY, "restore")?, steps(APPLICATIONS, "remove-application")?].concat()).await.map(drop)
+    shell.all(&[steps(RECOVERY, "restore")?, steps(APPLICATIONS, "remove-application")?].concat()).await?;
+    shell.all(&steps(APPLICATIONS, "retire")?).await?;
+    shell.one("! vault kv get -version=1 secret/shop/web").await.map(drop)
 }
 
 async fn serves_only_its_namespace(bed: &Testbed, shell: &Shell) -> Result<()> {
     let output = shell.all(&steps(APPLICATIONS, "add-application")?).await?;
-    ensure!(output.contains("The application is ready"), "{output}");
+    ensure!(output.contains("The application is ready") && !output.contains("exists already"), "{output}");
+    let again = shell.all(&steps(APPLICATIONS, "add-application")?).await?;
+    ensure!(again.contains("The AppRole shop.web exists already"), "{again}");
     let image = "busybox\n          command: [sh, -c, 'echo $PASSWORD; exec sleep 600']";
     let deployment = block(APPLICATIONS, "deployment")?
         .replace("registry.example/shop/web", image)

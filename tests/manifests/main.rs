@@ -31,6 +31,7 @@ mod service_account;
 mod setup;
 mod tree;
 mod upgrade;
+mod vault_faults;
 
 use std::process::ExitCode;
 
@@ -56,6 +57,7 @@ fn main() -> ExitCode {
     let with_nodes = Pool::new(CLUSTERS, 1, clusters::start_cluster);
     let parts = [
         rotation::ALL,
+        vault_faults::ALL,
         manual::ALL,
         install::ALL,
         lint::ALL,

@@ -114,6 +114,9 @@ fn harm(command: &str) -> Option<&'static str> {
             .map(|pattern| Regex::new(pattern).expect("this is a regular expression"))
     });
     let [falls_back, changes, may_be_empty, assigned] = &*PATTERNS;
+    if command.contains("--from-literal=token") {
+        return Some("other users of the machine can read an argument: use standard input");
+    }
     if falls_back.is_match(command) {
         return Some("with an empty value, the client falls back to the reader's own");
     }
@@ -129,13 +132,11 @@ fn no_harm() -> Result<()> {
         ("vault token revoke $TOKEN", true),
         ("kubectl --namespace=$NAMESPACE delete secret a", true),
         ("kubectl patch secret a -p \"{\\\"token\\\":\\\"$(vault token create)\\\"}\"", true),
-        (
-            "kubectl create secret generic a --from-literal=token=\"$(vault token create)\" -o yaml | kubectl apply -f -",
-            true,
-        ),
+        ("kubectl create secret generic a --from-literal=addr=\"$(cat address)\" -o yaml | kubectl apply -f -", true),
         ("vault token revoke \"${TOKEN:?}\"", false),
         ("TOKEN=$(vault token create) &&\nkubectl patch secret a -p \"${TOKEN:?}\"", false),
-        ("kubectl -n a create secret generic a --from-literal=token=\"$(vault token create)\"", false),
+        ("kubectl -n a create secret generic a --from-literal=token=\"$(vault token create)\"", true),
+        ("kubectl -n a create secret generic a --from-literal=addr=\"$(cat address)\"", false),
     ] {
         ensure!(harm(command).is_some() == is_harmful, "{command}: {:?}", harm(command));
     }

@@ -241,7 +241,14 @@ async fn locks_out(bed: &Testbed, shell: &Shell) -> Result<()> {
     shell
         .one(&format!("kubectl -n shop create -f '{path}' && kubectl -n shop wait --for=condition=Ready pod/running"))
         .await?;
+    let log_in = "vault write auth/kubernetes-vault-jwt/login role=applications jwt=$KEPT";
+    shell
+        .one("KEPT=$(kubectl -n shop create token web --duration=8760h --audience=kubernetes-vault-applications)")
+        .await?;
+    shell.one(log_in).await?;
     shell.all(&steps(RECOVERY, "disable-entity")?).await?;
+    let refusal = shell.one(&format!("! {log_in}")).await?;
+    ensure!(refusal.contains("permission denied"), "{refusal}");
     shell.one("vault kv put secret/shop/web password=a-new-one").await?;
     poll_until("a refused login", LIMIT, || async {
         Ok(bed.logs("shop", "running", "vault-keep")?.contains("Cannot log in").then_some(()))

@@ -87,6 +87,8 @@ variables:
     expression: variables.options.?keep.orValue('') == 'true' || variables.onChange != '' || variables.hasReadiness
   - name: discardToken
     expression: variables.options[?'discard-token'].orValue('') == 'true'
+  - name: hasLiteralEnv
+    expression: variables.options[?'literal-env'].orValue('') == 'true'
   - name: selectedNames
     expression: variables.options.?containers.orValue('').split(',').map(name, name.trim()).filter(name, name != '')
   - name: ownVolumes

@@ -30,9 +30,9 @@ variables:
   - name: options
     expression: |-
       [variables.label, 'vault-containers', 'vault-cpu', 'vault-credentials', 'vault-discard-token', variables.marker,
-        'vault-keep', 'vault-memory', 'vault-on-change', 'vault-readiness', 'vault-refresh', 'vault-refresh-interval',
-        'vault-resolve', 'vault-run-as-user', 'vault-secret-env', 'vault-secret-files', 'vault-secrets-path',
-        'vault-unresolved-references']
+        'vault-keep', 'vault-literal-env', 'vault-memory', 'vault-on-change', 'vault-readiness', 'vault-refresh',
+        'vault-refresh-interval', 'vault-resolve', 'vault-run-as-user', 'vault-secret-env', 'vault-secret-files',
+        'vault-secrets-path', 'vault-unresolved-references']
   # The mutating policy writes vault-escaped.
   - name: unknownAnnotations
     expression: |-
@@ -47,12 +47,16 @@ variables:
   # What resembles a reference or contains one, by the rules of mutating/1-environment.yaml.
   - name: references
     expression: |-
+      variables.annotations[?'pod.boostport.com/vault-literal-env'].orValue('') == 'true' ? [] :
       (object.spec.?initContainers.orValue([]) + object.spec.containers).map(c, c.?env.orValue([]).filter(e,
         has(e.value) && e.value.matches('(?i)vault:') && (
           e.value.matches(r'(^|[^$])(\$\$)*\$\{vault:[^}]*#') ||
           e.value.matches(r'(?i)^\s*(vault:|(["\x27]|>>)vault:.*#)') && (
             e.value.matches(r'^[^:]*:([^:][^#]*)?#|^vault:login$') ||
             e.value.matches(r'^[^:]*:([^:][^/]*)?/') && !e.value.matches(r'^[^:]*:([0-9]+[/,?]|//)')
+          ) && (
+            !e.value.matches(r'^[^:]*:\s') ||
+            e.value.matches(r'^[^:]*:\s+([^\s#]\S*|[^\s#]*/[^\s#]*\s*#\s*[A-Za-z_]\S*)(\s+(en|de)code=\S*)*\s*$')
           ) && !(c.name + '/' + e.name in variables.escaped))
       ).map(e, 'The variable ' + e.name + ' of the container ' + c.name)).filter(found, size(found) > 0)
   # Without their effect, a reference in a Secret or ConfigMap would become a password.

@@ -41,18 +41,20 @@ variables:
   - name: containers
     expression: |-
       variables.templates.map(template, dyn(template.spec.?initContainers.orValue([]) + template.spec.containers))
-  # In the old template, the annotation was meant for other objects.
+  # `kubectl rollout undo` drops the workload's annotations, so the old ones count too. In the old template, the
+  # annotation was meant for other objects.
   - name: isOnPurpose
     expression: |-
       ['pod.boostport.com/vault-unresolved-references'].all(name,
-        dyn(object).metadata.?annotations[?name].orValue('') == 'ignore' ||
+        [dyn(oldObject), dyn(object)].exists(workload, workload.metadata.?annotations[?name].orValue('') == 'ignore') ||
         variables.annotations.map(annotations, annotations[?name].orValue('') == 'ignore') == [false, true])
   - name: hasReferences
     expression: |-
       ['resolve', 'secret-env', 'secret-files'].exists(name,
         variables.annotations[1][?('pod.boostport.com/vault-' + name)].orValue('').matches(r'(?m)^\s*[^\s#]')) ||
+      variables.annotations[1][?'pod.boostport.com/vault-literal-env'].orValue('') != 'true' &&
       variables.containers[1].exists(c, c.?env.orValue([]).exists(e,
-        e.?value.orValue('').matches(r'^vault:[^:#]+/.*#|(^|[^$])(\$\$)*\$\{vault:[^}]*#|vault%3A.*%23')))
+        e.?value.orValue('').matches(r'^vault:[^\s:#]+/.*#|(^|[^$])(\$\$)*\$\{vault:[^}]*#|vault%3A.*%23')))
   - name: stillRead
     expression: |-
       variables.annotations[0][?'pod.boostport.com/vault-resolve'].orValue('').lowerAscii().findAll(r'[^\s,]+').filter(name,

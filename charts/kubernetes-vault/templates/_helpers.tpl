@@ -86,6 +86,9 @@ annotations:
 {{- $labels := append ($own.kubernetes.caConfigMapLabels | default list) (printf "%s=%s" $key $value) -}}
 {{- $_ := set $own.kubernetes "caConfigMapLabels" $labels -}}
 {{- end -}}
+{{- if eq (toString (.Values.injection).missingLabel) "ignore" -}}
+{{- $_ := set $own.kubernetes "ignoreMissingLabel" true -}}
+{{- end -}}
 {{- if include "kubernetes-vault.bindings" . -}}
 {{- $_ := set $own "bindings" (dict "path" "/etc/kubernetes-vault/bindings") -}}
 {{- end -}}

@@ -17,7 +17,9 @@ spec:
         {{- merge (include "kubernetes-vault.selector" . | fromYaml) .Values.podLabels .Values.commonLabels | toYaml | nindent 8 }}
       annotations:
         {{- $checksum := dict "checksum/config" (print (include "kubernetes-vault.config" .) .Values.vault.caCert | sha256sum) }}
-        {{- merge $checksum .Values.podAnnotations | toYaml | nindent 8 }}
+        {{- /* A new replica needs no old volume. With several replicas, the disruption budget protects the quorum. */}}
+        {{- $evictable := dict "cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes" "raft" }}
+        {{- merge $checksum .Values.podAnnotations $evictable | toYaml | nindent 8 }}
     spec:
       # Time to finish pushes in progress (10 s) and to leave the cluster cleanly.
       terminationGracePeriodSeconds: 30

@@ -87,6 +87,11 @@ else
 fi
 
 publish_role_id "$app_namespace"
+[ -z "$role" ] || cat <<EOF
+
+The AppRole $approle exists already. If the namespace $app_namespace had another owner before, its pods can now read
+that owner's secrets: see "Retire a namespace" in docs/manage-applications.md.
+EOF
 if [ -z "$apply" ]; then
   printf '\nNothing was changed. To add the application, run this again with --apply.\n'
   exit 0

@@ -201,9 +201,9 @@ Vault is ready. To install $what:
 EOF
 [ -n "$apply" ] || cat <<EOF
   kubectl $create
-  kubectl -n $namespace create secret generic kubernetes-vault \\
-    --from-literal=addr=$addr \\
-    --from-literal=token="\$($vault token create -role=kubernetes-vault -field=token)"
+  TOKEN=\$($vault token create -role=kubernetes-vault -field=token) &&
+    printf %s "\${TOKEN:?}" | kubectl -n $namespace create secret generic kubernetes-vault \\
+      --from-literal=addr=$addr --from-file=token=/dev/stdin
 EOF
 echo "  $install"
 

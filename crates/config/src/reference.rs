@@ -135,6 +135,8 @@ pub const KEYS: &[Key] = &[
         "additional labels, each as `key=value`, for the CA ConfigMap that the controller writes to the namespaces of \
          pods",
     ),
+    key("kubernetes.ignoreMissingLabel", Kind::Flag, Fallback::Value("false"), "true")
+        .new_key("writes no Event for an unlabelled pod with a `vault:` reference in a variable"),
     key(
         "bindings.path",
         Kind::Path,

@@ -69,6 +69,8 @@ pub enum Announcement {
     ReplacedSecretExpiring(Duration),
     /// The pod has no `keep`, and a secret that expires after this time.
     SecretNotRenewed(Duration),
+    /// The same for a pod that runs to completion, and so cannot be restarted.
+    SecretOutlivesJob(Duration),
     /// With the time until the application's credentials expire, if they do.
     Restarted(Owner, Option<Duration>),
     RestartBlocked(Obstacle),
@@ -102,8 +104,12 @@ impl Announcement {
             Self::TokenUsedByAnother(_) => "WrappingTokenUsedByAnother",
             Self::Reopened => "SecretIdDeliveredAgain",
             Self::CaConfigMapNotWritten(_) => "CAConfigMapNotWritten",
-            Self::NotInjected | Self::Oversight(Oversight::NoLabel) => "PodNotInjected",
-            Self::FromPod(Warning::NotEncoded, _) => "SecretNotEncoded",
+            Self::NotInjected | Self::Oversight(Oversight::NoLabel | Oversight::ReferenceWithoutLabel(_)) => {
+                "PodNotInjected"
+            }
+            Self::FromPod(Warning::NotEncoded | Warning::KeptEscape, _) => "SecretNotEncoded",
+            Self::FromPod(Warning::NullValue, _) => "SecretIsNull",
+            Self::FromPod(Warning::NoTokenFile, _) => "TokenFileNotWritten",
             Self::FromPod(Warning::PathConflict, _) => "SecretsPathConflict",
             Self::EditRefused | Self::FromPod(Warning::EditNotApplied, _) => "EditNotApplied",
             Self::ReferenceNotResolved(_) | Self::Oversight(_) | Self::FromPod(..) => "ReferenceNotResolved",
@@ -111,7 +117,7 @@ impl Announcement {
             Self::RefreshFailed(_) => "SecretRefreshFailed",
             Self::RefreshRecovered => "SecretRefreshRecovered",
             Self::SecretExpiring(_) | Self::ReplacedSecretExpiring(_) => "SecretExpiring",
-            Self::SecretNotRenewed(_) => "SecretNotRenewed",
+            Self::SecretNotRenewed(_) | Self::SecretOutlivesJob(_) => "SecretNotRenewed",
             Self::Restarted(..) => "WorkloadRestarted",
             Self::RestartBlocked(_) => "RestartBlocked",
             Self::HostNetwork => "HostNetworkPod",
@@ -156,6 +162,7 @@ impl Announcement {
             Self::NotInjected => "This pod has the label pod.boostport.com/vault-approle or vault-role, but no admission policy has added the init container. It gets no secrets, and a vault: reference in a variable stays text. Run kubernetes-vault check --injection, and then create the pod again. If the application has stored that text as its password, change the password.".into(),
             Self::ReferenceNotResolved(warning) => format!("The init container warns: {warning}"),
             Self::Oversight(Oversight::NoLabel) => "This pod has annotations of kubernetes-vault, but not the label pod.boostport.com/vault-approle or vault-role. It gets no secrets, and each vault: reference stays text. Add the label to its pod template. If the application has stored that text as its password, change the password.".into(),
+            Self::Oversight(Oversight::ReferenceWithoutLabel(container)) => format!("The container {container} has a vault: reference in a variable, but this pod lacks the label pod.boostport.com/vault-approle or vault-role. So the reference stays text. Add the label to its pod template. If the application has stored that text as its password, change the password. If another program resolves the reference, add the annotation pod.boostport.com/vault-unresolved-references: ignore."),
             Self::Oversight(Oversight::ReferenceInArguments(container)) => format!("The container {container} has a vault: reference in its command or args, where it stays text. Put the reference into an environment variable, and write $(NAME) in its place."),
             Self::FromPod(warning, place) => warning.text(place),
             Self::EditRefused => "A Secret or ConfigMap of this pod was edited, but the pod keeps its last text: the edit has a new or invalid reference, or cannot be written. The log of keep has the cause. Restart the pod to get the edit.".into(),
@@ -165,6 +172,7 @@ impl Announcement {
             Self::SecretExpiring(left) => format!("The token or a secret of this pod expires {}, and keep has no new one. The log of keep has the cause.", time_left(*left)),
             Self::ReplacedSecretExpiring(left) => format!("The application still has credentials that expire {}. keep has new ones, but they reach it only in a restart or a reload. Delete the pod if neither comes in time, and see docs/rotation.md.", time_left(*left)),
             Self::SecretNotRenewed(left) => format!("A secret of this pod expires {}, and nothing renews it. If the pod runs that long, add the annotation pod.boostport.com/vault-on-change: restart, or keep (docs/rotation.md).", time_left(*left)),
+            Self::SecretOutlivesJob(left) => format!("A secret of this pod expires {}. Nothing renews it, and nothing revokes its lease when the pod finishes. The sidecar does both: add the annotation pod.boostport.com/vault-keep: \"true\" (docs/sidecar.md).", time_left(*left)),
             Self::Restarted(workload, None) => format!("The controller has restarted the {workload}, because a secret has changed."),
             Self::Restarted(workload, Some(left)) => format!("The controller has restarted the {workload}, because its credentials expire {}.", time_left(*left)),
             Self::RestartBlocked(obstacle) => format!("This pod has outdated secrets, and is not restarted: {}", sentences(&obstacle.problem())),

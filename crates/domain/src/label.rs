@@ -13,6 +13,9 @@ pub const ACCOUNT_ROLE_LABEL: &str = "pod.boostport.com/vault-role";
 /// With the value `ignore`, the application resolves references itself.
 pub const UNRESOLVED_ANNOTATION: &str = "pod.boostport.com/vault-unresolved-references";
 
+/// With the value `true`, no variable of the pod is a reference.
+pub const LITERAL_ENV_ANNOTATION: &str = "pod.boostport.com/vault-literal-env";
+
 /// A new value makes `keep` read the secrets now.
 pub const REFRESH_ANNOTATION: &str = "pod.boostport.com/vault-refresh";
 
@@ -23,11 +26,12 @@ pub const ESCAPED_ANNOTATION: &str = "pod.boostport.com/vault-escaped";
 pub const ERROR_ANNOTATION: &str = "pod.boostport.com/vault-error";
 
 /// They have the prefix of the controller's annotations, but are not misspellings of them.
-pub const POLICY_ANNOTATIONS: [&str; 19] = [
+pub const POLICY_ANNOTATIONS: [&str; 20] = [
     ACCOUNT_ROLE_LABEL,
     ON_CHANGE_ANNOTATION,
     "pod.boostport.com/vault-resolve",
     UNRESOLVED_ANNOTATION,
+    LITERAL_ENV_ANNOTATION,
     "pod.boostport.com/vault-secret-env",
     "pod.boostport.com/vault-secrets-path",
     "pod.boostport.com/vault-secret-files",

@@ -37,6 +37,8 @@ pub struct Pod {
     pub login: Option<Box<ContainerStatus>>,
     /// A container has the argument `keep`.
     pub has_keep: bool,
+    /// Its containers are meant to exit, as those of a Job.
+    pub runs_to_completion: bool,
     pub oversight: Option<Oversight>,
 }
 
@@ -45,6 +47,8 @@ pub struct Pod {
 pub enum Oversight {
     /// It has annotations for injection, and no label.
     NoLabel,
+    /// It has no label, and this container has a reference in a variable.
+    ReferenceWithoutLabel(Arc<str>),
     /// In the command or the arguments of this container of a labelled pod.
     ReferenceInArguments(Arc<str>),
 }

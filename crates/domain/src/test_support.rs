@@ -17,6 +17,7 @@ pub(crate) fn mk_pod(namespace: &str, name: &str, uid: &str, target: Target) -> 
         ips: vec![[10, 0, 0, 1].into()],
         login: None,
         has_keep: false,
+        runs_to_completion: false,
         oversight: None,
         role_request: Some(RoleRequest { role, container, misspelt: None, target }),
     }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use serde::Deserialize;
 use serde::de::{Deserializer, IgnoredAny, MapAccess, Visitor};
 
-use domain::label::{POLICY_ANNOTATIONS, REFRESH_ANNOTATION, UNRESOLVED_ANNOTATION};
+use domain::label::{LITERAL_ENV_ANNOTATION, POLICY_ANNOTATIONS, REFRESH_ANNOTATION, UNRESOLVED_ANNOTATION};
 use domain::pod::{CONTAINER_ANNOTATION, LOGIN_ANNOTATION, Misspelt, ROLE_ANNOTATION};
 
 /// Longer than any name of an AppRole (512 bytes) or a container (63). Each pending pod may have 256 KiB of
@@ -25,6 +25,7 @@ pub(super) struct Annotations {
     /// One of them has an effect only with the label.
     pub(super) needs_label: bool,
     pub(super) ignores_references: bool,
+    pub(super) has_literal_env: bool,
 }
 
 impl<'de> Deserialize<'de> for Annotations {
@@ -52,6 +53,9 @@ impl<'de> Visitor<'de> for AnnotationsVisitor {
                 AnnotationName::Unresolved => {
                     all.ignores_references = map.next_value::<Option<String>>()?.as_deref() == Some("ignore");
                 }
+                AnnotationName::LiteralEnv => {
+                    all.has_literal_env = map.next_value::<Option<String>>()?.as_deref() == Some("true");
+                }
                 other => {
                     map.next_value::<IgnoredAny>()?;
                     match other {
@@ -75,6 +79,7 @@ enum AnnotationName {
     Container,
     LoginContainer,
     Unresolved,
+    LiteralEnv,
     OfPolicy,
     MisspeltRole(Arc<str>),
     MisspeltContainer(Arc<str>),
@@ -106,6 +111,7 @@ impl AnnotationName {
             CONTAINER_ANNOTATION => return Self::Container,
             LOGIN_ANNOTATION => return Self::LoginContainer,
             UNRESOLVED_ANNOTATION => return Self::Unresolved,
+            LITERAL_ENV_ANNOTATION => return Self::LiteralEnv,
             // After a leak, a user may annotate all pods, also those without secrets.
             REFRESH_ANNOTATION => return Self::Other,
             _ if POLICY_ANNOTATIONS.contains(&name) => return Self::OfPolicy,
@@ -154,7 +160,10 @@ mod tests {
             AnnotationName::Role | AnnotationName::Container | AnnotationName::LoginContainer => Some("exact"),
             AnnotationName::MisspeltRole(_) => Some("role"),
             AnnotationName::MisspeltContainer(_) => Some("container"),
-            AnnotationName::Unresolved | AnnotationName::OfPolicy | AnnotationName::Other => None,
+            AnnotationName::Unresolved
+            | AnnotationName::LiteralEnv
+            | AnnotationName::OfPolicy
+            | AnnotationName::Other => None,
         }
     }
 

@@ -6,7 +6,7 @@ use references::variable::is_reference;
 
 use super::unserved::ROLE_ID_VARIABLE;
 use domain::explain::ConfigError;
-use domain::label::ESCAPED_ANNOTATION;
+use domain::label::{ESCAPED_ANNOTATION, LITERAL_ENV_ANNOTATION};
 use domain::pod::{CONTAINER_ANNOTATION, LOGIN_ANNOTATION};
 
 /// Each of the kubelet's errors for a `fileKeyRef` contains one of these.
@@ -14,6 +14,9 @@ const FILE_KEY_REF_ERRORS: [&str; 3] = ["referenced by FileKeyRef", "parse env f
 
 /// The variables whose value is a reference, as `CONTAINER/VARIABLE`.
 pub(super) fn unreplaced(pod: &Pod) -> Vec<String> {
+    if pod.annotations().get(LITERAL_ENV_ANNOTATION).is_some_and(|value| value == "true") {
+        return Vec::new();
+    }
     let escaped = pod.annotations().get(ESCAPED_ANNOTATION).map_or("", String::as_str);
     let escaped: std::collections::BTreeSet<&str> = escaped.lines().collect();
     let variables = containers(pod).flat_map(|container| {

@@ -64,13 +64,21 @@ struct Container {
     restart_policy_rules: Option<Vec<RestartRule>>,
     command: Option<Vec<Word>>,
     args: Option<Vec<Word>>,
+    env: Option<Vec<Variable>>,
 }
 
-/// An argument of a container. It may be a long script, so its text is not kept.
+#[derive(Debug, Deserialize)]
+struct Variable {
+    value: Option<Word>,
+}
+
+/// An argument of a container, or the value of a variable. It may be a long script, so its text is not kept.
 #[derive(Debug)]
 struct Word {
     is_keep: bool,
     has_reference: bool,
+    /// In a variable, the label would resolve that reference.
+    is_resolvable: bool,
 }
 
 impl<'de> Deserialize<'de> for Word {
@@ -85,7 +93,8 @@ impl<'de> Deserialize<'de> for Word {
 
             fn visit_str<E>(self, word: &str) -> Result<Word, E> {
                 let has_reference = word.contains("vault") && references::text::first_line(word).is_some();
-                Ok(Word { is_keep: word == "keep", has_reference })
+                let is_resolvable = has_reference && references::variable::is_reference(word);
+                Ok(Word { is_keep: word == "keep", has_reference, is_resolvable })
             }
         }
         deserializer.deserialize_str(WordVisitor)
@@ -178,6 +187,7 @@ impl SlimPod {
         Ok(Pod {
             login: login_container.map(|name| Box::new(login_status(name, &spec, &status))),
             has_keep: spec.init_containers.iter().chain(&spec.containers).flatten().any(Container::is_keep),
+            runs_to_completion: matches!(spec.restart_policy.as_deref(), Some("Never" | "OnFailure")),
             oversight,
             reference,
             node: spec.node_name.clone().unwrap_or_default(),
@@ -193,15 +203,25 @@ impl SlimPod {
 }
 
 fn oversight(metadata: &Metadata, spec: &Spec) -> Option<Oversight> {
-    let annotations = metadata.annotations.as_ref()?;
+    let no_annotations = Annotations::default();
+    let annotations = metadata.annotations.as_ref().unwrap_or(&no_annotations);
     let has_label = metadata.labels.as_ref().is_some_and(|labels| labels.approle.is_some() || labels.role.is_some());
-    if !has_label {
-        let is_injected = annotations.container.is_some() || annotations.login_container.is_some();
-        return (annotations.needs_label && !is_injected).then_some(Oversight::NoLabel);
+    let is_injected = annotations.container.is_some() || annotations.login_container.is_some();
+    let first_container = |has_it: fn(&Container) -> bool| {
+        let container = spec.init_containers.iter().chain(&spec.containers).flatten().find(|one| has_it(one))?;
+        (!annotations.ignores_references).then(|| container.name.as_str().into())
+    };
+    if has_label {
+        first_container(|one| one.words().any(|word| word.has_reference)).map(Oversight::ReferenceInArguments)
+    } else if is_injected {
+        None
+    } else if annotations.needs_label {
+        Some(Oversight::NoLabel)
+    } else if annotations.has_literal_env {
+        None
+    } else {
+        first_container(Container::has_resolvable_variable).map(Oversight::ReferenceWithoutLabel)
     }
-    let mut containers = spec.init_containers.iter().chain(&spec.containers).flatten();
-    let container = containers.find(|container| container.words().any(|word| word.has_reference))?;
-    (!annotations.ignores_references).then(|| Oversight::ReferenceInArguments(container.name.as_str().into()))
 }
 
 fn given(text: Option<String>) -> Option<String> {
@@ -278,6 +298,10 @@ fn target(name: &str, spec: &Spec, status: &Status) -> Target {
 impl Container {
     fn words(&self) -> impl DoubleEndedIterator<Item = &Word> {
         self.command.iter().chain(&self.args).flatten()
+    }
+
+    fn has_resolvable_variable(&self) -> bool {
+        self.env.iter().flatten().flat_map(|variable| &variable.value).any(|value| value.is_resolvable)
     }
 
     fn is_keep(&self) -> bool {

@@ -99,7 +99,7 @@ fn parse(line: usize, words: &str, position: Position, quotes: Quotes, before: &
     let Line { source, key, options, .. } = Line::new(target, words.split_whitespace(), &pod_variable)?;
     let misplaced = options.encoding.and_then(|encoding| encoding.missing_quotes(position, quotes).err());
     let keeps_escapes = match options.encoding {
-        Some(Encoding::Json) => ends_in_single_quoted_yaml(before),
+        Some(Encoding::Json) => text::ends_in_single_quoted_yaml(before),
         Some(Encoding::Mysql(_)) => quotes == Quotes::Single,
         _ => false,
     };
@@ -127,10 +127,4 @@ fn stands_alone(before: &str, position: Position, after: &str) -> bool {
         Position::InText => ['"', '\''].into_iter().any(|quote| before.ends_with(quote) && after.starts_with(quote)),
         Position::WholeValue | Position::UrlEncoded => false,
     }
-}
-
-/// With a double quote after the single one, the string holds JSON, whose parser reads the escapes.
-fn ends_in_single_quoted_yaml(text: &str) -> bool {
-    let Some((outside, inside)) = text.rsplit_once('\'') else { return false };
-    !inside.contains(['"', '\n']) && outside.trim_end_matches(' ').ends_with([':', '-', '['])
 }

@@ -21,6 +21,9 @@ spec:
     metadata:
       labels:
         app.kubernetes.io/name: kubernetes-vault
+      annotations:
+        # A new replica needs no old volume. With several replicas, the disruption budget protects the quorum.
+        cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: raft
     spec:
       {% block placement %}
       {% if has_tls %}

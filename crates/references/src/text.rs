@@ -115,6 +115,12 @@ pub fn is_kept_ciphertext(text: &str) -> bool {
     unwrapped(text).strip_prefix(PREFIX).is_some_and(|words| is_ciphertext(words) && !words.contains('/'))
 }
 
+/// With a double quote after the single one, the string holds JSON, whose parser reads the escapes.
+pub fn ends_in_single_quoted_yaml(text: &str) -> bool {
+    let Some((outside, inside)) = text.rsplit_once('\'') else { return false };
+    !inside.contains(['"', '\n']) && outside.trim_end_matches(' ').ends_with([':', '-', '['])
+}
+
 /// Removes what an editor, `echo` or an env file puts around a value.
 fn unwrapped(text: &str) -> &str {
     let trimmed = text.trim_start_matches('\u{feff}').trim();

@@ -44,7 +44,26 @@ fn resembles_reference(value: &str) -> bool {
     };
     prefix.eq_ignore_ascii_case("vault")
         && !rest.starts_with(':')
+        && !is_sentence(rest)
         && (rest == "login" || rest.contains('#') || rest.contains('/') && !is_address(rest))
+}
+
+/// Whether the mutating policy leaves this value as it is, although it starts like a reference.
+pub fn is_plain_sentence(value: &str) -> bool {
+    let is_ours = |(prefix, rest): (&str, &str)| prefix.trim_start().eq_ignore_ascii_case("vault") && is_sentence(rest);
+    value.split_once(':').is_some_and(is_ours) && !value.contains("${vault:")
+}
+
+/// After `vault: `, a reference with a stray space has only a path, a key and options.
+fn is_sentence(after_prefix: &str) -> bool {
+    let mut words: Vec<&str> = after_prefix.split_ascii_whitespace().collect();
+    while words.pop_if(|word| word.starts_with("encode=") || word.starts_with("decode=")).is_some() {}
+    let is_one_word = matches!(words.as_slice(), [word] if !word.starts_with('#'));
+    let is_path_and_key = words.join(" ").split_once('#').is_some_and(|(path, key)| {
+        let is_key = key.trim().starts_with(|c: char| c.is_ascii_alphabetic() || c == '_');
+        path.contains('/') && is_key && !path.trim().contains(' ') && !key.trim().contains(' ')
+    });
+    after_prefix.starts_with(|c: char| c.is_ascii_whitespace()) && !is_one_word && !is_path_and_key
 }
 
 /// `${vault:PATH#KEY}`. `$$` is an escape.

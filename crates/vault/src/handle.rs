@@ -21,6 +21,14 @@ pub struct Handle {
 }
 
 impl Handle {
+    /// Says why Vault cannot be used now.
+    pub fn problem(&self) -> Option<Problem> {
+        match &*self.state().borrow() {
+            State::Usable => None,
+            State::Starting(cause) | State::Unavailable(cause) => Some(cause.clone()),
+        }
+    }
+
     /// Vault's current state and its changes.
     pub fn state(&self) -> watch::Receiver<State> {
         self.shared.session.watch()

@@ -7,6 +7,7 @@
 
 mod auth;
 mod connection;
+mod deadline;
 mod error;
 mod handle;
 mod inspect;

@@ -11,9 +11,10 @@ use std::time::Duration;
 use secrecy::SecretString;
 use serde::{Deserialize, Serialize};
 use tokio::sync::Notify;
-use tokio::time::{Instant, sleep, sleep_until};
+use tokio::time::{Instant, sleep};
 
 use super::auth::lease::{RETRY, pause_after_failure, retry_limit};
+use super::deadline::Deadline;
 use super::error::SetupError;
 use super::handle::Handle;
 use super::session::Session;
@@ -89,24 +90,22 @@ impl Handle {
         request: CertificateRequest,
         current: Option<Validity>,
         renew_now: &Notify,
-        now: impl Fn() -> u64 + Send,
+        now: impl Fn() -> u64 + Send + Sync,
         mut accept: impl FnMut(IssuedCertificate) -> Result<(), tls::Error> + Send,
     ) {
         let session = &self.shared.session;
-        let (mut due, mut expires) = match current {
-            Some(current) => (instant_of(current.middle(), now()), instant_of(current.not_after, now())),
-            None => (Instant::now(), Instant::now()),
-        };
+        let mut due = Deadline::at(current.map_or(0, Validity::middle), now());
+        let mut expires = Deadline::at(current.map_or(0, |current| current.not_after), now());
         let log_limit = LogLimit::<String>::default();
         loop {
             tokio::select! {
-                () = sleep_until(due) => {}
+                () = due.wait(&now) => {}
                 // All replicas renew in the same minute; spread the load on Vault.
                 () = renew_now.notified() => sleep(MAX_JITTER.mul_f64(rand::random())).await,
             }
             session.usable().await;
             let began = Instant::now();
-            let limit = retry_limit(expires.saturating_duration_since(began).max(MIN_INTERVAL));
+            let limit = retry_limit(expires.left(now()).max(MIN_INTERVAL));
             let mut failures = 0;
             let (issued, refused) = loop {
                 let (cause, is_refusal) = match issue(session, &request).await {
@@ -136,18 +135,16 @@ impl Handle {
                 sleep(again).await;
             };
             session.meter.certificate(issued.is_none());
-            due = match issued {
+            let wait = match issued {
                 Some(ttl) => {
-                    expires = Instant::now() + ttl;
-                    Instant::now() + (ttl / 2).max(MIN_INTERVAL)
+                    expires = Deadline::after(ttl, now());
+                    (ttl / 2).max(MIN_INTERVAL)
                 }
                 // Without a certificate the metrics page is not served, so retry soon.
-                None if !refused && expires <= Instant::now() => Instant::now() + backoff::VAULT.max,
-                None => {
-                    Instant::now()
-                        + pause_after_failure(expires.saturating_duration_since(Instant::now())).max(MIN_INTERVAL)
-                }
+                None if !refused && expires.left(now()).is_zero() => backoff::VAULT.max,
+                None => pause_after_failure(expires.left(now())).max(MIN_INTERVAL),
             };
+            due = Deadline::after(wait, now());
         }
     }
 
@@ -219,11 +216,6 @@ impl Handle {
     pub async fn ca_certificates(&self, key: &'static str, mounts: &[String]) -> Result<String, SetupError> {
         fetch_cas(&self.shared.session, key, mounts).await
     }
-}
-
-/// The instant of `at`, given the current time `now`, both in Unix seconds. The past becomes now.
-fn instant_of(at: i64, now: u64) -> Instant {
-    Instant::now() + Duration::from_secs(u64::try_from(at).unwrap_or_default().saturating_sub(now))
 }
 
 async fn issue(session: &Arc<Session>, request: &CertificateRequest) -> Result<IssuedCertificate, VaultError> {

@@ -109,6 +109,11 @@ patches:
   - target: {annotationSelector: "vault-pending, pod.boostport.com/vault-unresolved-references"}
     patch: |
       - {op: test, value: a, path: "/the component does not support vault-unresolved-references: remove it"}
+  # The component resolves no variable, so only the validating policy reads this annotation.
+  - target:
+      annotationSelector: vault-pending, pod.boostport.com/vault-literal-env, pod.boostport.com/vault-literal-env notin (true, false)
+    patch: |
+      - {op: test, value: a, path: "/vault-literal-env must be true or false"}
   - target:
       annotationSelector: vault-pending, pod.boostport.com/vault-keep, pod.boostport.com/vault-keep notin (true, false)
     patch: |

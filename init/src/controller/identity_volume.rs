@@ -14,7 +14,7 @@ use zeroize::Zeroizing;
 
 use super::verifier::ControllerVerifier;
 use crate::exit::{Cause, ExitError};
-use crate::files::directory::read_file;
+use crate::files::directory::read_projected_file;
 
 pub(crate) struct IdentityVolume {
     pub(crate) path: PathBuf,
@@ -85,7 +85,7 @@ impl IdentityVolume {
     /// `None` if the ConfigMap is from an older controller, or from Git.
     pub(crate) fn named_vault(&self) -> Result<Option<NamedVault>, ExitError> {
         let file = self.path.join(VAULT_FILE);
-        match read_file(&file, BODY_BYTES_MAX) {
+        match read_projected_file(&file, BODY_BYTES_MAX) {
             Ok(content) => serde_json::from_slice(&content).map(Some).map_err(|e| unusable(&file, &e.to_string())),
             Err(e) if e.kind() == io::ErrorKind::NotFound => Ok(None),
             Err(e) => Err(unusable(&file, &e.to_string())),
@@ -101,7 +101,7 @@ impl IdentityVolume {
 }
 
 fn read(file: &Path, most: usize) -> Result<Zeroizing<Vec<u8>>, ExitError> {
-    read_file(file, most).map_err(|e| unusable(file, &e.to_string()))
+    read_projected_file(file, most).map_err(|e| unusable(file, &e.to_string()))
 }
 
 fn unusable(file: &Path, why: &str) -> ExitError {

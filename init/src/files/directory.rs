@@ -23,6 +23,9 @@ const PRIVATE_MODE: Mode = Mode::RUSR;
 /// The prefix of temporary files. Tools that list credentials skip names with a dot.
 const TEMPORARY: &str = ".kubernetes-vault-init.";
 
+/// Without NONBLOCK, a named pipe would stop the process.
+const READ_FLAGS: OFlags = OFlags::NOFOLLOW.union(OFlags::NONBLOCK).union(OFlags::CLOEXEC);
+
 pub(crate) struct Directory {
     fd: OwnedFd,
     /// For errors: the variable and its value.
@@ -74,8 +77,7 @@ impl Directory {
 
     /// Refuses a symbolic link, and a file of another user.
     pub(crate) fn read_own(&self, name: &str, most: usize) -> io::Result<Zeroizing<Vec<u8>>> {
-        // Without NONBLOCK, a named pipe would stop the process.
-        let file = openat(&self.fd, name, OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::CLOEXEC, Mode::empty())?;
+        let file = openat(&self.fd, name, READ_FLAGS, Mode::empty())?;
         if fstat(&file)?.st_uid != rustix::process::geteuid().as_raw() {
             return Err(io::ErrorKind::PermissionDenied.into());
         }
@@ -104,6 +106,12 @@ impl Directory {
              replace a file. Give `keep` and the init container the same runAsUser"
         );
         Err(self.unwritable(&why))
+    }
+
+    /// Whether the file exists, and belongs to another user.
+    pub(crate) fn is_foreign(&self, name: &str) -> bool {
+        let user = rustix::process::geteuid().as_raw();
+        statat(&self.fd, name, AtFlags::SYMLINK_NOFOLLOW).is_ok_and(|file| file.st_uid != user)
     }
 
     pub(crate) fn fd(&self) -> BorrowedFd<'_> {
@@ -163,13 +171,26 @@ impl Directory {
     }
 }
 
-/// Reads a file of at most `most` bytes. The buffer never grows, so it leaves no copy of a secret.
+/// Reads a regular file of at most `most` bytes, in a volume to which other containers may write.
 pub(crate) fn read_file(path: &Path, most: usize) -> io::Result<Zeroizing<Vec<u8>>> {
+    match rustix::fs::open(path, READ_FLAGS, Mode::empty()) {
+        Err(Errno::LOOP) => Err(io::Error::other("it is a symbolic link")),
+        opened => read_open_file(opened?.into(), most),
+    }
+}
+
+/// Reads a file that the kubelet has written. Such a file is a link, and no container can replace it.
+pub(crate) fn read_projected_file(path: &Path, most: usize) -> io::Result<Zeroizing<Vec<u8>>> {
     read_open_file(File::open(path)?, most)
 }
 
+/// The buffer never grows, so it leaves no copy of a secret.
 fn read_open_file(mut file: File, most: usize) -> io::Result<Zeroizing<Vec<u8>>> {
-    let length = usize::try_from(file.metadata()?.len()).ok().filter(|length| *length <= most);
+    let metadata = file.metadata()?;
+    if !metadata.is_file() {
+        return Err(io::Error::other("it is not a regular file"));
+    }
+    let length = usize::try_from(metadata.len()).ok().filter(|length| *length <= most);
     let length = length.ok_or_else(|| io::Error::other(format!("it is longer than {most} bytes")))?;
     let mut content = Zeroizing::new(vec![0; length]);
     file.read_exact(&mut content)?;

@@ -6,15 +6,10 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::KNOWN_VERSION;
 use super::directory::Directory;
+use super::state_files::{KNOWN_VERSION, LAST_RESTART, RESTART_MARK};
 use crate::clock::{Clocks, Time};
 use crate::exit::ExitError;
-
-pub(crate) const NAME: &str = ".keep-restart";
-
-/// This file has the Unix time of the last exit for a restart, in seconds.
-const LAST_RESTART: &str = ".keep-last-restart";
 
 /// A version has 29 bytes for each volume.
 const BYTES_MAX: usize = 64 << 10;
@@ -48,7 +43,7 @@ impl Mark {
     }
 
     pub(crate) fn read(files: &impl OwnFiles) -> Option<Self> {
-        serde_json::from_slice(&files.load(NAME)?).ok()
+        serde_json::from_slice(&files.load(RESTART_MARK)?).ok()
     }
 
     pub(crate) fn is_valid(&self, volumes_version: &str, boot_id: &str, now: Time) -> bool {
@@ -64,7 +59,7 @@ impl Mark {
 
     fn save(&self, files: &impl OwnFiles) -> Result<(), ExitError> {
         let content = serde_json::to_vec(self).expect("strings and numbers can be encoded");
-        files.store(NAME, &content)
+        files.store(RESTART_MARK, &content)
     }
 }
 
@@ -77,7 +72,7 @@ pub(crate) fn has_init_container_run(files: &impl OwnFiles) -> bool {
 pub(crate) fn withdraw(files: &impl OwnFiles) -> Result<u32, ExitError> {
     let Some(mark) = Mark::read(files) else { return Ok(0) };
     if has_init_container_run(files) {
-        return files.delete(NAME).map(|()| 0);
+        return files.delete(RESTART_MARK).map(|()| 0);
     }
     let expired = Mark { valid_until: Time::ZERO, ..mark };
     expired.save(files).map(|()| expired.exits)

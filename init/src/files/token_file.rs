@@ -1,5 +1,6 @@
 //! The files with the Vault token: written after each login, and read by `keep`.
 
+use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
 use std::time::Duration;
@@ -10,19 +11,14 @@ use wire::limits::BODY_BYTES_MAX;
 use zeroize::Zeroizing;
 
 use super::directory::{Directory, read_file};
-use crate::clock;
+use super::state_files::{TOKEN_USES, VAULT_OPTIONS};
 use crate::exit::ExitError;
 use crate::vault::{LoginAnswer, Secret, VaultOptions};
+use crate::{clock, log};
 
 pub(crate) const NAME: &str = "vault-token";
 pub(crate) const CA: &str = "ca.crt";
 const BARE: &str = "token";
-/// Not part of `vault-token`, which has the bytes of the Go version.
-const OPTIONS: &str = ".vault-options";
-/// With `token_num_uses`: how many the token in the file had when `keep` got it.
-const USES: &str = ".token-uses";
-
-pub(crate) const NAMES: [&str; 5] = [NAME, CA, BARE, OPTIONS, USES];
 
 /// A Vault token has some hundred bytes.
 const BYTES_MAX: usize = 64 << 10;
@@ -40,6 +36,24 @@ pub(crate) struct TokenFile {
     pub(crate) age: Duration,
 }
 
+/// The files that belong to the token. `bare`: the pod has asked for the file `token`.
+pub(crate) fn names(directory: &Directory, bare: bool) -> Vec<&'static str> {
+    let mut names = vec![NAME, VAULT_OPTIONS, TOKEN_USES];
+    names.extend(is_ours(directory, CA).then_some(CA));
+    names.extend((bare && is_ours(directory, BARE)).then_some(BARE));
+    names
+}
+
+/// A container of another user may write its own `token` or `ca.crt`. If `vault-token` is foreign too, then the init
+/// container has that other user.
+fn is_ours(directory: &Directory, name: &str) -> bool {
+    !directory.is_foreign(name) || directory.is_foreign(NAME)
+}
+
+pub(crate) fn remove_cas(directory: &Directory) -> Result<(), ExitError> {
+    if is_ours(directory, CA) { directory.remove(CA) } else { Ok(()) }
+}
+
 /// Writes `vault-token` last, so that the other files exist when it appears.
 pub(crate) fn write(
     directory: &Directory,
@@ -49,14 +63,18 @@ pub(crate) fn write(
     bare: bool,
 ) -> Result<(), ExitError> {
     if options.namespace.is_none() && options.server_name.is_none() {
-        directory.remove(OPTIONS)?;
+        directory.remove(VAULT_OPTIONS)?;
     } else {
         let namespace = options.namespace.as_deref().map_or(Value::Null, Value::String);
         let server_name = options.server_name.as_deref().map_or(Value::Null, Value::String);
-        directory.write(OPTIONS, &gojson::object(&[("namespace", namespace), ("serverName", server_name)]))?;
+        directory.write(VAULT_OPTIONS, &gojson::object(&[("namespace", namespace), ("serverName", server_name)]))?;
     }
     write_uses(directory, login, 0)?;
-    if bare {
+    if bare && directory.check_replaceable(BARE).is_err() {
+        log::warning(
+            "A container of another user has written the file `token`, so only vault-token has the new token.",
+        );
+    } else if bare {
         directory.write_replaceable(BARE, login.client_token.0.as_bytes())?;
     }
     directory.write(NAME, &content(login, address))
@@ -65,14 +83,14 @@ pub(crate) fn write(
 /// `spent`: the requests that the init container has made with the token.
 pub(crate) fn write_uses(directory: &Directory, login: &LoginAnswer, spent: usize) -> Result<(), ExitError> {
     if login.num_uses == 0 {
-        return directory.remove(USES);
+        return directory.remove(TOKEN_USES);
     }
-    directory.write(USES, login.num_uses.saturating_sub(spent).to_string().as_bytes())
+    directory.write(TOKEN_USES, login.num_uses.saturating_sub(spent).to_string().as_bytes())
 }
 
 /// `None`: there is no limit.
 pub(crate) fn read_uses(directory: &Path) -> Option<u32> {
-    str::from_utf8(&read_file(&directory.join(USES), BYTES_MAX).ok()?).ok()?.parse().ok()
+    str::from_utf8(&read_file(&directory.join(TOKEN_USES), BYTES_MAX).ok()?).ok()?.parse().ok()
 }
 
 fn content(login: &LoginAnswer, address: &str) -> Zeroizing<Vec<u8>> {
@@ -86,21 +104,23 @@ fn content(login: &LoginAnswer, address: &str) -> Zeroizing<Vec<u8>> {
 }
 
 pub(crate) fn remove(directory: &Directory, bare: bool) -> Result<(), ExitError> {
+    let has_bare = bare && is_ours(directory, BARE);
     directory.remove(NAME)?;
-    if bare { directory.remove(BARE) } else { Ok(()) }
+    if has_bare { directory.remove(BARE) } else { Ok(()) }
 }
 
 /// The token's files before a login that may have to be undone.
-pub(crate) struct Backup([Option<Zeroizing<Vec<u8>>>; NAMES.len()]);
+pub(crate) struct Backup(BTreeMap<&'static str, Option<Zeroizing<Vec<u8>>>>);
 
 impl Backup {
-    pub(crate) fn take(directory: &Path) -> Self {
-        Self(NAMES.map(|name| read_file(&directory.join(name), BODY_BYTES_MAX).ok()))
+    pub(crate) fn take(directory: &Directory, bare: bool) -> Self {
+        let read = |name| (name, directory.read_own(name, BODY_BYTES_MAX).ok());
+        Self(names(directory, bare).into_iter().map(read).collect())
     }
 
     /// An error with one file does not skip the others.
     pub(crate) fn restore(&self, directory: &Directory) -> Result<(), ExitError> {
-        let results = NAMES.into_iter().zip(&self.0).map(|(name, content)| match content {
+        let results = self.0.iter().map(|(&name, content)| match content {
             Some(content) if name == BARE => directory.write_replaceable(name, content),
             Some(content) => directory.write(name, content),
             None => directory.remove(name),
@@ -110,9 +130,9 @@ impl Backup {
 }
 
 pub(crate) fn read_options(directory: &Path) -> io::Result<VaultOptions> {
-    let Ok(options) = read_file(&directory.join(OPTIONS), BYTES_MAX) else { return Ok(VaultOptions::default()) };
+    let Ok(options) = read_file(&directory.join(VAULT_OPTIONS), BYTES_MAX) else { return Ok(VaultOptions::default()) };
     serde_json::from_slice(&options)
-        .map_err(|_| io::Error::other(format!("the init container did not write {OPTIONS}")))
+        .map_err(|_| io::Error::other(format!("the init container did not write {VAULT_OPTIONS}")))
 }
 
 pub(crate) fn read_cas(directory: &Path) -> Option<Vec<u8>> {
@@ -124,7 +144,7 @@ pub(crate) fn read(directory: &Path) -> io::Result<TokenFile> {
     // The parser's error may quote the content.
     let invalid = |_| io::Error::other("the init container did not write it");
     let mut file: TokenFile = serde_json::from_slice(&read_file(&path, BYTES_MAX)?).map_err(invalid)?;
-    let written = path.metadata()?.modified()?;
+    let written = path.symlink_metadata()?.modified()?;
     file.age = std::time::SystemTime::from(clock::now()).duration_since(written).unwrap_or_default();
     Ok(file)
 }

@@ -8,6 +8,7 @@ use tokio::signal::unix::Signal;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
+use wire::warning::Warning;
 
 use super::decisions::{Machine, Settings, UNUSABLE_PAUSE};
 use super::events::{Action, Event, Exit, Loss, Notice};
@@ -152,7 +153,11 @@ impl Driver {
                 }
                 Some(ended) = self.requests.join_next() => return ended.map_err(|_| ExitError::panicked())?,
                 Some(ended) = async { self.secrets.as_mut()?.next_event().await } => {
-                    let Finished { event, observation, is_rolled_back } = ended.map_err(|_| ExitError::panicked())?;
+                    let Finished { event, observation, is_rolled_back, null_references } =
+                        ended.map_err(|_| ExitError::panicked())?;
+                    for reference in null_references {
+                        self.warnings.add(Warning::NullValue, &reference, self.last_step);
+                    }
                     if is_rolled_back {
                         self.warnings.on_rollback(self.last_step);
                     }

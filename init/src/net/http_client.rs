@@ -20,6 +20,7 @@ use tokio::net::TcpStream;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout, timeout_at};
 use tokio_rustls::TlsConnector;
+use wire::addresses::FailedAddresses;
 use wire::words;
 use zeroize::Zeroizing;
 
@@ -43,6 +44,9 @@ const OPEN_EARLY_MAX: Duration = NEXT_CONNECTION_AFTER.saturating_mul(PARALLEL_C
 
 /// The longest answer, except for secrets. Those of Vault have about a kilobyte.
 const ANSWER_BYTES_MAX: usize = 1 << 20;
+
+/// All clients share this, because `keep` makes a new one for each request.
+static FAILED: FailedAddresses = FailedAddresses::new();
 
 const BUFFER_BYTES_MAX: usize = 64 << 10;
 
@@ -116,15 +120,20 @@ impl<T: AsyncRead + AsyncWrite + Unpin + Send> Stream for T {}
 
 type Sender = SendRequest<Full<Bytes>>;
 
+struct Connection {
+    sender: Sender,
+    address: IpAddr,
+}
+
 pub(crate) struct Client {
     endpoint: Endpoint,
     /// The name in the server's certificate, if it is not the endpoint's host.
     server_name: Option<String>,
     tls: Option<Arc<ClientConfig>>,
     proxy: Option<(Proxy, Option<Arc<ClientConfig>>)>,
-    connection: Option<Sender>,
+    connection: Option<Connection>,
     /// A connection that is opened before its first request. The set cancels its task when it is dropped.
-    opening: JoinSet<Option<Sender>>,
+    opening: JoinSet<Option<Connection>>,
 }
 
 impl Client {
@@ -154,9 +163,11 @@ impl Client {
         &self.endpoint
     }
 
-    /// The next request opens a new connection.
+    /// The next request opens a new connection, to another address if the name has one.
     pub(crate) fn disconnect(&mut self) {
-        self.connection = None;
+        if let Some(connection) = self.connection.take() {
+            FAILED.add(connection.address);
+        }
     }
 
     /// Verifies the server's certificate, and sends no request.
@@ -166,7 +177,16 @@ impl Client {
 
     /// Sends one request. Never retries.
     pub(crate) async fn send(&mut self, parts: RequestParts<'_>, deadline: Instant) -> Result<Reply, Error> {
-        let mut sender = self.connected(deadline).await?;
+        let mut connection = self.connected(deadline).await?;
+        let reply = self.exchange(&mut connection.sender, parts, deadline).await;
+        match reply {
+            Ok(_) => self.connection = Some(connection),
+            Err(_) => FAILED.add(connection.address),
+        }
+        reply
+    }
+
+    async fn exchange(&self, sender: &mut Sender, parts: RequestParts<'_>, deadline: Instant) -> Result<Reply, Error> {
         let answer_max = parts.answer_max;
         let request = self.request(parts)?;
         let answered = timeout_at(deadline, async {
@@ -200,7 +220,6 @@ impl Client {
                 );
             }
         };
-        self.connection = Some(sender);
         Ok(Reply { status: head.status, headers: head.headers, body })
     }
 
@@ -228,16 +247,16 @@ impl Client {
     }
 
     /// Returns the open connection, or opens one.
-    async fn connected(&mut self, deadline: Instant) -> Result<Sender, Error> {
+    async fn connected(&mut self, deadline: Instant) -> Result<Connection, Error> {
         let late = |_| Error::Timeout { sent: false };
         let mut opening = std::mem::take(&mut self.opening);
         if let Some(opened) = timeout_at(deadline, opening.join_next()).await.map_err(late)? {
             self.connection = opened.ok().flatten();
         }
-        if let Some(mut sender) = self.connection.take()
-            && timeout_at(deadline, sender.ready()).await.map_err(late)?.is_ok()
+        if let Some(mut connection) = self.connection.take()
+            && timeout_at(deadline, connection.sender.ready()).await.map_err(late)?.is_ok()
         {
-            return Ok(sender);
+            return Ok(connection);
         }
         self.open(deadline).await
     }
@@ -247,8 +266,8 @@ impl Client {
     }
 
     /// Returns the result of the first connection that succeeds or fails.
-    async fn open(&self, deadline: Instant) -> Result<Sender, Error> {
-        let addresses = addresses(&self.first_hop().host, deadline).await?;
+    async fn open(&self, deadline: Instant) -> Result<Connection, Error> {
+        let mut addresses = addresses(&self.first_hop().host, deadline).await?;
         let time_left = deadline.saturating_duration_since(Instant::now());
         let interval = NEXT_CONNECTION_AFTER.min(time_left / PARALLEL_CONNECTIONS_MAX);
         let mut connections = JoinSet::new();
@@ -258,12 +277,23 @@ impl Client {
             if let Ok(Some(ended)) = timeout_at(until.min(deadline), connections.join_next()).await {
                 return ended.map_err(|panic| Error::Connect(panic.to_string().into()))?;
             }
+            // The connection hangs at the first address that has not refused it.
+            FAILED.sort(&mut addresses);
+            if let Some(address) = addresses.first() {
+                FAILED.add(*address);
+            }
         }
         Err(Error::Timeout { sent: false })
     }
 
-    async fn connect(self, addresses: Vec<IpAddr>) -> Result<Sender, Error> {
-        let tcp = Box::new(dial(self.first_hop(), addresses).await?);
+    async fn connect(self, mut addresses: Vec<IpAddr>) -> Result<Connection, Error> {
+        FAILED.sort(&mut addresses);
+        let (tcp, address) = dial(self.first_hop(), addresses).await?;
+        let sender = self.start_http(Box::new(tcp)).await.inspect_err(|_| FAILED.add(address))?;
+        Ok(Connection { sender, address })
+    }
+
+    async fn start_http(&self, tcp: Box<TcpStream>) -> Result<Sender, Error> {
         let stream: Box<dyn Stream> = match &self.proxy {
             None => tcp,
             Some((proxy, tls)) => {
@@ -287,7 +317,7 @@ async fn addresses(host: &str, deadline: Instant) -> Result<Vec<IpAddr>, Error> 
     })
 }
 
-async fn dial(endpoint: &Endpoint, addresses: Vec<IpAddr>) -> Result<TcpStream, Error> {
+async fn dial(endpoint: &Endpoint, addresses: Vec<IpAddr>) -> Result<(TcpStream, IpAddr), Error> {
     let mut last = format!("{} has no address", endpoint.host);
     for address in addresses {
         let address = SocketAddr::new(address, endpoint.port);
@@ -295,13 +325,14 @@ async fn dial(endpoint: &Endpoint, addresses: Vec<IpAddr>) -> Result<TcpStream, 
             Ok(Ok(stream)) => {
                 // Each request is one small write, which Nagle's algorithm would only delay.
                 let _ = stream.set_nodelay(true);
-                return Ok(stream);
+                return Ok((stream, address.ip()));
             }
             Ok(Err(e)) => last = format!("cannot connect to {address}: {e}"),
             Err(_) => {
                 last = format!("cannot connect to {address}: no answer within {CONNECT_MAX:?}");
             }
         }
+        FAILED.add(address.ip());
     }
     Err(Error::Connect(Problem::new(last, CONNECT_REMEDY)))
 }

@@ -19,10 +19,12 @@ use super::read_vault::version::KvVersion;
 use super::read_vault::{Mount, ReadError};
 use super::revoke::revoke;
 use super::write_files::{Volumes, entry_errors};
+use super::wrong_values::null_references;
 use crate::clock::{Clocks, FOREVER};
+use crate::context::Context;
 use crate::exit::{self, Cause, ExitError};
-use crate::files::directory::Directory;
-use crate::files::{SECRET_STATE, token_file};
+use crate::files::state_files::SECRET_STATE;
+use crate::files::token_file;
 use crate::vault::{LoginAnswer, Vault, seconds};
 use crate::{clock, log};
 
@@ -50,7 +52,7 @@ pub(crate) struct Read<'a> {
 
 /// Must end with [`Delivery::finish`].
 pub(crate) struct Delivery<'a> {
-    credentials: &'a Directory,
+    context: &'a Context,
     volumes: &'a Volumes,
     login: LoginAnswer,
     attempt: Option<String>,
@@ -61,7 +63,7 @@ pub(crate) struct Delivery<'a> {
 
 impl<'a> Delivery<'a> {
     pub(crate) fn new(
-        credentials: &'a Directory,
+        context: &'a Context,
         volumes: &'a Volumes,
         session: Session,
         backup: Option<token_file::Backup>,
@@ -70,7 +72,7 @@ impl<'a> Delivery<'a> {
         let Session { vault, login, attempt } = session;
         let deadline = deadline.unwrap_or_else(|| Instant::now() + FOREVER).max(Instant::now() + READ_MIN);
         let reader = Reader::new(Arc::clone(&volumes.plan), vault, login.client_token.clone(), deadline);
-        Self { credentials, volumes, login, attempt, reader, backup }
+        Self { context, volumes, login, attempt, reader, backup }
     }
 
     pub(crate) async fn write_secrets(&mut self, sigterm: &mut Signal) -> Result<Vec<Read<'a>>, ExitError> {
@@ -89,7 +91,7 @@ impl<'a> Delivery<'a> {
             asked: answer.asked,
         };
         let reads = answers.iter().map(read).collect();
-        token_file::write_uses(self.credentials, &self.login, self.reader.tries())?;
+        token_file::write_uses(&self.context.directory, &self.login, self.reader.tries())?;
         Ok(reads)
     }
 
@@ -103,16 +105,16 @@ impl<'a> Delivery<'a> {
         match (&result, &self.backup) {
             (Ok(()), _) => {}
             (Err(_), Some(backup)) => {
-                backup.restore(self.credentials).unwrap_or_else(|failure| log::error(&failure.what));
+                backup.restore(&self.context.directory).unwrap_or_else(|failure| log::error(&failure.what));
             }
-            (Err(_), None) => remove_files(self.credentials, self.volumes),
+            (Err(_), None) => remove_files(self.context, self.volumes),
         }
         let (answers, mut vault) = self.reader.finish().await;
         if result.is_ok() {
             // The controller makes Events of these lines.
             let expiry = log_expiries(plan, &answers, &self.login);
             let mut lines = Vec::from_iter(expiry.map(|first| expiry_line(first.as_second().unsigned_abs())));
-            lines.extend(log_warnings(self.volumes));
+            lines.extend(log_warnings(self.volumes, &answers));
             if !lines.is_empty() {
                 exit::leave_message_after(self.attempt.as_deref(), &lines.join("\n"));
             }
@@ -122,7 +124,7 @@ impl<'a> Delivery<'a> {
         if result.is_err() || plan.discard_token {
             revoke(&mut vault, &self.login, plan, &answers).await;
         } else if is_unused(plan, &answers, &self.login) {
-            remove_token_files(self.credentials);
+            remove_token_files(self.context);
             revoke(&mut vault, &self.login, plan, &answers).await;
         }
         result.map_err(|failure| failure.after(self.attempt))
@@ -182,16 +184,17 @@ fn write_files(
     Ok(())
 }
 
-fn remove_files(credentials: &Directory, volumes: &Volumes) {
-    remove_token_files(credentials);
+fn remove_files(context: &Context, volumes: &Volumes) {
+    remove_token_files(context);
     if let Err(failure) = volumes.clear() {
         log::error(&failure.what);
     }
     log::debug("Removed the files. Revoking the token.");
 }
 
-fn remove_token_files(credentials: &Directory) {
-    let removals = token_file::NAMES.into_iter().chain([SECRET_STATE]).map(|name| credentials.remove(name));
+fn remove_token_files(context: &Context) {
+    let names = token_file::names(&context.directory, context.config.bare_token);
+    let removals = names.into_iter().chain([SECRET_STATE]).map(|name| context.directory.remove(name));
     for failure in removals.filter_map(Result::err) {
         log::error(&failure.what);
     }
@@ -228,19 +231,19 @@ fn log_expiries(plan: &Plan, answers: &[Fetched], login: &LoginAnswer) -> Option
 }
 
 /// Returns the first warning of each kind, as a line for the termination message.
-fn log_warnings(volumes: &Volumes) -> Vec<String> {
-    let start_files = volumes.plan.resolved.as_ref().and_then(|resolved| resolved.start_files.as_ref());
-    let all = [
-        (Warning::NoKey, Vec::from_iter(start_files.and_then(|files| files.without_key.clone()))),
-        (Warning::NotEncoded, volumes.fragile_places()),
-        (Warning::Ciphertext, Vec::from_iter(start_files.and_then(|files| files.ciphertext.clone()))),
-    ];
-    let mut lines = Vec::new();
-    for (warning, places) in all {
-        places.iter().for_each(|place| log::warning(&warning.text(place)));
-        lines.extend(places.first().map(|place| warning.line(place)));
+fn log_warnings(volumes: &Volumes, answers: &[Fetched]) -> Vec<String> {
+    let mut all = volumes.text_warnings();
+    if let Some(files) = volumes.plan.resolved.as_ref().and_then(|resolved| resolved.start_files.as_ref()) {
+        all.extend(files.without_key.clone().map(|place| (Warning::NoKey, place)));
+        all.extend(files.ciphertext.clone().map(|place| (Warning::Ciphertext, place)));
     }
-    lines
+    let nulls = answers.iter().flat_map(|answer| null_references(&volumes.plan, answer.source, &answer.values));
+    all.extend(nulls.map(|reference| (Warning::NullValue, reference)));
+    for (warning, place) in &all {
+        log::warning(&warning.text(place));
+    }
+    let first_of_each = Warning::ALL.iter().filter_map(|kind| all.iter().find(|(warning, _)| warning == kind));
+    first_of_each.map(|(warning, place)| warning.line(place)).collect()
 }
 
 fn log_lost_certificates(plan: &Plan, answers: &[Fetched]) {

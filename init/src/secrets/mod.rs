@@ -10,3 +10,4 @@ pub(crate) mod read_vault;
 mod revoke;
 mod tree;
 pub(crate) mod write_files;
+pub(crate) mod wrong_values;

@@ -20,6 +20,7 @@ mod login;
 mod named_vault;
 mod objects;
 mod on_change;
+mod other_containers;
 mod proxies;
 mod pushes;
 mod refresh;
@@ -34,6 +35,7 @@ mod vault_outages;
 mod vault_responses;
 mod vault_trust;
 mod wrapping_tokens;
+mod wrong_values;
 
 mod support {
     pub(crate) mod fake_controller;

@@ -209,3 +209,13 @@ sandboxed_test!(unreadable_secret_stops_no_restart_after_sigkill, async {
     let (rig, files) = exited(ENV, DELETED).await;
     exit_for_restart(rig.keep(files, ENV)).await;
 });
+
+sandboxed_test!(backup_does_not_publish_the_target_of_a_link, async {
+    let (rig, files) = exited(ENV, 0).await;
+    // A second run with the same mark logs in, and restores the backup after its failure.
+    let files = restart(&rig, files, ENV).await.directory;
+    std::os::unix::fs::symlink(&rig.pod.token_path, files.path().join("ca.crt")).unwrap();
+    rig.set(DELETED);
+    let end = restart(&rig, files, ENV).await;
+    assert!(end.log.contains("Cannot read kv/a") && !end.files().contains(&"ca.crt".to_owned()), "{}", end.log);
+});

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use tokio::net::{TcpListener, TcpStream};
+
 use crate::service_account::{LOGIN, Pod, logs_in};
 use crate::support::fake_vault::{Answer, FakeVault, RENEW, REVOKE, denied, errors, good, lease};
 use crate::support::harness::{CASE_TIMEOUT, CLIENT_TOKEN, Init, files_with_token, sandboxed_test};
@@ -19,6 +21,41 @@ sandboxed_test!(frozen_node_is_left_and_a_slow_one_is_not, async {
         assert_eq!(vault.paths(), [LOGIN]);
     }
 });
+
+sandboxed_test!(name_with_an_address_for_each_node, async {
+    std::fs::write("/etc/host.conf", "multi on\n").unwrap();
+    std::fs::write("/etc/hosts", "127.0.0.2 vault\n127.0.0.3 vault\n").unwrap();
+    let sealed = FakeVault::start(|_, _| errors(503, "Vault is sealed")).await;
+    let frozen = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    for (scheme, bad_port) in [("http", sealed.port), ("https", frozen.local_addr().unwrap().port())] {
+        let mut vault = FakeVault::start(|path, _| logs_in(path)).await;
+        if scheme == "https" {
+            vault.change_ca();
+        }
+        let address = format!("{scheme}://vault:{}", two_nodes(bad_port, vault.port).await);
+        let trust = [("VAULT_CACERT_BYTES", vault.ca.as_str()), ("VAULT_TLS_SERVER_NAME", "127.0.0.1")];
+        let end =
+            Pod::new(&vault).init(&[&trust[..], &[("VAULT_ADDR", &address), ("TIMEOUT", "20s")]].concat()).end().await;
+        assert_eq!(end.code, Some(0), "{}", end.log);
+    }
+    assert_eq!(sealed.connections(), 1);
+});
+
+/// Returns a port at which the address that is tried first leads to `bad_port`, and any other to `good_port`.
+async fn two_nodes(bad_port: u16, good_port: u16) -> u16 {
+    let listener = TcpListener::bind("0.0.0.0:0").await.unwrap();
+    let port = listener.local_addr().unwrap().port();
+    tokio::spawn(async move {
+        let mut first = None;
+        while let Ok((mut client, _)) = listener.accept().await {
+            let address = client.local_addr().unwrap();
+            let port = if *first.get_or_insert(address) == address { bad_port } else { good_port };
+            let mut node = TcpStream::connect(("127.0.0.1", port)).await.unwrap();
+            tokio::spawn(async move { tokio::io::copy_bidirectional(&mut client, &mut node).await });
+        }
+    });
+    port
+}
 
 sandboxed_test!(revocation_leaves_frozen_and_sealed_nodes, async {
     let mut vault = FakeVault::start(|path, earlier| match (path, earlier) {

@@ -3,6 +3,7 @@
 mod leader;
 
 use std::collections::BTreeMap;
+use std::convert::Infallible;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -27,10 +28,12 @@ use cluster::raft::status::{self, NodeStatus};
 use cluster::store::rocks;
 use config::Config;
 use delivery::ports::SecretIssuer as _;
-use domain::ids::{NodeId, PodUid};
+use domain::ids::{NodeId, PodUid, Timestamp};
 use domain::pod_name::PodName;
 use kubernetes::ca::CaData;
 use tls::ClusterIdentity;
+use tls::x509::Validity;
+use util::print::short_time;
 
 /// The limit for listing pod names: the answer must also come while the API server is down.
 const NAMES_TIMEOUT: Duration = Duration::from_secs(1);
@@ -52,6 +55,19 @@ struct Replica {
     other_clusters: OtherClusters,
     explainer: Explainer,
     state: Arc<ReplicaState>,
+}
+
+/// Tells each command what this replica waits for, until it has started. [`start`] logs why there is no socket.
+pub(super) async fn answer_while_starting(config: &Config, state: &ReplicaState, vault: &vault::Handle) -> Infallible {
+    let why = || {
+        let what = state.startup.waits_for().unwrap_or_else(|| "the API server or its storage".to_owned());
+        let cause = vault.problem().map(|problem| format!(" It cannot use Vault: {problem}")).unwrap_or_default();
+        format!("this replica has not started yet, and serves no pod. It waits for {what}.{cause}")
+    };
+    if let Ok(socket) = Socket::bind(&config.raft_dir).await {
+        socket.refuse_all(why).await;
+    }
+    std::future::pending().await
 }
 
 /// The controller also works without the socket.
@@ -130,6 +146,7 @@ impl Replica {
             bound_to_pod: self.bound_to_pod,
         };
         let waiting = sampling::waiting(&self.state);
+        let validity = self.certificate.as_ref().and_then(ClusterIdentity::validity);
         let empty = Status {
             version: env!("CARGO_PKG_VERSION").to_owned(),
             node: self.node.clone(),
@@ -141,7 +158,8 @@ impl Replica {
             leader: None,
             log: Log::default(),
             members: Vec::new(),
-            vault: self.explainer.vault().map(|problem| problem.to_string()),
+            vault: self.explainer.vault.problem().map(|problem| problem.to_string()),
+            certificate: validity.and_then(|validity| expired_certificate(validity, self.state.clock.now())),
             watch: self.state.stale(),
             waiting: Waiting {
                 pods: waiting.pods,
@@ -183,6 +201,11 @@ impl Replica {
 
 fn name(names: &Names, pod: &PodUid) -> String {
     names.get(pod).cloned().unwrap_or_else(|| pod.to_string())
+}
+
+fn expired_certificate(validity: Validity, now: Timestamp) -> Option<String> {
+    let expired_ms = now.0.checked_sub(u64::try_from(validity.not_after).ok()?.saturating_mul(1_000))?;
+    Some(format!("it expired {} ago", short_time(expired_ms)))
 }
 
 fn cluster_status(seen: &NodeStatus, names: &Names, empty: Status) -> Status {

@@ -12,6 +12,7 @@ use tokio_util::sync::CancellationToken;
 use self::authentication::Authentication;
 use super::error::Error;
 use crate::metrics::Metrics;
+use config::Config;
 use delivery::explain::Queries;
 use delivery::ports::Leadership;
 use delivery::reports::warn_starting_pods;
@@ -23,6 +24,7 @@ use kubernetes::not_injected::NotInjectedPods;
 pub(super) struct Deliveries {
     ports: Ports,
     limits: Limits,
+    ignores_missing_label: bool,
     metrics: Arc<Metrics>,
     queries: Queries,
     authentication: Authentication,
@@ -34,13 +36,23 @@ pub(super) struct Deliveries {
 impl Deliveries {
     pub(super) fn new(
         ports: Ports,
-        limits: Limits,
+        config: &Config,
         metrics: Arc<Metrics>,
         queries: Queries,
         authentication: Authentication,
         not_injected: NotInjectedPods,
     ) -> Self {
-        Self { ports, limits, metrics, queries, authentication, not_injected, tasks: JoinSet::new(), current: None }
+        Self {
+            ports,
+            limits: config.limits,
+            ignores_missing_label: config.kubernetes.ignore_missing_label,
+            metrics,
+            queries,
+            authentication,
+            not_injected,
+            tasks: JoinSet::new(),
+            current: None,
+        }
     }
 
     pub(super) fn begin(&mut self, leadership: Leadership) {
@@ -48,6 +60,7 @@ impl Deliveries {
         self.current = Some(leadership.ended.clone());
         let ports = self.ports.clone();
         let limits = self.limits;
+        let ignores_missing_label = self.ignores_missing_label;
         let metrics = self.metrics.clone();
         let queries = self.queries.open();
         let Authentication { calls, reports, restarts, ca, .. } = self.authentication.clone();
@@ -62,8 +75,9 @@ impl Deliveries {
                 }
             };
             let report = not_injected.report(&*ports.recorder, |count| metrics.set_not_injected_pods(count));
+            let warn = warn_starting_pods(&ports, ignores_missing_label);
             let while_leading = async {
-                ended.run_until_cancelled(Box::pin(join3(publish_cas, report, warn_starting_pods(&ports)))).await;
+                ended.run_until_cancelled(Box::pin(join3(publish_cas, report, warn))).await;
                 metrics.set_not_injected_pods(0);
                 metrics.leadership_changed();
             };

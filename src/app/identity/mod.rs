@@ -219,6 +219,7 @@ async fn first_certificate(
             Ok(issued) => match ClusterIdentity::from_vault(scope, &issued, clock.now()) {
                 Ok(identity) => {
                     metrics.certificate_renewed(false);
+                    startup.set_waits_for("its storage and the API server");
                     return (issued, identity);
                 }
                 // An operator must change the role. Retry rarely, because Vault stores each certificate until it

@@ -1,5 +1,5 @@
-//! Asks the running controller whether it can use Vault. It has its own token and connections, so it may fail where
-//! `check` succeeds.
+//! Asks the running controller whether it can use Vault. It has its own token, certificate and connections, so it may
+//! fail where `check` succeeds.
 
 use std::path::Path;
 use std::time::Duration;
@@ -13,10 +13,15 @@ use domain::findings::{Finding, Group, Level};
 const STATUS_LIMIT: Duration = Duration::from_secs(5);
 
 /// There is no finding if no controller answers at `raft_dir`: `check` also runs before the first start.
-pub(super) async fn vault_errors(raft_dir: &Path) -> Vec<Finding> {
+pub(super) async fn errors(raft_dir: &Path) -> Vec<Finding> {
     let Ok(Ok(Answer::Status(status))) = timeout(STATUS_LIMIT, socket::ask(raft_dir, &Request::Status)).await else {
         return Vec::new();
     };
+    let expired = |problem| {
+        Finding::new(Group::Vault, Level::Error, problem)
+            .remedy("the controller's log says why it has no new one; if raft.tls names files, renew them")
+    };
+    let mut findings: Vec<Finding> = status.certificate_problems().map(expired).collect();
     let of_leader = status.leader_status.and_then(|leader| leader.vault);
     let finding = |(replica, cause): (&str, Option<String>)| {
         let finding = Finding::new(Group::Vault, Level::Error, format!("{replica} cannot use Vault: {}", cause?));
@@ -25,5 +30,7 @@ pub(super) async fn vault_errors(raft_dir: &Path) -> Vec<Finding> {
                 .remedy("it tries again every 10 s; if this lasts, check each node of Vault, and the controller's log"),
         )
     };
-    [("the running controller", status.vault), ("the leader", of_leader)].into_iter().filter_map(finding).collect()
+    findings
+        .extend([("the running controller", status.vault), ("the leader", of_leader)].into_iter().filter_map(finding));
+    findings
 }

@@ -18,7 +18,6 @@ use domain::ids::{InstanceKey, PodUid, Timestamp};
 use domain::ledger::Entry;
 use domain::permissions::ca_config_map;
 use domain::pod_name::PodName;
-use domain::problem::Problem;
 use kubernetes::ca::CaWriter;
 use kubernetes::client::Client;
 use kubernetes::events::{PastEvent, PastEventsError, past_events};
@@ -48,14 +47,6 @@ pub(crate) struct Explainer {
 }
 
 impl Explainer {
-    /// `None` while Vault can be used.
-    pub(crate) fn vault(&self) -> Option<Problem> {
-        match &*self.vault.state().borrow() {
-            vault::State::Usable => None,
-            vault::State::Starting(cause) | vault::State::Unavailable(cause) => Some(cause.clone()),
-        }
-    }
-
     /// `pod_of` returns the name of a replica's pod.
     pub(crate) async fn explain(&self, name: &PodName, pod_of: impl Fn(&PodUid) -> String) -> Explanation {
         let config_map = ca_config_map(&self.ca_writer.service);
@@ -92,7 +83,7 @@ impl Explainer {
             },
             ledger: &ledger,
             replica: self.replica(pod_of),
-            vault: self.vault(),
+            vault: self.vault.problem(),
             // Report errors that do not affect readiness yet, because they already explain a missing pod.
             watch: self
                 .watch

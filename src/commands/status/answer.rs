@@ -34,6 +34,9 @@ pub(crate) struct Status {
     /// `None` while this replica can use Vault.
     #[serde(default)]
     pub(crate) vault: Option<String>,
+    /// This says why pods and peers refuse the certificate in use.
+    #[serde(default)]
+    pub(crate) certificate: Option<String>,
     /// `None` while the watch on pods is up to date.
     #[serde(default)]
     pub(crate) watch: Option<String>,
@@ -172,8 +175,17 @@ impl Status {
                  {SEVERAL_CLUSTERS_REMEDY}"
             ));
         }
+        problems.extend(self.certificate_problems());
         problems.extend(self.delivery_problems());
         problems
+    }
+
+    pub(crate) fn certificate_problems(&self) -> impl Iterator<Item = String> {
+        [("this replica", Some(self)), ("the leader", self.leader_status.as_deref())].into_iter().filter_map(
+            |(name, status)| {
+                Some(format!("pods and peers refuse the certificate of {name}: {}", status?.certificate.as_ref()?))
+            },
+        )
     }
 
     /// Problems that keep pods waiting although the replicas work.

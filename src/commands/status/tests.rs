@@ -40,6 +40,7 @@ pub(crate) fn healthy() -> Status {
         forming: None,
         identity: "a key derived from vault.token".to_owned(),
         another_cluster_met_ms: None,
+        certificate: None,
         leader_status: None,
         leader_error: None,
     }

@@ -33,9 +33,9 @@ pub(super) const ALLOWED: &[Allowed] = &[
         kind: Kind::CorrectedResult,
         what: "a pod that mounts `subPath: token` gets the token in place of a directory",
         covers: |one| {
-            let was_directory = one.old.as_ref().is_some_and(|old| old.ends_with(DIRECTORY));
+            let was_missing = one.old.as_ref().is_none_or(|old| old.ends_with(DIRECTORY));
             let is_token = one.new.as_deref() == Some("644 <valid token>");
-            one.workload.has_text(TOKEN_AT_HOME) && was_directory && is_token
+            one.workload.has_text(TOKEN_AT_HOME) && was_missing && is_token
         },
     },
     Allowed {

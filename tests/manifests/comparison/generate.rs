@@ -137,7 +137,7 @@ impl<'a> Generator<'a> {
         let has_secrets = self.chance(0.7);
         self.add_label();
         for (name, values) in OPTIONS {
-            self.maybe_annotate(0.06, name, values);
+            self.maybe_annotate(0.04, name, values);
         }
         if has_secrets {
             self.add_secret_annotations();
@@ -175,7 +175,7 @@ impl<'a> Generator<'a> {
         };
         let share = if self.workload.kind == "Pod" { 0.2 } else { 0.7 };
         let reacts = has_secrets && self.maybe_annotate(share, "on-change", reactions);
-        let has_readiness = self.maybe_annotate(share, "readiness", &["true"]);
+        let has_readiness = self.maybe_annotate(if reacts { share } else { 0.15 }, "readiness", &["true"]);
         let has_sidecar = reacts || has_readiness || self.maybe_annotate(0.3, "keep", &["true"]);
         if has_sidecar {
             self.maybe_annotate(0.8, "refresh-interval", &["10s"]);
@@ -238,11 +238,16 @@ impl<'a> Generator<'a> {
         if has_secrets {
             push(&mut container["env"], json!({"name": "VALUE", "value": self.pick(&REFERENCES)}));
         }
-        if has_secrets && self.chance(0.5) {
+        if has_secrets && self.chance(0.7) {
             push(&mut container["env"], json!({"name": "DATABASE_USER", "value": USER}));
         }
-        if self.chance(0.3) {
-            let places = [("/credentials", ""), (TOKEN_AT_HOME, "token"), ("/etc/vault-ca.crt", "ca.crt")];
+        if self.chance(if has_secrets { 0.15 } else { 0.5 }) {
+            let places = [
+                ("/credentials", ""),
+                (TOKEN_AT_HOME, "token"),
+                (TOKEN_AT_HOME, "token"),
+                ("/etc/vault-ca.crt", "ca.crt"),
+            ];
             self.mount_ours(&mut container, "vault-credentials", &places);
         }
         if self.workload.option("secret-files").is_some() && self.chance(0.3) {

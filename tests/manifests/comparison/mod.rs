@@ -166,6 +166,7 @@ async fn settled(installation: &Installation, quiet: Duration) -> Result<Views> 
         let views = view::of_all(installation).await?;
         let changed: Vec<&String> = views.keys().filter(|name| last.get(*name) != views.get(*name)).collect();
         if changed.is_empty() && changed_at.elapsed() >= quiet {
+            println!("The pods have settled after {} s.", (changed_at - begin).as_secs());
             return Ok(views);
         }
         if !changed.is_empty() {

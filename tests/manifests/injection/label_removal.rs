@@ -7,11 +7,12 @@ use testbed::{Testbed, poll_until};
 use super::{PREFIX, Release, create_namespace, from_secret, pod, with_env, with_release};
 use crate::helpers::LIMIT;
 
+const ONLY_THIS_POLICY: &str = "--set=injection.missingLabel=ignore";
 const IGNORE: (&str, &str) = ("unresolved-references", "ignore");
 const RESOLVE: (&str, &str) = ("resolve", "configmap/other, Secret/db");
 
 pub(super) async fn guarded(bed: &Testbed) -> Result<()> {
-    with_release(bed, "removal", &[], async |release| {
+    with_release(bed, "removal", &[ONLY_THIS_POLICY], async |release| {
         let labelled = pod(&[], with_env(&[("A", "vault:secret/a#k")]));
         let removal = async |namespace, kind| update(bed, namespace, kind, &labelled, &unlabelled(&labelled)).await;
         let wait_for = async |start: &str| {
@@ -25,7 +26,7 @@ pub(super) async fn guarded(bed: &Testbed) -> Result<()> {
         }
         create_namespace(bed, "unwatched").await?;
         ensure!(removal("unwatched", "Deployment").await? == "passed");
-        Release::apply(bed, "removal", &["--set=injection.labelRemoval=refuse"]).await?;
+        Release::apply(bed, "removal", &[ONLY_THIS_POLICY, "--set=injection.labelRemoval=refuse"]).await?;
         wait_for("refused").await?;
         for (old, new, words) in updates(&labelled) {
             let result = update(bed, &release.namespace, "Deployment", &old, &new).await?;
@@ -46,6 +47,8 @@ fn updates(labelled: &Value) -> Vec<(Value, Value, &'static str)> {
     let ignoring = pod(&[IGNORE], labelled["spec"].clone());
     let mut on_purpose = unlabelled(labelled);
     on_purpose["workloadAnnotations"] = ignoring["metadata"]["annotations"].clone();
+    let mut before_undo = labelled.clone();
+    before_undo["workloadAnnotations"] = on_purpose["workloadAnnotations"].clone();
     // The search for so many objects exceeds the policy's budget.
     let names = format!("{}secret/db", "secret/a,".repeat(5_000));
     let mut huge = env_from.clone();
@@ -58,6 +61,8 @@ fn updates(labelled: &Value) -> Vec<(Value, Value, &'static str)> {
         (labelled.clone(), plain(&with_env(&[("A", "a${vault:a/b#k}")])), "still has references"),
         (labelled.clone(), unlabelled(&pod(&[("secret-files", "a=a/b#k")], json!({}))), "still has references"),
         (labelled.clone(), on_purpose, "passed"),
+        (before_undo, unlabelled(labelled), "passed"),
+        (labelled.clone(), unlabelled(&pod(&[("literal-env", "true")], labelled["spec"].clone())), "passed"),
         (labelled.clone(), unlabelled(&ignoring), "passed"),
         (ignoring.clone(), unlabelled(&ignoring), "refused"),
         (pod(&[("secret-env", "A=a/b#k")], env_from.clone()), plain(&env_from), "the same envFrom"),
@@ -76,13 +81,13 @@ fn updates(labelled: &Value) -> Vec<(Value, Value, &'static str)> {
     all
 }
 
-fn unlabelled(pod: &Value) -> Value {
+pub(super) fn unlabelled(pod: &Value) -> Value {
     let mut pod = pod.clone();
     pod["metadata"]["labels"] = json!({});
     pod
 }
 
-fn workload(kind: &str, pod: &Value) -> Value {
+pub(super) fn workload(kind: &str, pod: &Value) -> Value {
     let mut template = json!({"metadata": pod["metadata"], "spec": pod["spec"]});
     template["metadata"]["labels"]["app"] = json!("web");
     let (version, spec) = if kind == "CronJob" {
@@ -103,6 +108,10 @@ async fn update(bed: &Testbed, namespace: &str, kind: &str, old: &Value, new: &V
     let request = http::Request::put(format!("{list}/web")).header("content-type", "application/json");
     let response = bed.client().send(request.body(serde_json::to_vec(&workload(kind, new))?.into())?).await?;
     bed.client().request_text(http::Request::delete(format!("{list}/web")).body(Vec::new())?).await?;
+    outcome(response).await
+}
+
+pub(super) async fn outcome(response: http::Response<kube::client::Body>) -> Result<String> {
     if !response.status().is_success() {
         return Ok(format!("refused: {}", String::from_utf8_lossy(&response.into_body().collect_bytes().await?)));
     }

@@ -8,8 +8,10 @@ mod environment;
 mod golden;
 mod installations;
 mod label_removal;
+mod missing_label;
 mod objects;
 mod other_policies;
+mod outside_text;
 mod pods;
 mod random;
 mod refusals;
@@ -37,6 +39,9 @@ cases! {
     ApiServer: injection_leaves_validation_after_uninstall = installations::reinstalled,
     ApiServer: injection_completes_pods_with_vault_role = service_account::completed,
     ApiServer: injection_guards_the_label_of_a_workload = label_removal::guarded,
+    ApiServer: injection_warns_of_a_missing_label = missing_label::warned,
+    ApiServer: injection_leaves_outside_text_alone = outside_text::stays_text,
+    NoServer: injection_warns_only_beside_a_policy = missing_label::rendering,
     ApiServer: injection_agrees_with_lint_on_random_pods = golden::random_pods,
     ApiServer: released_policies_upgrade_and_roll_back = upgrade::policies,
     NoServer: injection_agrees_with_lint = golden::agree_with_lint,

@@ -46,7 +46,10 @@ pub(super) fn same_objects() -> Result<()> {
     ] {
         let command = policies(documents(&printed(&[flags, &["--namespace=vault"]].concat())?)?);
         // Only the chart has that policy.
-        let chart = policies(rendered("vault", &[values, &["--set=injection.labelRemoval=ignore"]].concat())?);
+        let chart = policies(rendered(
+            "vault",
+            &[values, &["--set=injection.labelRemoval=ignore,injection.missingLabel=ignore"]].concat(),
+        )?);
         ensure!(command.len() == count && chart.len() == count, "{flags:?}: {} and {}", command.len(), chart.len());
         for (command, chart) in command.iter().zip(&chart) {
             ensure!(command == chart, "{flags:?}: the chart makes {chart}\n\nnot {command}");
@@ -90,6 +93,7 @@ pub(super) fn defaults() -> Result<()> {
         "env",
         "unresolvedReferences",
         "labelRemoval",
+        "missingLabel",
     ];
     let absent = format!("--set={}", keys.map(|key| format!("injection.{key}=null")).join(","));
     let enabled = [ENABLED, "--set=injection.apiVersion=v1"];

@@ -6,6 +6,7 @@ mod database;
 mod guard;
 mod leak;
 mod rollouts;
+mod warnings;
 mod workloads;
 
 use anyhow::Result;
@@ -22,6 +23,7 @@ cases! {
     Cluster: rotation_restarts_each_kind_or_says_why_not = workloads::kinds,
     Cluster: rotation_restarts_containers_in_place = containers::recover,
     Cluster: rotation_replaces_a_leaked_secret_at_once = leak::recipe,
+    Cluster: pods_with_doubtful_values_get_events = warnings::events,
     ApiServer: rotation_model_has_the_real_rollouts = rollouts::are_as_in_the_model,
     ApiServer: rotation_may_change_only_the_timestamp = guard::holds,
 }

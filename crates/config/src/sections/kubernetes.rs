@@ -21,6 +21,8 @@ pub struct Kubernetes {
     pub service: String,
     /// `kubernetes.caConfigMapLabels`: more labels for the ConfigMaps with the controller's CA.
     pub ca_config_map_labels: BTreeMap<String, String>,
+    /// `kubernetes.ignoreMissingLabel`: an unlabelled pod with a reference gets no Event.
+    pub ignore_missing_label: bool,
 }
 
 pub(crate) fn read(section: &Section<'_>, cx: &mut Context<'_>) -> Option<Kubernetes> {
@@ -28,11 +30,13 @@ pub(crate) fn read(section: &Section<'_>, cx: &mut Context<'_>) -> Option<Kubern
     let service_namespace = label(section, "serviceNamespace", "the namespace of the controller's service", cx);
     let service = label(section, "service", "the name of the controller's service", cx);
     let ca_config_map_labels = labels(section, "caConfigMapLabels", cx);
+    let ignore_missing_label = section.flag("ignoreMissingLabel", cx);
     Some(Kubernetes {
         watch_namespace: watch_namespace?,
         service_namespace: service_namespace?,
         service: service?,
         ca_config_map_labels,
+        ignore_missing_label,
     })
 }
 

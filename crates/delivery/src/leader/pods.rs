@@ -218,6 +218,7 @@ impl Pods {
                 ips: Vec::new(),
                 login: None,
                 has_keep: false,
+                runs_to_completion: false,
                 oversight: None,
                 role_request: None,
             };

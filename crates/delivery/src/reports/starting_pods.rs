@@ -11,15 +11,17 @@ use crate::ports::PodEvent;
 use domain::announcement::Announcement;
 use domain::ids::{PodUid, Timestamp};
 use domain::limits::{Bucket, Rate};
-use domain::pod::Pod;
+use domain::pod::{Oversight, Pod};
 
 /// A burst of such pods must leave room for the Events of their deliveries. More pods get no warning.
 const RATE: Rate = Rate::per_second(2);
 const BURST: u64 = 100;
 
-/// Never returns.
-pub async fn warn_starting_pods(ports: &Ports) {
+/// Never returns. With `ignores_missing_label`, the references in unlabelled pods are for another program.
+pub async fn warn_starting_pods(ports: &Ports, ignores_missing_label: bool) {
     let mut bucket = Bucket::with_burst(RATE, BURST, ports.clock.now().0);
+    // The pods of bank-vaults must not use up the warnings for ours.
+    let mut unlabelled_bucket = Bucket::with_burst(RATE, BURST, ports.clock.now().0);
     let mut announced: HashMap<PodUid, Vec<Announcement>> = HashMap::new();
     let mut events = ports.feed.events();
     while let Some(event) = events.next().await {
@@ -32,6 +34,11 @@ pub async fn warn_starting_pods(ports: &Ports) {
         };
         let now = ports.clock.now();
         let earlier = announced.remove(&pod.reference.uid).unwrap_or_default();
+        let lacks_label = matches!(pod.oversight, Some(Oversight::ReferenceWithoutLabel(_)));
+        if lacks_label && ignores_missing_label {
+            continue;
+        }
+        let bucket = if lacks_label { &mut unlabelled_bucket } else { &mut bucket };
         let current = warnings(pod, now);
         for warning in &current {
             // The time until an expiry differs each time.
@@ -58,9 +65,13 @@ fn warnings(pod: &Pod, now: Timestamp) -> Vec<Announcement> {
     }
     if let Some(seconds) = wire::report::parse_expiry(message)
         && !pod.has_keep
-        && !pod.phase.is_final()
     {
-        warnings.push(Announcement::SecretNotRenewed(Timestamp(seconds.saturating_mul(1_000)).since(now)));
+        let left = Timestamp(seconds.saturating_mul(1_000)).since(now);
+        if pod.runs_to_completion {
+            warnings.push(Announcement::SecretOutlivesJob(left));
+        } else if !pod.phase.is_final() {
+            warnings.push(Announcement::SecretNotRenewed(left));
+        }
     }
     warnings
 }

@@ -21,6 +21,7 @@ pub(crate) fn pod(name: &str, address: &str) -> Pod {
         ips: vec![address.parse().unwrap()],
         login: None,
         has_keep: false,
+        runs_to_completion: false,
         oversight: None,
         role_request: Some(RoleRequest {
             role: Some("sample-app".into()),

@@ -73,7 +73,7 @@ struct Announced {
     expiry: bool,
     obstacle: Option<Obstacle>,
     edit_refused: bool,
-    not_encoded: bool,
+    warnings: Vec<Warning>,
     rolled_back: bool,
 }
 
@@ -310,9 +310,12 @@ impl Entry {
             self.announced.edit_refused = true;
             return Some(Announcement::EditRefused);
         }
-        if self.report.not_encoded && !self.announced.not_encoded {
-            self.announced.not_encoded = true;
-            return Some(Announcement::FromPod(Warning::NotEncoded, "a file, which the log of keep names,".to_owned()));
+        let is_new =
+            |warning: &Warning| self.report.has_warning(*warning) && !self.announced.warnings.contains(warning);
+        if let Some(warning) = Warning::ALL.iter().copied().find(is_new) {
+            self.announced.warnings.push(warning);
+            let place = if warning == Warning::NullValue { "a key" } else { "a file" };
+            return Some(Announcement::FromPod(warning, format!("{place}, which the log of keep names,")));
         }
         if self.announced.expiry {
             return None;

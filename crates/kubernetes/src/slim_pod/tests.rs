@@ -101,6 +101,25 @@ fn keep_is_the_last_word_of_a_container() {
 }
 
 #[test]
+fn reference_in_an_unlabelled_pod_is_an_oversight() {
+    for (annotations, value, is_oversight) in [
+        (json!(null), "vault:kv/a#k", true),
+        (json!({"a": "b"}), "postgres://${vault:kv/a#k}@db", true),
+        (json!(null), "vault:8200/ui", false),
+        (json!(null), "vault: fix auth/jwt (#412)", false),
+        (json!(null), "$${vault:kv/a#k}", false),
+        (json!({"pod.boostport.com/vault-literal-env": "true"}), "vault:kv/a#k", false),
+        (json!({"pod.boostport.com/vault-unresolved-references": "ignore"}), "vault:kv/a#k", false),
+    ] {
+        let mut object = mk_pod(&json!({}));
+        object["metadata"]["annotations"] = annotations;
+        object["spec"]["containers"][0]["env"] = json!([{"name": "EMPTY"}, {"name": "A", "value": value}]);
+        let expected = is_oversight.then(|| Oversight::ReferenceWithoutLabel("app".into()));
+        assert_eq!(read(object).oversight, expected, "{value}");
+    }
+}
+
+#[test]
 fn oversight_is_seen_in_metadata_and_arguments() {
     let resolve = json!({"pod.boostport.com/vault-resolve": "secret/a"});
     let ignore = json!({"pod.boostport.com/vault-unresolved-references": "ignore"});

@@ -5,7 +5,7 @@ use std::collections::{BTreeSet, HashMap};
 use references::Source;
 use references::line::{self, Line, REFERENCES_MAX};
 use references::text::{Position, is_kept_ciphertext};
-use references::variable::{has_refused_notation, is_valid_name};
+use references::variable::{has_refused_notation, is_plain_sentence, is_valid_name};
 
 use super::keys::Keys;
 use super::secret_env::{EnvLine, SecretEnv};
@@ -180,6 +180,9 @@ impl<'a, 'r> PodCheck<'a, 'r> {
         for variable in variables {
             let name = variable.text_at(&["name"]).unwrap_or_default();
             let value = variable.text_at(&["value"]).unwrap_or_default();
+            if self.pod.option("literal-env") == Some("true") || is_plain_sentence(value) {
+                continue;
+            }
             let found = search(value);
             if found.is_empty() && !has_refused_notation(value) && !is_kept_ciphertext(value) {
                 continue;

@@ -53,15 +53,19 @@
   # For each container, the variables with "vault:" in them. A pod has few, so the longer patterns cost little.
   #
   # All that resembles a reference counts as one, so that a malformed one does not become a password: it has "#", or it
-  # has "/" and is not an address. validating.yaml has the same rule.
+  # has "/" and is not an address. After "vault: ", more than a path, a key and options is a sentence. validating.yaml
+  # and crates/references/src/variable.rs have the same rules. Only a line of vault-secret-env has a `number`.
   - name: candidates
     expression: |-
-      variables.containers.map(c, c.env.transformList(j, e, has(e.value) && e.value.matches('(?i)vault:'), {
+      variables.containers.map(c, c.env.transformList(j, e,
+          has(e.value) && e.value.matches('(?i)vault:') && (!variables.hasLiteralEnv || has(e.number)), {
         'index': dyn(string(j)),
         'name': dyn(e.name),
         'value': dyn(e.value),
         'kind': dyn(
           !e.value.matches(r'(?i)^\s*(vault:|(["\x27]|>>)vault:.*#)') ? 'text'
+          : e.value.matches(r'^[^:]*:\s') && !has(e.number) && !e.value.matches(
+            r'^[^:]*:\s+([^\s#]\S*|[^\s#]*/[^\s#]*\s*#\s*[A-Za-z_]\S*)(\s+(en|de)code=\S*)*\s*$') ? 'text'
           : e.value.matches(r'^[^:]*:([^:][^#]*)?#|^vault:login$') ? 'reference'
           : e.value.matches(r'^vault:v[0-9]+:[A-Za-z0-9+=]{20,}\s*$') ? 'ciphertext'
           : e.value.matches('^[^:]*::') ? 'escaped'

@@ -10,7 +10,7 @@
   # The variables with a reference that a chart has passed through urlquery.
   - name: encodedVariables
     expression: |-
-      variables.unresolved == 'ignore' ? '' : variables.containers.map(c, c.env.map(e,
+      variables.unresolved == 'ignore' || variables.hasLiteralEnv ? '' : variables.containers.map(c, c.env.map(e,
         has(e.value) && e.value.contains('vault%3A') && e.value.matches(r'vault%3A[A-Za-z_][\w.~%-]*%2F[\w.~%-]*%23\w'),
         c.name + '/' + e.name).join(', ')).filter(names, names != '').join(', ')
   # For each volume, its sources. `object` is empty for a token or the downward API. Unlike other lists, `sources` can

@@ -74,11 +74,17 @@
       variables.credentials == 'none' && !variables.keep && !('discard-token' in variables.options) &&
         !variables.containers.exists(c, c.mounts.exists(m, m.name == 'vault-credentials'))
   # A container with a writable mount may create the file `token` itself, and cannot replace that of another user.
-  - name: hasBareToken
+  # If each such mount has `subPath: token`, none can create the file, and each would get a directory without ours.
+  - name: tokenWriters
     expression: |-
-      variables.credentials == 'token' && (has(variables.options.credentials) || variables.ownContainers.all(c,
-        c.?image.orValue('').matches('(^|/)(vault|vault-enterprise|openbao|consul-template)([:@]|$)') ||
-        c.?volumeMounts.orValue([]).all(m, m.name != 'vault-credentials' || m.?readOnly.orValue(false))))
+      variables.credentials != 'token' || has(variables.options.credentials) || variables.containers.all(c, c.mounts.all(m,
+          m.name != 'vault-credentials' || m.?readOnly.orValue(false) || m.?subPath.orValue('') == 'token')) ? [] :
+        variables.ownContainers.map(c,
+          !c.?image.orValue('').matches('(^|/)(vault|vault-enterprise|openbao|consul-template)([:@]|$)') &&
+            c.?volumeMounts.orValue([]).exists(m, m.name == 'vault-credentials' && !m.?readOnly.orValue(false)),
+          c.?name.orValue(''))
+  - name: hasBareToken
+    expression: variables.credentials == 'token' && size(variables.tokenWriters) == 0
   # The init container warns of the first item of these two lists.
   - name: ciphertexts
     expression: |-
@@ -118,6 +124,7 @@
         ['UNWRAP_SECRET', variables.credentials == 'wrapped-secret-id' ? 'false' : ''],
         ['DISCARD_TOKEN', variables.discardToken ? 'true' : ''],
         ['BARE_TOKEN', variables.hasBareToken ? 'true' : ''],
+        ['TOKEN_FILE_CONFLICT', string(variables.tokenWriters[?0].orValue(''))],
         ['REVOKE_UNUSED_TOKEN', variables.hidesToken ? 'true' : ''],
         ['SECRET_REFRESH_INTERVAL', string(variables.options[?'refresh-interval'].orValue(''))],
         ['ON_CHANGE', variables.onChange.replace('$', '$$')],
@@ -203,6 +210,11 @@
           (variables.hasEnvVolume ? [dyn({'name': 'vault-env', 'mountPath': '/vault/env'})] : []) +
           variables.objectMounts)
       }
+  # A StatefulSet with OrderedReady replaces no pod while one is unready, and only a new pod gets new variables.
+  - name: readinessOptions
+    expression: |-
+      variables.onChange == 'restart' && object.metadata.?ownerReferences.orValue([]).exists(owner,
+        owner.?apiVersion.orValue('') == 'apps/v1' && owner.?kind.orValue('') == 'StatefulSet') ? [] : ['--variables']
   - name: initContainers
     expression: |-
       (
@@ -212,7 +224,7 @@
           'args': dyn(['keep']),
           'restartPolicy': dyn('Always'),
           ?'readinessProbe': !variables.hasReadiness ? optional.none() : optional.of(dyn({
-            'exec': dyn({'command': ['/kubernetes-vault-init', 'ready', '--variables']}),
+            'exec': dyn({'command': ['/kubernetes-vault-init', 'ready'] + variables.readinessOptions}),
             'periodSeconds': dyn(5),
             'timeoutSeconds': dyn(5)
           })),

@@ -14,7 +14,9 @@ use crate::options::Login;
 use crate::session::{Session, lookup_self};
 use crate::transport::client::{Client, REQUEST_TIMEOUT};
 use domain::backoff::{self, Backoff};
+use domain::ids::Timestamp;
 use domain::vault_error::VaultError;
+use util::clock::{Clock as _, SystemClock};
 
 /// How often the token file is read: mounted secrets change by a swapped symlink, which file watches miss.
 const FILE_POLL_INTERVAL: Duration = Duration::from_secs(30);
@@ -36,6 +38,9 @@ const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
 /// The part of the TTL over which replicas spread their next logins, if they logged in together.
 const JITTER: f64 = 0.1;
 
+/// If the wall clock gains more than this on the monotonic clock, the machine has slept. Less may be a step of NTP.
+const SLEEP_MIN: Duration = Duration::from_secs(2);
+
 /// The tries of one renewal or login.
 #[derive(Clone, Copy)]
 struct Series {
@@ -53,6 +58,7 @@ pub(crate) struct TokenRenewer<'a> {
     file_due: Instant,
     probe_due: Instant,
     last_probe: Instant,
+    last_clocks: (Instant, Timestamp),
     to_revoke: Vec<(Instant, Token)>,
 }
 
@@ -69,6 +75,7 @@ impl<'a> TokenRenewer<'a> {
             file_due: now + FILE_POLL_INTERVAL,
             probe_due: now + PROBE_WHILE_UNAVAILABLE.initial,
             last_probe: now,
+            last_clocks: (now, SystemClock.now()),
             to_revoke: Vec::new(),
         };
         renewer.adopt(token);
@@ -104,6 +111,7 @@ impl<'a> TokenRenewer<'a> {
 
     async fn work(&mut self) {
         let now = Instant::now();
+        self.catch_up_after_sleep(now);
         // The CAs that verify Vault may have changed.
         if let Some(client) = self.session.client() {
             self.client = client;
@@ -127,6 +135,15 @@ impl<'a> TokenRenewer<'a> {
         while let Some(index) = self.to_revoke.iter().position(|(at, _)| *at <= now) {
             login::revoke(&self.client, &self.to_revoke[index].1).await;
             self.to_revoke.swap_remove(index);
+        }
+    }
+
+    /// The schedule counts only the time awake. After a sleep, only Vault knows how long the token has left.
+    fn catch_up_after_sleep(&mut self, now: Instant) {
+        let wall_clock = SystemClock.now();
+        let (earlier, earlier_wall_clock) = std::mem::replace(&mut self.last_clocks, (now, wall_clock));
+        if wall_clock.since(earlier_wall_clock) > now - earlier + SLEEP_MIN {
+            self.next.0 = now;
         }
     }
 

@@ -1,6 +1,6 @@
 //! These tests run in real time, since a paused clock does not work with sockets.
 
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 
 use parking_lot::Mutex;
 
@@ -251,5 +251,28 @@ async fn sealed_vault_is_no_refusal_of_cas() {
     tokio::select! {
         () = follow => unreachable!("it runs forever"),
         () = rig.until(|rig| rig.fake.count("/v1/pki/ca/pem") >= 2) => {}
+    }
+}
+
+#[tokio::test]
+async fn renewal_follows_the_wall_clock_after_a_sleep() {
+    let rig = rig(|seen| (seen.path == ISSUE).then(|| issued(3600))).await;
+    let slept = AtomicU64::new(0);
+    let taken = AtomicUsize::new(0);
+    let never = Notify::new();
+    let now = || NOW + slept.load(Ordering::Relaxed);
+    let renewal = rig.handle.run_certificate_renewal(mk_request(), life(0, 72 * HOUR), &never, now, |_| {
+        taken.fetch_add(1, Ordering::Relaxed);
+        Ok(())
+    });
+    let wake_up = async {
+        slept.store(72 * 3600, Ordering::Relaxed);
+        rig.until(|_| taken.load(Ordering::Relaxed) == 1).await;
+    };
+    // The renewal must plan its wait before the sleep.
+    tokio::select! {
+        biased;
+        () = renewal => unreachable!("it runs forever"),
+        () = wake_up => {}
     }
 }

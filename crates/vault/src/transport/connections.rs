@@ -2,11 +2,15 @@
 //!
 //! reqwest cannot close one connection of its pool. So each connection has its own `reqwest::Client`.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use reqwest::redirect::Policy;
 use tokio::time::Instant;
+use wire::addresses::FailedAddresses;
+
+use super::resolver::Resolver;
 
 /// Includes TLS. Vault is near, and a second try helps a waiting pod more than a long one.
 pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
@@ -22,17 +26,19 @@ pub(super) struct Connections {
     proxy: Option<reqwest::Proxy>,
     /// The one that was used last is at the end.
     idle: Mutex<Vec<Connection>>,
+    failed: Arc<FailedAddresses>,
 }
 
 pub(super) struct Connection {
     pub(super) http: reqwest::Client,
+    resolver: Resolver,
     last_worked: Option<Instant>,
 }
 
 impl Connections {
     /// Fails if reqwest does not accept the settings.
     pub(super) fn new(tls: rustls::ClientConfig, proxy: Option<reqwest::Proxy>) -> reqwest::Result<Self> {
-        let connections = Self { tls, proxy, idle: Mutex::default() };
+        let connections = Self { tls, proxy, idle: Mutex::default(), failed: Arc::default() };
         connections.take()?;
         Ok(connections)
     }
@@ -42,7 +48,9 @@ impl Connections {
         if let Some(connection) = self.take_idle() {
             return Ok(connection);
         }
+        let resolver = Resolver::new(Arc::clone(&self.failed));
         let mut builder = reqwest::Client::builder()
+            .dns_resolver(resolver.clone())
             .redirect(Policy::none())
             .retry(reqwest::retry::never())
             .referer(false)
@@ -56,7 +64,7 @@ impl Connections {
         if let Some(proxy) = &self.proxy {
             builder = builder.proxy(proxy.clone());
         }
-        Ok(Connection { http: builder.build()?, last_worked: None })
+        Ok(Connection { http: builder.build()?, resolver, last_worked: None })
     }
 
     fn take_idle(&self) -> Option<Connection> {
@@ -67,6 +75,9 @@ impl Connections {
 
     /// Keeps the connection for another request, or closes it.
     pub(super) fn release(&self, connection: Connection, has_worked: bool) {
+        if !has_worked {
+            connection.resolver.on_failure();
+        }
         let mut idle = self.idle.lock();
         if has_worked && idle.len() < MAX_IDLE_CONNECTIONS {
             idle.push(Connection { last_worked: Some(Instant::now()), ..connection });

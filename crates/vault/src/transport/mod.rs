@@ -9,6 +9,7 @@ pub(crate) mod http_status;
 pub(crate) mod no_response;
 pub(crate) mod proxies;
 pub(crate) mod request;
+mod resolver;
 pub(crate) mod response;
 mod retry;
 pub(crate) mod tls;

@@ -10,8 +10,8 @@ use wire::report::Failure;
 use crate::config::OnChange;
 use crate::context::Context;
 use crate::exit::ExitError;
-use crate::files::KNOWN_VERSION;
 use crate::files::directory::read_file;
+use crate::files::state_files::KNOWN_VERSION;
 use crate::log;
 use crate::secrets::write_files::{Comparison, Digest, Volumes};
 

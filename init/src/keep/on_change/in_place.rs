@@ -8,8 +8,8 @@ use super::container_restart::{ContainerRestart, Situation};
 use crate::clock::{self, Clocks};
 use crate::context::Context;
 use crate::exit::{Cause, ExitError};
-use crate::files::TERMINATING;
 use crate::files::restart_mark::{self, Mark};
+use crate::files::state_files::TERMINATING;
 use crate::keep::decisions::Machine;
 use crate::keep::health::Replaced;
 use crate::log;
@@ -92,7 +92,7 @@ impl InPlace {
 
     /// The kubelet would not start `keep` again, and the application's leases would expire while it drains.
     fn is_pod_terminating(&mut self) -> bool {
-        if !self.is_terminating && self.context.config.credentials_path.join(TERMINATING).exists() {
+        if !self.is_terminating && self.context.config.credentials_path.join(TERMINATING).symlink_metadata().is_ok() {
             log::debug("A secret has changed, but the containers do not restart, because the pod is being deleted.");
             self.is_terminating = true;
         }

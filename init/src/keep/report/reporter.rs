@@ -37,14 +37,6 @@ pub(crate) enum ReportAnswer {
     NotSupported,
 }
 
-/// What needs an Event, but must not stop a restart.
-#[derive(Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) struct Warnings {
-    pub(crate) edit_refused: bool,
-    pub(crate) not_encoded: bool,
-    pub(crate) rolled_back: bool,
-}
-
 /// A report without its times, which change each second.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 struct Conditions {
@@ -52,7 +44,7 @@ struct Conditions {
     failure: Option<Failure>,
     expires: bool,
     replaced_expires: bool,
-    warnings: Warnings,
+    warnings: Report,
 }
 
 impl Conditions {
@@ -62,8 +54,8 @@ impl Conditions {
 }
 
 pub(crate) struct Reporter {
-    /// For the next step.
-    pub(crate) warnings: Warnings,
+    /// The next step adds these. They need an Event, but must not stop a restart.
+    pub(crate) warnings: Report,
     health: Health,
     failing_since: Option<Time>,
     /// What holds since the last step.
@@ -83,7 +75,7 @@ pub(crate) struct Reporter {
 impl Reporter {
     pub(crate) fn new(seed: u64) -> Self {
         Self {
-            warnings: Warnings::default(),
+            warnings: Report::default(),
             health: Health::default(),
             failing_since: None,
             current: Conditions::default(),
@@ -174,15 +166,12 @@ impl Reporter {
     fn report(&self, now: Time) -> Report {
         let seconds_until = |at: Time| u32::try_from(at.saturating_sub(now).as_secs()).unwrap_or(u32::MAX);
         let Health { expiry, replaced, .. } = self.health;
-        let mut report = Report::default();
+        let mut report = self.current.warnings;
         report.outdated = self.current.outdated;
         report.failure = self.current.failure;
         report.expires_in = expiry.filter(|_| self.current.expires).map(|expiry| seconds_until(expiry.at));
         report.replaced_expires_in =
             replaced.filter(|_| self.current.replaced_expires).map(|replaced| seconds_until(replaced.expires));
-        report.edit_refused = self.current.warnings.edit_refused;
-        report.not_encoded = self.current.warnings.not_encoded;
-        report.set_rolled_back(self.current.warnings.rolled_back);
         report.recovered = self.accepted.has_trouble() && !self.current.has_trouble();
         report
     }

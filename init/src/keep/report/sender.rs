@@ -7,7 +7,7 @@ use tokio::task::{JoinError, JoinSet};
 use wire::proof::CALL_PORT;
 use wire::report::Report;
 
-use super::reporter::{ReportAnswer, Reporter, Warnings};
+use super::reporter::{ReportAnswer, Reporter};
 use crate::clock::{Clocks, Time};
 use crate::context::Context;
 use crate::controller::identity_volume::IdentityVolume;
@@ -28,7 +28,7 @@ impl ReportSender {
         Self { context, reporter: Reporter::new(seed), requests: JoinSet::new(), has_logged: false }
     }
 
-    pub(crate) fn step(&mut self, health: Health, warnings: Warnings, needs_rollout: bool, now: Time) {
+    pub(crate) fn step(&mut self, health: Health, warnings: Report, needs_rollout: bool, now: Time) {
         if self.context.identity_volume.is_none() {
             return;
         }

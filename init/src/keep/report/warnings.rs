@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
+use wire::report::Report;
 use wire::warning::Warning;
 
-use super::reporter::Warnings;
 use crate::clock::Time;
 use crate::log;
 use crate::secrets::write_files::Volumes;
@@ -14,27 +14,34 @@ const WARN_FOR: Duration = Duration::from_secs(60);
 
 pub(crate) struct ValueWarnings {
     /// The init container or `keep` has already warned of these.
-    fragile_places: Vec<String>,
-    not_encoded_until: Time,
+    in_texts: Vec<(Warning, String)>,
+    /// Each kind is here at most once.
+    reported_until: Vec<(Warning, Time)>,
     rolled_back_until: Time,
 }
 
 impl ValueWarnings {
     pub(crate) fn new(volumes: Option<&Volumes>) -> Self {
         Self {
-            fragile_places: volumes.map(Volumes::fragile_places).unwrap_or_default(),
-            not_encoded_until: Time::ZERO,
+            in_texts: volumes.map(Volumes::text_warnings).unwrap_or_default(),
+            reported_until: Vec::new(),
             rolled_back_until: Time::ZERO,
         }
     }
 
     pub(crate) fn check_encodings(&mut self, volumes: &Volumes, now: Time) {
-        let places = volumes.fragile_places();
-        for place in places.iter().filter(|place| !self.fragile_places.contains(place)) {
-            log::warning(&Warning::NotEncoded.text(place));
-            self.not_encoded_until = now + WARN_FOR;
+        let earlier = std::mem::take(&mut self.in_texts);
+        let current = volumes.text_warnings();
+        for (warning, place) in current.iter().filter(|found| !earlier.contains(found)) {
+            self.add(*warning, place, now);
         }
-        self.fragile_places = places;
+        self.in_texts = current;
+    }
+
+    pub(crate) fn add(&mut self, warning: Warning, place: &str, now: Time) {
+        log::warning(&warning.text(place));
+        self.reported_until.retain(|(other, _)| *other != warning);
+        self.reported_until.push((warning, now + WARN_FOR));
     }
 
     /// Vault has returned an older version of a KV secret than before.
@@ -42,7 +49,14 @@ impl ValueWarnings {
         self.rolled_back_until = now + WARN_FOR;
     }
 
-    pub(crate) fn current(&self, edit_refused: bool, now: Time) -> Warnings {
-        Warnings { edit_refused, not_encoded: now < self.not_encoded_until, rolled_back: now < self.rolled_back_until }
+    /// Returns a report that has only the warnings.
+    pub(crate) fn current(&self, edit_refused: bool, now: Time) -> Report {
+        let mut report = Report::default();
+        report.edit_refused = edit_refused;
+        report.set_rolled_back(now < self.rolled_back_until);
+        for (warning, _) in self.reported_until.iter().filter(|(_, until)| now < *until) {
+            report.add_warning(*warning);
+        }
+        report
     }
 }

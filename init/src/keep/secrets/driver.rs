@@ -1,6 +1,6 @@
 //! Performs the machine's actions for secrets. A value exists only in the task that reads it and writes its files.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use tokio::task::{JoinError, JoinSet};
@@ -10,7 +10,7 @@ use super::state::{LeaseIds, State};
 use crate::clock::Clocks;
 use crate::context::Context;
 use crate::exit::{Cause, ExitError};
-use crate::files::SECRET_STATE;
+use crate::files::state_files::SECRET_STATE;
 use crate::keep::on_change::application::Observation;
 use crate::keep::token::Answer;
 use crate::keep::token::requests::{TokenRequest, classify};
@@ -22,6 +22,7 @@ use crate::secrets::read_vault::values::Values;
 use crate::secrets::read_vault::version::KvVersion;
 use crate::secrets::read_vault::{self, Mounts};
 use crate::secrets::write_files::Volumes;
+use crate::secrets::wrong_values::null_references;
 use crate::vault::VaultError;
 
 /// Vault's errors for a lease that no longer exists, in new and old versions.
@@ -44,6 +45,7 @@ enum Completed {
         version: Option<KvVersion>,
         is_written: bool,
         observation: Option<Observation>,
+        null_references: BTreeSet<String>,
     },
     Other(SecretEvent),
 }
@@ -53,6 +55,8 @@ pub(crate) struct Finished {
     pub(crate) event: SecretEvent,
     pub(crate) observation: Option<Observation>,
     pub(crate) is_rolled_back: bool,
+    /// The secret has changed, and these references are `null`.
+    pub(crate) null_references: BTreeSet<String>,
 }
 
 pub(crate) struct SecretDriver {
@@ -108,13 +112,15 @@ impl SecretDriver {
     /// `None`: no request is under way.
     pub(crate) async fn next_event(&mut self) -> Option<Result<Finished, JoinError>> {
         Some(self.requests.join_next().await?.map(|completed| match completed {
-            Completed::Read { source, lifetime, version, is_written, observation } => {
+            Completed::Read { source, lifetime, version, is_written, observation, null_references } => {
                 let outcome = if is_written { Outcome::Delivered } else { Outcome::Unwritable };
                 let event = SecretEvent::Read(source, outcome(self.leases.register(lifetime)));
                 let is_rolled_back = version.is_some_and(|version| self.record_version(source, version));
-                Finished { event, observation, is_rolled_back }
+                Finished { event, observation, is_rolled_back, null_references }
             }
-            Completed::Other(event) => Finished { event, observation: None, is_rolled_back: false },
+            Completed::Other(event) => {
+                Finished { event, observation: None, is_rolled_back: false, null_references: BTreeSet::new() }
+            }
         }))
     }
 
@@ -228,6 +234,7 @@ impl Shared {
         let needs_restart =
             request.context.restarts_on_change() && !(expires && self.plan.usages[id] == Usage::Finished);
         let may_hold_back = holds_back && lifetime == Lifetime::Static && self.plan.is_in_file(id);
+        let null_references = self.new_null_references(id, &values);
         let written = if needs_restart {
             self.observe_and_write(id, &values, expires, may_hold_back).map(Some)
         } else {
@@ -242,7 +249,15 @@ impl Shared {
             version: values.version,
             is_written: written.is_ok(),
             observation: written.ok().flatten(),
+            null_references,
         })
+    }
+
+    /// A secret that the files already have needs no second warning.
+    fn new_null_references(&self, id: SourceId, values: &Values) -> BTreeSet<String> {
+        let references = null_references(&self.plan, id, values);
+        let is_new = || self.volumes.compare(id, values).is_ok_and(|comparison| comparison.new != comparison.current);
+        if !references.is_empty() && is_new() { references } else { BTreeSet::new() }
     }
 
     fn observe_and_write(

@@ -7,7 +7,7 @@ use std::time::Duration;
 use crate::clock::Time;
 use crate::config::LoginMethod;
 use crate::context::Context;
-use crate::files::directory::read_file;
+use crate::files::directory::read_projected_file;
 use crate::log;
 
 const FILE: &str = "refresh";
@@ -37,7 +37,7 @@ impl Refresh {
 
     /// Reads the annotation, and returns whether a round starts now.
     pub(crate) fn step(&mut self, now: Time) -> bool {
-        if let Some(value) = self.path.as_ref().and_then(|path| read_file(path, BYTES_MAX).ok()) {
+        if let Some(value) = self.path.as_ref().and_then(|path| read_projected_file(path, BYTES_MAX).ok()) {
             self.schedule.observe(&value, now);
         }
         let starts = self.schedule.take_round(now);

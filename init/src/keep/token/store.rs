@@ -14,11 +14,10 @@ use crate::clock::{Clocks, FOREVER, Time};
 use crate::context::Context;
 use crate::exit::ExitError;
 use crate::files::directory::read_file;
+use crate::files::state_files::TOKEN_STATE;
 use crate::files::token_file::{self, TokenFile};
 use crate::log;
 use crate::vault::Secret;
-
-const STATE: &str = ".keep-state";
 
 /// Eight tokens of some hundred bytes, with a wide margin.
 const STATE_BYTES_MAX: usize = 64 << 10;
@@ -42,10 +41,10 @@ pub(crate) struct TokenStore {
 impl TokenStore {
     /// Returns the tokens of the last start too. Fails if `keep` could not replace the files later.
     pub(crate) fn open(context: Arc<Context>, now: Clocks) -> Result<(Self, Vec<Record>), ExitError> {
-        for name in token_file::NAMES.into_iter().chain([STATE]) {
+        for name in token_file::names(&context.directory, context.config.bare_token).into_iter().chain([TOKEN_STATE]) {
             context.directory.check_replaceable(name)?;
         }
-        let path = context.config.credentials_path.join(STATE);
+        let path = context.config.credentials_path.join(TOKEN_STATE);
         let state = read_file(&path, STATE_BYTES_MAX).and_then(|content| {
             let is_sane = |(_, record): &(Secret, Record)| record.length <= FOREVER && record.expires <= 2 * FOREVER;
             // The parser's error may quote the content.
@@ -120,7 +119,7 @@ impl TokenStore {
     pub(crate) fn save(&mut self, records: &[Record], now: Clocks) -> Result<(), ExitError> {
         self.secrets.retain(|(id, _)| records.iter().any(|record| record.id == *id));
         if records.is_empty() {
-            return self.context.directory.remove(STATE);
+            return self.context.directory.remove(TOKEN_STATE);
         }
         let tokens = records.iter().filter_map(|record| {
             let expires = (record.expires + now.wall).saturating_sub(now.boot);
@@ -128,7 +127,7 @@ impl TokenStore {
         });
         let state = State { vault_addr: self.vault_addr.clone(), tokens: tokens.collect() };
         let content = Zeroizing::new(serde_json::to_vec(&state).expect("strings and numbers can be encoded"));
-        self.context.directory.write_private(STATE, &content)
+        self.context.directory.write_private(TOKEN_STATE, &content)
     }
 
     pub(crate) fn id_of(&self, token: &Secret) -> Option<TokenId> {

@@ -7,7 +7,7 @@ use serde::Deserialize;
 use wire::proof::{self, TOKEN_BYTES_MAX};
 use zeroize::Zeroizing;
 
-use crate::files::directory::read_file;
+use crate::files::directory::read_projected_file;
 
 pub(super) struct AccountToken {
     pub(super) text: Zeroizing<String>,
@@ -38,7 +38,7 @@ pub(super) enum TokenError {
 
 impl AccountToken {
     pub(super) fn read(path: &Path) -> Result<Self, TokenError> {
-        let content = read_file(path, TOKEN_BYTES_MAX)?;
+        let content = read_projected_file(path, TOKEN_BYTES_MAX)?;
         let text = str::from_utf8(&content).map_err(|_| TokenError::Invalid)?.trim_start_matches('\u{feff}').trim();
         let claims = proof::unverified_claims(text).and_then(|json| serde_json::from_slice::<Claims>(&json).ok());
         let claims = claims.ok_or(TokenError::Invalid)?;

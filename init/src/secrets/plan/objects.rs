@@ -10,7 +10,7 @@ use references::uses::{KeyNames, Use, uses};
 use zeroize::Zeroizing;
 
 use crate::exit::{Cause, ExitError};
-use crate::files::directory::read_file;
+use crate::files::directory::read_projected_file;
 use crate::variables::{Get, invalid};
 
 const POD_OBJECTS_PATH: &str = "/vault/objects";
@@ -65,7 +65,7 @@ impl PodObjects {
         if !is_file_name(&key.name) || !path.exists() {
             return Ok(None);
         }
-        read_file(&path, VALUE_BYTES_MAX).map(Some).map_err(|e| unreadable(&key.origin(), &e))
+        read_projected_file(&path, VALUE_BYTES_MAX).map(Some).map_err(|e| unreadable(&key.origin(), &e))
     }
 }
 

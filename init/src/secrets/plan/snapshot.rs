@@ -13,9 +13,9 @@ use serde::{Deserialize, Serialize};
 use super::check;
 use super::objects::{Duplicates, PodObjects};
 use crate::exit::{Cause, ExitError};
-use crate::files::directory::read_file;
 use crate::secrets::tree::{FILES_MAX, File, TOTAL_BYTES_MAX, Tree};
 use crate::secrets::write_files::env_file;
+use crate::secrets::write_files::read_current_file;
 use crate::vault::Secret;
 
 pub(crate) const SNAPSHOT_FILE: &str = "objects.json";
@@ -123,7 +123,7 @@ impl Snapshot {
     }
 
     pub(super) fn load(env_path: &Path) -> Result<Self, ExitError> {
-        let content = read_file(&env_path.join(SNAPSHOT_FILE), TOTAL_BYTES_MAX);
+        let content = read_current_file(env_path, SNAPSHOT_FILE);
         // The parser's error may quote the content.
         let snapshot = content.ok().and_then(|content| serde_json::from_slice(&content).ok()).filter(Self::is_valid);
         snapshot.ok_or_else(|| {

@@ -115,6 +115,24 @@ impl Template {
         })
     }
 
+    /// Returns the entry and the line of each reference that is inside the single quotes of YAML.
+    pub(crate) fn parts_in_single_quotes(&self) -> Vec<(usize, usize)> {
+        let mut found = Vec::new();
+        let mut line = 1;
+        let mut is_inside = false;
+        for segment in &self.segments {
+            match segment {
+                Segment::Text(Secret(text)) if text.contains(['\'', '"', '\n']) => {
+                    line += text.matches('\n').count();
+                    is_inside = text::ends_in_single_quoted_yaml(text);
+                }
+                Segment::Part(number) if is_inside => found.push((*number, line)),
+                Segment::Text(_) | Segment::Part(_) => {}
+            }
+        }
+        found
+    }
+
     /// Whether both write the same text to the same place. `is_same_part` compares an entry of each plan.
     pub(super) fn is_same(&self, other: &Self, is_same_part: impl Fn(usize, usize) -> bool) -> bool {
         let is_same_segment = |pair: (&Segment, &Segment)| match pair {

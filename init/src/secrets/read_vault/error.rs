@@ -13,6 +13,10 @@ const MISCONFIGURED: [&str; 3] = ["is not an allowed role", "failed to find entr
 /// The warning in Vault's 404 for a path of KV version 1, after the mount has been upgraded.
 const KV_UPGRADED: &str = "Invalid path for a versioned K/V";
 
+/// Vault also denies a path that does not exist, so a rule could grant a misspelt one.
+const SPELLING_OR_RULE: &str =
+    "Check the spelling of the path. If it is right, add this rule to a policy of the pod's role";
+
 /// How many other places of `data/` an error names.
 const LONGER_MOUNTS_MAX: usize = 3;
 
@@ -70,10 +74,7 @@ impl ReadError {
             error if error.contains(&["invalid token"]) => token_refused(error),
             VaultError::Refused { status: 403, .. } => {
                 let rule = rule(source, &request.path, request.issues);
-                format!(
-                    "permission denied. Add this rule to a policy of the pod's role: {rule}. {}",
-                    script_remedy(request.issues)
-                )
+                format!("permission denied. {SPELLING_OR_RULE}: {rule}. {}", script_remedy(request.issues))
             }
             VaultError::Refused { status: 405, .. } => {
                 other(&error, "The path must support `vault read`, or be issue/ROLE on a PKI mount")
@@ -116,9 +117,8 @@ fn other(error: &VaultError, remedy: &str) -> String {
 /// Vault does not name the engine to a token that has no permission on the mount.
 fn guess_rule(source: &Source) -> String {
     let plain = rule(source, &source.path, source.path.contains("/issue/"));
-    let start = "Check the path, and add this rule to a policy of the pod's role";
     if ["/data/", "/issue/", "creds/"].iter().any(|part| source.path.contains(part)) {
-        return format!("{start}: {plain}");
+        return format!("{SPELLING_OR_RULE}: {plain}");
     }
     let with_data = |(end, _): (usize, &str)| format!("{}/data{}", &source.path[..end], &source.path[end..]);
     let mut kv2_paths = source.path.match_indices('/').map(with_data);
@@ -128,7 +128,7 @@ fn guess_rule(source: &Source) -> String {
         [] => String::new(),
         paths => format!(" If the path of the mount is longer, data/ follows it: {}.", paths.join(" or ")),
     };
-    format!("{start}: {kv2} for KV version 2, otherwise {plain}.{longer} {}", script_remedy(false))
+    format!("{SPELLING_OR_RULE}: {kv2} for KV version 2, otherwise {plain}.{longer} {}", script_remedy(false))
 }
 
 fn script_remedy(issues: bool) -> String {

@@ -1,6 +1,6 @@
 //! The values of one secret, as they are written. They are wiped when dropped.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use zeroize::Zeroizing;
 
@@ -18,6 +18,8 @@ pub(crate) struct Values {
     pub(crate) json: Zeroizing<String>,
     /// The content of a string, or the JSON of any other value.
     pub(crate) keys: BTreeMap<String, Zeroizing<String>>,
+    /// These keys have the JSON value `null`, and not a string with that word.
+    pub(crate) null_keys: BTreeSet<String>,
     /// The key [`COUNTDOWN`] changes with each read, also if the credential does not.
     pub(crate) counts_down: bool,
     /// Only KV version 2 has it.
@@ -28,11 +30,13 @@ impl Values {
     /// `None`: `text` is not a JSON object.
     pub(crate) fn parse(text: &str) -> Option<Self> {
         let mut keys = BTreeMap::new();
+        let mut null_keys = BTreeSet::new();
         for (key, value) in Object::parse(text)?.0 {
             let value = value.get();
+            null_keys.extend((value == "null").then(|| key.clone()));
             keys.insert(key, if value.starts_with('"') { json::string(value)? } else { value.to_owned().into() });
         }
-        Some(Self { json: text.to_owned().into(), keys, counts_down: false, version: None })
+        Some(Self { json: text.to_owned().into(), keys, null_keys, counts_down: false, version: None })
     }
 
     pub(crate) fn parts(&self) -> Vec<(&str, &[u8])> {

@@ -10,9 +10,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
+use std::path::Path;
 
 use rustix::fd::{AsFd as _, BorrowedFd};
 use rustix::fs::{Mode, fstat};
+use zeroize::Zeroizing;
 
 use super::links::{DATA, Links, TEMPORARY, is_same_file};
 use super::nofollow;
@@ -167,6 +169,13 @@ impl<'a> Generations<'a> {
     fn is_sticky(self) -> io::Result<bool> {
         Ok(Mode::from_raw_mode(fstat(self.0)?.st_mode).contains(Mode::SVTX | Mode::WOTH))
     }
+}
+
+/// Reads a file from the current generation, because its name at the top of the volume may be any link.
+pub(crate) fn read_current_file(volume: &Path, name: &str) -> io::Result<Zeroizing<Vec<u8>>> {
+    let volume = std::fs::File::open(volume)?;
+    let generation = Generations(volume.as_fd()).current()?.ok_or(io::ErrorKind::NotFound)?;
+    nofollow::read(volume.as_fd(), &format!("{generation}/{name}"), TOTAL_BYTES_MAX)
 }
 
 /// The names of the files in each directory. The top has an empty path.

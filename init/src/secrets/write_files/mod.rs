@@ -8,5 +8,6 @@ mod nofollow;
 pub(super) mod render;
 mod volumes;
 
+pub(crate) use self::generations::read_current_file;
 pub(crate) use self::render::entry_errors;
 pub(crate) use self::volumes::{Comparison, Digest, Volumes};

@@ -31,6 +31,9 @@ type Content = Zeroizing<Vec<u8>>;
 /// The values of one entry, each with its key in a directory, or with an empty key.
 type Parts<'a> = Vec<(&'a str, &'a [u8])>;
 
+/// Each volume that has followed an edit has its new templates.
+type Edits = BTreeMap<usize, Vec<Template>>;
+
 /// The content of all volumes.
 #[derive(Clone, Default)]
 pub(crate) struct Trees {
@@ -142,7 +145,22 @@ fn shorten(text: &str) -> String {
     format!("{}{}", &text[..end], if end < text.len() { " (and more)" } else { "" })
 }
 
+pub(super) fn current_templates<'a>(resolved: &'a Resolved, edits: &'a Edits) -> Vec<&'a Template> {
+    let is_unedited = |template: &&Template| template.volume().is_none_or(|volume| !edits.contains_key(&volume));
+    resolved.templates.iter().filter(is_unedited).chain(edits.values().flatten()).collect()
+}
+
 impl Trees {
+    /// Returns `None` if a saved edit is damaged. The parser's error may quote the content.
+    pub(super) fn edits(&self, resolved: &Resolved) -> Option<Edits> {
+        let saved = (0..resolved.volumes.len()).filter_map(|volume| Some((volume, self.env.get(&edit_name(volume))?)));
+        let parse = |(volume, file): (usize, &File)| {
+            let templates: Vec<Template> = serde_json::from_slice(&file.content).ok()?;
+            templates.iter().all(|template| template.volume() == Some(volume)).then_some((volume, templates))
+        };
+        saved.map(parse).collect()
+    }
+
     /// What the volume has for this entry. `None`: nothing.
     pub(super) fn parts(&self, entry: &Entry) -> Option<Parts<'_>> {
         match &entry.target {
@@ -197,9 +215,7 @@ impl Output {
         };
         self.trees.env.extend(snapshot.map(|file| (SNAPSHOT_FILE.to_owned(), file.clone())));
         let edited = self.add_edits(resolved, current)?;
-        let is_unedited = |template: &&Template| template.volume().is_none_or(|volume| !edited.contains_key(&volume));
-        let templates: Vec<&Template> =
-            resolved.templates.iter().filter(is_unedited).chain(edited.values().flatten()).collect();
+        let templates = current_templates(resolved, &edited);
         self.trees.copies.clone_from(copies);
         for template in &templates {
             if let Destination::File { volume, path, .. } = &template.destination {
@@ -220,18 +236,13 @@ impl Output {
     }
 
     /// Keeps the saved edits, and returns the templates of each edited volume.
-    fn add_edits(&mut self, resolved: &Resolved, current: &Trees) -> Result<BTreeMap<usize, Vec<Template>>, ExitError> {
-        let mut edited = BTreeMap::new();
-        for volume in 0..resolved.volumes.len() {
-            let name = edit_name(volume);
-            let Some(file) = current.env.get(&name) else { continue };
-            let failed = |why: &str| ExitError::new(Cause::Secret, format!("Cannot use the edited texts: {why}."));
+    fn add_edits(&mut self, resolved: &Resolved, current: &Trees) -> Result<Edits, ExitError> {
+        let failed = |why: &str| ExitError::new(Cause::Secret, format!("Cannot use the edited texts: {why}."));
+        let edited = current.edits(resolved).ok_or_else(|| failed(DAMAGED))?;
+        for name in edited.keys().copied().map(edit_name) {
+            let file = current.env[&name].clone();
             self.count(file.content.len()).map_err(|why| failed(&why))?;
-            // The parser's error may quote the content.
-            let templates: Option<Vec<Template>> = serde_json::from_slice(&file.content).ok();
-            let templates = templates.filter(|all| all.iter().all(|template| template.volume() == Some(volume)));
-            edited.insert(volume, templates.ok_or_else(|| failed(DAMAGED))?);
-            self.trees.env.insert(name, file.clone());
+            self.trees.env.insert(name, file);
         }
         Ok(edited)
     }

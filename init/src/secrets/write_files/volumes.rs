@@ -5,24 +5,24 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
-use references::encoding::is_fragile;
-use references::line::Target;
 use ring::digest::{Context, SHA256, SHA256_OUTPUT_LEN};
 use rustix::fs::{StatVfsMountFlags, fstatvfs};
+use wire::warning::Warning;
 use zeroize::Zeroizing;
 
 use super::env_file;
 use super::generations::Generations;
-use super::render::{Trees, edit_name, render};
+use super::render::{Trees, current_templates, edit_name, render};
 use crate::exit::{Cause, ExitError};
 use crate::files::directory::Directory;
 use crate::log;
-use crate::secrets::plan::Plan;
 use crate::secrets::plan::edit::Edit;
 use crate::secrets::plan::snapshot::PRIVATE_MODE;
 use crate::secrets::plan::template::{Resolved, Template};
+use crate::secrets::plan::{Entry, Plan};
 use crate::secrets::read_vault::values::Values;
 use crate::secrets::tree::{File, Tree};
+use crate::secrets::wrong_values;
 
 /// A volume is `None` if the plan has nothing for it.
 pub(crate) struct Volumes {
@@ -108,18 +108,13 @@ impl Volumes {
         self.replace(&current, &render(&self.plan, &[], &edited)?)
     }
 
-    /// The places in files at which a value has no `encode`, although a common format would cut it.
-    pub(crate) fn fragile_places(&self) -> Vec<String> {
-        let mut places = Vec::new();
-        let mut current = None;
-        for entry in self.plan.entries.iter().filter(|entry| entry.options.encoding.is_none()) {
-            if let Target::Part { origin, is_in_file: true, .. } = &entry.target {
-                let current: &Trees = current.get_or_insert_with(|| self.read().unwrap_or_default());
-                let has_fragile_value = current.parts(entry).into_iter().flatten().any(|(_, value)| is_fragile(value));
-                places.extend(has_fragile_value.then(|| origin.clone()));
-            }
-        }
-        places
+    /// Returns the places in resolved texts at which the application may read a changed value.
+    pub(crate) fn text_warnings(&self) -> Vec<(Warning, String)> {
+        let Some(resolved) = &self.plan.resolved else { return Vec::new() };
+        let current = self.read().unwrap_or_default();
+        let edits = current.edits(resolved).unwrap_or_default();
+        let value_of = |entry: &Entry| Some(current.parts(entry)?.first()?.1);
+        wrong_values::in_texts(&self.plan, &current_templates(resolved, &edits), value_of)
     }
 
     fn replace(&self, current: &Trees, new: &Trees) -> Result<bool, ExitError> {

@@ -200,6 +200,7 @@ impl Environment {
             ips: vec![*ip],
             login: None,
             has_keep: false,
+            runs_to_completion: false,
             oversight: None,
             role_request: Some(RoleRequest {
                 role: Some(role.clone()),

@@ -101,6 +101,7 @@ fn pod(name: &str) -> Pod {
         ips: vec![IpAddr::from(Ipv4Addr::new(10, 9, generation, n))],
         login: Some(Box::default()),
         has_keep: true,
+        runs_to_completion: false,
         oversight: None,
         role_request: None,
     }

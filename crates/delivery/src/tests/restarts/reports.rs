@@ -46,7 +46,7 @@ async fn answer_says_whether_a_restart_is_under_way() {
 async fn expiring_secret_without_keep_gets_one_warning() {
     let env = TestEnv::new();
     let ports = env.ports();
-    tokio::spawn(async move { crate::reports::warn_starting_pods(&ports).await });
+    tokio::spawn(async move { crate::reports::warn_starting_pods(&ports, false).await });
     let message = Some(format!("attempt=a\n{}", wire::report::expiry_line(3_600)).into());
     let state = ContainerState::Terminated(Termination { id: None, exit_code: 0, at: None, message });
     let done = |name| with_status(pod(name, "10.0.0.1"), state.clone());
@@ -58,10 +58,23 @@ async fn expiring_secret_without_keep_gets_one_warning() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn event_for_a_missing_label_can_be_turned_off() {
+    for (is_ignored, events) in [(false, 1), (true, 0)] {
+        let env = TestEnv::new();
+        let ports = env.ports();
+        tokio::spawn(async move { crate::reports::warn_starting_pods(&ports, is_ignored).await });
+        let oversight = Some(domain::pod::Oversight::ReferenceWithoutLabel("app".into()));
+        env.apply(&Pod { oversight, ..pod("a", "10.0.0.1") }).await;
+        env.advance(1).await;
+        assert_eq!(env.announced("PodNotInjected"), events);
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn each_warning_of_a_starting_pod_comes_once() {
     let env = TestEnv::new();
     let ports = env.ports();
-    tokio::spawn(async move { crate::reports::warn_starting_pods(&ports).await });
+    tokio::spawn(async move { crate::reports::warn_starting_pods(&ports, false).await });
     let message =
         Some("attempt=a\nno-key=secret/a, key k, line 1\nnot-encoded=secret/a, key k, line 2\npath-conflict=a".into());
     let state = ContainerState::Terminated(Termination { id: None, exit_code: 0, at: None, message });

@@ -222,3 +222,19 @@ async fn changed_token_file_is_checked_before_use() {
     }
     assert!(renewer.to_revoke.is_empty(), "others may use it, so it is not revoked");
 }
+
+#[tokio::test]
+async fn token_is_renewed_at_once_after_a_sleep() {
+    let rig = Rig::start(|seen| (seen.path == RENEW).then(|| granted(CANARY, 3600))).await.usable().await;
+    let login = mk_options("http://127.0.0.1:1").login;
+    let session = Arc::clone(&rig.handle.shared.session);
+    let client = session.client().unwrap();
+    let current = login::get_verified_token(&client, &login).await.ok().unwrap();
+    let mut renewer = TokenRenewer::new(session, client, &login, current);
+    let before = renewals(&rig).len();
+    for (slept_ms, expected) in [(0, before), (3_000_000, before + 1), (0, before + 1)] {
+        renewer.last_clocks.1.0 -= slept_ms;
+        renewer.work().await;
+        assert_eq!(renewals(&rig).len(), expected);
+    }
+}

@@ -31,6 +31,8 @@ spec:
           name: kubernetes-vault-role-ids
     - name: CALL_AFTER
       value: 2s
+    - name: TOKEN_FILE_CONFLICT
+      value: app
     image: localhost/kubernetes-vault/init:golden
     imagePullPolicy: IfNotPresent
     name: vault-init

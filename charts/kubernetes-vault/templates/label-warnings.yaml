@@ -2,9 +2,10 @@
 {{- $action := $values.labelRemoval | default "warn" -}}
 {{- $validation := ($values.validation).enabled -}}
 {{- if kindIs "invalid" $validation }}{{ $validation = $values.enabled }}{{ end -}}
+{{- $hasValidatingPolicy := or $validation (.Values.serviceAccountLogin).enabled -}}
 
 {{- /* Only `refuse` adds a validating policy to an installation that has none. */ -}}
-{{- if or (eq $action "refuse") (and (eq $action "warn") (or $validation (.Values.serviceAccountLogin).enabled)) -}}
+{{- if or (eq $action "refuse") (and (eq $action "warn") $hasValidatingPolicy) -}}
 {{- include "kubernetes-vault.policy" (dict
   "root" .
   "kind" "ValidatingAdmissionPolicy"
@@ -12,5 +13,16 @@
   "name" "label-removal"
   "files" (list "policies/label-removal.yaml")
   "binding" (dict "validationActions" (list (eq $action "refuse" | ternary "Deny" "Warn")))
+  "settings" dict) -}}
+{{- end }}
+
+{{- if and $hasValidatingPolicy (eq ($values.missingLabel | default "warn") "warn") -}}
+{{- include "kubernetes-vault.policy" (dict
+  "root" .
+  "kind" "ValidatingAdmissionPolicy"
+  "version" "v1"
+  "name" "missing-label"
+  "files" (list "policies/missing-label.yaml")
+  "binding" (dict "validationActions" (list "Warn"))
   "settings" dict) -}}
 {{- end }}

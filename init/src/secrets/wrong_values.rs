@@ -1,0 +1,47 @@
+//! Finds the values that an application may not get as they were meant. They are delivered, with a warning.
+
+use std::collections::BTreeSet;
+
+use references::encode;
+use references::encoding::{Encoding, is_fragile};
+use references::line::{Format, Target};
+use wire::warning::Warning;
+
+use super::plan::template::Template;
+use super::plan::{Entry, Plan};
+use super::read_vault::values::Values;
+
+/// Returns `PATH#KEY` for each key of this source that reaches the application as the text `null`.
+pub(crate) fn null_references(plan: &Plan, source: usize, values: &Values) -> BTreeSet<String> {
+    let has_as_text = |entry: &Entry, key: &String| {
+        let is_json = entry.options.format == Some(Format::Json);
+        entry.source == source && !is_json && entry.key.as_ref().is_none_or(|own| own == key)
+    };
+    let used = values.null_keys.iter().filter(|key| plan.entries.iter().any(|entry| has_as_text(entry, key)));
+    used.map(|key| format!("{}#{}", plan.sources[source], encode(key))).collect()
+}
+
+/// Returns the places in texts at which a format changes a value. `value_of` returns an entry's value as it is written.
+pub(super) fn in_texts<'a>(
+    plan: &Plan,
+    templates: &[&Template],
+    value_of: impl Fn(&Entry) -> Option<&'a [u8]>,
+) -> Vec<(Warning, String)> {
+    let mut found = Vec::new();
+    for entry in plan.entries.iter().filter(|entry| entry.options.encoding.is_none()) {
+        if let Target::Part { origin, is_in_file: true, .. } = &entry.target
+            && value_of(entry).is_some_and(is_fragile)
+        {
+            found.push((Warning::NotEncoded, origin.clone()));
+        }
+    }
+    let is_escaped = |entry: &Entry| {
+        entry.options.encoding == Some(Encoding::Json) && value_of(entry).is_some_and(|value| value.contains(&b'\\'))
+    };
+    for template in templates {
+        let mut parts = template.parts_in_single_quotes().into_iter();
+        let first = parts.find(|(part, _)| plan.entries.get(*part).is_some_and(is_escaped));
+        found.extend(first.map(|(_, line)| (Warning::KeptEscape, format!("{}, line {line}", template.origin))));
+    }
+    found
+}

@@ -1,0 +1,70 @@
+//! A value that may be wrong reaches the application as it is, with a warning.
+
+use crate::objects::Objects;
+use crate::support::fake_vault::{Answer, FakeVault, denied};
+use crate::support::harness::sandboxed_test;
+use crate::support::rig::{ACCEPTED, KV_FILE, OFTEN, Rig, answer};
+use crate::support::secrets::{SecretVolumes, engines, kv};
+
+fn with_null() -> Answer {
+    Answer::Json(200, r#"{"data":{"data":{"k":null,"word":"null"},"metadata":{"version":2}}}"#.into())
+}
+
+sandboxed_test!(null_as_text_gets_a_warning, async {
+    let vault = FakeVault::start(|path, _| if path == "kv/data/a" { with_null() } else { engines(path) }).await;
+    for (line, is_warned) in [
+        ("a=kv/a#k", true),
+        ("a/=kv/a", true),
+        ("a=kv/a format=env", true),
+        ("a=kv/a format=json", false),
+        ("a=kv/a#word", false),
+    ] {
+        let end = SecretVolumes::new().deliver(&vault, line).await;
+        assert_eq!(end.code, Some(0), "{}", end.log);
+        assert_eq!(end.message.ends_with("\nnull-value=kv/a#k"), is_warned, "{line}: {}", end.message);
+        assert_eq!(end.log.contains("kv/a#k is null in Vault"), is_warned, "{line}: {}", end.log);
+    }
+});
+
+sandboxed_test!(keep_warns_once_of_a_new_null, async {
+    let rig =
+        Rig::with(|path, n, value| if path == "kv/data/a" && n > 0 { with_null() } else { answer(path, n, value) })
+            .await;
+    let keep = rig.start(&[KV_FILE, OFTEN]).await;
+    assert_eq!(rig.controller.report(ACCEPTED).await, "null-value");
+    rig.vault.wait_until(|| rig.reads("kv/data/a") > 3).await;
+    assert_eq!(keep.stop().await.log.matches("kv/a#k is null in Vault").count(), 1);
+    assert_eq!(rig.volumes.file("a"), "null");
+});
+
+sandboxed_test!(escape_in_single_quotes_gets_a_warning, async {
+    let vault = FakeVault::start(|path, _| if path == "kv/data/a" { kv("CANARY's") } else { engines(path) }).await;
+    for (second_line, is_warned) in [
+        ("b: '${vault:kv/a#k encode=json}'", true),
+        ("b: '${vault:kv/b#k encode=json}:${vault:kv/a#k encode=json}'", true),
+        ("b: '${vault:kv/b#k encode=json}'", false),
+        ("b: '{\"c\": \"${vault:kv/a#k encode=json}\"}'", false),
+    ] {
+        let objects = Objects::new(&format!("a: \"${{vault:kv/a#k encode=json}}\"\n{second_line}"));
+        let only_a_file = ("POD_OBJECTS", "secret/a required volume v 256\ncontainer app\nmount v");
+        let env = objects.variables(&[("SECRET_RESOLVE", "secret/a"), only_a_file]);
+        let volumes = SecretVolumes::new();
+        let end = volumes.pushed(&vault, &env).await.end().await;
+        assert_eq!(end.code, Some(0), "{}", end.log);
+        assert_eq!(end.message.ends_with("\nkept-escape=secret/a, key config, line 2"), is_warned, "{second_line}");
+    }
+});
+
+sandboxed_test!(missing_token_file_gets_a_warning, async {
+    let end = Rig::new().await.pod.init(&[("TOKEN_FILE_CONFLICT", "proxy")]).end().await;
+    assert_eq!((end.code, end.message.as_str()), (Some(0), "no-token-file=the container proxy"));
+    assert!(end.log.contains("vault-credentials: token"), "{}", end.log);
+});
+
+sandboxed_test!(advice_for_a_denial_starts_with_the_spelling, async {
+    let vault = FakeVault::start(|path, _| if path == "kv/data/typo" { denied() } else { engines(path) }).await;
+    for line in ["a=kv/typo#k", "a=typo/a#k"] {
+        let message = SecretVolumes::new().deliver(&vault, line).await.message;
+        assert_eq!(message.split(". ").nth(1), Some("Check the spelling of the path"), "{message}");
+    }
+});

@@ -1,0 +1,118 @@
+apiVersion: v1
+kind: Pod
+metadata:
+  annotations:
+    backup.velero.io/backup-volumes-excludes: vault-credentials
+    pod.boostport.com/vault-approle: shop.web
+    pod.boostport.com/vault-init-container: vault-init
+  labels:
+    pod.boostport.com/vault-approle: shop.web
+  name: token-with-sub-path
+spec:
+  containers:
+  - image: app:1
+    imagePullPolicy: IfNotPresent
+    name: app
+    resources: {}
+    terminationMessagePath: /dev/termination-log
+    terminationMessagePolicy: File
+    volumeMounts:
+    - mountPath: /home/app/.vault-token
+      name: vault-credentials
+      subPath: token
+    - mountPath: /var/run/secrets/kubernetes.io/serviceaccount
+      name: kube-api-access
+      readOnly: true
+  dnsPolicy: ClusterFirst
+  enableServiceLinks: true
+  initContainers:
+  - env:
+    - name: VAULT_ROLE_ID
+      valueFrom:
+        configMapKeyRef:
+          key: shop.web
+          name: kubernetes-vault-role-ids
+    - name: CALL_AFTER
+      value: 2s
+    - name: BARE_TOKEN
+      value: 'true'
+    image: localhost/kubernetes-vault/init:golden
+    imagePullPolicy: IfNotPresent
+    name: vault-init
+    resources:
+      limits:
+        cpu: 250m
+        memory: 64Mi
+      requests:
+        cpu: 10m
+        memory: 8Mi
+    securityContext:
+      allowPrivilegeEscalation: false
+      capabilities:
+        drop:
+        - ALL
+      readOnlyRootFilesystem: true
+      runAsNonRoot: true
+      seccompProfile:
+        type: RuntimeDefault
+    terminationMessagePath: /dev/termination-log
+    terminationMessagePolicy: File
+    volumeMounts:
+    - mountPath: /var/run/secrets/boostport.com
+      name: vault-credentials
+    - mountPath: /var/run/secrets/kubernetes-vault
+      name: vault-identity
+      readOnly: true
+    - mountPath: /var/run/secrets/kubernetes.io/serviceaccount
+      name: kube-api-access
+      readOnly: true
+  preemptionPolicy: PreemptLowerPriority
+  priority: 0
+  restartPolicy: Always
+  schedulerName: default-scheduler
+  securityContext: {}
+  serviceAccount: default
+  serviceAccountName: default
+  terminationGracePeriodSeconds: 30
+  tolerations:
+  - effect: NoExecute
+    key: node.kubernetes.io/not-ready
+    operator: Exists
+    tolerationSeconds: 300
+  - effect: NoExecute
+    key: node.kubernetes.io/unreachable
+    operator: Exists
+    tolerationSeconds: 300
+  volumes:
+  - name: kube-api-access
+    projected:
+      defaultMode: 420
+      sources:
+      - serviceAccountToken:
+          expirationSeconds: 3607
+          path: token
+      - configMap:
+          items:
+          - key: ca.crt
+            path: ca.crt
+          name: kube-root-ca.crt
+      - downwardAPI:
+          items:
+          - fieldRef:
+              apiVersion: v1
+              fieldPath: metadata.namespace
+            path: namespace
+  - emptyDir:
+      medium: Memory
+      sizeLimit: 2Mi
+    name: vault-credentials
+  - name: vault-identity
+    projected:
+      defaultMode: 420
+      sources:
+      - serviceAccountToken:
+          audience: kubernetes-vault://golden/kubernetes-vault
+          expirationSeconds: 600
+          path: token
+      - configMap:
+          name: kubernetes-vault-ca
