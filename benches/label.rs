@@ -17,14 +17,15 @@ use crate::helpers::rig::Rig;
 use crate::helpers::sizes::Sizes;
 
 const NAMESPACE: &str = "label";
-const LIMIT: Duration = Duration::from_secs(60);
+pub(crate) const LIMIT: Duration = Duration::from_secs(60);
 /// The numbers of containers with which the growth of the time is measured.
 const FEW: usize = 10;
 const MANY: usize = 50;
 /// Lets the other servers handle a pod before the next one is created.
-const PAUSE: Duration = Duration::from_millis(20);
+pub(crate) const PAUSE: Duration = Duration::from_millis(20);
 
 pub(crate) async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Result<()> {
+    Box::pin(crate::missing_label::measure(rig, sizes, report)).await?;
     report.say("admission policies for the label");
     fake_pods::create_namespace(&rig.client, NAMESPACE).await?;
     install_policies(rig).await?;

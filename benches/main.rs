@@ -14,6 +14,7 @@ mod ledger;
 mod life;
 mod lint;
 mod memory;
+mod missing_label;
 mod operators;
 mod replicas;
 mod reports;
