@@ -58,5 +58,7 @@ fn is_newly_admitted(difference: &Difference<'_>) -> bool {
 fn has_recovered(difference: &Difference<'_>) -> bool {
     let recovered =
         |old: &String| old.replace(REVOKED_USER, VALID_USER).replace("first-", "second-").replace("False", "True");
-    difference.old.as_ref().map(recovered) == difference.new
+    // The StatefulSet may have deleted a pod, and then waited for the other one.
+    let is_back = difference.old.is_none() && difference.new.as_ref().is_some_and(|new| !new.contains(REVOKED_USER));
+    is_back || difference.old.as_ref().map(recovered) == difference.new
 }

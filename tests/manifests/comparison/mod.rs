@@ -21,7 +21,7 @@ use self::generate::Workload;
 use self::installation::{Installation, Release};
 use self::view::{Facts, Views};
 
-/// Each has at least one pod. Two cores run both clusters within five minutes.
+/// Each has at least one pod. Two cores run both clusters within ten minutes.
 const WORKLOADS: usize = 200;
 const SEED: u64 = 1;
 
