@@ -21,6 +21,7 @@ mod reports;
 mod secrets;
 mod trust;
 mod vault_nodes;
+mod verdicts;
 
 use anyhow::Result;
 
@@ -70,6 +71,7 @@ async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Result<()> {
         Some(Section::Secrets) => secrets::measure(rig, sizes, report).await,
         Some(Section::Trust) => trust::measure(rig, sizes, report).await,
         Some(Section::VaultNodes) => Box::pin(vault_nodes::measure(rig, report)).await,
+        Some(Section::Verdicts) => Box::pin(verdicts::measure(rig, report)).await,
         None => measure_all(rig, sizes, report).await,
     }
 }
@@ -99,6 +101,7 @@ async fn measure_all(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Result<()
     apart(true, async |rig| Box::pin(secrets::logins::measure(rig, sizes, report)).await).await?;
     apart(false, async |rig| Box::pin(reports::measure(rig, sizes, report)).await).await?;
     apart(false, async |rig| Box::pin(vault_nodes::measure(rig, report)).await).await?;
+    apart(false, async |rig| Box::pin(verdicts::measure(rig, report)).await).await?;
     lint::measure(report)?;
     kind::images(report);
     kind::take_over(report)

@@ -91,3 +91,35 @@ spec:
     - name: root
       image: busybox:1.37
       command: [sleep, "3600"]
+---
+apiVersion: v1
+kind: Pod
+metadata:
+  name: rotated
+  labels: {app: rotated, LOGIN}
+  annotations:
+    pod.boostport.com/vault-on-change: restart-containers
+spec:
+  terminationGracePeriodSeconds: 1
+  containers:
+    - name: app
+      image: busybox:1.37
+      command: [sleep, "3600"]
+      env:
+        - {name: PASSWORD, value: "vault:secret/restarts/default/rotated#password"}
+---
+apiVersion: v1
+kind: Pod
+metadata:
+  name: mounted
+  labels: {app: mounted, LOGIN}
+  annotations:
+    pod.boostport.com/vault-keep: "true"
+    pod.boostport.com/vault-secret-files: password=secret/restarts/default/rotated#password
+spec:
+  terminationGracePeriodSeconds: 1
+  containers:
+    - name: app
+      image: busybox:1.37
+      command: [sh, -c, "until test -e /exit; do sleep 1; done"]
+      volumeMounts: [{name: vault-secrets, mountPath: /password, subPath: password}]

@@ -92,6 +92,31 @@ check_token_of_another_user() {
     await written kubectl -n restarts exec $pod -c app -- cat /credentials/token
 }
 
+secrets() {
+    kubernetes-vault secrets -n restarts "$@"
+}
+
+# Only the kubelet's restart brings the new variable, so `--wait` must outlast it.
+check_wait_follows_rotation() {
+    secrets -l app=rotated --wait 2m >>"$log" 2>&1 || give_up "a new pod is not current"
+    vault kv put secret/restarts/default/rotated password=second >>"$log"
+    ! secrets -l app=rotated >>"$log" || give_up "a pod with an old password is not reported"
+    refresh rotated
+    secrets -l app=rotated --wait 3m >>"$log" 2>&1 || give_up "--wait has missed the end of a rotation"
+    [[ $(kubectl -n restarts exec rotated -c app -- env) == *PASSWORD=second* ]] || give_up "--wait has ended too early"
+    say "--wait has followed a rotation to its end"
+}
+
+# The kubelet mounts a file with subPath again when it restarts the container.
+check_verdict_for_sub_path() {
+    refresh mounted
+    await "Restart the pods" secrets -l app=mounted
+    await first kubectl -n restarts exec mounted -c app -- cat /password
+    kubectl -n restarts exec mounted -c app -- touch /exit
+    secrets -l app=mounted --wait 1m >>"$log" 2>&1 || give_up "a restarted container is not current"
+    await second kubectl -n restarts exec mounted -c app -- cat /password
+}
+
 # has_valid_user POD
 has_valid_user() {
     local user
@@ -112,9 +137,10 @@ check_stateful_set_recovers() {
     await ready=2 "${ready[@]}"
     vault lease revoke -sync -prefix database/creds/web >>"$log"
     refresh --selector=app=queue
+    secrets -l app=queue --wait 3m >>"$log" 2>&1 || give_up "the StatefulSet does not recover"
+    await ready=2 "${ready[@]}"
     await "it has" has_valid_user queue-1
     await "it has" has_valid_user queue-0
-    await ready=2 "${ready[@]}"
     say "a StatefulSet with vault-readiness has recovered from a revocation"
 }
 
@@ -140,6 +166,7 @@ check_restarts() {
         sed "s|LOGIN}|$label: $role}|" "$KIND_DIR/restarts.yaml" | kubectl -n restarts apply -f -
         add_database_roles
         vault kv put secret/restarts/default password=first
+        vault kv put secret/restarts/default/rotated password=first
         sed "s|LOGIN}|$label: $role}|" "$KIND_DIR/restarts-pods.yaml" | kubectl -n restarts apply -f -
         kubectl -n restarts scale statefulset client --replicas=2
     } >>"$log" 2>&1
@@ -151,6 +178,8 @@ check_restarts() {
     check_refresh_and_edit
     check_readiness
     check_token_of_another_user
+    check_wait_follows_rotation
+    check_verdict_for_sub_path
     check_restart_while_sealed
     check_draining_worker
     # Only this installation has a controller.

@@ -60,7 +60,7 @@ pub struct Cli {
     #[arg(long, global = true, value_name = "FORMAT", value_parser = one_of(&Format::ALL))]
     pub log_format: Option<Format>,
 
-    /// For explain and check, the namespace of the pods. For the other commands, the controller's namespace.
+    /// For explain, check and secrets, the namespace of the pods. For the other commands, the controller's namespace.
     #[arg(short, long, global = true, value_name = "NAME", value_parser = namespace)]
     pub namespace: Option<String>,
 
@@ -140,6 +140,10 @@ pub enum Command {
     /// Reads what `helm template`, `kustomize build` or `kubectl get -o yaml` prints. Needs neither a cluster nor Vault.
     /// With --fix, it adds what resolves the references.
     Lint(Box<lint::Flags>),
+    /// Show which workloads have an old, expired or missing secret.
+    ///
+    /// Needs no controller, and never reads a value. It runs with your kubeconfig and your Vault token.
+    Secrets(Box<secrets::Flags>),
 }
 
 #[derive(clap::Args, Clone, PartialEq, Eq, Debug, Default)]
@@ -204,14 +208,16 @@ impl Cli {
 }
 
 fn with_help(command: clap::Command) -> clap::Command {
-    if command.get_name() != "lint" {
-        return command.after_help(EXIT_CODES);
-    }
-    // These replace the global options in the help. `lint` accepts those of the controller, but they have no effect.
+    let (after_help, namespace_help) = match command.get_name() {
+        "lint" => (lint::AFTER_HELP, "The namespace of objects that name none"),
+        "secrets" => (secrets::AFTER_HELP, "The namespace of the pods [default: that of the context]"),
+        _ => return command.after_help(EXIT_CODES),
+    };
+    // These replace the global options in the help. Both accept those of the controller, but they have no effect.
     let hidden = |id, long| Arg::new(id).long(long).hide(true);
     let own_namespace = Arg::new("namespace").short('n').long("namespace").value_name("NAME").value_parser(namespace);
-    command.after_help(lint::AFTER_HELP).args([
-        own_namespace.help("The namespace of objects that name none"),
+    command.after_help(after_help).args([
+        own_namespace.help(namespace_help),
         hidden("config", "config").value_parser(clap::value_parser!(PathBuf)),
         hidden("log_level", "log-level").value_parser(one_of(&Level::ALL)),
         hidden("log_format", "log-format").value_parser(one_of(&Format::ALL)),

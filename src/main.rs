@@ -36,6 +36,7 @@ fn main() -> ExitCode {
     match &cli.command {
         None | Some(Command::Run) => run_controller(&cli),
         Some(Command::Lint(flags)) => ExitCode::from(lint::run(flags, cli.namespace.as_deref())),
+        Some(Command::Secrets(flags)) => ExitCode::from(secrets::run(flags, cli.namespace.as_deref())),
         Some(command) => run_command(command, &cli),
     }
 }

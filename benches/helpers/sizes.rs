@@ -29,6 +29,7 @@ pub(crate) enum Section {
     Ledger,
     Life,
     Lint,
+    Verdicts,
     Logins,
     Memory,
     Operators,
@@ -69,6 +70,7 @@ impl Sizes {
                 "--replicas" => sizes.only = Some(Section::Replicas),
                 "--life" => sizes.only = Some(Section::Life),
                 "--lint" => sizes.only = Some(Section::Lint),
+                "--verdicts" => sizes.only = Some(Section::Verdicts),
                 "--memory" => sizes.only = Some(Section::Memory),
                 "--operators" => sizes.only = Some(Section::Operators),
                 "--trust" => sizes.only = Some(Section::Trust),
@@ -90,7 +92,7 @@ impl Sizes {
                 }
                 other => bail!(
                     "unknown argument {other}; known are --full, --small, --burst, --ledger, --million, --replicas, \
-                     --lease, --life, --memory, --trust, --secrets, --label, --lint, --logins, --reports, --vault-nodes and --operators"
+                     --lease, --life, --memory, --trust, --secrets, --label, --lint, --logins, --reports, --vault-nodes, --verdicts and --operators"
                 ),
             }
         }

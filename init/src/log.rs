@@ -6,7 +6,7 @@
 use std::fmt::Write as _;
 use std::io::Write as _;
 use std::sync::Mutex;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 
 use jiff::Timestamp;
 
@@ -20,6 +20,8 @@ const LIMITED_LINES_MAX: u32 = 20;
 const LIMITED_WINDOW_SECS: i64 = 10;
 
 static DEBUG: AtomicBool = AtomicBool::new(true);
+
+static LINES_SINCE_SUMMARY: AtomicU32 = AtomicU32::new(0);
 
 /// The start of the window, and the number of lines in it.
 static LIMITED: Mutex<(i64, u32)> = Mutex::new((0, 0));
@@ -69,7 +71,18 @@ pub(crate) fn debug_limited(message: &str) {
     }
 }
 
+/// The command `secrets` needs this line at any LOG_LEVEL. It is the only one on standard output.
+pub(crate) fn summary(line: &str) {
+    LINES_SINCE_SUMMARY.store(0, Ordering::Relaxed);
+    let _ = std::io::stdout().write_all(format!("{line}\n").as_bytes());
+}
+
+pub(crate) fn lines_since_summary() -> u32 {
+    LINES_SINCE_SUMMARY.load(Ordering::Relaxed)
+}
+
 fn write(level: &str, message: &str) {
+    LINES_SINCE_SUMMARY.fetch_add(1, Ordering::Relaxed);
     let line = line(clock::now(), level, message);
     // A closed standard error must not stop the process.
     let _ = std::io::stderr().write_all(line.as_bytes());

@@ -25,6 +25,7 @@ use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
 
+use references::summary::Summary;
 use rustix::process::{Resource, Rlimit, setrlimit};
 use tokio::runtime::{Builder, Runtime};
 use tokio::signal::unix::{Signal, SignalKind, signal};
@@ -110,8 +111,12 @@ fn run(config: Config, wanted: Wanted, backup: Option<Backup>, started: Instant)
         if context.config.command == Command::Keep {
             return keep_token(context, login, sigterm).await;
         }
-        initialize(&context, &login, backup, sigterm, started).await?;
+        let summary = initialize(&context, &login, backup, sigterm, started).await?;
         warnings::leave_those_of_the_policy(&variables::get);
+        // This comes last, because released controllers read only the start of the message.
+        if summary != Summary::default() {
+            exit::append_to_message(&summary.line());
+        }
         Ok(())
     })
 }
@@ -137,19 +142,25 @@ async fn initialize(
     backup: Option<Backup>,
     mut sigterm: Signal,
     started: Instant,
-) -> Result<(), ExitError> {
+) -> Result<Summary, ExitError> {
     // A TIMEOUT beyond the range of the clock means no deadline.
     let deadline = started.checked_add(Duration::try_from(context.config.timeout).unwrap_or(Duration::ZERO));
     // Before it listens, so that a missing volume costs no secret_id.
     let volumes = context.plan.clone().map(|plan| Volumes::open(plan, &context.directory)).transpose()?;
     let (logged_in, session) = login.first(&mut sigterm, deadline).await;
-    let (Some(volumes), Some(session)) = (volumes, session) else { return logged_in };
+    let (Some(volumes), Some(session)) = (volumes, session) else {
+        return logged_in.map(|()| Summary { has_unresolved: context.unresolved.is_some(), ..Summary::default() });
+    };
     // The port is closed by now: the controller serves an init container again if it still listens after 30 s.
     let mut delivery = Delivery::new(context, &volumes, session, backup, deadline);
     let result = async {
         logged_in?;
         let reads = delivery.write_secrets(&mut sigterm).await?;
-        if context.discards_token() { Ok(()) } else { keep::hand_over(context, reads, delivery.mounts().await) }
+        if context.discards_token() {
+            Ok(())
+        } else {
+            keep::hand_over(context, &volumes, reads, delivery.mounts().await)
+        }
     };
     let result = result.await;
     delivery.finish(result).await

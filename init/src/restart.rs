@@ -4,12 +4,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use jiff::SignedDuration;
+use references::summary::Summary;
 use tokio::runtime::Runtime;
 use wire::warning::Warning;
 
 use crate::clock::{self, Clocks};
 use crate::config::Config;
-use crate::exit::{Cause, ExitError};
+use crate::exit::{self, Cause, ExitError};
 use crate::files::directory::Directory;
 use crate::files::restart_mark::Mark;
 use crate::files::state_files::RESTART_MARK;
@@ -72,6 +73,7 @@ impl Restart {
             wanted.as_ref().map_or(true, |wanted| self.volumes.plan.needs_full_run(wanted, &variables::get));
         // An application that sees the token may revoke it when it exits, as Spring Vault does.
         let is_revoked = || config.bare_token && runtime.block_on(keep::is_token_revoked(&config, TOKEN_CHECK_MAX));
+        let has_unresolved = wanted.as_ref().is_ok_and(|wanted| wanted.unresolved.is_some());
         if is_edited || needs_login || is_revoked() {
             config.timeout = config.timeout.min(LOGIN_MAX);
             let backup = Backup::take(&self.credentials, config.bare_token);
@@ -84,6 +86,9 @@ impl Restart {
         }
         if is_edited {
             warnings::leave(Warning::EditNotApplied, "a Secret or ConfigMap");
+        }
+        if has_unresolved {
+            exit::append_to_message(&Summary { has_unresolved, ..Summary::default() }.line());
         }
         keep::log_versions(&directory);
         log::debug("The containers restart with the files that `keep` has written.");

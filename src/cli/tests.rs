@@ -195,7 +195,12 @@ fn every_help_text_lists_the_exit_codes() {
     let mut command = Cli::command();
     command.build();
     // `lint` has exit codes of its own.
-    let others = command.get_subcommands().filter(|one| !["help", "lint"].contains(&one.get_name()));
+    let secrets = command.find_subcommand("secrets").unwrap().clone().render_help().to_string();
+    assert!(
+        secrets.contains("0  each workload is current or unknown") && !secrets.contains("--log-level"),
+        "{secrets}"
+    );
+    let others = command.get_subcommands().filter(|one| !["help", "lint", "secrets"].contains(&one.get_name()));
     for one in std::iter::once(&command).chain(others) {
         let help = one.clone().render_help().to_string();
         for line in

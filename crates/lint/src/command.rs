@@ -1,5 +1,6 @@
 //! The flags, the files and the exit code.
 
+use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::{self, IsTerminal as _, Read, Write as _};
 use std::path::{Path, PathBuf};
@@ -10,12 +11,14 @@ use zeroize::Zeroizing;
 
 use crate::check::{Check, Options, Report};
 use crate::error::{INPUT_BYTES_MAX, InputError, Problem};
-use crate::finding::Location;
+use crate::finding::{Location, printable};
 use crate::fix::{Login, fix, patches};
+use crate::listing::{self, Row, Unseen};
+use crate::message;
 use crate::object::Manifests;
 use crate::values::Values;
+use crate::vault_policy::{self, Mount};
 use crate::yaml::{Input, dialect};
-use crate::{listing, message};
 
 pub const AFTER_HELP: &str = "\
 Example:
@@ -34,7 +37,7 @@ const EXIT_INPUT: u8 = 2;
 /// The name of a role is also a key of a ConfigMap.
 const ROLE_BYTES_MAX: usize = 253;
 
-#[derive(clap::Args, Clone, PartialEq, Eq, Debug)]
+#[derive(clap::Args, Clone, PartialEq, Eq, Debug, Default)]
 #[command(group(ArgGroup::new("login").args(["approle", "role"]).requires("fix")))]
 pub struct Flags {
     /// Manifests in YAML or JSON [default: standard input, which is also -].
@@ -53,6 +56,15 @@ pub struct Flags {
     /// List the workload, service account, role, path and key of each reference. With --fix, list those of its result.
     #[arg(long, conflicts_with = "patches")]
     references: bool,
+    /// Print the least Vault policy for the pods with this role. If it could lack a path, print nothing.
+    #[arg(long, value_name = "ROLE", value_parser = role, conflicts_with_all = ["patches", "references"])]
+    policy: Option<String>,
+    /// For --policy: the engine of a mount, which is kv2, kv1, pki or other [default: secret=kv2]. Can be repeated.
+    #[arg(long = "mount", value_name = "MOUNT=ENGINE", value_parser = Mount::parse, requires = "policy")]
+    mounts: Vec<Mount>,
+    /// For --policy: this secret/NAME or configmap/NAME is not in the input, and has no reference. Can be repeated.
+    #[arg(long, value_name = "OBJECT", requires = "policy")]
+    no_references_in: Vec<String>,
     /// Print the manifests with the labels and annotations that they lack. If an error remains, print nothing.
     #[arg(long, requires = "login")]
     fix: bool,
@@ -70,8 +82,9 @@ pub struct Flags {
     output: Format,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, ValueEnum)]
 enum Format {
+    #[default]
     Text,
     Json,
 }
@@ -105,12 +118,18 @@ pub(crate) fn output(flags: &Flags, namespace: Option<&str>, stdin: Option<impl 
         Ok(result) => result,
         Err(error) if flags.output == Format::Json => {
             let text = format!("{:#}\n", json!({"error": error.to_string()}));
-            return Output::new((flags.fix && !flags.references).then(Zeroizing::default), text, EXIT_INPUT);
+            if flags.references {
+                return Output { out: text.into(), err: format!("{error}\n"), code: EXIT_INPUT };
+            }
+            return Output::new((flags.fix || flags.policy.is_some()).then(Zeroizing::default), text, EXIT_INPUT);
         }
         Err(error) => return Output { out: Zeroizing::default(), err: format!("{error}\n"), code: EXIT_INPUT },
     };
     let findings = &report.findings;
     let has_failed = findings.errors > 0 || flags.strict && findings.advice > 0;
+    if let Some(role) = &flags.policy {
+        return policy_output(flags, role, &report, has_failed);
+    }
     let result = match &report.references {
         Some(listing) => (flags.output == Format::Text).then(|| listing::table(listing).into()),
         None => flags.fix.then(|| if has_failed { Zeroizing::default() } else { manifests }),
@@ -120,7 +139,63 @@ pub(crate) fn output(flags: &Flags, namespace: Option<&str>, stdin: Option<impl 
         Format::Text if result.is_some() && findings.list.is_empty() => String::new(),
         Format::Text => findings.text(),
     };
-    Output::new(result, text, if has_failed { EXIT_ERRORS } else { EXIT_OK })
+    let mut output = Output::new(result, text, if has_failed { EXIT_ERRORS } else { EXIT_OK });
+    // A pipeline saves the list in a file, and its log must still say what is wrong.
+    if flags.references && flags.output == Format::Json && !findings.list.is_empty() {
+        output.err = findings.text();
+    }
+    output
+}
+
+fn policy_output(flags: &Flags, role: &str, report: &Report, has_failed: bool) -> Output {
+    let policy = vault_policy::write(report, role, &flags.mounts, &flags.no_references_in);
+    let error = policy.as_ref().err().map(|error| printable(&format!("No policy is printed: {error}.")));
+    let err = match flags.output {
+        Format::Json => {
+            let mut all = json!(report);
+            all["error"] = json!(error);
+            format!("{all:#}\n")
+        }
+        Format::Text => {
+            let findings = (!report.findings.list.is_empty()).then(|| report.findings.text());
+            findings.into_iter().chain(error.map(|error| error + "\n")).collect()
+        }
+    };
+    match policy {
+        Ok(policy) if !has_failed => Output { out: policy.into(), err, code: EXIT_OK },
+        _ => Output { out: Zeroizing::default(), err, code: EXIT_ERRORS },
+    }
+}
+
+/// The references of a rendered release, for `secrets -f`.
+pub struct Release {
+    pub references: BTreeSet<Row>,
+    pub unseen: BTreeSet<Unseen>,
+    pub errors: usize,
+}
+
+#[derive(Debug, thiserror::Error)]
+pub enum ReleaseError {
+    #[error(transparent)]
+    Input(Box<dyn std::error::Error + Send + Sync>),
+    #[error("the input has no objects. Check the command that has rendered it")]
+    Empty,
+}
+
+impl Release {
+    pub fn read(files: &[PathBuf], existing: &[PathBuf], namespace: Option<&str>) -> Result<Self, ReleaseError> {
+        let flags = Flags { files: files.to_vec(), existing: existing.to_vec(), references: true, ..Flags::default() };
+        let stdin = Some(io::stdin()).filter(|stdin| !stdin.is_terminal());
+        let (report, _) = read_and_lint(&flags, namespace, stdin).map_err(|error| ReleaseError::Input(error.into()))?;
+        if report.findings.objects == 0 {
+            return Err(ReleaseError::Empty);
+        }
+        Ok(Self {
+            references: report.references.unwrap_or_default(),
+            unseen: report.unseen,
+            errors: report.findings.errors,
+        })
+    }
 }
 
 impl Output {
@@ -150,7 +225,8 @@ fn read_and_lint(
     let existing = repaired(&reader.read_all(&flags.existing)?);
     let existing = Manifests::parse(&existing)?;
     let existing = &existing.objects(namespace)?;
-    let options = Options { namespace, values: &values, existing, lists_references: flags.references };
+    let options =
+        Options { namespace, values: &values, existing, lists_references: flags.references || flags.policy.is_some() };
     let (mut report, printed) = match lint(flags, &inputs, &options) {
         // Few releases need a repair, and the search for one would parse each release twice.
         Err(InputError::At { problem: Problem::Syntax(_), .. }) => lint(flags, &repaired(&inputs), &options),

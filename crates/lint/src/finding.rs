@@ -133,7 +133,7 @@ impl Findings {
 }
 
 /// A name must not forge a line, or control the terminal. YAML also breaks a line at the two separators.
-pub(crate) fn printable(text: &str) -> String {
+pub fn printable(text: &str) -> String {
     text.replace(|c: char| c.is_control() || matches!(c, '\u{2028}' | '\u{2029}'), " ")
 }
 

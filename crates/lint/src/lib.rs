@@ -8,6 +8,7 @@
 //! | `check/` | the findings, and the changes that would resolve them |
 //! | `fix/` | writes those changes into the manifests, or as patches |
 //! | `message.rs`, `finding.rs`, `listing.rs` | the words of all findings, their formats, and the list of references |
+//! | `vault_policy.rs` | the Vault policy that those references need |
 //! | `command.rs` | the flags, the files and the exit code. No other module does I/O |
 //!
 //! Manifests may contain passwords. A finding has names and positions, and no part of a value but a parsed reference.
@@ -26,10 +27,14 @@ mod object;
 mod pod;
 mod policy;
 mod search;
+pub mod table;
 #[cfg(test)]
 mod tests;
 mod values;
+mod vault_policy;
 mod workload;
 mod yaml;
 
-pub use self::command::{AFTER_HELP, Flags, run};
+pub use self::command::{AFTER_HELP, Flags, Release, ReleaseError, run};
+pub use self::listing::{Row, Unseen};
+pub use self::object::ObjectName;

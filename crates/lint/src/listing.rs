@@ -5,9 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use references::Source;
 use serde::Serialize;
 
-use crate::finding::{printable, shortened};
+use crate::finding::shortened;
 use crate::object::{Object, ObjectName};
 use crate::pod::Pod;
+use crate::table::aligned;
 
 const HEADINGS: [&str; 6] = ["NAMESPACE", "WORKLOAD", "SERVICE-ACCOUNT", "ROLE", "PATH", "KEY"];
 
@@ -15,17 +16,34 @@ pub(crate) type Listing = BTreeSet<Row>;
 
 #[derive(PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) struct Row {
-    workload: ObjectName,
+pub struct Row {
+    pub workload: ObjectName,
     service_account: String,
     /// This is `approle` or `role`. A pod without the label has neither.
     login: Option<&'static str>,
-    role: Option<String>,
+    pub(crate) role: Option<String>,
     /// It starts with the namespace in Vault, if the reference names one.
     path: String,
     /// A reference to a whole secret has no key.
-    key: Option<String>,
+    pub key: Option<String>,
     parameters: BTreeMap<String, String>,
+    #[serde(skip)]
+    pub source: Source,
+}
+
+/// A pod reads a Secret or ConfigMap that is not in the input, so the list may lack its references.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+pub struct Unseen {
+    /// This is `secret/NAME` or `configmap/NAME`.
+    pub object: String,
+    pub workload: ObjectName,
+    pub(crate) role: Option<String>,
+}
+
+impl Unseen {
+    pub fn is_in(&self, objects: &[String]) -> bool {
+        objects.iter().any(|object| object.eq_ignore_ascii_case(&self.object))
+    }
 }
 
 impl Row {
@@ -39,6 +57,7 @@ impl Row {
             path: format!("{}{}", source.namespace(), source.path),
             key: key.map(str::to_owned),
             parameters: source.parameters.iter().cloned().collect(),
+            source: source.clone(),
         }
     }
 
@@ -53,19 +72,11 @@ impl Row {
             &format!("{}{version}", self.path),
             self.key.as_deref().unwrap_or("*"),
         ]
-        .map(|cell| printable(&shortened(cell)))
+        .map(shortened)
     }
 }
 
 pub(crate) fn table(listing: &Listing) -> String {
-    let rows: Vec<_> = std::iter::once(HEADINGS.map(str::to_owned)).chain(listing.iter().map(Row::cells)).collect();
-    let width = |column: usize| rows.iter().map(|row| row[column].chars().count()).max().unwrap_or_default();
-    let widths: Vec<usize> = (0..HEADINGS.len()).map(width).collect();
-    let mut text = String::new();
-    for row in &rows {
-        let cells: Vec<String> = row.iter().zip(&widths).map(|(cell, width)| format!("{cell:width$}")).collect();
-        text += cells.join("  ").trim_end();
-        text.push('\n');
-    }
-    text
+    let rows = std::iter::once(HEADINGS.map(str::to_owned)).chain(listing.iter().map(Row::cells));
+    aligned(&rows.map(Vec::from).collect::<Vec<_>>())
 }

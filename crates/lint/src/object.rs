@@ -30,10 +30,10 @@ pub(crate) struct Object<'a> {
 
 /// An object in a finding.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
-pub(crate) struct ObjectName {
-    pub(crate) kind: String,
-    pub(crate) namespace: Option<String>,
-    pub(crate) name: String,
+pub struct ObjectName {
+    pub kind: String,
+    pub namespace: Option<String>,
+    pub name: String,
 }
 
 impl<'a> Manifests<'a> {

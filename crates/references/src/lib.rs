@@ -8,6 +8,7 @@ pub mod encoding;
 mod fuzz;
 pub mod line;
 mod reference;
+pub mod summary;
 #[cfg(test)]
 mod tests;
 pub mod text;

@@ -26,7 +26,7 @@ const POD_VARIABLES: [&str; 3] = ["POD_NAME", "POD_NAMESPACE", "POD_IP"];
 pub type Variables<'a> = &'a dyn Fn(&str) -> Option<String>;
 
 /// What one request to Vault reads. References with equal sources share the answer.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Source {
     pub path: String,
     /// Sorted by name, and without `namespace`.
@@ -138,6 +138,26 @@ impl Source {
     /// without namespaces ignores it, and would answer with another secret.
     pub fn namespace(&self) -> &str {
         &self.namespace
+    }
+
+    /// Returns the pinned version of a KV secret.
+    pub fn version(&self) -> Option<&str> {
+        self.parameters.iter().find(|(name, _)| name == "version").map(|(_, number)| number.as_str())
+    }
+
+    /// Whether the path has the usual form for credentials or a certificate. Only Vault knows the engine for certain.
+    pub fn looks_dynamic(&self) -> bool {
+        matches!(self.path.rsplit('/').nth(1), Some("creds" | "static-creds" | "static-cred" | "sts" | "issue"))
+    }
+
+    /// Returns what follows `data/` or `subkeys/` in a path of KV version 2. `mount` ends with a slash.
+    pub fn kv_name(&self, mount: &str) -> Option<&str> {
+        self.path.strip_prefix(mount).map(|name| name.strip_prefix("data/").unwrap_or(name))
+    }
+
+    /// Returns the namespace as a policy has it: empty, or a name with a slash.
+    pub fn decoded_namespace(&self) -> String {
+        percent_decode_str(&self.namespace).decode_utf8_lossy().into_owned()
     }
 
     /// Puts the pod's name, namespace and address into the parameters of a certificate.

@@ -4,6 +4,7 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::Duration;
 
+use references::summary::Summary;
 use tokio::signal::unix::Signal;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -15,6 +16,7 @@ use super::events::{Action, Event, Exit, Loss, Notice};
 use super::on_change::application::Observation;
 use super::on_change::driver::ChangeDriver;
 use super::report::sender::ReportSender;
+use super::report::summary_log::SummaryLog;
 use super::report::warnings::ValueWarnings;
 use super::secrets::container_starts::ContainerStarts;
 use super::secrets::driver::{Finished, SecretDriver};
@@ -31,6 +33,7 @@ use crate::context::Context;
 use crate::exit::{Cause, ExitError};
 use crate::files::{restart_mark, token_file};
 use crate::login::Login;
+use crate::secrets::history::History;
 use crate::{entropy, log};
 
 /// Timers stand still while the node is suspended, so the clocks are read this often. So is the annotation vault-refresh.
@@ -50,6 +53,7 @@ struct Driver {
     changes: ChangeDriver,
     reports: ReportSender,
     warnings: ValueWarnings,
+    summary_log: SummaryLog,
     role: Arc<Role>,
     requests: JoinSet<Result<Event, ExitError>>,
     stop: watch::Sender<bool>,
@@ -90,6 +94,9 @@ pub(crate) async fn run(context: Arc<Context>, login: Login, mut sigterm: Signal
         && restart_mark::has_init_container_run(&context.directory)
     {
         machine.release_unused();
+        if let Some(secrets) = &secrets {
+            secrets.histories().all().iter_mut().for_each(History::forget_earlier_values);
+        }
     }
     let volumes = secrets.as_ref().map(SecretDriver::volumes);
     tokio::spawn(vault_ca::follow(Arc::clone(&context)));
@@ -97,6 +104,7 @@ pub(crate) async fn run(context: Arc<Context>, login: Login, mut sigterm: Signal
         changes: ChangeDriver::open(Arc::clone(&context), volumes, seed)?,
         reports: ReportSender::new(Arc::clone(&context), seed),
         warnings: ValueWarnings::new(volumes),
+        summary_log: SummaryLog::default(),
         refresh: Refresh::new(&context, seed),
         container_starts: ContainerStarts::default(),
         edits: Edits::open(context.plan.as_deref())?,
@@ -132,6 +140,7 @@ impl Driver {
             self.reports.wake_at(self.last_step),
             self.edits.wake_at(),
             self.container_starts.wake_at,
+            self.summary_log.wake_at,
         ];
         let of_others = of_others.into_iter().flatten().filter(|_| !*self.stop.borrow());
         let wake_at = of_others.chain(self.machine.wake_at()).min().unwrap_or(Duration::MAX);
@@ -206,7 +215,19 @@ impl Driver {
         let health = self.changes.health(&self.machine, now.boot);
         let warnings = self.warnings.current(self.edits.has_refused_one(), now.boot);
         self.reports.step(health, warnings, self.changes.needs_rollout(), now.boot);
+        self.log_summary(now);
         End::Continue(())
+    }
+
+    fn log_summary(&mut self, now: Clocks) {
+        let Some(secrets) = &self.secrets else { return };
+        let has_checked = !self.machine.secrets().awaits_check() && !self.role.has_limited_uses();
+        let summary = Summary {
+            awaits_reaction: self.changes.application.is_outdated(),
+            refresh: self.refresh.started_for.filter(|_| has_checked),
+            ..Summary::default()
+        };
+        self.summary_log.step(summary, secrets, &self.machine, now);
     }
 
     fn step_application(&mut self, now: Clocks) -> Result<Vec<Event>, ExitError> {

@@ -7,15 +7,16 @@ use std::time::Duration;
 
 use jiff::{SignedDuration, Timestamp};
 use references::Source;
+use references::summary::{Origin, Secret, Summary};
 use tokio::signal::unix::Signal;
 use tokio::time::Instant;
 use wire::report::expiry_line;
 use wire::warning::Warning;
 
+use super::history;
 use super::plan::Plan;
 use super::read_vault::lifetime::Lifetime;
 use super::read_vault::reader::{Fetched, Reader};
-use super::read_vault::version::KvVersion;
 use super::read_vault::{Mount, ReadError};
 use super::revoke::revoke;
 use super::write_files::{Volumes, entry_errors};
@@ -45,7 +46,7 @@ pub(crate) struct Read<'a> {
     pub(crate) id: usize,
     pub(crate) source: &'a Source,
     pub(crate) lifetime: Lifetime,
-    pub(crate) version: Option<KvVersion>,
+    pub(crate) origin: Origin,
     /// Just before the request.
     pub(crate) asked: Clocks,
 }
@@ -87,7 +88,7 @@ impl<'a> Delivery<'a> {
             id: answer.source,
             source: &plan.sources[answer.source],
             lifetime: answer.lifetime.clone(),
-            version: answer.values.version,
+            origin: history::origin(&answer.values, &answer.lifetime),
             asked: answer.asked,
         };
         let reads = answers.iter().map(read).collect();
@@ -100,7 +101,7 @@ impl<'a> Delivery<'a> {
     }
 
     /// After a failure, removes the files and revokes the token.
-    pub(crate) async fn finish(self, result: Result<(), ExitError>) -> Result<(), ExitError> {
+    pub(crate) async fn finish(self, result: Result<(), ExitError>) -> Result<Summary, ExitError> {
         let plan = &self.volumes.plan;
         match (&result, &self.backup) {
             (Ok(()), _) => {}
@@ -110,10 +111,12 @@ impl<'a> Delivery<'a> {
             (Err(_), None) => remove_files(self.context, self.volumes),
         }
         let (answers, mut vault) = self.reader.finish().await;
+        let mut summary = Summary::default();
         if result.is_ok() {
+            summary = summarize(self.context, plan, &answers, &self.login);
             // The controller makes Events of these lines.
-            let expiry = log_expiries(plan, &answers, &self.login);
-            let mut lines = Vec::from_iter(expiry.map(|first| expiry_line(first.as_second().unsigned_abs())));
+            let expiry = summary.sources.iter().filter_map(|secret| secret.expires_seconds).min();
+            let mut lines = Vec::from_iter(expiry.map(|first| expiry_line(first.unsigned_abs())));
             lines.extend(log_warnings(self.volumes, &answers));
             if !lines.is_empty() {
                 exit::leave_message_after(self.attempt.as_deref(), &lines.join("\n"));
@@ -127,7 +130,7 @@ impl<'a> Delivery<'a> {
             remove_token_files(self.context);
             revoke(&mut vault, &self.login, plan, &answers).await;
         }
-        result.map_err(|failure| failure.after(self.attempt))
+        result.map(|()| summary).map_err(|failure| failure.after(self.attempt))
     }
 }
 
@@ -200,34 +203,40 @@ fn remove_token_files(context: &Context) {
     }
 }
 
-/// Without `keep`, only these lines tell when the secrets stop working. Returns the first such time.
-fn log_expiries(plan: &Plan, answers: &[Fetched], login: &LoginAnswer) -> Option<Timestamp> {
+fn summarize(context: &Context, plan: &Plan, answers: &[Fetched], login: &LoginAnswer) -> Summary {
+    let secret = |answer: &Fetched| Secret {
+        expires_seconds: log_expiry(plan, answer, login).map(Timestamp::as_second),
+        ..history::describe(plan, answer.source, history::origin(&answer.values, &answer.lifetime))
+    };
+    let start_files = plan.resolved.as_ref().and_then(|resolved| resolved.start_files.as_ref());
+    let has_unresolved = context.unresolved.is_some() || start_files.is_some_and(|files| files.without_key.is_some());
+    Summary { sources: answers.iter().map(secret).collect(), has_unresolved, ..Summary::default() }
+}
+
+/// Returns when the secret stops working without `keep`.
+fn log_expiry(plan: &Plan, answer: &Fetched, login: &LoginAnswer) -> Option<Timestamp> {
     let token_lease = seconds(login.lease_duration);
-    let mut times = Vec::new();
-    for answer in answers {
-        let source = &plan.sources[answer.source];
-        let (event, after) = match answer.lifetime {
-            Lifetime::Pinned | Lifetime::Static => continue,
-            Lifetime::Rotates(after) => (format!("Vault rotates {source}"), after),
-            Lifetime::Scheduled(rotation) => (format!("Vault rotates {source}"), rotation.left),
-            Lifetime::Token(after) => (format!("The token from {source} expires"), after),
-            Lifetime::Certificate(after) => (format!("The certificate of {source} expires"), after),
-            // A token with a lease of zero never expires.
-            Lifetime::Lease { length, .. } if !token_lease.is_zero() && token_lease < length => {
-                (format!("The lease of {source} expires with its token"), token_lease)
-            }
-            Lifetime::Lease { length, .. } if length.is_zero() => continue,
-            Lifetime::Lease { length, .. } => (format!("The lease of {source} expires"), length),
-        };
-        let after = SignedDuration::try_from(after).unwrap_or_default();
-        let at = Timestamp::from_second(clock::now().as_second() + after.as_secs()).unwrap_or_default();
-        log::debug(&format!(
-            "{event} in {}, at {at}. Without `keep`, it stops working then.",
-            wire::duration::format(after)
-        ));
-        times.push(at);
-    }
-    times.into_iter().min()
+    let source = &plan.sources[answer.source];
+    let (event, after) = match answer.lifetime {
+        Lifetime::Pinned | Lifetime::Static => return None,
+        Lifetime::Rotates(after) => (format!("Vault rotates {source}"), after),
+        Lifetime::Scheduled(rotation) => (format!("Vault rotates {source}"), rotation.left),
+        Lifetime::Token(after) => (format!("The token from {source} expires"), after),
+        Lifetime::Certificate(after) => (format!("The certificate of {source} expires"), after),
+        // A token with a lease of zero never expires.
+        Lifetime::Lease { length, .. } if !token_lease.is_zero() && token_lease < length => {
+            (format!("The lease of {source} expires with its token"), token_lease)
+        }
+        Lifetime::Lease { length, .. } if length.is_zero() => return None,
+        Lifetime::Lease { length, .. } => (format!("The lease of {source} expires"), length),
+    };
+    let after = SignedDuration::try_from(after).unwrap_or_default();
+    let at = Timestamp::from_second(clock::now().as_second() + after.as_secs()).unwrap_or_default();
+    log::debug(&format!(
+        "{event} in {}, at {at}. Without `keep`, it stops working then.",
+        wire::duration::format(after)
+    ));
+    Some(at)
 }
 
 /// Returns the first warning of each kind, as a line for the termination message.

@@ -5,6 +5,7 @@
 pub(crate) mod deliver;
 #[cfg(test)]
 mod fuzz;
+pub(crate) mod history;
 pub(crate) mod plan;
 pub(crate) mod read_vault;
 mod revoke;

@@ -29,6 +29,7 @@ mod restarts_in_place;
 mod secret_failures;
 mod secrets;
 mod service_account;
+mod summary;
 mod token_address;
 mod vault_nodes;
 mod vault_outages;

@@ -70,6 +70,9 @@ pub(super) async fn check(
     }
     if flags.all_pods {
         findings.extend(pods::keep_without_calls(&kube, config, scope).await);
+        let limit =
+            "not checked here: whether a pod's secrets are old, expired or missing; run kubernetes-vault secrets -A";
+        findings.push(Finding::new(Group::Kubernetes, Level::Ok, limit));
     }
     findings.extend(dry_runs::try_all(&kube, config, (&namespaces, only.is_some()), may_write_events).await);
     findings.extend(label::check(&kube, config, scope, &namespaces).await);

@@ -13,7 +13,7 @@ use domain::findings::{Finding, Group, Level};
 const STATUS_LIMIT: Duration = Duration::from_secs(5);
 
 /// There is no finding if no controller answers at `raft_dir`: `check` also runs before the first start.
-pub(super) async fn errors(raft_dir: &Path) -> Vec<Finding> {
+pub(super) async fn errors(raft_dir: &Path, has_vault_error: bool) -> Vec<Finding> {
     let Ok(Ok(Answer::Status(status))) = timeout(STATUS_LIMIT, socket::ask(raft_dir, &Request::Status)).await else {
         return Vec::new();
     };
@@ -22,6 +22,10 @@ pub(super) async fn errors(raft_dir: &Path) -> Vec<Finding> {
             .remedy("the controller's log says why it has no new one; if raft.tls names files, renew them")
     };
     let mut findings: Vec<Finding> = status.certificate_problems().map(expired).collect();
+    // The replicas would only repeat what `check` has found itself.
+    if has_vault_error {
+        return findings;
+    }
     let of_leader = status.leader_status.and_then(|leader| leader.vault);
     let finding = |(replica, cause): (&str, Option<String>)| {
         let finding = Finding::new(Group::Vault, Level::Error, format!("{replica} cannot use Vault: {}", cause?));

@@ -38,6 +38,9 @@ pub(super) fn text(of: &Explanation, paint: Paint) -> String {
     for advice in &of.advice {
         text += &wrap("- ", advice);
     }
+    if of.outlook == DeliveryStatus::Served {
+        text += "\nThis does not say whether its secrets are current: run kubernetes-vault secrets.\n";
+    }
     text
 }
 

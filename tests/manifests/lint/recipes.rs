@@ -1,4 +1,4 @@
-//! The recipes for `lint --references`, and the remedies that `lint` prints, on a cluster with the release `blog`.
+//! The recipes that check a release, and the remedies that `lint` prints, on a cluster with the release `blog`.
 
 use anyhow::{Result, ensure};
 use support::pages::block;
@@ -6,41 +6,45 @@ use testbed::Testbed;
 
 use super::{FLAGS, PAGE, wait_for};
 use crate::helpers::clusters::file;
-use crate::helpers::pages::{replaced, shows, steps};
+use crate::helpers::pages::{shows, steps};
 use crate::helpers::shell::Shell;
 
 const RECIPES: &str = "docs/check-a-release.md";
 
 /// The pods that start afterwards show that the new policy is enough.
 pub(super) async fn least_privileges(shell: &Shell) -> Result<()> {
-    shell.all(&steps(RECIPES, "list")?).await?;
-    let as_table = replaced(steps(RECIPES, "list")?, " -o json > references.json", "")?;
-    shows(RECIPES, "table", &shell.all(&as_table).await?)?;
-    shell.one(&block(RECIPES, "policy")?).await?;
-    let policy = shell.one("vault policy read shop.blog | jq -c .path").await?;
-    ensure!(policy.trim() == r#"{"secret/data/shop/blog":{"capabilities":["read"]}}"#, "{policy}");
+    shows(RECIPES, "table", &shell.all(&steps(RECIPES, "list")?).await?)?;
+    shell.all(&steps(RECIPES, "policy")?).await?;
+    let policy = shell.one("vault policy read shop.blog").await?;
+    ensure!(policy.trim() == r#"path "secret/data/shop/blog" { capabilities = ["read"] }"#, "{policy}");
     Ok(())
 }
 
 pub(super) async fn keys_exist(bed: &Testbed, shell: &Shell) -> Result<()> {
-    let policy = file(bed, "subkeys.hcl", &block(RECIPES, "subkeys-policy")?)?;
-    let script = file(bed, "keys.sh", &block(RECIPES, "keys")?)?;
-    shell.one(&format!("vault policy write pipeline {policy} && cp references.json all.json")).await?;
+    let policy = file(bed, "subkeys.hcl", &block("docs/find-old-secrets.md", "policy")?)?;
+    shell.one(&format!("vault policy write pipeline {policy}")).await?;
     shell.one("PIPELINE=$(vault token create -policy=pipeline -field=token)").await?;
     shell.one("! VAULT_TOKEN=$PIPELINE vault kv get secret/shop/blog").await?;
-    let check = format!("VAULT_TOKEN=$PIPELINE sh {script}");
+    let check = format!("KUBECONFIG=/none VAULT_TOKEN=$PIPELINE {}", block(RECIPES, "keys")?.trim());
     shell.one(&check).await?;
-    for edit in [r#"key = "typo""#, r#"path = "secret/shop/typo""#, r#"parameters.version = "9""#] {
-        let printed = shell.one(&format!("jq '.references[1].{edit}' all.json > references.json && ! {check}")).await?;
-        ensure!(printed.contains("missing: secret/shop/"), "{edit}: {printed}");
+    for (reference, words) in [
+        ("blog#typo", "has no key typo"),
+        ("blog#admin%20", "has no key admin%20"),
+        ("blog#a%0Ashop/blog%0A@values.yaml%1B", "has no key a%0Ashop/blog%0A"),
+        ("blog%3Fversion=1#admin", "no such secret"),
+        ("typo#admin", "no such secret"),
+        ("blog?version=9#admin", "no such secret or version"),
+    ] {
+        let render =
+            format!("kubectl run a --image=a --dry-run=client -o yaml '--env=A=vault:secret/shop/{reference}'");
+        let printed = shell.one(&format!("{render} > release.yaml && ! {check}")).await?;
+        ensure!(printed.contains(" missing ") && printed.contains(words), "{reference}: {printed}");
     }
     shell.one("vault policy delete pipeline").await.map(drop)
 }
 
 pub(super) async fn users_of_a_secret(shell: &Shell) -> Result<()> {
-    let printed = shell.one(&block(RECIPES, "users")?).await?;
-    ensure!(printed.starts_with("Deployment/blog\nPod/blog-") && printed.ends_with("Pod/hook\n"), "{printed}");
-    shows(RECIPES, "users-output", &printed)
+    shows(RECIPES, "users-output", &shell.all(&steps(RECIPES, "users")?).await?)
 }
 
 pub(super) async fn existing_secret(shell: &Shell) -> Result<()> {

@@ -7,11 +7,11 @@ use testbed::{Testbed, poll_until};
 
 use super::{NAMESPACE, SECRET, apply, template, with_installation};
 use crate::helpers::LIMIT;
-use crate::helpers::pages::{RECOVERY, replaced, shows, steps};
+use crate::helpers::pages::{RECOVERY, replaced, steps};
 
 const LOGINS: [&str; 2] = ["approle", "role"];
 const SCRIPT: &str = "trap exit TERM; cd /vault/secrets; while sleep 0.5; do echo $(cat password) $(cat user); done";
-const ALLOW_DATABASE: &str =
+pub(super) const ALLOW_DATABASE: &str =
     "vault write auth/kubernetes-vault-jwt/role/applications role_type=jwt token_policies=rotation.default";
 
 pub(super) async fn recipe(bed: &Testbed) -> Result<()> {
@@ -26,12 +26,12 @@ pub(super) async fn recipe(bed: &Testbed) -> Result<()> {
         let in_namespace = |marker| replaced(steps(RECOVERY, marker)?, "-n shop", &format!("-n {NAMESPACE}"));
         let commands = replaced(in_namespace("leak")?, "secret/shop/web", SECRET)?;
         shell.all(&replaced(commands, "creds/orders", "creds/app")?).await?;
-        wait_for_files(bed, &postgres, "not-leaked").await?;
+        shell.all(&in_namespace("leak-check")?).await?;
         let users = postgres.users().await?;
         ensure!(users.len() == LOGINS.len() && users.iter().all(|user| !leaked_users.contains(user)), "{users:?}");
-        let logs = shell.all(&in_namespace("leak-check")?).await?;
+        let logs = shell.one(&format!("kubectl -n {NAMESPACE} logs -l app=web -c vault-keep --prefix")).await?;
         ensure!(logs.matches(&format!("Updated the files of {SECRET} to version ")).count() == LOGINS.len(), "{logs}");
-        shows(RECOVERY, "leak-log", &logs.replace(SECRET, "secret/shop/web"))
+        wait_for_files(bed, &postgres, "not-leaked").await
     });
     result.await.and(bed.vault()?.delete("sys/mounts/database").await)
 }

@@ -6,6 +6,8 @@ mod database;
 mod guard;
 mod leak;
 mod rollouts;
+mod states;
+mod verdicts;
 mod warnings;
 mod workloads;
 
@@ -24,6 +26,8 @@ cases! {
     Cluster: rotation_restarts_containers_in_place = containers::recover,
     Cluster: rotation_replaces_a_leaked_secret_at_once = leak::recipe,
     Cluster: pods_with_doubtful_values_get_events = warnings::events,
+    Cluster: secrets_agrees_with_the_containers = verdicts::seeded,
+    Cluster: secrets_reports_each_state = states::each,
     ApiServer: rotation_model_has_the_real_rollouts = rollouts::are_as_in_the_model,
     ApiServer: rotation_may_change_only_the_timestamp = guard::holds,
 }

@@ -5,6 +5,7 @@ use serde_json::{Value, json};
 use support::postgres::Postgres;
 use testbed::Testbed;
 
+use super::states::STAY;
 use super::{NAMESPACE, SECRET, apply, template, wait_for_event, with_installation, workload};
 
 pub(super) async fn events(bed: &Testbed) -> Result<()> {
@@ -30,8 +31,8 @@ pub(super) async fn events(bed: &Testbed) -> Result<()> {
 }
 
 fn deployments() -> [Value; 3] {
-    let [running, mut forgotten, mut writer] = ["running", "forgotten", "writer"]
-        .map(|name| template(name, "approle", &["sh", "-c", "trap exit TERM; sleep 600 & wait"]));
+    let [running, mut forgotten, mut writer] =
+        ["running", "forgotten", "writer"].map(|name| template(name, "approle", &STAY));
     forgotten["metadata"] = json!({"labels": {"app": "forgotten"}});
     writer["metadata"]["annotations"] = json!({});
     writer["spec"]["volumes"] = json!([{"name": "vault-credentials"}]);

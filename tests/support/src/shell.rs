@@ -12,11 +12,13 @@ use testbed::{ROOT_TOKEN, Testbed, VaultCluster};
 use tokio::process::Command;
 use tokio::time::timeout;
 
-use crate::paths::repository;
+use crate::paths::{repository, target_directory};
 use crate::programs;
 
 /// One command has this long, on two busy cores.
 const LIMIT: Duration = Duration::from_secs(120);
+
+const PLUGIN: &str = "kubectl-vault_secrets";
 
 pub struct Shell {
     folder: TempDir,
@@ -62,6 +64,7 @@ impl Shell {
         symlink(vault_program, bin.join("vault"))?;
         symlink(testbed::helm()?, bin.join("helm"))?;
         symlink(programs::controller()?, bin.join("kubernetes-vault"))?;
+        symlink(target_directory().join("debug").join(PLUGIN), bin.join(PLUGIN))?;
         std::fs::write(folder.path().join("vault-ca.crt"), ca)?;
         let path = format!("{}:{}", bin.display(), std::env::var("PATH").unwrap_or_default());
         environment.push(("PATH".to_owned(), path));

@@ -46,6 +46,7 @@ use pod::PodTask;
 pub(crate) use root::become_container;
 
 use crate::disk::Disk;
+use crate::log_server;
 use crate::network::PodNetwork;
 
 /// A kubelet waits ten seconds before the second restart, and doubles the delay each time.
@@ -68,7 +69,10 @@ impl NodeAgent {
         let heartbeat = tokio::spawn(node::heartbeat(context.client.clone(), context.node.clone()));
         let pods = tokio::spawn(watch_pods(context.clone()));
         let slices = tokio::spawn(watch_slices(context.clone()));
-        let tasks = [heartbeat.abort_handle(), pods.abort_handle(), slices.abort_handle()].to_vec();
+        let reader = Self { context: context.clone(), tasks: Vec::new() };
+        let logs: log_server::Logs = Arc::new(move |namespace, pod, container| reader.logs(namespace, pod, container));
+        let logs = log_server::start(&context.client, &context.node, context.node_ip, logs).await?;
+        let tasks = [heartbeat, pods, slices, logs].map(|task| task.abort_handle()).to_vec();
         Ok(Self { context, tasks })
     }
 

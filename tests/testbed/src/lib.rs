@@ -24,6 +24,7 @@ mod disk;
 pub mod fake_node;
 pub mod fake_pods;
 mod known_secrets;
+pub mod log_server;
 pub mod network;
 mod pki;
 mod process;

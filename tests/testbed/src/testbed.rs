@@ -234,7 +234,7 @@ impl Testbed {
         Ok(text(&output.stdout))
     }
 
-    /// Writes a `kubectl` into `directory` that also has `logs` and `exec`, which the testbed's nodes do not serve.
+    /// Writes a `kubectl` into `directory` with `exec` and more options of `logs`, which the nodes do not serve.
     pub fn write_kubectl(&self, directory: &Path) -> Result<()> {
         let (path, real) = (directory.join("kubectl"), self.control_plane.kubectl().display());
         let script = format!("#!/usr/bin/env bash\nkubectl='{real}'\n{}", include_str!("kubectl.sh"));

@@ -17,7 +17,7 @@ use self::keys::Keys;
 use self::pod_variables::PodCheck;
 use crate::error::{InputError, ROWS_MAX};
 use crate::finding::{Findings, Location};
-use crate::listing::Listing;
+use crate::listing::{Listing, Unseen};
 use crate::message::{self, Message};
 use crate::object::Object;
 use crate::pod::Pod;
@@ -50,6 +50,8 @@ pub(crate) struct Report {
     pub(crate) findings: Findings,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) references: Option<Listing>,
+    #[serde(skip)]
+    pub(crate) unseen: BTreeSet<Unseen>,
 }
 
 /// What a pod template lacks.
@@ -89,6 +91,8 @@ struct Results {
     /// Pods resolve these objects, so the listing lacks their references.
     unlisted: MissingObjects,
     listing: Option<Listing>,
+    /// With the listing, this has all objects that might add to it.
+    all_unseen: BTreeSet<Unseen>,
 }
 
 struct Seen {
@@ -145,7 +149,7 @@ impl<'a> Check<'a> {
         for (location, message) in values.skipped.iter().cloned() {
             findings.add(location, message);
         }
-        Ok(Report { findings, references: results.listing })
+        Ok(Report { findings, references: results.listing, unseen: results.all_unseen })
     }
 }
 

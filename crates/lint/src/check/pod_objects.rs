@@ -11,6 +11,8 @@ use super::KeyVariable;
 use super::keys::{Keys, Read};
 use super::pod_variables::PodCheck;
 use crate::error::InputError;
+use crate::finding::shortened;
+use crate::listing::Unseen;
 use crate::message::{self, Need};
 use crate::pod::{Origin, Projection};
 
@@ -51,7 +53,24 @@ impl<'a> PodCheck<'a, '_> {
             self.check_named(&description, &named);
         }
         self.note_missing(keys, &description, &named);
+        if self.results.listing.is_some() {
+            self.list_unseen(keys, &description, &named);
+        }
         Ok(())
+    }
+
+    fn list_unseen(&mut self, keys: &Keys<'a>, description: &Description, named: &BTreeSet<&str>) {
+        for name in description.objects() {
+            let may_resolve = named.contains(name) || !self.pod.ignores_references() && !CA_BUNDLES.contains(&name);
+            if may_resolve && keys.find(self.object.namespace, name).is_empty() {
+                let role = self.pod.login().map(|(_, role)| shortened(role));
+                self.results.all_unseen.insert(Unseen {
+                    object: shortened(name),
+                    workload: self.object.full_name(),
+                    role,
+                });
+            }
+        }
     }
 
     /// The annotation on a Secret or ConfigMap speaks for all readers but the built-in workloads.

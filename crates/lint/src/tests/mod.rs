@@ -6,6 +6,7 @@ mod input;
 mod output;
 mod policies;
 mod readers;
+mod vault_policy;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;

@@ -2,4 +2,5 @@
 
 pub(super) mod reporter;
 pub(super) mod sender;
+pub(super) mod summary_log;
 pub(super) mod warnings;

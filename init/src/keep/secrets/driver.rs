@@ -3,8 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use references::summary::{Origin, Version};
 use tokio::task::{JoinError, JoinSet};
 
+use super::histories::Histories;
 use super::schedule::{CALL_INTERVAL, LeaseId, Outcome, SecretEvent, SecretNotice, SourceId, SourceRecord, TTL_MIN};
 use super::state::{LeaseIds, State};
 use crate::clock::Clocks;
@@ -16,11 +18,11 @@ use crate::keep::token::Answer;
 use crate::keep::token::requests::{TokenRequest, classify};
 use crate::keep::token::store::TokenStore;
 use crate::log;
+use crate::secrets::history;
 use crate::secrets::plan::{Plan, Usage};
 use crate::secrets::read_vault::lifetime::Lifetime;
 use crate::secrets::read_vault::values::Values;
-use crate::secrets::read_vault::version::KvVersion;
-use crate::secrets::read_vault::{self, Mounts};
+use crate::secrets::read_vault::{self, Mounts, version};
 use crate::secrets::write_files::Volumes;
 use crate::secrets::wrong_values::null_references;
 use crate::vault::VaultError;
@@ -32,6 +34,7 @@ const LEASE_IS_UNKNOWN: [&str; 3] = ["lease not found", "lease expired", "invali
 struct Shared {
     plan: Arc<Plan>,
     volumes: Volumes,
+    histories: Histories,
     /// For each source. Those that expire have their own, so that they never wait for a lookup that hangs.
     mounts: Vec<Arc<Mounts>>,
 }
@@ -42,7 +45,7 @@ enum Completed {
     Read {
         source: SourceId,
         lifetime: Lifetime,
-        version: Option<KvVersion>,
+        version: Option<Version>,
         is_written: bool,
         observation: Option<Observation>,
         null_references: BTreeSet<String>,
@@ -62,7 +65,7 @@ pub(crate) struct Finished {
 pub(crate) struct SecretDriver {
     shared: Arc<Shared>,
     leases: LeaseIds,
-    versions: BTreeMap<String, KvVersion>,
+    versions: BTreeMap<String, Version>,
     requests: JoinSet<Completed>,
 }
 
@@ -101,12 +104,17 @@ impl SecretDriver {
         let common = known_mounts();
         let mounts =
             records.iter().map(|record| record.valid_until.map_or_else(|| Arc::clone(&common), |_| known_mounts()));
-        let shared = Arc::new(Shared { mounts: mounts.collect(), plan, volumes });
+        let histories = Histories::resume(state.histories, &volumes)?;
+        let shared = Arc::new(Shared { mounts: mounts.collect(), plan, volumes, histories });
         Ok((Self { shared, leases: state.leases, versions: state.versions, requests: JoinSet::new() }, records))
     }
 
     pub(crate) fn volumes(&self) -> &Volumes {
         &self.shared.volumes
+    }
+
+    pub(crate) fn histories(&self) -> &Histories {
+        &self.shared.histories
     }
 
     /// `None`: no request is under way.
@@ -125,10 +133,10 @@ impl SecretDriver {
     }
 
     /// Returns whether the version is older than that of the last read.
-    fn record_version(&mut self, source: SourceId, version: KvVersion) -> bool {
+    fn record_version(&mut self, source: SourceId, version: Version) -> bool {
         let source = &self.shared.plan.sources[source];
         let last = self.versions.insert(source.to_string(), version);
-        let Some(last) = last.filter(|last| version.is_older_than(*last)) else { return false };
+        let Some(last) = last.filter(|last| version::is_older(version, *last)) else { return false };
         log::warning(&format!(
             "Vault has gone back from version {} of {source} to the older version {}, as after a restored snapshot. The pod \
              follows Vault. If that value is outdated, write the current one again: see docs/recovery.md.",
@@ -189,6 +197,7 @@ impl SecretDriver {
             leases: self.leases.clone(),
             mounts: Vec::new(),
             versions: self.versions.clone(),
+            histories: plan.sources.iter().map(ToString::to_string).zip(self.histories().all().clone()).collect(),
         };
         if let Err(failure) = state.write(&context.directory, now) {
             log::error(&format!("{} `ready` does not learn of renewals, and may fail.", failure.what));
@@ -235,10 +244,11 @@ impl Shared {
             request.context.restarts_on_change() && !(expires && self.plan.usages[id] == Usage::Finished);
         let may_hold_back = holds_back && lifetime == Lifetime::Static && self.plan.is_in_file(id);
         let null_references = self.new_null_references(id, &values);
+        let origin = history::origin(&values, &lifetime);
         let written = if needs_restart {
-            self.observe_and_write(id, &values, expires, may_hold_back).map(Some)
+            self.observe_and_write(id, &values, origin, expires, may_hold_back).map(Some)
         } else {
-            self.write(id, &values).map(|()| None)
+            self.write(id, &values, origin).map(|()| None)
         };
         if let Err(failure) = &written {
             log::error(&format!("{} The last files stay.", failure.what));
@@ -264,6 +274,7 @@ impl Shared {
         &self,
         id: SourceId,
         values: &Values,
+        origin: Origin,
         expires: bool,
         may_hold_back: bool,
     ) -> Result<Observation, ExitError> {
@@ -272,19 +283,21 @@ impl Shared {
             self.plan.variable_readers[id].iter().any(|name| self.volumes.has_started_with_current_variables(name));
         let is_held_back = may_hold_back && comparison.new != comparison.current;
         if is_held_back {
+            self.histories.all()[id].is_held_back = true;
             log::debug(&format!("The new values of {} wait for the restart.", self.plan.sources[id]));
         } else {
-            self.write(id, values)?;
+            self.write(id, values, origin)?;
         }
         Ok(Observation { source: id, comparison, expires, has_container_started, is_held_back })
     }
 
-    fn write(&self, id: SourceId, values: &Values) -> Result<(), ExitError> {
+    fn write(&self, id: SourceId, values: &Values, origin: Origin) -> Result<(), ExitError> {
+        self.histories.note_reads(&self.volumes);
         if self.volumes.update(&[(id, values)])? {
             let version = values.version.map(|version| format!(" to version {}", version.number)).unwrap_or_default();
             log::debug(&format!("Updated the files of {}{version}.", self.plan.sources[id]));
         }
-        Ok(())
+        self.histories.on_written(&self.volumes, id, origin)
     }
 
     async fn renew(&self, id: SourceId, lease_id: &str, request: &TokenRequest) -> Answer {

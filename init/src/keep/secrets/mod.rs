@@ -3,6 +3,7 @@
 pub(super) mod container_starts;
 pub(super) mod driver;
 pub(super) mod edits;
+mod histories;
 pub(super) mod refresh;
 pub(super) mod schedule;
 pub(super) mod state;

@@ -4,6 +4,8 @@ use std::hash::{DefaultHasher, Hasher as _};
 use std::path::PathBuf;
 use std::time::Duration;
 
+use references::summary::refresh_mark;
+
 use crate::clock::Time;
 use crate::config::LoginMethod;
 use crate::context::Context;
@@ -24,6 +26,8 @@ const INTERVAL_MIN: Duration = Duration::from_secs(10);
 pub(crate) struct Refresh {
     path: Option<PathBuf>,
     schedule: Schedule,
+    /// The annotation had this mark when the last round started.
+    pub(crate) started_for: Option<u32>,
 }
 
 impl Refresh {
@@ -32,16 +36,18 @@ impl Refresh {
             LoginMethod::AppRole(_) => context.identity_volume.as_ref().map(|volume| volume.path.join(FILE)),
             LoginMethod::ServiceAccount(account) => Some(account.token_path.with_file_name(FILE)),
         };
-        Self { path, schedule: Schedule::new(Duration::from_millis(seed % SPREAD_MILLIS)) }
+        Self { path, started_for: None, schedule: Schedule::new(Duration::from_millis(seed % SPREAD_MILLIS)) }
     }
 
     /// Reads the annotation, and returns whether a round starts now.
     pub(crate) fn step(&mut self, now: Time) -> bool {
-        if let Some(value) = self.path.as_ref().and_then(|path| read_projected_file(path, BYTES_MAX).ok()) {
-            self.schedule.observe(&value, now);
+        let value = self.path.as_ref().and_then(|path| read_projected_file(path, BYTES_MAX).ok());
+        if let Some(value) = &value {
+            self.schedule.observe(value, now);
         }
         let starts = self.schedule.take_round(now);
         if starts {
+            self.started_for = value.and_then(|value| refresh_mark(&value));
             log::debug("Reading the secrets and checking the leases, as the annotation vault-refresh asks.");
         }
         starts

@@ -1,12 +1,13 @@
 //! The state of the secrets: the init container writes it, `keep` takes it over, and `ready` checks it.
 //!
-//! It has leases, their tokens and times, but no values. Times are in Unix time, because they outlive the process.
+//! It has leases, their tokens, times and digests, but no values. Times are in Unix time, because they outlive the process.
 
 use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
 use std::time::Duration;
 
+use references::summary::Version;
 use serde::{Deserialize, Serialize};
 use zeroize::Zeroizing;
 
@@ -20,9 +21,10 @@ use crate::files::token_file;
 use crate::keep::token::TokenId;
 use crate::log;
 use crate::secrets::deliver::Read;
+use crate::secrets::history::History;
 use crate::secrets::read_vault::Mount;
 use crate::secrets::read_vault::lifetime::Lifetime;
-use crate::secrets::read_vault::version::KvVersion;
+use crate::secrets::write_files::Volumes;
 use crate::vault::Secret;
 
 /// Five leases for each of the most references, with a wide margin.
@@ -43,10 +45,13 @@ pub(crate) struct State {
     pub(crate) mounts: Vec<Mount>,
     /// The latest read of each KV source has returned this version. Version 0.5.0 ignores them.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub(crate) versions: BTreeMap<String, KvVersion>,
+    pub(crate) versions: BTreeMap<String, Version>,
     /// Running containers have these sources in variables, and `keep` can see their restarts. Version 0.5.0 ignores them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) in_variables: Vec<String>,
+    /// Each source has one. Version 0.6.0 ignores them, and does not write them.
+    #[serde(default)]
+    pub(crate) histories: BTreeMap<String, History>,
 }
 
 /// The `lease_id` for which each [`LeaseId`] stands.
@@ -127,7 +132,12 @@ impl State {
 }
 
 /// Leaves the state for `keep`.
-pub(crate) fn hand_over(context: &Context, reads: Vec<Read>, mounts: Vec<Mount>) -> Result<(), ExitError> {
+pub(crate) fn hand_over(
+    context: &Context,
+    volumes: &Volumes,
+    reads: Vec<Read>,
+    mounts: Vec<Mount>,
+) -> Result<(), ExitError> {
     // After a restart of the node, the application starts with the new files.
     context.directory.remove(KNOWN_VERSION)?;
     let now = Clocks::read();
@@ -136,8 +146,10 @@ pub(crate) fn hand_over(context: &Context, reads: Vec<Read>, mounts: Vec<Mount>)
         .map_err(|e| ExitError::new(Cause::Directory, format!("Cannot read {}: {e}.", token_file::NAME)))?;
     let (_, token_expires) = crate::keep::token::store::lease_of(&token, now.boot);
     let mut state = State { mounts, ..State::default() };
-    for Read { id, source, lifetime, version, asked } in reads {
-        state.versions.extend(version.map(|version| (source.to_string(), version)));
+    let digests = volumes.digests()?;
+    for Read { id, source, lifetime, origin, asked } in reads {
+        state.versions.extend(origin.version.map(|version| (source.to_string(), version)));
+        state.histories.insert(source.to_string(), History::new(origin, digests(id)));
         let lifetime = state.leases.register(context.scheduled_lifetime(id, lifetime));
         let mut record = SourceRecord::new(lifetime, asked.boot, owner, context.refresh_interval());
         if let Some(lease) = record.current {

@@ -139,6 +139,6 @@ fn script_remedy(issues: bool) -> String {
 }
 
 fn rule(source: &Source, path: &str, issues: bool) -> String {
-    let path = format!("{}{path}", percent_encoding::percent_decode_str(source.namespace()).decode_utf8_lossy());
+    let path = format!("{}{path}", source.decoded_namespace());
     format!("path {path:?} {{ capabilities = [\"{}\"] }}", if issues { "update" } else { "read" })
 }

@@ -101,6 +101,7 @@ fn parse(body: &[u8], source: &Source) -> Result<Mount, &'static str> {
         path: source.path[..start + path.len()].to_owned(),
         kind,
         engine,
+        accessor: data.text("accessor"),
     })
 }
 

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::json::{self, Object};
 use super::lifetime::{Lifetime, ScheduledRotation};
 use super::values::Values;
-use super::version::KvVersion;
+use super::version;
 use crate::clock::FOREVER;
 use crate::vault::seconds;
 
@@ -65,6 +65,8 @@ pub(crate) struct Mount {
     /// The type of the secrets engine.
     pub(super) kind: String,
     pub(super) engine: Engine,
+    /// Version 0.6.0 ignores it, and does not write it.
+    pub(super) accessor: Option<String>,
 }
 
 pub(super) struct SecretRequest {
@@ -132,7 +134,7 @@ impl SecretRequest {
         let values = if self.engine == Engine::Kv2 { data.get("data") } else { answer.get("data") };
         let mut values = values.and_then(Values::parse).ok_or(RequestError::NoSecret)?;
         if self.engine == Engine::Kv2 {
-            values.version = data.object("metadata").as_ref().and_then(KvVersion::parse);
+            values.version = data.object("metadata").as_ref().and_then(version::parse);
         }
         if self.issues {
             values.add_chains();

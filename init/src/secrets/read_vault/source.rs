@@ -37,7 +37,7 @@ pub(crate) async fn read(
             for warning in &answer.warnings {
                 log::warning(&format!("Vault warns about {source}: {warning}"));
             }
-            Ok((answer.values, answer.lifetime))
+            Ok((Values { mount: mount.accessor, ..answer.values }, answer.lifetime))
         }
         Err(failed) => {
             let is_refused = matches!(failed.error, VaultError::Refused { .. } | VaultError::NotFromVault { .. });

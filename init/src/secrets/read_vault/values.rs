@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use references::summary::Version;
 use zeroize::Zeroizing;
 
 use super::json::{self, Object};
-use super::version::KvVersion;
 
 /// The seconds until the rotation of a static role.
 pub(crate) const COUNTDOWN: &str = "ttl";
@@ -23,7 +23,9 @@ pub(crate) struct Values {
     /// The key [`COUNTDOWN`] changes with each read, also if the credential does not.
     pub(crate) counts_down: bool,
     /// Only KV version 2 has it.
-    pub(crate) version: Option<KvVersion>,
+    pub(crate) version: Option<Version>,
+    /// This is the accessor of the mount.
+    pub(crate) mount: Option<String>,
 }
 
 impl Values {
@@ -36,7 +38,7 @@ impl Values {
             null_keys.extend((value == "null").then(|| key.clone()));
             keys.insert(key, if value.starts_with('"') { json::string(value)? } else { value.to_owned().into() });
         }
-        Some(Self { json: text.to_owned().into(), keys, null_keys, counts_down: false, version: None })
+        Some(Self { json: text.to_owned().into(), keys, null_keys, counts_down: false, version: None, mount: None })
     }
 
     pub(crate) fn parts(&self) -> Vec<(&str, &[u8])> {

@@ -5,6 +5,7 @@ mod format;
 mod generations;
 mod links;
 mod nofollow;
+mod places;
 pub(super) mod render;
 mod volumes;
 

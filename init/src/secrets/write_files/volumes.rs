@@ -12,10 +12,12 @@ use zeroize::Zeroizing;
 
 use super::env_file;
 use super::generations::Generations;
+use super::places;
 use super::render::{Trees, current_templates, edit_name, render};
 use crate::exit::{Cause, ExitError};
 use crate::files::directory::Directory;
 use crate::log;
+use crate::secrets::history::Digests;
 use crate::secrets::plan::edit::Edit;
 use crate::secrets::plan::snapshot::PRIVATE_MODE;
 use crate::secrets::plan::template::{Resolved, Template};
@@ -32,7 +34,7 @@ pub(crate) struct Volumes {
     copies: Vec<Directory>,
 }
 
-/// Of the values of one source that the pod uses. It must not be stored or logged: a weak password can be guessed from it.
+/// Of the values of one source that the pod uses. It must not leave the pod: a weak password can be guessed from it.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Digest([u8; SHA256_OUTPUT_LEN]);
 
@@ -131,6 +133,12 @@ impl Volumes {
             return Err(failure);
         }
         Ok(!changed.is_empty())
+    }
+
+    /// Reads the volumes once. The result gives the digests of any source.
+    pub(crate) fn digests(&self) -> Result<impl Fn(usize) -> Digests, ExitError> {
+        let current = self.read()?;
+        Ok(move |source| places::digests(&self.plan, &current, source))
     }
 
     /// Writes nothing.

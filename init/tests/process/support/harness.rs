@@ -12,6 +12,7 @@ use hyper::body::Bytes;
 use hyper::header::{HeaderMap, HeaderName, HeaderValue};
 use hyper::{Method, Request};
 use hyper_util::rt::TokioIo;
+use references::summary::Summary;
 use rustix::process::{Pid, Signal, kill_process};
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
@@ -131,6 +132,8 @@ pub(crate) struct End {
     pub(crate) log: String,
     pub(crate) out: String,
     pub(crate) message: String,
+    /// This is the last line of the termination message, and `message` has the others.
+    pub(crate) summary: Option<Summary>,
     pub(crate) directory: TempDir,
 }
 
@@ -212,7 +215,9 @@ impl Init {
         for output in [&self.seen, &out, &message] {
             assert!(!output.contains("CANARY"), "a secret got out:\n{output}");
         }
-        End { code, log: self.seen, out, message, directory: self.directory }
+        let summary = Summary::last_in(message.lines().last().unwrap_or_default()).and_then(Result::ok);
+        let message = message.split("secrets={").next().unwrap().trim_end_matches('\n').to_owned();
+        End { code, log: self.seen, out, message, summary, directory: self.directory }
     }
 }
 

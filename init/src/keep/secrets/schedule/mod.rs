@@ -204,6 +204,16 @@ impl Schedule {
         (0..self.sources.len()).filter(|id| self.sources[*id].first_replaced.is_some()).collect()
     }
 
+    /// Returns each source as of the last step, and why it cannot be read or renewed.
+    pub(crate) fn states(&self) -> impl Iterator<Item = (&SourceRecord, Option<Failure>)> {
+        self.saved.iter().zip(self.sources.iter().map(SourceSchedule::any_failure))
+    }
+
+    /// Whether Vault has not yet answered a check that the annotation vault-refresh has asked for.
+    pub(crate) fn awaits_check(&self) -> bool {
+        self.sources.iter().filter_map(|source| source.current.as_ref()).any(|lease| lease.wanted_check.is_some())
+    }
+
     pub(crate) fn is_replacing(&self) -> bool {
         self.sources.iter().any(SourceSchedule::is_replacing)
     }

@@ -293,10 +293,14 @@ impl SourceSchedule {
         }
     }
 
+    pub(super) fn any_failure(&self) -> Option<Failure> {
+        self.failure.or(self.current.as_ref().and_then(SecretLease::failure))
+    }
+
     pub(super) fn health(&self, tokens: Tokens, usage: Usage) -> Health {
         let expiry = |at: Time| Some(Expiry { warn_from: at.saturating_sub(self.last_part(at, tokens)?), at });
         Health {
-            failure: self.failure.or(self.current.as_ref().and_then(SecretLease::failure)),
+            failure: self.any_failure(),
             expiry: self.valid_until(tokens).filter(|_| usage != Usage::Finished).and_then(expiry),
             replaced: self.first_replaced.filter(|_| usage == Usage::Fixed).map(|(first, _)| first),
         }

@@ -6,7 +6,10 @@ const MINUTE: Duration = Duration::from_secs(60);
 fn request(reference: &str, engine: Engine) -> Result<SecretRequest, RequestError> {
     let source = references::parse(reference).unwrap().source;
     let kind = source.path.split('/').next().unwrap().to_owned();
-    SecretRequest::new(&source, &Mount { namespace: String::new(), path: format!("{kind}/"), kind, engine })
+    SecretRequest::new(
+        &source,
+        &Mount { namespace: String::new(), path: format!("{kind}/"), kind, engine, accessor: None },
+    )
 }
 
 fn at(second: i64) -> AnswerTime {

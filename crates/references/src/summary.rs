@@ -1,0 +1,150 @@
+//! What a pod publishes about its secrets: in the init container's termination message, and in the sidecar's log.
+//!
+//! Later releases must read this format, so a field may only be added. All times are Unix times on the node's clock.
+//!
+//! Must never happen: a value, or a hash of one, in a summary. The role `view` can read it.
+
+use serde::{Deserialize, Serialize};
+
+const PREFIX: &str = "secrets=";
+
+/// The sidecar keeps its latest summary within this many lines from the end of its log.
+pub const TAIL_LINES: u32 = 100;
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Summary {
+    pub sources: Vec<Secret>,
+    /// A reference in a Secret or ConfigMap reaches a container as text. Only the init container knows that.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub has_unresolved: bool,
+    /// The pod has asked for a restart or a reload, which has not happened yet.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub awaits_reaction: bool,
+    /// The sidecar has checked its leases for this [`refresh_mark`].
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub refresh: Option<u32>,
+}
+
+/// One source, as the pod's volumes have it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Secret {
+    pub source: String,
+    #[serde(flatten)]
+    pub origin: Origin,
+    /// Secrets and ConfigMaps use these keys. The pod's spec shows the others.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub keys: Vec<String>,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub expires_seconds: Option<i64>,
+    /// The credentials that were replaced first expire at this time.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub replaced_expires_seconds: Option<i64>,
+    /// Vault has other values, which stay out of the files until a restart.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub is_held_back: bool,
+    /// This is a fixed text, and never one of Vault.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub failure: Option<String>,
+    /// A place that is not here still has the value that the init container has written.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub changes: Vec<Change>,
+}
+
+/// The response of Vault that has the values in the volumes.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Origin {
+    pub kind: Kind,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub version: Option<Version>,
+    /// The accessor of a KV mount tells two Vaults or Vault namespaces apart, whatever their addresses are.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub mount: Option<String>,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum Kind {
+    Versioned,
+    /// KV version 1, or another engine whose values can change without a sign.
+    Unversioned,
+    StaticRole,
+    Lease,
+    /// A certificate or a token without a lease.
+    Expiring,
+    #[default]
+    #[serde(other)]
+    Unknown,
+}
+
+/// A secret that is deleted and written again repeats its numbers, but not its times.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Version {
+    pub number: i64,
+    pub created_micros: i64,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Change {
+    pub place: Place,
+    /// The oldest is first, and each ends where the next one starts.
+    pub periods: Vec<Period>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum Place {
+    Variable {
+        container: String,
+        name: String,
+    },
+    /// The sidecar sees the volume at `directory`.
+    File {
+        directory: String,
+        path: String,
+    },
+}
+
+/// A time during which a place had one value.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Period {
+    pub since_millis: i64,
+    /// This is the latest version that the sidecar has seen with this value.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub version: Option<i64>,
+    /// Whether the place has this value now. It is `None` if the sidecar has forgotten the value.
+    pub is_latest: Option<bool>,
+    /// The kubelet has read the variable during this period.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub was_read: bool,
+}
+
+fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
+}
+
+/// The kubelet has cut the line, or another program has written it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Incomplete;
+
+impl Summary {
+    pub fn line(&self) -> String {
+        format!("{PREFIX}{}", serde_json::to_string(self).expect("strings and numbers can be encoded"))
+    }
+
+    /// An earlier summary never stands in for an incomplete one.
+    pub fn last_in(text: &str) -> Option<Result<Self, Incomplete>> {
+        let json = text.lines().rev().find_map(|line| line.strip_prefix(PREFIX))?;
+        Some(serde_json::from_str(json).map_err(|_| Incomplete))
+    }
+}
+
+/// Stands for a value of vault-refresh, which may be any text of a user. It is FNV-1a, so that all releases agree.
+pub fn refresh_mark(annotation: &[u8]) -> Option<u32> {
+    let hash =
+        annotation.iter().fold(0x811c_9dc5_u32, |hash, byte| (hash ^ u32::from(*byte)).wrapping_mul(0x0100_0193));
+    (!annotation.is_empty()).then_some(hash)
+}

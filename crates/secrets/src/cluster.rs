@@ -1,0 +1,150 @@
+//! Lists the pods, and reads the logs of their sidecars. The role `view` allows both.
+
+use std::cell::OnceCell;
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use futures::{StreamExt as _, stream};
+use kube::client::Body;
+use kube::config::{KubeConfigOptions, Kubeconfig};
+use kube::{Client, Config};
+use references::encode;
+use references::summary::TAIL_LINES;
+use serde::Deserialize;
+use serde_json::Value;
+use verdicts::{Pod, PodObject};
+
+use crate::error::{Cause, Error};
+use crate::flags::Flags;
+use crate::request::{self, Reply, RequestError};
+
+/// One page is in memory at a time, with about 10 kB for each pod.
+const PAGE_PODS: usize = 250;
+/// Kubernetes supports no more pods in a cluster.
+const PODS_MAX: usize = 150_000;
+/// The API server itself gives up after a minute.
+const PAGE_LIMIT: Duration = Duration::from_secs(60);
+/// A kubelet answers within milliseconds. A node that does not answer costs this time once.
+const LOG_LIMIT: Duration = Duration::from_secs(8);
+/// Each node has its own requests, so that a silent one delays no other.
+const NODES_AT_ONCE: usize = 16;
+const LOGS_PER_NODE: usize = 3;
+
+const NOT_FINISHED: &str = "status.phase!=Succeeded,status.phase!=Failed";
+
+pub(crate) struct Cluster {
+    client: Client,
+    /// This is the path and the selectors of the list.
+    list: String,
+}
+
+#[derive(Deserialize)]
+struct Page {
+    metadata: Value,
+    items: Option<Vec<PodObject>>,
+}
+
+impl Cluster {
+    pub(crate) async fn connect(flags: &Flags, namespace: Option<&str>) -> Result<Self, Error> {
+        let mut config = configuration(flags).await.map_err(Error::Kubeconfig)?;
+        // kube's own retries would count as the time of one try.
+        config.default_retry = false;
+        let namespace = namespace.unwrap_or(&config.default_namespace);
+        if namespace.is_empty() || !namespace.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-') {
+            return Err(Error::Namespace(namespace.to_owned()));
+        }
+        let scope = if flags.all_namespaces { String::new() } else { format!("namespaces/{namespace}/") };
+        let labels = encode(flags.selector.as_deref().unwrap_or_default());
+        let list = format!("/api/v1/{scope}pods?fieldSelector={}&labelSelector={labels}", encode(NOT_FINISHED));
+        Ok(Self { client: Client::try_from(config).map_err(|error| Error::Kubeconfig(error.into()))?, list })
+    }
+
+    /// Returns the pods that have to do with us. A pod that is being deleted still has its secrets, so it counts.
+    pub(crate) async fn pods(&self) -> Result<Vec<Pod>, Error> {
+        let mut pods = Vec::new();
+        let mut next = String::new();
+        let mut page_size = PAGE_PODS;
+        let mut seen = 0;
+        while seen <= PODS_MAX {
+            let reply = match self
+                .get(&format!("{}&limit={page_size}&continue={}", self.list, encode(&next)), PAGE_LIMIT)
+                .await
+            {
+                Err(RequestError::TooLarge) if page_size > 1 => {
+                    page_size /= 2;
+                    continue;
+                }
+                Err(error) => return Err(Error::List(error.to_string())),
+                Ok(reply) if !reply.status.is_success() => return Err(Error::List(refusal(&reply))),
+                Ok(reply) => reply,
+            };
+            // The parser's error may quote a variable.
+            let invalid = |_| Error::List("the response is not a list of pods".to_owned());
+            let page: Page = serde_json::from_slice(&reply.body).map_err(invalid)?;
+            pods.extend(page.items.iter().flatten().filter_map(Pod::of));
+            seen += page_size;
+            next = page.metadata["continue"].as_str().unwrap_or_default().to_owned();
+            if next.is_empty() {
+                return Ok(pods);
+            }
+        }
+        Err(Error::List(format!("there are more than {PODS_MAX}, so choose some with -n or -l")))
+    }
+
+    pub(crate) async fn read_logs(&self, pods: &mut [Pod], path: Option<&str>) {
+        let mut by_node: BTreeMap<String, Vec<&mut Pod>> = BTreeMap::new();
+        for pod in pods.iter_mut().filter(|pod| pod.log_to_read(path).is_some()) {
+            by_node.entry(pod.node.clone()).or_default().push(pod);
+        }
+        let read_node = async |pods: Vec<&mut Pod>| {
+            let node_failure = OnceCell::new();
+            stream::iter(pods).for_each_concurrent(LOGS_PER_NODE, |pod| self.read_log(pod, &node_failure)).await;
+        };
+        stream::iter(by_node.into_values()).for_each_concurrent(NODES_AT_ONCE, read_node).await;
+    }
+
+    async fn read_log(&self, pod: &mut Pod, node_failure: &OnceCell<String>) {
+        if let Some(why) = node_failure.get() {
+            return pod.set_log(Err(why));
+        }
+        let [namespace, name, container] =
+            [&pod.name.namespace, &pod.name.name, pod.log_to_read(None).unwrap_or_default()];
+        let path =
+            format!("/api/v1/namespaces/{namespace}/pods/{name}/log?container={container}&tailLines={TAIL_LINES}");
+        let of_node = match self.get(&path, LOG_LIMIT).await {
+            Ok(reply) if reply.status.is_success() => return pod.set_log(Ok(&String::from_utf8_lossy(&reply.body))),
+            Ok(reply) if reply.status.is_client_error() && reply.status != 429 => {
+                return pod.set_log(Err(&reply.status.to_string()));
+            }
+            Err(error @ RequestError::TooLarge) => return pod.set_log(Err(&error.to_string())),
+            Ok(reply) => reply.status.to_string(),
+            Err(error) => error.to_string(),
+        };
+        let why = node_failure.get_or_init(|| format!("the node {} does not answer ({of_node})", pod.node));
+        pod.set_log(Err(why));
+    }
+
+    async fn get(&self, path: &str, limit: Duration) -> Result<Reply, RequestError> {
+        let request = || http::Request::get(path).body(Body::empty()).map_err(kube::Error::HttpError);
+        request::send(limit, async || self.client.send(request()?).await).await
+    }
+}
+
+async fn configuration(flags: &Flags) -> Result<Config, Cause> {
+    let options = KubeConfigOptions { context: flags.context.clone(), ..KubeConfigOptions::default() };
+    let is_named = flags.context.is_some() || std::env::var_os("KUBECONFIG").is_some_and(|path| !path.is_empty());
+    Ok(match &flags.kubeconfig {
+        Some(path) => Config::from_custom_kubeconfig(Kubeconfig::read_from(path)?, &options).await?,
+        // In a pod, a broken kubeconfig must not lead to the pod's own cluster.
+        None if is_named => Config::from_kubeconfig(&options).await?,
+        None => Config::infer().await?,
+    })
+}
+
+fn refusal(reply: &Reply) -> String {
+    let status: Value = serde_json::from_slice(&reply.body).unwrap_or_default();
+    status["message"].as_str().map_or_else(|| reply.status.to_string(), str::to_owned)
+}
+
+#[cfg(test)]
+mod tests;

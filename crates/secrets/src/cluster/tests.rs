@@ -1,0 +1,75 @@
+use std::convert::Infallible;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use http::Response;
+use serde_json::json;
+use tokio::time::Instant;
+use verdicts::{Answers, State};
+
+use super::*;
+
+const SUMMARY: &str = r#"secrets={"sources":[{"source":"db/creds/a","kind":"lease"}]}"#;
+
+/// `script` gets the URL and the number of the request. Without a response, the request hangs.
+fn cluster(script: fn(&str, usize) -> Option<Response<String>>) -> Cluster {
+    let count = AtomicUsize::new(0);
+    let service = tower::service_fn(move |request: http::Request<Body>| {
+        let response = script(&request.uri().to_string(), count.fetch_add(1, Ordering::Relaxed));
+        async {
+            let Some(response) = response else { return std::future::pending().await };
+            Ok::<_, Infallible>(response.map(|body| Body::from(body.into_bytes())))
+        }
+    });
+    Cluster { client: Client::new(service, "shop"), list: "/pods?".to_owned() }
+}
+
+fn page(nodes: &[&str], next: &str) -> Response<String> {
+    let env = json!([{"name": "SECRET_FILES", "value": "a=db/creds/a#k"}, {"name": "VAULT_AUTH_ROLE"}]);
+    let containers = json!([{"name": "init", "env": env}, {"name": "keep", "args": ["keep"], "env": env}]);
+    let statuses = json!([{"name": "init", "state": {"terminated": {}}}, {"name": "keep", "state": {"running": {}}}]);
+    let pod = |node| {
+        let spec = json!({"nodeName": node, "initContainers": containers});
+        json!({"metadata": {"namespace": "shop", "name": node}, "spec": spec, "status": {"initContainerStatuses": statuses}})
+    };
+    Response::new(
+        json!({"metadata": {"continue": next}, "items": nodes.iter().map(pod).collect::<Value>()}).to_string(),
+    )
+}
+
+fn busy() -> Response<String> {
+    Response::builder().status(429).header("retry-after", "20").body(String::new()).unwrap()
+}
+
+#[tokio::test(start_paused = true)]
+async fn list_follows_pages_and_retry_after() {
+    let begin = Instant::now();
+    let cluster = cluster(|url, number| match number {
+        0 => Some(page(&["a"], "b=")),
+        1 => Some(busy()),
+        2 => Some(Response::new(" ".repeat(17 << 20))),
+        _ => url.ends_with("limit=125&continue=b%3D").then(|| page(&["b"], "")),
+    });
+    assert_eq!((cluster.pods().await.unwrap().len(), begin.elapsed().as_secs()), (2, 20));
+}
+
+#[tokio::test(start_paused = true)]
+async fn server_that_stays_busy_is_an_error() {
+    let error = cluster(|_, _| Some(busy())).pods().await.err().unwrap();
+    assert!(error.to_string().contains("429"), "{error}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn silent_nodes_cost_one_time_limit() {
+    let cluster = cluster(|url, number| match number {
+        0 => Some(page(&["dead-1", "dead-2", "working"].repeat(100), "")),
+        _ => url.contains("/working/").then(|| Response::new(SUMMARY.to_owned())),
+    });
+    let begin = Instant::now();
+    let mut pods = cluster.pods().await.unwrap();
+    cluster.read_logs(&mut pods, None).await;
+    assert_eq!(begin.elapsed(), LOG_LIMIT);
+    for pod in pods {
+        let expected = if pod.node == "working" { State::Current } else { State::Unknown };
+        assert_eq!(pod.verdicts(None, &Answers::default(), 0)[0].state, expected);
+    }
+}

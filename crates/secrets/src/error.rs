@@ -1,0 +1,23 @@
+//! Why the command has no result. A Vault or a node that fails is no error: its secrets are `unknown`.
+
+use std::path::PathBuf;
+
+pub(crate) type Cause = Box<dyn std::error::Error + Send + Sync>;
+
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum Error {
+    #[error("cannot start")]
+    Runtime(#[source] std::io::Error),
+    #[error("cannot use the kubeconfig. Check --kubeconfig, --context and KUBECONFIG with kubectl. The cause")]
+    Kubeconfig(#[source] Cause),
+    #[error("{0:?} is not the name of a namespace")]
+    Namespace(String),
+    #[error("cannot list the pods: {0}. `kubectl get pods` must work with the same options")]
+    List(String),
+    #[error(transparent)]
+    Release(#[from] lint::ReleaseError),
+    #[error("cannot read {0}, which a setting for Vault names")]
+    VaultFile(PathBuf, #[source] std::io::Error),
+    #[error("cannot use {0}. Correct it, and check with `vault status`. The cause")]
+    VaultSetting(&'static str, #[source] Cause),
+}

@@ -1,0 +1,22 @@
+//! The command `secrets`: it asks the cluster and Vault, and prints what the crate `verdicts` decides.
+//!
+//! | module | job |
+//! |---|---|
+//! | `flags.rs`, `command.rs` | the command line, the rounds of `--wait`, and the exit code |
+//! | `cluster.rs` | lists the pods, and reads the sidecars' logs |
+//! | `vault/` | finds Vault and the user's token, and asks for versions and keys |
+//! | `request.rs` | the limits and retries of each request |
+//! | `output.rs` | the table, the remedies and the JSON |
+//!
+//! Must never happen: a request for a value, or the token at an address that the user has not named.
+
+mod cluster;
+mod command;
+mod error;
+mod flags;
+mod output;
+mod request;
+mod vault;
+
+pub use self::command::run;
+pub use self::flags::{AFTER_HELP, Flags};

@@ -1,0 +1,66 @@
+//! Sends a request within limits, and repeats it while the server asks for that.
+
+use std::error::Error;
+use std::time::Duration;
+
+use http::header::RETRY_AFTER;
+use http::{Response, StatusCode};
+use http_body_util::{BodyExt, LengthLimitError, Limited};
+use tokio::time::{sleep, timeout};
+use util::causes::with_causes;
+
+/// A page of pods has a few MiB. One pod has at most 9 MiB as JSON.
+const BODY_BYTES_MAX: usize = 16 << 20;
+
+/// The waits for one request add up to at most this time. A user is waiting for the result.
+const WAITS_MAX: Duration = Duration::from_secs(60);
+
+/// Vault's rate limit sends Retry-After only if an operator has turned that on.
+const WAIT_MIN: Duration = Duration::from_secs(1);
+
+pub(crate) struct Reply {
+    pub(crate) status: StatusCode,
+    pub(crate) body: Vec<u8>,
+}
+
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum RequestError {
+    #[error("no response within {} s", .0.as_secs())]
+    Timeout(Duration),
+    #[error("the response has more than {} MiB", BODY_BYTES_MAX >> 20)]
+    TooLarge,
+    #[error("{0}")]
+    Connection(String),
+}
+
+/// Each try has the time `limit`.
+pub(crate) async fn send<B, E>(
+    limit: Duration,
+    start: impl AsyncFn() -> Result<Response<B>, E>,
+) -> Result<Reply, RequestError>
+where
+    B: BodyExt<Error: Error + Send + Sync + 'static>,
+    E: Error + 'static,
+{
+    let mut waited = Duration::ZERO;
+    loop {
+        let one_try = async {
+            let (head, body) = start().await.map_err(|error| failed(&error))?.into_parts();
+            let body = Limited::new(body, BODY_BYTES_MAX).collect().await.map_err(|error| failed(&*error))?;
+            Ok((head, body.to_bytes()))
+        };
+        let (head, body) = timeout(limit, one_try).await.map_err(|_| RequestError::Timeout(limit))??;
+        let asked = head.headers.get(RETRY_AFTER).and_then(|seconds| seconds.to_str().ok()?.parse().ok());
+        let wait = Duration::from_secs(asked.unwrap_or(0)).max(WAIT_MIN);
+        waited = waited.saturating_add(wait);
+        let is_busy = head.status == StatusCode::TOO_MANY_REQUESTS || head.status.is_server_error() && asked.is_some();
+        if !is_busy || waited > WAITS_MAX {
+            return Ok(Reply { status: head.status, body: body.into() });
+        }
+        sleep(wait).await;
+    }
+}
+
+fn failed(error: &(dyn Error + 'static)) -> RequestError {
+    if error.is::<LengthLimitError>() { RequestError::TooLarge } else { RequestError::Connection(with_causes(error)) }
+}

@@ -1,0 +1,196 @@
+//! Decides which value each container has. A variable or a `subPath` file has the one from the container's start.
+
+use std::ops::Range;
+use std::path::{Component, Path, PathBuf};
+
+use references::summary::{Change, Period, Place};
+
+use crate::object::{ContainerSpec, ContainerStatus, Mount, PodObject, StateDetails};
+
+/// A status has its times in whole seconds.
+const ROUNDING_MILLIS: i64 = 1_000;
+
+/// The containers of the application.
+pub(crate) struct Containers {
+    all: Vec<Container>,
+    sidecar_mounts: Vec<Mount>,
+}
+
+struct Container {
+    /// The kubelet has set its variables and mounts within these Unix milliseconds. It is `None` if it holds nothing.
+    set_up: Option<Range<i64>>,
+    /// It is an init container that has finished. It still holds its values if it could write them to a shared volume.
+    has_finished: bool,
+    variables: Vec<FileVariable>,
+    mounts: Vec<Mount>,
+}
+
+struct FileVariable {
+    /// This is the name in SECRET_ENV, which a hand-written pod may choose freely.
+    container: String,
+    key: String,
+    /// The application knows the variable by this name.
+    name: String,
+}
+
+/// What one container has, compared with the volume. The worst is last.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Holding {
+    Latest,
+    /// The file has changed while the container was running.
+    MaybeUnread,
+    MaybePassedOn,
+    Unknown,
+    /// The number is a version that has this value.
+    Older(Option<i64>),
+}
+
+impl Containers {
+    pub(crate) fn of(pod: &PodObject, init: &ContainerStatus) -> Self {
+        let sidecar = pod.our_sidecar();
+        let ours = [pod.our_init_container(), sidecar].map(|container| container.map(|container| &container.name));
+        let own = || pod.containers().filter(|container| !ours.contains(&Some(&container.name)));
+        let exits = |one: &ContainerSpec| {
+            one.restart_policy != "Always" && pod.spec.init_containers.iter().any(|init| init.name == one.name)
+        };
+        let shared: Vec<&String> =
+            own().filter(|one| !exits(one)).flat_map(|one| &one.volume_mounts).map(|mount| &mount.name).collect();
+        let container = |spec: &ContainerSpec| {
+            let status = pod.status_of(spec);
+            let writes = spec.volume_mounts.iter().any(|mount| !mount.read_only && shared.contains(&&mount.name));
+            let finished = status.state.terminated.as_ref().filter(|_| exits(spec));
+            Container {
+                set_up: status
+                    .state
+                    .running
+                    .as_ref()
+                    .or(finished.filter(|_| writes))
+                    .map(|run| set_up(run, &status, init)),
+                has_finished: finished.is_some(),
+                variables: file_variables(spec),
+                mounts: spec.volume_mounts.clone(),
+            }
+        };
+        Self {
+            all: own().map(container).collect(),
+            sidecar_mounts: sidecar.map(|sidecar| sidecar.volume_mounts.clone()).unwrap_or_default(),
+        }
+    }
+
+    /// Returns the name by which the application knows a variable.
+    pub(crate) fn variable_name<'a>(&'a self, container: &str, key: &'a str) -> &'a str {
+        self.all.iter().find_map(|one| one.variable(container, key)).map_or(key, |variable| &variable.name)
+    }
+
+    /// Whether only init containers had this variable, and could not pass it on.
+    pub(crate) fn is_variable_gone(&self, container: &str, key: &str) -> bool {
+        let mut readers = self.all.iter().filter(|one| one.variable(container, key).is_some()).peekable();
+        readers.peek().is_some() && readers.all(|one| one.has_finished && one.set_up.is_none())
+    }
+
+    /// Returns the worst that a container has of this place.
+    pub(crate) fn holding(&self, change: &Change) -> Holding {
+        let mut has_reader = false;
+        let mut worst = Holding::Latest;
+        for container in &self.all {
+            let Some(access) = self.access(container, &change.place) else { continue };
+            has_reader = true;
+            let Some(set_up) = &container.set_up else { continue };
+            worst = worst.max(match (at_start(&change.periods, set_up), access) {
+                (Holding::Latest, Access::Updated) if has_changed_since(&change.periods, set_up) => {
+                    Holding::MaybeUnread
+                }
+                (Holding::Latest, _) => Holding::Latest,
+                _ if container.has_finished => Holding::MaybePassedOn,
+                (_, Access::Updated) => Holding::MaybeUnread,
+                (_, Access::Unknown) => Holding::Unknown,
+                (holding, Access::Fixed) => holding,
+            });
+        }
+        // A hand-written pod may read the file with the variables itself.
+        if !has_reader && matches!(change.place, Place::Variable { .. }) { Holding::Unknown } else { worst }
+    }
+
+    fn access(&self, container: &Container, place: &Place) -> Option<Access> {
+        let file = match place {
+            Place::Variable { container: owner, name } => {
+                return container.variable(owner, name).map(|_| Access::Fixed);
+            }
+            Place::File { directory, path } => Path::new(directory).join(path),
+        };
+        let inside = self.sidecar_mounts.iter().filter_map(|own| Some((own, file.strip_prefix(&own.mount_path).ok()?)));
+        let Some((own, path)) = inside.max_by_key(|(own, _)| own.mount_path.len()) else {
+            return Some(Access::Unknown);
+        };
+        let path = sub_path(own).join(path);
+        let access = |mount: &Mount| match sub_path(mount) {
+            _ if !mount.sub_path_expr.is_empty() || mount.sub_path.contains("..") => Some(Access::Unknown),
+            mounted if mounted == path => Some(Access::Fixed),
+            mounted => path.starts_with(mounted).then_some(Access::Updated),
+        };
+        container.mounts.iter().filter(|mount| mount.name == own.name).filter_map(access).max()
+    }
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Access {
+    Updated,
+    Unknown,
+    Fixed,
+}
+
+impl Container {
+    fn variable(&self, container: &str, key: &str) -> Option<&FileVariable> {
+        self.variables.iter().find(|variable| variable.container == container && variable.key == key)
+    }
+}
+
+fn sub_path(mount: &Mount) -> PathBuf {
+    Path::new(&mount.sub_path).components().filter(|part| *part != Component::CurDir).collect()
+}
+
+/// The kubelet prepares a container after its previous run, and after our init container.
+fn set_up(run: &StateDetails, status: &ContainerStatus, init: &ContainerStatus) -> Range<i64> {
+    let end = run.started_millis().map_or(i64::MAX, |started| started + ROUNDING_MILLIS);
+    let earlier_runs = [&status.last_state.terminated, &init.state.terminated].into_iter().flatten();
+    earlier_runs.filter_map(StateDetails::finished_millis).filter(|at| *at < end).max().unwrap_or(0)..end
+}
+
+fn file_variables(container: &ContainerSpec) -> Vec<FileVariable> {
+    let mut found = Vec::new();
+    for variable in &container.env {
+        let Some(file) = &variable.value_from.file_key_ref else { continue };
+        // The policy gives a reference inside a text a variable of its own.
+        let expansion = format!("$({})", variable.name);
+        let mut texts = container.env.iter().filter(|_| variable.name.starts_with("VAULT_REFERENCE_"));
+        let name = texts.find(|text| text.value.contains(&expansion)).unwrap_or(variable).name.clone();
+        found.push(FileVariable {
+            container: file.path.trim_end_matches(".env").to_owned(),
+            key: file.key.clone(),
+            name,
+        });
+    }
+    found
+}
+
+fn has_changed_since(periods: &[Period], set_up: &Range<i64>) -> bool {
+    periods.last().is_some_and(|last| set_up.end <= last.since_millis)
+}
+
+/// The times decide which periods are possible. The kubelet's read only chooses among those.
+fn at_start(periods: &[Period], set_up: &Range<i64>) -> Holding {
+    let ends = periods.iter().skip(1).map(|next| next.since_millis).chain([i64::MAX]);
+    let overlaps = |(period, end): &(&Period, i64)| period.since_millis < set_up.end && set_up.start < *end;
+    let mut possible: Vec<&Period> = periods.iter().zip(ends).filter(overlaps).map(|(period, _)| period).collect();
+    if let Some(read) = possible.iter().rfind(|period| period.was_read) {
+        possible = vec![read];
+    }
+    match possible.last() {
+        Some(last) if possible.iter().all(|period| period.is_latest == last.is_latest) => match last.is_latest {
+            Some(true) => Holding::Latest,
+            Some(false) => Holding::Older(last.version.filter(|_| possible.len() == 1)),
+            None => Holding::Unknown,
+        },
+        _ => Holding::Unknown,
+    }
+}

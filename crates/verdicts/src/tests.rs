@@ -1,0 +1,243 @@
+//! The init container finishes at second 100, and the clock shows 10,000. The summaries are JSON, which fixes their format.
+
+use references::summary::Version;
+use serde_json::{Value, json};
+
+use crate::State::{Current, Expired, Failing, Missing, Outdated, Unknown, Unresolved};
+use crate::{Answer, Answers, Content, Pod, State, Verdict};
+
+const NOW: i64 = 10_000;
+
+fn time(second: i64) -> String {
+    jiff::Timestamp::from_second(second).unwrap().to_string()
+}
+
+fn kv(number: i64) -> Value {
+    json!({"source": "secret/db", "kind": "versioned", "mount": "kv_1", "version": {"number": number, "createdMicros": number}})
+}
+
+fn with(mut object: Value, field: &str, value: Value) -> Value {
+    object[field] = value;
+    object
+}
+
+fn line(secret: &Value) -> String {
+    format!("secrets={}", json!({"sources": [secret]}))
+}
+
+fn present(number: i64, created_micros: i64, key: &str) -> Content {
+    Content::Present { version: Version { number, created_micros }, keys: [key.to_owned()].into() }
+}
+
+fn pod(message: &str) -> Value {
+    let variable = json!({"name": "PASSWORD", "valueFrom": {"fileKeyRef": {"path": "app.env", "key": "PASSWORD"}}});
+    json!({
+        "metadata": {"name": "web", "annotations": {"pod.boostport.com/vault-init-container": "vault-init"}},
+        "spec": {
+            "initContainers": [{"name": "vault-init", "env": [{"name": "SECRET_ENV", "value": "app/PASSWORD=secret/db#k"}]}],
+            "containers": [{"name": "app", "env": [variable]}],
+        },
+        "status": {
+            "initContainerStatuses": [{"name": "vault-init", "state": {"terminated": {"message": message, "finishedAt": time(100)}}}],
+            "containerStatuses": [{"name": "app", "state": {"running": {"startedAt": time(101)}}}],
+        },
+    })
+}
+
+/// The application has restarted between these two seconds.
+fn with_sidecar(exited: i64, started: i64) -> Value {
+    let mut pod = pod(&line(&kv(1)));
+    let init = pod["spec"]["initContainers"][0].clone();
+    let mounts = json!([{"name": "files", "mountPath": "/vault/secrets"}]);
+    pod["spec"]["initContainers"] =
+        json!([init, {"name": "keep", "args": ["keep"], "env": init["env"], "volumeMounts": mounts}]);
+    pod["status"]["containerStatuses"] = json!([
+        {"name": "app", "state": {"running": {"startedAt": time(started)}}, "lastState": {"terminated": {"finishedAt": time(exited)}}},
+        {"name": "keep", "state": {"running": {}}},
+    ]);
+    pod
+}
+
+/// The place has changed from version 1 to 2 at second 200.5.
+fn changed(place: &Value, [first_was_read, second_was_read]: [bool; 2]) -> Value {
+    let periods = json!([
+        {"sinceMillis": 0, "version": 1, "isLatest": false, "wasRead": first_was_read},
+        {"sinceMillis": 200_500, "version": 2, "isLatest": true, "wasRead": second_was_read},
+    ]);
+    with(kv(2), "changes", json!([{"place": place, "periods": periods}]))
+}
+
+fn variable() -> Value {
+    json!({"variable": {"container": "app", "name": "PASSWORD"}})
+}
+
+fn parse(object: &Value) -> Option<Pod> {
+    Pod::of(&serde_json::from_value(object.clone()).unwrap())
+}
+
+fn verdict(object: &Value, log: &str, content: Content) -> Verdict {
+    let mut pod = parse(object).unwrap();
+    if pod.log_to_read(None).is_some() {
+        pod.set_log(Ok(log));
+    }
+    let by_source = [("secret/db".to_owned(), Answer { mount: Some("kv_1".to_owned()), content })].into();
+    pod.verdicts(None, &Answers { by_source, ..Answers::default() }, NOW).into_iter().max().unwrap()
+}
+
+fn state(object: &Value, log: &str) -> State {
+    verdict(object, log, present(2, 2, "k")).state
+}
+
+#[test]
+fn pod_without_sidecar_is_compared_with_vault() {
+    for (content, state, detail) in [
+        (present(4, 4, "k"), Current, ""),
+        (present(5, 5, "k"), Outdated, "PASSWORD has version 4, and Vault has 5"),
+        (present(3, 3, "k"), Outdated, "PASSWORD has version 4, and Vault has 3"),
+        (present(4, 9, "k"), Outdated, "PASSWORD has version 4, which Vault has deleted and written again"),
+        (present(5, 5, "other"), Missing, "version 5 has no key k"),
+        (Content::Gone("gone".into()), Missing, "gone"),
+        (Content::Denied, Unknown, "PASSWORD has version 4, but Vault denies your token (403)"),
+        (Content::NotAsked, Unknown, "PASSWORD has version 4, but you have no token for Vault"),
+    ] {
+        let verdict = verdict(&pod(&line(&kv(4))), "", content);
+        assert_eq!((verdict.state, verdict.detail.as_str()), (state, detail));
+    }
+}
+
+#[test]
+fn another_vault_proves_nothing() {
+    let pod = pod(&line(&with(kv(1), "mount", json!("kv_2"))));
+    for content in [present(1, 9, "k"), present(2, 2, "k"), Content::Gone(String::new())] {
+        assert!(verdict(&pod, "", content).is_unprovable());
+    }
+}
+
+#[test]
+fn kind_and_expiry_decide_without_versions() {
+    for (kind, expires, expected) in [
+        ("lease", NOW + 1, Current),
+        ("lease", NOW, Expired),
+        ("expiring", NOW + 1, Current),
+        ("staticRole", NOW + 1, Unknown),
+        ("staticRole", 200, Expired),
+        ("unversioned", NOW + 1, Unknown),
+        ("ofALaterRelease", NOW + 1, Unknown),
+    ] {
+        let secret = json!({"source": "secret/db", "kind": kind, "expiresSeconds": expires});
+        assert_eq!(state(&pod(&line(&secret)), ""), expected, "{kind}");
+    }
+}
+
+#[test]
+fn no_cut_summary_is_current() {
+    let whole = line(&kv(2));
+    for length in 0..whole.len() {
+        assert_eq!(state(&pod(&whole[..length]), ""), Unknown);
+        assert_eq!(state(&with_sidecar(0, 101), &whole[..length]), Unknown);
+    }
+    assert_eq!(state(&with_sidecar(0, 101), &format!("{whole}\n{}", &whole[..20])), Unknown);
+}
+
+#[test]
+fn older_release_tells_its_age_and_expiry() {
+    assert_eq!(state(&pod("attempt=a"), ""), Unknown);
+    assert_eq!(verdict(&pod("expires=2000"), "", Content::Denied).detail, "2 hours ago");
+    assert_eq!(verdict(&pod(""), "", present(2, 101_000_000, "k")).state, Outdated);
+    let mut elsewhere = pod("");
+    let env = elsewhere["spec"]["initContainers"][0]["env"].as_array_mut().unwrap();
+    env.push(json!({"name": "VAULT_ADDR", "value": "https://other"}));
+    assert_eq!(verdict(&elsewhere, "", present(2, 101_000_000, "k")).state, Unknown);
+}
+
+#[test]
+fn variable_has_the_value_of_its_containers_start() {
+    for (exited, started, reads, expected) in [
+        (0, 101, [true, false], Outdated),
+        // A backup has read the file.
+        (0, 101, [true, true], Outdated),
+        (201, 202, [false, false], Current),
+        (200, 200, [true, false], Outdated),
+        (200, 200, [true, true], Current),
+        (150, 300, [false, false], Unknown),
+    ] {
+        let state = state(&with_sidecar(exited, started), &line(&changed(&variable(), reads)));
+        assert_eq!(state, expected, "{exited} {started} {reads:?}");
+    }
+}
+
+#[test]
+fn only_a_mounted_file_keeps_its_old_value() {
+    let secret = changed(&json!({"file": {"directory": "/vault/secrets", "path": "db/password"}}), [false; 2]);
+    for (field, sub_path, expected, words) in [
+        ("subPath", "", Current, "may not have read it"),
+        ("subPath", "db/", Current, "may not have read it"),
+        ("subPath", "./db/password", Outdated, "db/password has version 1, and Vault has 2"),
+        ("subPath", "db/pass", Current, ""),
+        ("subPathExpr", "$(A)", Unknown, "has changed"),
+    ] {
+        let mut pod = with_sidecar(0, 101);
+        pod["spec"]["containers"][0]["volumeMounts"] = json!([{"name": "files", field: sub_path}]);
+        let verdict = verdict(&pod, &line(&secret), present(2, 2, "k"));
+        assert!(verdict.state == expected && verdict.detail.contains(words), "{sub_path}: {verdict:?}");
+        if sub_path.is_empty() {
+            assert_eq!(
+                state(&pod, &format!("secrets={}", json!({"sources": [secret], "awaitsReaction": true}))),
+                Outdated
+            );
+        }
+    }
+}
+
+#[test]
+fn finished_init_container_counts_if_it_could_write() {
+    for (is_read_only, expected) in [(true, Current), (false, Unknown)] {
+        let mut pod = with_sidecar(0, 101);
+        let migration =
+            with(pod["spec"]["containers"][0].take(), "volumeMounts", json!([{"name": "a", "readOnly": is_read_only}]));
+        pod["spec"]["initContainers"].as_array_mut().unwrap().push(migration);
+        pod["spec"]["containers"] = json!([{"name": "main", "volumeMounts": [{"name": "a"}]}]);
+        pod["status"]["containerStatuses"][0]["state"] = json!({"terminated": {"startedAt": time(101)}});
+        assert_eq!(state(&pod, &line(&changed(&variable(), [true, false]))), expected);
+    }
+}
+
+#[test]
+fn lease_is_unknown_until_the_refresh_is_done() {
+    let mut pod = with_sidecar(0, 101);
+    pod["metadata"]["annotations"]["pod.boostport.com/vault-refresh"] = json!("a");
+    for (done, expected) in [(None, Unknown), (Some(1), Unknown), (Some(0xe40c_292c_u32), Current)] {
+        let summary = json!({"sources": [{"source": "secret/db", "kind": "lease"}], "refresh": done});
+        assert_eq!(state(&pod, &format!("secrets={summary}")), expected);
+    }
+}
+
+#[test]
+fn failures_of_both_containers_are_reported() {
+    assert_eq!(state(&with_sidecar(0, 101), &line(&with(kv(2), "failure", json!("sealed")))), Failing);
+    for (list, index) in [("initContainerStatuses", 0), ("containerStatuses", 1)] {
+        let mut pod = with_sidecar(0, 101);
+        pod["status"][list][index]["state"] = json!({"terminated": {"exitCode": 10}});
+        assert_eq!(state(&pod, &line(&kv(2))), Failing);
+    }
+}
+
+#[test]
+fn unlabelled_pod_with_a_reference_is_unresolved() {
+    let plain = |value| json!({"spec": {"containers": [{"name": "app", "env": [{"name": "A", "value": value}]}]}});
+    assert_eq!(state(&plain("a${vault:secret/db#k}"), ""), Unresolved);
+    assert!(parse(&plain("vault:8200/ui")).is_none());
+    let ignoring = json!({"annotations": {"pod.boostport.com/vault-unresolved-references": "ignore"}});
+    assert!(parse(&with(plain("vault:secret/db#k"), "metadata", ignoring)).is_none());
+}
+
+#[test]
+fn path_matches_with_and_without_data() {
+    for (wanted, expected) in
+        [("kv/a/db", true), ("kv/data/a/db", true), ("kv/a/", true), ("kv/a", false), ("kv/a/d", false)]
+    {
+        for own in ["kv/a/db", "kv/data/a/db?version=1"] {
+            assert_eq!(crate::is_at(&references::parse(own).unwrap().source, wanted), expected, "{own} {wanted}");
+        }
+    }
+}
