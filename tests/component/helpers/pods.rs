@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use anyhow::{Context as _, Result};
-use k8s_openapi::api::core::v1::Pod as ApiPod;
+use k8s_openapi::api::core::v1::{Pod as ApiPod, ServiceAccount};
 use k8s_openapi::api::events::v1::Event;
 use kube::Api;
 use kube::api::{ListParams, Patch, PatchParams, PostParams};
@@ -96,7 +96,12 @@ impl Pod {
 pub(crate) async fn namespace(suite: &Suite, stem: &str) -> Result<String> {
     let name = suite.name(stem);
     fake_pods::create_namespace(&suite.bed.client(), &name).await?;
-    Ok(name)
+    // After outages of the API server, the controller manager can take a minute to create this account.
+    let account: ServiceAccount = serde_json::from_value(json!({"metadata": {"name": "default"}}))?;
+    match Api::namespaced(suite.bed.client(), &name).create(&PostParams::default(), &account).await {
+        Err(kube::Error::Api(answer)) if answer.code == 409 => Ok(name),
+        answer => answer.map(|_| name).context("cannot create the default service account"),
+    }
 }
 
 /// A new namespace may lack its service account for a few seconds.
