@@ -4,11 +4,10 @@ use anyhow::{Result, ensure};
 use serde_json::{Value, json};
 use support::pages::block;
 use support::postgres::Postgres;
-use testbed::{Testbed, poll_until};
+use testbed::Testbed;
 
 use super::{NAMESPACE, SECRET, apply, template, with_installation, workload};
-use crate::helpers::LIMIT;
-use crate::helpers::pages::shows;
+use crate::helpers::pages::wait_until_shown;
 use crate::helpers::shell::Shell;
 
 const PAGE: &str = "docs/find-old-secrets.md";
@@ -45,10 +44,9 @@ pub(super) async fn each(bed: &Testbed) -> Result<()> {
                 "kubectl -n {NAMESPACE} rollout status deployment/web && vault kv put {SECRET}/db password=two"
             ))
             .await?;
-        let table = poll_until("the expiry", LIMIT, async || {
-            Ok(Some(secrets("", 1).await?).filter(|all| all.contains("expired")))
-        });
-        shows(PAGE, "output", &table.await?.replace(SECRET, "secret/shop"))?;
+        let table = format!("{AS_VIEWER} kubectl vault-secrets | sed 's|{SECRET}|secret/shop|'");
+        wait_until_shown(shell, &table, PAGE, "output").await?;
+        secrets("", 1).await?;
         for (arguments, code, words) in [
             ("secret/data/rotation/default/api --strict", 0, "Deployment/api"),
             ("secret/rotation/typo --wait 1s", 1, "No selected pod"),
