@@ -20,6 +20,8 @@ pub enum Warning {
     NullValue,
     /// `encode=json` has escaped a character inside the single quotes of YAML, which keep the escape.
     KeptEscape,
+    /// A private key and a certificate come from two requests. The place says how their references differ.
+    KeyMismatch,
 }
 
 impl Warning {
@@ -33,6 +35,7 @@ impl Warning {
         Self::NoTokenFile,
         Self::NullValue,
         Self::KeptEscape,
+        Self::KeyMismatch,
     ];
 
     /// Part of the protocol: never changes.
@@ -46,6 +49,7 @@ impl Warning {
             Self::NoTokenFile => "no-token-file=",
             Self::NullValue => "null-value=",
             Self::KeptEscape => "kept-escape=",
+            Self::KeyMismatch => "key-mismatch=",
         }
     }
 
@@ -94,6 +98,10 @@ impl Warning {
                 "The value in {place} has a character that encode=json escapes, and YAML keeps that escape in single \
                  quotes. So the application reads a changed value. Put the reference in double quotes, or choose a value \
                  without quotes, backslashes and line breaks."
+            ),
+            Self::KeyMismatch => format!(
+                "The private key does not fit the certificate, because the references to {place}, and each issues its \
+                 own. Make both the same, or use one line with format=tls."
             ),
         }
     }

@@ -15,7 +15,7 @@ use crate::finding::{Location, printable};
 use crate::fix::{Login, fix, patches};
 use crate::listing::{self, Row, Unseen};
 use crate::message;
-use crate::object::Manifests;
+use crate::object::{Manifests, ObjectName};
 use crate::values::Values;
 use crate::vault_policy::{self, Mount};
 use crate::yaml::{Input, dialect};
@@ -171,7 +171,8 @@ fn policy_output(flags: &Flags, role: &str, report: &Report, has_failed: bool) -
 pub struct Release {
     pub references: BTreeSet<Row>,
     pub unseen: BTreeSet<Unseen>,
-    pub errors: usize,
+    /// A reference with an error may be missing from the list. Each error has its object and its cause.
+    pub errors: BTreeSet<(ObjectName, String)>,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -193,7 +194,7 @@ impl Release {
         Ok(Self {
             references: report.references.unwrap_or_default(),
             unseen: report.unseen,
-            errors: report.findings.errors,
+            errors: report.findings.into_errors().collect(),
         })
     }
 }

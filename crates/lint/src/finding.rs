@@ -110,6 +110,11 @@ impl Findings {
         }
     }
 
+    pub(crate) fn into_errors(self) -> impl Iterator<Item = (ObjectName, String)> {
+        let errors = self.list.into_iter().filter(|finding| finding.severity == Severity::Error);
+        errors.filter_map(|finding| Some((finding.location.object?, finding.message)))
+    }
+
     pub(crate) fn text(&self) -> String {
         let mut text = String::new();
         for (severity, word) in [(Severity::Advice, "advice"), (Severity::Error, "error")] {

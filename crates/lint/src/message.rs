@@ -123,6 +123,11 @@ pub(crate) fn text_after_value(path: &str) -> Message {
     error("malformed", cause, "Write ${vault:PATH#KEY}.")
 }
 
+pub(crate) fn key_mismatch(difference: &str) -> Message {
+    let cause = format!("The private key will not fit the certificate, because the references to {difference}.");
+    advice("key-mismatch", cause, "Make both the same, or use one line with format=tls.")
+}
+
 // Pods that would get a reference as text.
 
 pub(crate) fn annotation_without_label() -> Message {

@@ -27,6 +27,7 @@ pub(crate) struct Reference {
     pub(crate) source: Source,
     pub(crate) key: String,
     pub(crate) encoding: Option<Encoding>,
+    pub(crate) is_truststore: bool,
     /// Why its encoding cannot work there, if the value is a file.
     pub(crate) misplaced: Option<Message>,
 }
@@ -114,6 +115,7 @@ fn parse(line: usize, words: &str, position: Position, quotes: Quotes, before: &
         source,
         key,
         encoding: options.encoding,
+        is_truststore: options.is_truststore,
         misplaced: misplaced
             .map(|error| message::unparsable(&error))
             .or_else(|| keeps_escapes.then(message::in_single_quotes)),

@@ -2,10 +2,12 @@
 //!
 //! The admission policies have the same rules in CEL. `cases.tsv` binds both, and lists where they differ.
 
+pub mod certificate;
 pub mod description;
 pub mod encoding;
 #[cfg(test)]
 mod fuzz;
+pub mod key;
 pub mod line;
 mod reference;
 pub mod summary;

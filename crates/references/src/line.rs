@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use crate::certificate::{CERTIFICATE, PRIVATE_KEY};
 use crate::encoding::Encoding;
 use crate::reference::{self, Reference, ReferenceError, Source, Variables};
 use crate::variable::is_valid_name;
@@ -33,11 +34,13 @@ pub struct Options {
     pub is_base64: bool,
     /// Applied after the decoding.
     pub encoding: Option<Encoding>,
+    /// This is `encode=pkcs12`. Unlike an [`Encoding`], it gives a binary file.
+    pub is_truststore: bool,
     pub format: Option<Format>,
     mode: Option<u32>,
 }
 
-/// `format=`: a whole secret as one file.
+/// `format=` writes a whole secret.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Format {
     Json,
@@ -46,6 +49,9 @@ pub enum Format {
     /// The same with `export`, for a shell that starts a program.
     Export,
     Properties,
+    /// A directory gets `tls.crt`, `tls.key` and `ca.crt`.
+    Tls,
+    Pkcs12,
 }
 
 /// [`file()`] or [`variable`].
@@ -94,9 +100,11 @@ pub enum LineError {
          text do"
     )]
     Option,
-    #[error("the encoding is unknown. Write encode=url, json, xml, properties, shell, mysql, base64 or none")]
+    #[error("the encoding is unknown. Write encode=url, json, xml, properties, shell, mysql, base64, pkcs12 or none")]
     Encoding,
-    #[error("the format is unknown. Write format=json, env, export or properties")]
+    #[error("encode=pkcs12 gives a whole binary file. Use it in vault-secret-files, or as a whole mounted value")]
+    TruststoreAsText,
+    #[error("the format is unknown. Write format=json, env, export, properties, tls or pkcs12")]
     Format,
     #[error("the mode is not an octal number from 0400 to 0777. Write for example mode=0440")]
     Mode,
@@ -108,6 +116,8 @@ pub enum LineError {
     DirectoryWithKey,
     #[error("format= writes the whole secret into one file. Use it without NAME/, #KEY, decode and encode")]
     WholeSecret,
+    #[error("format=tls writes three files into a directory. Write NAME/=, and use it without #KEY, decode and encode")]
+    TlsDirectory,
     #[error("an earlier line has {0}. Use another name")]
     Conflict(String),
     #[error("there are more than {REFERENCES_MAX} references. Use NAME/= or format=json for whole secrets")]
@@ -135,8 +145,14 @@ impl Line {
         let Reference { mut source, key } = reference::parse(words.next().unwrap_or_default())?;
         source.expand_variables(get)?;
         let options = Options::parse(words, &target)?;
-        let converts = options.is_base64 || options.encoding.is_some();
+        let converts = options.is_base64 || options.encodes();
+        let is_tls = options.format == Some(Format::Tls);
         match (&target, &key) {
+            (Target::Directory(_), None) if is_tls && !converts => {}
+            _ if is_tls => return Err(LineError::TlsDirectory),
+            (Target::Variable { .. } | Target::Part { is_in_file: true, .. }, _) if options.is_truststore => {
+                return Err(LineError::TruststoreAsText);
+            }
             (Target::File(_), None) if options.format.is_some() && !converts => {}
             _ if options.format.is_some() => return Err(LineError::WholeSecret),
             (Target::File(_), None) => return Err(LineError::NoKey),
@@ -146,6 +162,11 @@ impl Line {
         }
         Ok(Self { target, source, key, options })
     }
+
+    /// The pod starts only if the secret has these keys.
+    pub fn needed_keys(&self) -> Vec<&str> {
+        if self.options.takes_certificate() { vec![CERTIFICATE, PRIVATE_KEY] } else { Vec::from_iter(self.key.as_deref()) }
+    }
 }
 
 impl Options {
@@ -154,7 +175,8 @@ impl Options {
         for word in words {
             match word.to_ascii_lowercase().split_once('=') {
                 Some(("decode", "base64")) if !options.is_base64 => options.is_base64 = true,
-                Some(("encode", name)) if options.encoding.is_none() => {
+                Some(("encode", "pkcs12")) if !options.encodes() => options.is_truststore = true,
+                Some(("encode", name)) if !options.encodes() => {
                     options.encoding = Some(Encoding::parse(name).ok_or(LineError::Encoding)?);
                 }
                 _ if !target.is_file() => return Err(LineError::Option),
@@ -172,6 +194,18 @@ impl Options {
         Ok(options)
     }
 
+    fn encodes(&self) -> bool {
+        self.encoding.is_some() || self.is_truststore
+    }
+
+    pub fn takes_certificate(&self) -> bool {
+        matches!(self.format, Some(Format::Tls | Format::Pkcs12))
+    }
+
+    pub fn is_pkcs12(&self) -> bool {
+        self.is_truststore || self.format == Some(Format::Pkcs12)
+    }
+
     pub fn mode(&self) -> u32 {
         self.mode.unwrap_or(MODE)
     }
@@ -183,6 +217,8 @@ fn format(name: &str) -> Result<Format, LineError> {
         "env" => Ok(Format::Env),
         "export" => Ok(Format::Export),
         "properties" => Ok(Format::Properties),
+        "tls" => Ok(Format::Tls),
+        "pkcs12" => Ok(Format::Pkcs12),
         _ => Err(LineError::Format),
     }
 }

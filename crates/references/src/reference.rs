@@ -150,6 +150,11 @@ impl Source {
         matches!(self.path.rsplit('/').nth(1), Some("creds" | "static-creds" | "static-cred" | "sts" | "issue"))
     }
 
+    /// Whether the path has the form that issues a certificate.
+    pub fn looks_issued(&self) -> bool {
+        self.path.rsplit('/').nth(1) == Some("issue")
+    }
+
     /// Returns what follows `data/` or `subkeys/` in a path of KV version 2. `mount` ends with a slash.
     pub fn kv_name(&self, mount: &str) -> Option<&str> {
         self.path.strip_prefix(mount).map(|name| name.strip_prefix("data/").unwrap_or(name))
@@ -162,7 +167,7 @@ impl Source {
 
     /// Puts the pod's name, namespace and address into the parameters of a certificate.
     pub(crate) fn expand_variables(&mut self, get: Variables<'_>) -> Result<(), ReferenceError> {
-        if self.path.rsplit('/').nth(1) != Some("issue") {
+        if !self.looks_issued() {
             return Ok(());
         }
         for (_, value) in &mut self.parameters {

@@ -71,7 +71,9 @@ pub enum Kind {
     Unversioned,
     StaticRole,
     Lease,
-    /// A certificate or a token without a lease.
+    /// Vault has issued it without a lease.
+    Certificate,
+    /// This is a token without a lease.
     Expiring,
     #[default]
     #[serde(other)]

@@ -2,11 +2,12 @@
 
 use std::cell::OnceCell;
 use std::collections::BTreeMap;
+use std::ffi::OsStr;
 use std::time::Duration;
 
 use futures::{StreamExt as _, stream};
 use kube::client::Body;
-use kube::config::{KubeConfigOptions, Kubeconfig};
+use kube::config::{KubeConfigOptions, Kubeconfig, KubeconfigError};
 use kube::{Client, Config};
 use references::encode;
 use references::summary::TAIL_LINES;
@@ -132,13 +133,21 @@ impl Cluster {
 
 async fn configuration(flags: &Flags) -> Result<Config, Cause> {
     let options = KubeConfigOptions { context: flags.context.clone(), ..KubeConfigOptions::default() };
-    let is_named = flags.context.is_some() || std::env::var_os("KUBECONFIG").is_some_and(|path| !path.is_empty());
-    Ok(match &flags.kubeconfig {
-        Some(path) => Config::from_custom_kubeconfig(Kubeconfig::read_from(path)?, &options).await?,
-        // In a pod, a broken kubeconfig must not lead to the pod's own cluster.
-        None if is_named => Config::from_kubeconfig(&options).await?,
-        None => Config::infer().await?,
-    })
+    let list = std::env::var_os("KUBECONFIG").filter(|list| !list.is_empty());
+    let kubeconfig = match (&flags.kubeconfig, list) {
+        (Some(path), _) => Kubeconfig::read_from(path)?,
+        (None, Some(list)) => merged(&list)?,
+        (None, None) if flags.context.is_some() => Kubeconfig::read()?,
+        // Only this may lead to a pod's own cluster.
+        (None, None) => return Ok(Config::infer().await?),
+    };
+    Ok(Config::from_custom_kubeconfig(kubeconfig, &options).await?)
+}
+
+/// kubectl skips a file of the list that does not exist, and kube would fail.
+fn merged(list: &OsStr) -> Result<Kubeconfig, KubeconfigError> {
+    let mut files = std::env::split_paths(list).filter(|path| path.try_exists().unwrap_or(true));
+    files.try_fold(Kubeconfig::default(), |all, path| all.merge(Kubeconfig::read_from(path)?))
 }
 
 fn refusal(reply: &Reply) -> String {

@@ -118,9 +118,10 @@ impl Command<'_> {
         let mut report = self.of_cluster(cluster).await?;
         let mut shown = String::new();
         loop {
-            if report.progress() != shown {
-                shown = report.progress();
-                eprintln!("{shown}");
+            let progress = report.progress();
+            if progress != shown {
+                eprintln!("{progress}");
+                shown = progress;
             }
             if has_passed(&report, self.flags) {
                 return Ok(report);
@@ -163,6 +164,9 @@ impl Command<'_> {
                 None => others += 1,
             }
         }
+        for (object, cause) in &release.errors {
+            rows.add(&name(object), None, Verdict::new(State::Unresolved, cause, Advice::Lint));
+        }
         for unseen in release.unseen.iter().filter(|unseen| !unseen.is_in(&self.flags.no_references_in)) {
             let detail = format!("it reads {}, which is not in the manifests", unseen.object);
             rows.add(&name(&unseen.workload), None, Verdict::new(State::Unknown, detail, Advice::UnseenObject));
@@ -172,9 +176,6 @@ impl Command<'_> {
         report
             .notes
             .extend((others > 0).then(|| format!("Not checked: references to other engines than KV ({others}).")));
-        if release.errors > 0 {
-            report.notes.push(format!("kubernetes-vault lint finds errors in these manifests ({}).", release.errors));
-        }
         Ok(report)
     }
 }

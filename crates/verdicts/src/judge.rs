@@ -102,8 +102,8 @@ impl Case<'_> {
 
     fn in_vault(&self, secret: Option<&Secret>) -> Result<Version, Verdict> {
         let Answer { mount, content } = self.answers.about(self.source);
-        let keys = self.lines().flat_map(|line| &line.key).chain(secret.into_iter().flat_map(|secret| &secret.keys));
-        let found = content.version_with(keys.map(String::as_str));
+        let in_objects = secret.into_iter().flat_map(|secret| &secret.keys).map(String::as_str);
+        let found = content.version_with(self.lines().flat_map(Line::needed_keys).chain(in_objects));
         let origin = secret.map(|secret| &secret.origin);
         // No two Vaults write the same secret in the same microsecond.
         let has_same_version =
@@ -145,11 +145,11 @@ impl Case<'_> {
             (Kind::StaticRole, _) => {
                 unknown("a static role has no versions, and may have been rotated", Advice::Unversioned)
             }
-            (Kind::Lease, _) if has_sidecar && awaits_check => {
-                unknown("the sidecar has not checked the lease since vault-refresh", Advice::AwaitCheck)
+            (Kind::Lease | Kind::Certificate, _) if has_sidecar && awaits_check => {
+                unknown("the sidecar has not checked for a revocation since vault-refresh", Advice::AwaitCheck)
             }
-            (Kind::Lease, _) if has_sidecar => Verdict::new(State::Current, "", Advice::LateRevocation),
-            (Kind::Lease | Kind::Expiring, _) => Verdict::new(State::Current, "", Advice::UnseenRevocation),
+            (Kind::Lease | Kind::Certificate, _) if has_sidecar => Verdict::new(State::Current, "", Advice::LateRevocation),
+            (Kind::Lease | Kind::Certificate | Kind::Expiring, _) => Verdict::new(State::Current, "", Advice::UnseenRevocation),
         }
     }
 

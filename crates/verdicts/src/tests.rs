@@ -26,7 +26,7 @@ fn line(secret: &Value) -> String {
 }
 
 fn present(number: i64, created_micros: i64, key: &str) -> Content {
-    Content::Present { version: Version { number, created_micros }, keys: [key.to_owned()].into() }
+    Content::Present { version: Version { number, created_micros }, keys: json!({key: null}) }
 }
 
 fn pod(message: &str) -> Value {
@@ -239,5 +239,14 @@ fn path_matches_with_and_without_data() {
         for own in ["kv/a/db", "kv/data/a/db?version=1"] {
             assert_eq!(crate::is_at(&references::parse(own).unwrap().source, wanted), expected, "{own} {wanted}");
         }
+    }
+}
+
+#[test]
+fn nested_key_is_found_as_the_pod_finds_it() {
+    let keys = json!({"db": {"password": null, "ca.crt": null}, "a.b": null});
+    let content = Content::Present { version: Version { number: 1, created_micros: 1 }, keys };
+    for (key, exists) in [("db.password", true), ("db.ca.crt", true), ("a.b", true), ("db.user", false), ("a", false)] {
+        assert_eq!(content.version_with([key].into_iter()).is_ok(), exists, "{key}");
     }
 }

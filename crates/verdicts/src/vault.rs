@@ -1,9 +1,10 @@
 //! What Vault says about a secret, without its values.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use references::summary::Version;
-use references::{Source, encode};
+use references::{Source, encode, key};
+use serde_json::Value;
 
 use crate::verdict::{Advice, State, Verdict, path_of};
 
@@ -25,7 +26,8 @@ pub struct Answer {
 pub enum Content {
     Present {
         version: Version,
-        keys: BTreeSet<String>,
+        /// These are the objects of the secret, with `null` in place of each other value.
+        keys: Value,
     },
     /// The text says whether it is deleted, destroyed or unknown to Vault.
     Gone(String),
@@ -48,7 +50,7 @@ impl Content {
     pub(crate) fn version_with<'a>(&self, mut wanted: impl Iterator<Item = &'a str>) -> Result<Version, Verdict> {
         let unknown = |detail: &str, advice| Err(Verdict::new(State::Unknown, detail, advice));
         match self {
-            Self::Present { version, keys } => match wanted.find(|key| !keys.contains(*key)) {
+            Self::Present { version, keys } => match wanted.find(|name| !has_key(keys, name)) {
                 Some(key) => {
                     let detail = format!("version {} has no key {}", version.number, encode(key));
                     Err(Verdict::new(State::Missing, detail, Advice::Restore))
@@ -63,6 +65,10 @@ impl Content {
             Self::NotAsked => unknown("you have no token for Vault", Advice::NoVault),
         }
     }
+}
+
+fn has_key(keys: &Value, name: &str) -> bool {
+    key::find(keys, name, |object, member| object.get(member)).is_some()
 }
 
 /// Judges a reference in a release that is not installed yet. Returns `None` if it does not name a KV secret.

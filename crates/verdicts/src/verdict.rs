@@ -139,7 +139,7 @@ impl Advice {
             }
             Self::UnseenRevocation => "These credentials have not expired, but a revocation would not show here.",
             Self::LateRevocation => {
-                "A revoked lease shows only after the sidecar's next check, which a new value of the annotation pod.boostport.com/vault-refresh starts."
+                "A revocation shows only after the sidecar's next check, which a new value of the annotation pod.boostport.com/vault-refresh starts."
             }
         }
     }

@@ -141,6 +141,7 @@ impl Driver {
             self.edits.wake_at(),
             self.container_starts.wake_at,
             self.summary_log.wake_at,
+            self.machine.current().and(self.secrets.as_ref()).and_then(|secrets| secrets.revocations.wake_at()),
         ];
         let of_others = of_others.into_iter().flatten().filter(|_| !*self.stop.borrow());
         let wake_at = of_others.chain(self.machine.wake_at()).min().unwrap_or(Duration::MAX);
@@ -151,6 +152,7 @@ impl Driver {
                 return Ok(Event::ClockJumped);
             }
             if self.refresh.step(now.boot) {
+                self.secrets.iter_mut().for_each(|secrets| secrets.revocations.refresh(now.boot));
                 return Ok(Event::Refresh);
             }
             let wake_at = wake_at.min(self.refresh.wake_at().unwrap_or(Duration::MAX));
@@ -215,13 +217,25 @@ impl Driver {
         let health = self.changes.health(&self.machine, now.boot);
         let warnings = self.warnings.current(self.edits.has_refused_one(), now.boot);
         self.reports.step(health, warnings, self.changes.needs_rollout(), now.boot);
+        self.check_certificates(now.boot);
         self.log_summary(now);
         End::Continue(())
     }
 
+    /// A check sends no token, but Vault's address comes with one.
+    fn check_certificates(&mut self, now: Time) {
+        let Some(token) = self.machine.current() else { return };
+        let Some(mut secrets) = self.secrets.take() else { return };
+        while let Some(check) = secrets.revocations.start_next(now) {
+            secrets.check_certificate(check, self.request(token, REQUEST_MAX));
+        }
+        self.secrets = Some(secrets);
+    }
+
     fn log_summary(&mut self, now: Clocks) {
         let Some(secrets) = &self.secrets else { return };
-        let has_checked = !self.machine.secrets().awaits_check() && !self.role.has_limited_uses();
+        let awaits_check = self.machine.secrets().awaits_check() || secrets.revocations.awaits_check();
+        let has_checked = !awaits_check && !self.role.has_limited_uses();
         let summary = Summary {
             awaits_reaction: self.changes.application.is_outdated(),
             refresh: self.refresh.started_for.filter(|_| has_checked),

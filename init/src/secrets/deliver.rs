@@ -20,7 +20,7 @@ use super::read_vault::reader::{Fetched, Reader};
 use super::read_vault::{Mount, ReadError};
 use super::revoke::revoke;
 use super::write_files::{Volumes, entry_errors};
-use super::wrong_values::null_references;
+use super::wrong_values::{key_mismatch, null_references};
 use crate::clock::{Clocks, FOREVER};
 use crate::context::Context;
 use crate::exit::{self, Cause, ExitError};
@@ -47,6 +47,7 @@ pub(crate) struct Read<'a> {
     pub(crate) source: &'a Source,
     pub(crate) lifetime: Lifetime,
     pub(crate) origin: Origin,
+    pub(crate) status_path: Option<String>,
     /// Just before the request.
     pub(crate) asked: Clocks,
 }
@@ -89,6 +90,7 @@ impl<'a> Delivery<'a> {
             source: &plan.sources[answer.source],
             lifetime: answer.lifetime.clone(),
             origin: history::origin(&answer.values, &answer.lifetime),
+            status_path: answer.values.status_path.clone(),
             asked: answer.asked,
         };
         let reads = answers.iter().map(read).collect();
@@ -248,6 +250,7 @@ fn log_warnings(volumes: &Volumes, answers: &[Fetched]) -> Vec<String> {
     }
     let nulls = answers.iter().flat_map(|answer| null_references(&volumes.plan, answer.source, &answer.values));
     all.extend(nulls.map(|reference| (Warning::NullValue, reference)));
+    all.extend(key_mismatch(&volumes.plan).map(|difference| (Warning::KeyMismatch, difference)));
     for (warning, place) in &all {
         log::warning(&warning.text(place));
     }

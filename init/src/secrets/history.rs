@@ -43,6 +43,7 @@ pub(crate) fn origin(values: &Values, lifetime: &Lifetime) -> Origin {
         _ if values.version.is_some() => Kind::Versioned,
         Lifetime::Pinned | Lifetime::Static => Kind::Unversioned,
         Lifetime::Rotates(_) | Lifetime::Scheduled(_) => Kind::StaticRole,
+        Lifetime::Certificate(_) if values.status_path.is_some() => Kind::Certificate,
         Lifetime::Token(_) | Lifetime::Certificate(_) => Kind::Expiring,
         Lifetime::Lease { .. } => Kind::Lease,
     };

@@ -2,6 +2,7 @@
 //!
 //! A value never appears in a log or an error, and no reference can change a secret in Vault.
 
+mod certificates;
 pub(crate) mod deliver;
 #[cfg(test)]
 mod fuzz;

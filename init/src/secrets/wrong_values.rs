@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use references::certificate::Issued;
 use references::encode;
 use references::encoding::{Encoding, is_fragile};
 use references::line::{Format, Target};
@@ -13,12 +14,24 @@ use super::read_vault::values::Values;
 
 /// Returns `PATH#KEY` for each key of this source that reaches the application as the text `null`.
 pub(crate) fn null_references(plan: &Plan, source: usize, values: &Values) -> BTreeSet<String> {
-    let has_as_text = |entry: &Entry, key: &String| {
-        let is_json = entry.options.format == Some(Format::Json);
-        entry.source == source && !is_json && entry.key.as_ref().is_none_or(|own| own == key)
-    };
-    let used = values.null_keys.iter().filter(|key| plan.entries.iter().any(|entry| has_as_text(entry, key)));
-    used.map(|key| format!("{}#{}", plan.sources[source], encode(key))).collect()
+    let mut keys = Vec::new();
+    for Entry { key, options, .. } in plan.entries.iter().filter(|entry| entry.source == source) {
+        match key {
+            Some(key) => keys.extend(values.is_null(key).then_some(key)),
+            None if options.format == Some(Format::Json) || options.takes_certificate() => {}
+            None => keys.extend(&values.null_keys),
+        }
+    }
+    keys.into_iter().map(|key| format!("{}#{}", plan.sources[source], encode(key))).collect()
+}
+
+/// Says how the references differ, if the pod gets a private key that does not fit its certificate.
+pub(super) fn key_mismatch(plan: &Plan) -> Option<String> {
+    let mut issued = Issued::default();
+    for entry in &plan.entries {
+        issued.add(&plan.sources[entry.source], entry.key.as_deref());
+    }
+    issued.mismatch()
 }
 
 /// Returns the places in texts at which a format changes a value. `value_of` returns an entry's value as it is written.

@@ -1,10 +1,11 @@
 //! The requests for secrets. Each one tries once, because a second try may create a second lease.
 
 use hyper::Method;
+use serde::Deserialize;
 use tokio::time::Instant;
 use zeroize::Zeroizing;
 
-use super::client::{Call, CallKind, Vault};
+use super::client::{Call, CallKind, Data, Vault, parse};
 use super::response::VaultError;
 
 pub(crate) struct FailedRead {
@@ -13,7 +14,26 @@ pub(crate) struct FailedRead {
     pub(crate) not_found: Option<Zeroizing<Vec<u8>>>,
 }
 
+#[derive(Deserialize)]
+struct CertificateStatus {
+    revocation_time: i64,
+}
+
 impl Vault {
+    /// This request needs no token. With `no_store`, Vault knows a certificate only after its revocation.
+    pub(crate) async fn is_revoked(&mut self, path: &str, deadline: Instant) -> Result<bool, VaultError> {
+        let body = Zeroizing::default();
+        let call = Call { method: Method::GET, path, token: None, body, secrets: &[], kind: CallKind::ReadSecret };
+        match self.send(&call, deadline).await {
+            Ok(body) => {
+                let status: Data<CertificateStatus> = parse(&body, "lookup").map_err(|failed| failed.error)?;
+                Ok(status.data.revocation_time > 0)
+            }
+            Err(failed) if failed.not_found.as_ref().is_some_and(|body| body.trim_ascii() == br#"{"errors":[]}"#) => Ok(false),
+            Err(failed) => Err(failed.cause.error),
+        }
+    }
+
     pub(crate) async fn read(
         &mut self,
         method: Method,

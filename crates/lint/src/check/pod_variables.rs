@@ -3,7 +3,8 @@
 use std::collections::{BTreeSet, HashMap};
 
 use references::Source;
-use references::line::{self, Line, REFERENCES_MAX};
+use references::certificate::Issued;
+use references::line::{self, Line, LineError, REFERENCES_MAX};
 use references::text::{Position, is_kept_ciphertext};
 use references::variable::{has_refused_notation, is_plain_sentence, is_valid_name};
 
@@ -16,7 +17,7 @@ use crate::listing::Row;
 use crate::message::{self, Malformed, Message};
 use crate::object::{Object, PREFIX, our_entry};
 use crate::pod::{Pod, PodContainer};
-use crate::search::{Found, pod_variable, search};
+use crate::search::{Found, Reference, pod_variable, search};
 
 pub(super) struct PodCheck<'a, 'r> {
     pub(super) object: &'a Object<'a>,
@@ -26,6 +27,7 @@ pub(super) struct PodCheck<'a, 'r> {
     pub(super) change: Change<'a>,
     /// Those that the policy counts.
     references: usize,
+    issued: Issued,
     is_refused: bool,
     pub(super) steps: BTreeSet<String>,
 }
@@ -53,7 +55,7 @@ impl<'a, 'r> PodCheck<'a, 'r> {
             needs_keep: false,
             needs_token: false,
         };
-        Self { object, pod, secret_env, results, change, references: 0, is_refused: false, steps: BTreeSet::new() }
+        Self { object, pod, secret_env, results, change, references: 0, issued: Issued::default(), is_refused: false, steps: BTreeSet::new() }
     }
 
     pub(super) fn run(mut self, keys: &Keys<'a>) -> Result<CheckedPod<'a>, InputError> {
@@ -63,6 +65,9 @@ impl<'a, 'r> PodCheck<'a, 'r> {
         }
         self.check_objects(keys)?;
         self.list_init_variables();
+        if let Some(difference) = self.issued.mismatch() {
+            self.results.findings.add(self.pod.location(self.object), message::key_mismatch(&difference));
+        }
         self.results.check_listing_size()?;
         let is_injected = self.pod.init_container.is_some();
         let has_secrets = has_annotations || self.references > 0;
@@ -89,6 +94,10 @@ impl<'a, 'r> PodCheck<'a, 'r> {
 
     /// Records a value that reaches a container. `variable` is `[CONTAINER/]NAME`, or `None` for a file.
     pub(super) fn record(&mut self, found: &Found, variable: Option<&str>, location: impl Fn(usize) -> Location) {
+        let is_text = |reference: &Reference| variable.is_some() || reference.position != Position::WholeValue;
+        if let Some(store) = found.references.iter().find(|reference| reference.is_truststore && is_text(reference)) {
+            self.refuse(location(store.line), message::unparsable(&LineError::TruststoreAsText));
+        }
         self.results.encodings.add(self.object, found, variable, location);
         self.results.variables.extend(variable.and_then(|target| target.rsplit('/').next()).map(str::to_owned));
         self.list_all(found);
@@ -100,7 +109,15 @@ impl<'a, 'r> PodCheck<'a, 'r> {
         }
     }
 
+    fn list_line(&mut self, line: &Line) {
+        match line.needed_keys().as_slice() {
+            [] => self.list(&line.source, None),
+            keys => keys.iter().for_each(|key| self.list(&line.source, Some(key))),
+        }
+    }
+
     fn list(&mut self, source: &Source, key: Option<&str>) {
+        self.issued.add(source, key);
         if let Some(listing) = &mut self.results.listing {
             listing.insert(Row::new(self.object, &self.pod, source, key));
         }
@@ -112,7 +129,7 @@ impl<'a, 'r> PodCheck<'a, 'r> {
             let text = self.pod.init_variable(name).and_then(|variable| variable.text_at(&["value"]));
             for line in text.unwrap_or_default().lines() {
                 if let Ok(Some(line)) = Line::parse(line, target, &pod_variable) {
-                    self.list(&line.source, line.key.as_deref());
+                    self.list_line(&line);
                 }
             }
         }
@@ -164,7 +181,7 @@ impl<'a, 'r> PodCheck<'a, 'r> {
             let location = self.annotation("secret-files", index + 1);
             self.results.remember(&search(line.split_once('=').unwrap_or_default().1), |_| location.clone());
             match Line::parse(line, line::file, &pod_variable) {
-                Ok(Some(line)) => self.list(&line.source, line.key.as_deref()),
+                Ok(Some(line)) => self.list_line(&line),
                 Ok(None) => {}
                 Err(error) => self.results.findings.add(location, message::unparsable(&error)),
             }

@@ -244,3 +244,15 @@ fn name_cannot_forge_a_line() {
     let text = run(&[], stream(&[secret("a\nerror: b\u{1b}", &[("k", REFERENCE)])])).out;
     assert!(text.contains(": Secret a error: b , key k\n"), "{}", *text);
 }
+
+#[test]
+fn certificate_options_are_checked_like_the_others() {
+    let with_files = |lines| codes(&[labelled(with_variable("a"), &[("secret-files", lines)])]);
+    let valid = "a/=pki/issue/a format=tls mode=0444\nb=pki/issue/a format=pkcs12\nc=secret/a#k encode=pkcs12";
+    assert_eq!(with_files(valid), NONE);
+    for line in ["a=pki/issue/a format=tls", "a/=pki/issue/a format=pkcs12", "a=secret/a#k encode=pkcs12 encode=url"] {
+        assert_eq!(with_files(line), ["malformed"], "{line}");
+    }
+    assert_eq!(with_files("a=pki/issue/a?alt_names=b#certificate\nb=pki/issue/a#private_key"), ["key-mismatch"]);
+    assert_eq!(codes(&[labelled(with_variable("vault:secret/a#k encode=pkcs12"), &[])]), ["malformed"]);
+}

@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use futures::{StreamExt as _, stream};
 use http::{HeaderMap, HeaderValue};
+use references::key::DEPTH_MAX;
 use references::summary::Version;
 use references::{Source, encode};
 use serde_json::Value;
@@ -178,7 +179,7 @@ fn mount(data: &Value, source: &Source) -> Option<Mount> {
 fn subkeys_path(source: &Source, mount: &str) -> String {
     let name = encode(source.kv_name(mount).unwrap_or_default());
     let version = source.version().map(|number| format!("&version={}", encode(number))).unwrap_or_default();
-    format!("{}{}subkeys/{name}?depth=1{version}", source.namespace(), encode(mount))
+    format!("{}{}subkeys/{name}?depth={DEPTH_MAX}{version}", source.namespace(), encode(mount))
 }
 
 fn content(response: &Value) -> Content {
@@ -187,7 +188,7 @@ fn content(response: &Value) -> Content {
     match (metadata["version"].as_i64().zip(created), response["data"]["subkeys"].as_object()) {
         (Some((number, created)), Some(keys)) => Content::Present {
             version: Version { number, created_micros: created.as_microsecond() },
-            keys: keys.keys().cloned().collect(),
+            keys: keys.clone().into(),
         },
         (Some((number, _)), None) if metadata["destroyed"] == true => {
             Content::Gone(format!("version {number} is destroyed"))

@@ -43,7 +43,7 @@ async fn each_mount_and_path_costs_one_request() {
         _ => ("404 Not Found", r#"{"errors": []}"#),
     })
     .await;
-    let subkeys = ["kv/subkeys/a?depth=1", "kv/subkeys/a?depth=1&version=2", "kv/subkeys/b%3Fc%23%252e?depth=1"];
+    let subkeys = ["kv/subkeys/a?depth=16", "kv/subkeys/a?depth=16&version=2", "kv/subkeys/b%3Fc%23%252e?depth=16"];
     assert_eq!(seen, [subkeys, ["mounts/db/creds/a", "mounts/kv/a", "mounts/old/a"]].concat());
 }
 

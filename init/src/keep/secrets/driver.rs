@@ -1,12 +1,14 @@
-//! Performs the machine's actions for secrets. A value exists only in the task that reads it and writes its files.
+//! Performs the machine's actions for secrets. Each request gets a task.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use references::summary::{Origin, Version};
+use references::summary::Version;
 use tokio::task::{JoinError, JoinSet};
 
 use super::histories::Histories;
+use super::requests::{Completed, Shared};
+use super::revocations::{Check, Revocations};
 use super::schedule::{CALL_INTERVAL, LeaseId, Outcome, SecretEvent, SecretNotice, SourceId, SourceRecord, TTL_MIN};
 use super::state::{LeaseIds, State};
 use crate::clock::Clocks;
@@ -14,44 +16,12 @@ use crate::context::Context;
 use crate::exit::{Cause, ExitError};
 use crate::files::state_files::SECRET_STATE;
 use crate::keep::on_change::application::Observation;
-use crate::keep::token::Answer;
-use crate::keep::token::requests::{TokenRequest, classify};
+use crate::keep::token::requests::TokenRequest;
 use crate::keep::token::store::TokenStore;
 use crate::log;
-use crate::secrets::history;
-use crate::secrets::plan::{Plan, Usage};
-use crate::secrets::read_vault::lifetime::Lifetime;
-use crate::secrets::read_vault::values::Values;
-use crate::secrets::read_vault::{self, Mounts, version};
+use crate::secrets::plan::Plan;
+use crate::secrets::read_vault::{Mounts, version};
 use crate::secrets::write_files::Volumes;
-use crate::secrets::wrong_values::null_references;
-use crate::vault::VaultError;
-
-/// Vault's errors for a lease that no longer exists, in new and old versions.
-const LEASE_IS_UNKNOWN: [&str; 3] = ["lease not found", "lease expired", "invalid lease"];
-
-/// What the tasks share.
-struct Shared {
-    plan: Arc<Plan>,
-    volumes: Volumes,
-    histories: Histories,
-    /// For each source. Those that expire have their own, so that they never wait for a lookup that hangs.
-    mounts: Vec<Arc<Mounts>>,
-}
-
-/// The result of a task.
-enum Completed {
-    /// The `lease_id` must be registered before the machine learns of it.
-    Read {
-        source: SourceId,
-        lifetime: Lifetime,
-        version: Option<Version>,
-        is_written: bool,
-        observation: Option<Observation>,
-        null_references: BTreeSet<String>,
-    },
-    Other(SecretEvent),
-}
 
 /// What a request has shown.
 pub(crate) struct Finished {
@@ -62,10 +32,17 @@ pub(crate) struct Finished {
     pub(crate) null_references: BTreeSet<String>,
 }
 
+impl Finished {
+    fn with(event: SecretEvent) -> Self {
+        Self { event, observation: None, is_rolled_back: false, null_references: BTreeSet::new() }
+    }
+}
+
 pub(crate) struct SecretDriver {
     shared: Arc<Shared>,
     leases: LeaseIds,
     versions: BTreeMap<String, Version>,
+    pub(crate) revocations: Revocations,
     requests: JoinSet<Completed>,
 }
 
@@ -105,8 +82,14 @@ impl SecretDriver {
         let mounts =
             records.iter().map(|record| record.valid_until.map_or_else(|| Arc::clone(&common), |_| known_mounts()));
         let histories = Histories::resume(state.histories, &volumes)?;
+        let mut revocations = Revocations::new(plan.refresh_interval);
+        for (id, source) in plan.sources.iter().enumerate() {
+            if let Some(path) = state.status_paths.get(&source.to_string()) {
+                revocations.watch(id, path.clone(), now.boot);
+            }
+        }
         let shared = Arc::new(Shared { mounts: mounts.collect(), plan, volumes, histories });
-        Ok((Self { shared, leases: state.leases, versions: state.versions, requests: JoinSet::new() }, records))
+        Ok((Self { shared, leases: state.leases, versions: state.versions, revocations, requests: JoinSet::new() }, records))
     }
 
     pub(crate) fn volumes(&self) -> &Volumes {
@@ -120,15 +103,20 @@ impl SecretDriver {
     /// `None`: no request is under way.
     pub(crate) async fn next_event(&mut self) -> Option<Result<Finished, JoinError>> {
         Some(self.requests.join_next().await?.map(|completed| match completed {
-            Completed::Read { source, lifetime, version, is_written, observation, null_references } => {
+            Completed::Read { source, lifetime, version, status_path, is_written, observation, null_references } => {
+                if let Some(path) = status_path.filter(|_| is_written) {
+                    self.revocations.watch(source, path, Clocks::read().boot);
+                }
                 let outcome = if is_written { Outcome::Delivered } else { Outcome::Unwritable };
                 let event = SecretEvent::Read(source, outcome(self.leases.register(lifetime)));
                 let is_rolled_back = version.is_some_and(|version| self.record_version(source, version));
                 Finished { event, observation, is_rolled_back, null_references }
             }
-            Completed::Other(event) => {
-                Finished { event, observation: None, is_rolled_back: false, null_references: BTreeSet::new() }
+            Completed::Certificate(check, answer) => {
+                let is_revoked = self.revocations.on_answer(&check, answer, Clocks::read().boot);
+                Finished::with(SecretEvent::CertificateChecked { source: check.source, is_revoked })
             }
+            Completed::Other(event) => Finished::with(event),
         }))
     }
 
@@ -170,6 +158,14 @@ impl SecretDriver {
         }));
     }
 
+    pub(crate) fn check_certificate(&mut self, check: Check, request: TokenRequest) {
+        let shared = Arc::clone(&self.shared);
+        self.requests.spawn(Box::pin(async move {
+            let answer = shared.is_revoked(&check, &request).await;
+            Completed::Certificate(check, answer)
+        }));
+    }
+
     /// Nothing waits for the answer, because the lease expires anyway.
     pub(crate) fn revoke(&self, source: SourceId, lease: LeaseId, request: TokenRequest) {
         let id = self.lease_id(lease);
@@ -190,7 +186,9 @@ impl SecretDriver {
         let Shared { plan, volumes, .. } = &*self.shared;
         let readers = plan.sources.iter().zip(&plan.variable_readers);
         let in_variables = readers.filter(|(_, containers)| !containers.is_empty() && volumes.shows_container_starts());
+        let status_paths = self.revocations.status_paths();
         let state = State {
+            status_paths: status_paths.map(|(id, path)| (plan.sources[id].to_string(), path.clone())).collect(),
             in_variables: in_variables.map(|(source, _)| source.to_string()).collect(),
             owners: owners.into_iter().filter_map(|id| Some((id, tokens.secret(id)?.clone()))).collect(),
             sources: plan.sources.iter().map(ToString::to_string).zip(records).collect(),
@@ -226,137 +224,4 @@ impl SecretDriver {
             ),
         });
     }
-}
-
-impl Shared {
-    async fn read(&self, id: SourceId, request: &TokenRequest, holds_back: bool) -> Result<Completed, Answer> {
-        let source = &self.plan.sources[id];
-        let mut vault = request.vault().map_err(|error| failed(&format!("read {source}"), &error, ""))?;
-        let read = read_vault::read(&mut vault, &request.token.0, source, &self.mounts[id], request.deadline).await;
-        let (values, lifetime) = read.map_err(|error| {
-            log::error(&format!("{} The last files stay.", error.text));
-            error.vault.as_ref().map_or(Answer::Refused, classify)
-        })?;
-        let lifetime = request.context.scheduled_lifetime(id, lifetime);
-        let expires = matches!(lifetime, Lifetime::Lease { .. } | Lifetime::Certificate(_));
-        // An init container may have passed other values on to the application.
-        let needs_restart =
-            request.context.restarts_on_change() && !(expires && self.plan.usages[id] == Usage::Finished);
-        let may_hold_back = holds_back && lifetime == Lifetime::Static && self.plan.is_in_file(id);
-        let null_references = self.new_null_references(id, &values);
-        let origin = history::origin(&values, &lifetime);
-        let written = if needs_restart {
-            self.observe_and_write(id, &values, origin, expires, may_hold_back).map(Some)
-        } else {
-            self.write(id, &values, origin).map(|()| None)
-        };
-        if let Err(failure) = &written {
-            log::error(&format!("{} The last files stay.", failure.what));
-        }
-        Ok(Completed::Read {
-            source: id,
-            lifetime,
-            version: values.version,
-            is_written: written.is_ok(),
-            observation: written.ok().flatten(),
-            null_references,
-        })
-    }
-
-    /// A secret that the files already have needs no second warning.
-    fn new_null_references(&self, id: SourceId, values: &Values) -> BTreeSet<String> {
-        let references = null_references(&self.plan, id, values);
-        let is_new = || self.volumes.compare(id, values).is_ok_and(|comparison| comparison.new != comparison.current);
-        if !references.is_empty() && is_new() { references } else { BTreeSet::new() }
-    }
-
-    fn observe_and_write(
-        &self,
-        id: SourceId,
-        values: &Values,
-        origin: Origin,
-        expires: bool,
-        may_hold_back: bool,
-    ) -> Result<Observation, ExitError> {
-        let comparison = self.volumes.compare(id, values)?;
-        let has_container_started =
-            self.plan.variable_readers[id].iter().any(|name| self.volumes.has_started_with_current_variables(name));
-        let is_held_back = may_hold_back && comparison.new != comparison.current;
-        if is_held_back {
-            self.histories.all()[id].is_held_back = true;
-            log::debug(&format!("The new values of {} wait for the restart.", self.plan.sources[id]));
-        } else {
-            self.write(id, values, origin)?;
-        }
-        Ok(Observation { source: id, comparison, expires, has_container_started, is_held_back })
-    }
-
-    fn write(&self, id: SourceId, values: &Values, origin: Origin) -> Result<(), ExitError> {
-        self.histories.note_reads(&self.volumes);
-        if self.volumes.update(&[(id, values)])? {
-            let version = values.version.map(|version| format!(" to version {}", version.number)).unwrap_or_default();
-            log::debug(&format!("Updated the files of {}{version}.", self.plan.sources[id]));
-        }
-        self.histories.on_written(&self.volumes, id, origin)
-    }
-
-    async fn renew(&self, id: SourceId, lease_id: &str, request: &TokenRequest) -> Answer {
-        let source = &self.plan.sources[id];
-        let lease = request.about_lease(source.namespace(), lease_id);
-        let renewed = async { request.vault()?.renew_lease(&lease).await };
-        let error = match renewed.await {
-            Ok(granted) => {
-                log::debug(&format!("Renewed the lease of {source} for {} s.", granted.as_secs()));
-                return Answer::Renewed { granted, is_capped: false };
-            }
-            Err(error) => error,
-        };
-        let permission = format!("The token needs the permission `update` on {}sys/leases/renew.", source.namespace());
-        let answer = failed(&format!("renew the lease of {source}"), &error, &permission);
-        if error.contains(&LEASE_IS_UNKNOWN) { Answer::Unknown } else { answer }
-    }
-
-    async fn revoke(&self, id: SourceId, lease_id: &str, request: &TokenRequest) {
-        let source = &self.plan.sources[id];
-        let lease = request.about_lease(source.namespace(), lease_id);
-        let revoked = async { request.vault()?.revoke_lease(&lease).await };
-        let what = format!("the lease of {source} from before the restart");
-        match revoked.await {
-            Ok(()) => log::debug(&format!("Revoked {what}.")),
-            // Few roles have this permission, so its lack is no error.
-            Err(error) if classify(&error) == Answer::Forbidden => log::debug(&format!(
-                "No longer renewing {what}. It stays valid until it expires, because the token lacks the permission \
-                 `update` on {}sys/leases/revoke.",
-                source.namespace()
-            )),
-            Err(error) => {
-                log::error(&format!("Cannot revoke {what}, so it stays valid until it expires: {}.", error.text()));
-            }
-        }
-    }
-
-    async fn check(&self, id: SourceId, lease_id: &str, request: &TokenRequest) -> Answer {
-        if request.role.has_limited_uses() {
-            return Answer::Valid(None);
-        }
-        let source = &self.plan.sources[id];
-        let lease = request.about_lease(source.namespace(), lease_id);
-        let checked = async { request.vault()?.check_lease(&lease).await };
-        match checked.await {
-            Ok(true) => Answer::Valid(None),
-            Ok(false) => Answer::Unknown,
-            Err(error) if error.contains(&LEASE_IS_UNKNOWN) => Answer::Unknown,
-            // A renewal follows, and logs its own error.
-            Err(error) if classify(&error) == Answer::Forbidden => Answer::Forbidden,
-            Err(error) => failed(&format!("check the lease of {source}"), &error, ""),
-        }
-    }
-}
-
-/// Logs the error. `if_forbidden`: the remedy for a 403.
-fn failed(operation: &str, error: &VaultError, if_forbidden: &str) -> Answer {
-    let answer = classify(error);
-    let remedy = if answer == Answer::Forbidden { if_forbidden } else { error.remedy().unwrap_or_default() };
-    log::error(format!("Cannot {operation}: {}. {remedy}", error.text()).trim_end());
-    answer
 }

@@ -16,8 +16,8 @@ impl Histories {
     pub(super) fn resume(mut saved: BTreeMap<String, History>, volumes: &Volumes) -> Result<Self, ExitError> {
         let digests = volumes.digests()?;
         let now = clock::now().as_millisecond();
-        let names = volumes.plan.sources.iter().map(ToString::to_string).enumerate();
-        Ok(Self(Mutex::new(names.map(|(id, name)| History::resume(saved.remove(&name), digests(id), now)).collect())))
+        let names = volumes.plan.sources.iter().map(ToString::to_string).zip(digests);
+        Ok(Self(Mutex::new(names.map(|(name, digests)| History::resume(saved.remove(&name), digests, now)).collect())))
     }
 
     /// They are in the order of the plan's sources.
@@ -40,7 +40,7 @@ impl Histories {
 
     pub(super) fn on_written(&self, volumes: &Volumes, source: usize, origin: Origin) -> Result<(), ExitError> {
         let now = clock::now().as_millisecond();
-        self.all()[source].record(origin, volumes.digests()?(source), now);
+        self.all()[source].record(origin, volumes.digests_of(source)?, now);
         Ok(())
     }
 }

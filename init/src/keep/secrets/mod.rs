@@ -5,5 +5,7 @@ pub(super) mod driver;
 pub(super) mod edits;
 mod histories;
 pub(super) mod refresh;
+mod requests;
+mod revocations;
 pub(super) mod schedule;
 pub(super) mod state;

@@ -52,6 +52,9 @@ pub(crate) struct State {
     /// Each source has one. Version 0.6.0 ignores them, and does not write them.
     #[serde(default)]
     pub(crate) histories: BTreeMap<String, History>,
+    /// Vault says at these paths whether a source's certificate is revoked. Version 0.6.0 ignores them.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) status_paths: BTreeMap<String, String>,
 }
 
 /// The `lease_id` for which each [`LeaseId`] stands.
@@ -147,9 +150,10 @@ pub(crate) fn hand_over(
     let (_, token_expires) = crate::keep::token::store::lease_of(&token, now.boot);
     let mut state = State { mounts, ..State::default() };
     let digests = volumes.digests()?;
-    for Read { id, source, lifetime, origin, asked } in reads {
+    for Read { id, source, lifetime, origin, status_path, asked } in reads {
+        state.status_paths.extend(status_path.map(|path| (source.to_string(), path)));
         state.versions.extend(origin.version.map(|version| (source.to_string(), version)));
-        state.histories.insert(source.to_string(), History::new(origin, digests(id)));
+        state.histories.insert(source.to_string(), History::new(origin, digests[id].clone()));
         let lifetime = state.leases.register(context.scheduled_lifetime(id, lifetime));
         let mut record = SourceRecord::new(lifetime, asked.boot, owner, context.refresh_interval());
         if let Some(lease) = record.current {

@@ -3,7 +3,7 @@
 use references::Source;
 
 use super::json::Object;
-use super::request::SecretRequest;
+use super::request::{Engine, Mount, RequestError, SecretRequest};
 use crate::vault::{FailedRead, PREFLIGHT_DENIED, VaultError};
 
 /// Vault answers 500 for these causes, although only an operator can fix them: a role outside of `allowed_roles`, a
@@ -54,6 +54,13 @@ impl ReadError {
             format!("permission denied, or there is no such mount{namespace}. {}", guess_rule(source))
         };
         Self { vault: Some(error), is_token_refused, ..Self::new(source, &why) }
+    }
+
+    pub(super) fn of_answer(source: &Source, mount: &Mount, error: &RequestError) -> Self {
+        if mount.engine == Engine::Pki && *error == RequestError::NoSecret {
+            return Self::new(source, &format!("{error}. {}", ca_reference(&mount.path)));
+        }
+        Self::new(source, &error.to_string())
     }
 
     pub(super) fn of_secret(source: &Source, request: &SecretRequest, failed: FailedRead) -> Self {
@@ -117,6 +124,13 @@ fn other(error: &VaultError, remedy: &str) -> String {
 /// Vault does not name the engine to a token that has no permission on the mount.
 fn guess_rule(source: &Source) -> String {
     let plain = rule(source, &source.path, source.path.contains("/issue/"));
+    let mount_before = |parts: &[&str]| parts.iter().find_map(|part| Some(&source.path[..=source.path.find(part)?]));
+    if let Some(mount) = mount_before(&["/issuer/", "/issue/", "/creds/", "/static-creds/"]).filter(|_| source.looks_dynamic()) {
+        return format!("Check that `vault secrets list` has the mount {mount}. {SPELLING_OR_RULE}: {plain}");
+    }
+    if let Some(mount) = mount_before(&["/cert/ca", "/ca/pem", "/ca_chain", "/issuer/"]) {
+        return format!("{SPELLING_OR_RULE}: {plain}. {}", ca_reference(mount));
+    }
     if ["/data/", "/issue/", "creds/"].iter().any(|part| source.path.contains(part)) {
         return format!("{SPELLING_OR_RULE}: {plain}");
     }
@@ -129,6 +143,10 @@ fn guess_rule(source: &Source) -> String {
         paths => format!(" If the path of the mount is longer, data/ follows it: {}.", paths.join(" or ")),
     };
     format!("{SPELLING_OR_RULE}: {kv2} for KV version 2, otherwise {plain}.{longer} {}", script_remedy(false))
+}
+
+fn ca_reference(mount: &str) -> String {
+    format!("The reference {mount}cert/ca_chain#certificate has the CAs of a PKI mount as PEM")
 }
 
 fn script_remedy(issues: bool) -> String {

@@ -33,11 +33,14 @@ pub(crate) async fn read(
     match answer {
         Ok(body) => {
             let time = AnswerTime { now: vault.time.unwrap_or_else(clock::now), age: vault.age };
-            let answer = request.interpret(&body, time).map_err(|why| ReadError::new(source, &why.to_string()))?;
+            let answer = request.interpret(&body, time).map_err(|why| ReadError::of_answer(source, &mount, &why))?;
             for warning in &answer.warnings {
                 log::warning(&format!("Vault warns about {source}: {warning}"));
             }
-            Ok((Values { mount: mount.accessor, ..answer.values }, answer.lifetime))
+            let serial = answer.values.keys.get("serial_number").filter(|_| request.issues);
+            let status_path =
+                serial.map(|serial| format!("{}{}cert/{}", source.namespace(), encode(&mount.path), encode(serial)));
+            Ok((Values { mount: mount.accessor, status_path, ..answer.values }, answer.lifetime))
         }
         Err(failed) => {
             let is_refused = matches!(failed.error, VaultError::Refused { .. } | VaultError::NotFromVault { .. });

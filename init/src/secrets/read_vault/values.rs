@@ -26,6 +26,8 @@ pub(crate) struct Values {
     pub(crate) version: Option<Version>,
     /// This is the accessor of the mount.
     pub(crate) mount: Option<String>,
+    /// For an issued certificate, Vault says at this path whether it is revoked.
+    pub(crate) status_path: Option<String>,
 }
 
 impl Values {
@@ -36,9 +38,21 @@ impl Values {
         for (key, value) in Object::parse(text)?.0 {
             let value = value.get();
             null_keys.extend((value == "null").then(|| key.clone()));
-            keys.insert(key, if value.starts_with('"') { json::string(value)? } else { value.to_owned().into() });
+            keys.insert(key, as_written(value)?);
         }
-        Some(Self { json: text.to_owned().into(), keys, null_keys, counts_down: false, version: None, mount: None })
+        Some(Self { json: text.to_owned().into(), keys, null_keys, counts_down: false, version: None, mount: None, status_path: None })
+    }
+
+    pub(crate) fn get(&self, key: &str) -> Option<Zeroizing<String>> {
+        self.keys.get(key).cloned().or_else(|| as_written(self.nested(key)?))
+    }
+
+    pub(crate) fn is_null(&self, key: &str) -> bool {
+        if self.keys.contains_key(key) { self.null_keys.contains(key) } else { self.nested(key) == Some("null") }
+    }
+
+    fn nested(&self, key: &str) -> Option<&str> {
+        references::key::find(self.json.as_str(), key, |object, name| Object::parse(object)?.get(name))
     }
 
     pub(crate) fn parts(&self) -> Vec<(&str, &[u8])> {
@@ -59,6 +73,10 @@ impl Values {
             self.keys.insert("ca_chain".to_owned(), chain.into());
         }
     }
+}
+
+fn as_written(json: &str) -> Option<Zeroizing<String>> {
+    if json.starts_with('"') { json::string(json) } else { Some(json.to_owned().into()) }
 }
 
 /// With format=pem_bundle, Vault's `certificate` also has the private key and the issuers.

@@ -1,9 +1,10 @@
-//! `format=`: a whole secret as one file.
+//! `format=` writes a whole secret.
 
 use references::encoding::properties;
 use references::line::Format;
 use zeroize::Zeroizing;
 
+use crate::secrets::certificates::{CertificateError, Identity, pkcs12};
 use crate::secrets::read_vault::values::{COUNTDOWN, Values};
 
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
@@ -15,12 +16,17 @@ pub(super) enum FormatError {
     Name(String),
     #[error("the value of the key {0} contains NUL, which no variable can hold. Use format=json")]
     Nul(String),
+    #[error(transparent)]
+    Certificate(#[from] CertificateError),
 }
 
 /// How much of a key an error shows, so that the remedy fits into the log line.
 const KEY_CHARS_MAX: usize = 200;
 
-pub(super) fn write(format: Format, values: &Values) -> Result<Zeroizing<Vec<u8>>, FormatError> {
+/// Each has its name in the line's directory. A single file has an empty name.
+type Files = Vec<(&'static str, Zeroizing<Vec<u8>>)>;
+
+pub(super) fn write(format: Format, values: &Values) -> Result<Files, FormatError> {
     // With the countdown, each read would change the file.
     let pairs = values.keys.iter().filter(|(key, _)| !values.counts_down || *key != COUNTDOWN);
     let text = match format {
@@ -30,8 +36,10 @@ pub(super) fn write(format: Format, values: &Values) -> Result<Zeroizing<Vec<u8>
             pairs.map(|(key, value)| Ok(format!("export {}", assignment(key, value)?))).collect::<Result<_, _>>()?
         }
         Format::Properties => pairs.map(|(key, value)| properties(key) + "=" + &properties(value) + "\n").collect(),
+        Format::Tls => return Ok(Identity::of(values)?.tls_files()),
+        Format::Pkcs12 => return Ok(vec![("", pkcs12::keystore(&Identity::of(values)?)?)]),
     };
-    Ok(text.into_bytes().into())
+    Ok(vec![("", text.into_bytes().into())])
 }
 
 fn assignment(key: &str, value: &str) -> Result<String, FormatError> {
@@ -54,7 +62,7 @@ mod tests {
     use super::*;
 
     fn written(format: Format, json: &str) -> Result<String, FormatError> {
-        write(format, &Values::parse(json).unwrap()).map(|content| String::from_utf8(content.to_vec()).unwrap())
+        write(format, &Values::parse(json).unwrap()).map(|files| String::from_utf8(files[0].1.to_vec()).unwrap())
     }
 
     #[test]
@@ -90,6 +98,6 @@ mod tests {
     #[test]
     fn the_countdown_of_a_static_role_is_left_out() {
         let values = Values { counts_down: true, ..Values::parse(r#"{"password":"a","ttl":59}"#).unwrap() };
-        assert_eq!(*write(Format::Env, &values).unwrap(), b"password='a'\n");
+        assert_eq!(*write(Format::Env, &values).unwrap()[0].1, b"password='a'\n");
     }
 }

@@ -1,5 +1,6 @@
 //! Computes the content of the files in `render.rs`, and writes them in `volumes.rs`, so that they change together.
 
+mod convert;
 pub(super) mod env_file;
 mod format;
 mod generations;

@@ -1,4 +1,4 @@
-//! Finds the variables and files that have values of a source.
+//! Finds the variables and files that have values of each source.
 
 use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hasher as _};
@@ -7,27 +7,30 @@ use std::path::Path;
 use references::line::Target;
 use references::summary::Place;
 
+use super::convert::comparable;
 use super::render::{Trees, current_templates};
 use crate::secrets::history::Digests;
-use crate::secrets::plan::Plan;
+use crate::secrets::plan::{Entry, Plan};
 use crate::secrets::plan::snapshot::Destination;
 
 /// ring's SHA-256 would leave a block of the value on the stack. If another build hashes differently, the pod is `unknown`.
-pub(super) fn digests(plan: &Plan, trees: &Trees, source: usize) -> Digests {
-    let mut hashes: BTreeMap<Place, DefaultHasher> = BTreeMap::new();
-    let mut add = |place: Place, value: &[u8]| {
-        let hash = hashes.entry(place).or_default();
-        hash.write(value);
+pub(super) fn digests(plan: &Plan, trees: &Trees, only: Option<usize>) -> Vec<Digests> {
+    let is_wanted = |entry: &&Entry| only.is_none_or(|source| source == entry.source);
+    let mut hashes: Vec<BTreeMap<Place, DefaultHasher>> = vec![BTreeMap::new(); plan.sources.len()];
+    let mut add = |entry: &Entry, place: Place, content: &[u8]| {
+        let value = comparable(entry, content);
+        let hash = hashes[entry.source].entry(place).or_default();
+        hash.write(&value);
         // This also pushes the last bytes of the value out of the hasher.
         hash.write_usize(value.len());
     };
-    for entry in plan.entries.iter().filter(|entry| entry.source == source) {
+    for entry in plan.entries.iter().filter(is_wanted) {
         for (key, value) in trees.parts(entry).unwrap_or_default() {
             match &entry.target {
                 Target::File(name) | Target::Directory(name) => {
-                    add(file(&plan.files_path, &format!("{name}{key}")), value);
+                    add(entry, file(&plan.files_path, &format!("{name}{key}")), value);
                 }
-                Target::Variable { container, name } => add(variable(container, name), value),
+                Target::Variable { container, name } => add(entry, variable(container, name), value),
                 Target::Part { .. } => {}
             }
         }
@@ -38,15 +41,14 @@ pub(super) fn digests(plan: &Plan, trees: &Trees, source: usize) -> Digests {
                 Destination::File { volume, path, .. } => file(&resolved.volumes[*volume], path),
                 Destination::Variable { container, key } => variable(container, key),
             };
-            let entries = template.parts().filter_map(|part| plan.entries.get(part));
-            for (_, value) in
-                entries.filter(|entry| entry.source == source).filter_map(|entry| trees.parts(entry)).flatten()
-            {
-                add(place.clone(), value);
+            for entry in template.parts().filter_map(|part| plan.entries.get(part)).filter(is_wanted) {
+                for (_, value) in trees.parts(entry).unwrap_or_default() {
+                    add(entry, place.clone(), value);
+                }
             }
         }
     }
-    hashes.into_iter().map(|(place, hash)| (place, hash.finish())).collect()
+    hashes.into_iter().map(|places| places.into_iter().map(|(place, hash)| (place, hash.finish())).collect()).collect()
 }
 
 fn file(directory: &Path, path: &str) -> Place {

@@ -2,31 +2,20 @@
 
 use std::collections::BTreeMap;
 
-use base64::Engine as _;
-use base64::engine::{DecodePaddingMode, GeneralPurpose, general_purpose};
 use references::encode;
-use references::line::{MODE, Target, is_file_name};
-use zeroize::Zeroizing;
+use references::line::{Format, MODE, Target};
 
-use super::{env_file, format};
+use super::convert::{Content, comparable, contents};
+use super::env_file;
 use crate::exit::{Cause, ExitError};
+use crate::secrets::certificates::KEY_FILE;
 use crate::secrets::plan::snapshot::{Destination, PRIVATE_MODE, SNAPSHOT_FILE};
 use crate::secrets::plan::template::{Resolved, Template};
 use crate::secrets::plan::{Entry, Plan};
 use crate::secrets::read_vault::values::{COUNTDOWN, Values};
 use crate::secrets::tree::{FILES_MAX, File, TOTAL_BYTES_MAX, Tree};
 
-const BASE64: GeneralPurpose = GeneralPurpose::new(
-    &base64::alphabet::STANDARD,
-    general_purpose::PAD.with_decode_padding_mode(DecodePaddingMode::Indifferent),
-);
-
-/// How much of a list of keys an error shows, so that it fits into a log line.
-const KEYS_BYTES_MAX: usize = 600;
-
 const DAMAGED: &str = "its file in SECRET_ENV_PATH is damaged. Delete the pod";
-
-type Content = Zeroizing<Vec<u8>>;
 
 /// The values of one entry, each with its key in a directory, or with an empty key.
 type Parts<'a> = Vec<(&'a str, &'a [u8])>;
@@ -56,7 +45,7 @@ pub(crate) fn render(plan: &Plan, answers: &[(usize, &Values)], current: &Trees)
     for entry in &plan.entries {
         let values = answers.iter().find(|(source, _)| *source == entry.source).map(|(_, values)| *values);
         let added = match values.filter(|values| !only_counted_down(entry, values, current)) {
-            Some(values) => output.add_new(entry, values),
+            Some(values) => output.add_new(entry, values, current),
             None => match current.parts(entry) {
                 Some(parts) => parts.iter().try_for_each(|(key, value)| output.add(entry, key, value.to_vec().into())),
                 None => Err("it was removed from the volume. Restart the container".to_owned()),
@@ -78,7 +67,7 @@ pub(crate) fn render(plan: &Plan, answers: &[(usize, &Values)], current: &Trees)
 pub(crate) fn entry_errors(plan: &Plan, answers: &[(usize, &Values)]) -> Vec<String> {
     let error = |entry: &Entry| {
         let (_, values) = answers.iter().find(|(source, _)| *source == entry.source)?;
-        Output::default().add_new(entry, values).err().map(|why| entry_error(plan, entry, &why))
+        Output::default().add_new(entry, values, &Trees::default()).err().map(|why| entry_error(plan, entry, &why))
     };
     plan.entries.iter().filter_map(error).collect()
 }
@@ -104,45 +93,6 @@ fn only_counted_down(entry: &Entry, values: &Values, current: &Trees) -> bool {
 fn without_countdown(mut parts: Parts<'_>) -> Parts<'_> {
     parts.retain(|(key, _)| *key != COUNTDOWN);
     parts
-}
-
-/// One key, or all keys for a directory.
-fn select<'a>(entry: &Entry, values: &'a Values) -> Result<Parts<'a>, String> {
-    match &entry.key {
-        Some(key) => match values.keys.get(key) {
-            Some(value) => Ok(vec![("", value.as_bytes())]),
-            None if values.keys.keys().any(|other| starts_with_word(key, other) && !key.contains('#')) => {
-                Err("the secret has no such key. If text follows the key, write ${vault:PATH#KEY}".to_owned())
-            }
-            None if key.contains('#') => {
-                Err("the secret has no such key. For a version, write PATH?version=3#KEY".to_owned())
-            }
-            None => Err(format!("the secret has no such key. Use one of its keys: {}", key_names(values))),
-        },
-        None if values.keys.is_empty() => Err("the secret has no keys. Add one".to_owned()),
-        None => match values.keys.keys().find(|key| !is_file_name(key)) {
-            Some(key) => Err(format!(
-                "the key {:?} is not a valid file name. Rename it, write each key with NAME=PATH#KEY, or use format=json",
-                shorten(key)
-            )),
-            None => Ok(values.parts()),
-        },
-    }
-}
-
-fn starts_with_word(text: &str, word: &str) -> bool {
-    text.strip_prefix(word).is_some_and(|rest| rest.starts_with([',', ';', ':', '@', '/']))
-}
-
-/// As they are written in a reference.
-fn key_names(values: &Values) -> String {
-    let names: Vec<_> = values.keys.keys().map(|key| encode(key).to_string()).collect();
-    if names.is_empty() { "it has none".to_owned() } else { shorten(&names.join(", ")) }
-}
-
-fn shorten(text: &str) -> String {
-    let end = text.floor_char_boundary(KEYS_BYTES_MAX);
-    format!("{}{}", &text[..end], if end < text.len() { " (and more)" } else { "" })
 }
 
 pub(super) fn current_templates<'a>(resolved: &'a Resolved, edits: &'a Edits) -> Vec<&'a Template> {
@@ -181,20 +131,23 @@ impl Trees {
 }
 
 impl Output {
-    fn add_new(&mut self, entry: &Entry, values: &Values) -> Result<(), String> {
-        if let Some(format) = entry.options.format {
-            return self.add(entry, "", format::write(format, values).map_err(|why| why.to_string())?);
+    fn add_new(&mut self, entry: &Entry, values: &Values, current: &Trees) -> Result<(), String> {
+        let stores = entry.options.is_pkcs12().then(|| current.parts(entry)).flatten().unwrap_or_default();
+        for (key, new) in contents(entry, values)? {
+            let is_same = |old: &[u8]| comparable(entry, old) == comparable(entry, &new);
+            let unchanged = stores.iter().find(|(name, old)| *name == key && is_same(old));
+            self.add(entry, key, unchanged.map_or(new, |(_, old)| old.to_vec().into()))?;
         }
-        select(entry, values)?
-            .into_iter()
-            .try_for_each(|(key, value)| self.add(entry, key, convert(entry, key, value)?))
+        Ok(())
     }
 
     fn add(&mut self, entry: &Entry, key: &str, content: Content) -> Result<(), String> {
         self.count(content.len())?;
         match &entry.target {
             Target::File(name) | Target::Directory(name) => {
-                self.trees.files.insert(format!("{name}{key}"), File { mode: entry.options.mode(), content });
+                let is_public = entry.options.format == Some(Format::Tls) && key != KEY_FILE;
+                let mode = if is_public { MODE } else { entry.options.mode() };
+                self.trees.files.insert(format!("{name}{key}"), File { mode, content });
                 if self.trees.files.len() > FILES_MAX {
                     return Err(format!("there are more than {FILES_MAX} files. Use format=json"));
                 }
@@ -289,29 +242,6 @@ pub(super) fn edit_name(volume: usize) -> String {
 
 fn part_name(number: usize) -> String {
     format!("part-{number}")
-}
-
-fn convert(entry: &Entry, key: &str, value: &[u8]) -> Result<Content, String> {
-    let content = if entry.options.is_base64 { decode(key, value)? } else { value.to_vec().into() };
-    let is_in_file = matches!(entry.target, Target::Part { is_in_file: true, .. });
-    match entry.options.encoding {
-        Some(encoding) => encoding.apply(&content).map_err(|why| why.to_string()),
-        None if is_in_file && content.iter().any(|byte| b"\n\r\"'\\".contains(byte)) => Err(
-            "the value has a line break, a quote or a backslash, which could change what the file means. After the \
-                 key, add encode=json (also for YAML), xml, properties, shell, mysql, url, base64 or none"
-                .to_owned(),
-        ),
-        None => Ok(content),
-    }
-}
-
-/// Skips white space, because `base64` breaks its lines. The decoder's error would quote a byte of the value.
-fn decode(key: &str, value: &[u8]) -> Result<Content, String> {
-    let digits: Content = value.iter().copied().filter(|byte| !byte.is_ascii_whitespace()).collect::<Vec<_>>().into();
-    BASE64.decode(digits.as_slice()).map(Zeroizing::new).map_err(|_| {
-        let of_key = if key.is_empty() { String::new() } else { format!(" of the key {key}") };
-        format!("the value{of_key} is not base64. Encode it, or remove decode=base64")
-    })
 }
 
 #[cfg(test)]

@@ -10,6 +10,7 @@ use rustix::fs::{StatVfsMountFlags, fstatvfs};
 use wire::warning::Warning;
 use zeroize::Zeroizing;
 
+use super::convert::comparable;
 use super::env_file;
 use super::generations::Generations;
 use super::places;
@@ -135,10 +136,13 @@ impl Volumes {
         Ok(!changed.is_empty())
     }
 
-    /// Reads the volumes once. The result gives the digests of any source.
-    pub(crate) fn digests(&self) -> Result<impl Fn(usize) -> Digests, ExitError> {
-        let current = self.read()?;
-        Ok(move |source| places::digests(&self.plan, &current, source))
+    /// Returns those of each source.
+    pub(crate) fn digests(&self) -> Result<Vec<Digests>, ExitError> {
+        Ok(places::digests(&self.plan, &self.read()?, None))
+    }
+
+    pub(crate) fn digests_of(&self, source: usize) -> Result<Digests, ExitError> {
+        Ok(places::digests(&self.plan, &self.read()?, Some(source)).swap_remove(source))
     }
 
     /// Writes nothing.
@@ -150,11 +154,12 @@ impl Volumes {
 
     fn digest(&self, source: usize, trees: &Trees) -> Digest {
         let mut hash = Context::new(&SHA256);
-        let entries = self.plan.entries.iter().filter(|entry| entry.source == source);
-        for (key, value) in entries.filter_map(|entry| trees.parts(entry)).flatten() {
-            for bytes in [key.as_bytes(), value] {
-                hash.update(&bytes.len().to_le_bytes());
-                hash.update(bytes);
+        for entry in self.plan.entries.iter().filter(|entry| entry.source == source) {
+            for (key, value) in trees.parts(entry).unwrap_or_default() {
+                for bytes in [key.as_bytes(), &comparable(entry, value)] {
+                    hash.update(&bytes.len().to_le_bytes());
+                    hash.update(bytes);
+                }
             }
         }
         Digest(hash.finish().as_ref().try_into().expect("the length of SHA-256"))

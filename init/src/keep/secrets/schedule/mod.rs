@@ -5,15 +5,17 @@
 //! are replaced then. So an outage of half of the TTL, at any moment, leaves a sixth for a call and a read.
 
 mod secret_lease;
+mod source_record;
 mod source_schedule;
 
 use std::time::Duration;
 
 use wire::report::Failure;
 
-pub(crate) use self::secret_lease::LeaseId;
+pub(crate) use self::secret_lease::{CHECK_AGAIN_AFTER, LeaseId};
 use self::source_schedule::SourceSchedule;
-pub(crate) use self::source_schedule::{Outcome, SourceRecord};
+pub(crate) use self::source_record::SourceRecord;
+pub(crate) use self::source_schedule::Outcome;
 use crate::clock::Time;
 use crate::keep::health::{Expiry, Health};
 use crate::keep::retry::Jitter;
@@ -38,6 +40,7 @@ pub(crate) enum SecretEvent {
     /// [`Answer::Unknown`]: the lease or its token does not exist.
     Renewed(SourceId, LeaseId, Answer),
     Checked(SourceId, LeaseId, Answer),
+    CertificateChecked { source: SourceId, is_revoked: bool },
 }
 
 /// Each `Duration` is a time limit.
@@ -152,6 +155,12 @@ impl Schedule {
                     lease.on_checked(answer, now);
                 }
                 answer
+            }
+            SecretEvent::CertificateChecked { source, is_revoked } => {
+                if is_revoked {
+                    self.sources[source].on_revoked(now);
+                }
+                return false;
             }
         };
         !matches!(answer, Answer::Renewed { .. } | Answer::Valid(_) | Answer::Refused)

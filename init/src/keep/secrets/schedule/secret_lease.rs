@@ -16,7 +16,7 @@ const REFUSED_MAX: Duration = Duration::from_secs(60);
 const REFUSED_PART: u32 = 6;
 
 /// A check that a user has asked for is repeated after this time, until Vault answers it.
-const CHECK_AGAIN_AFTER: Duration = Duration::from_secs(10);
+pub(crate) const CHECK_AGAIN_AFTER: Duration = Duration::from_secs(10);
 
 /// Stands for a `lease_id`, which only the driver has.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

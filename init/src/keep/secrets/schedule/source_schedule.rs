@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
 use wire::report::Failure;
 
 use super::secret_lease::{LeaseId, LeaseRecord, SecretLease};
+use super::source_record::SourceRecord;
 use crate::clock::Time;
 use crate::keep::health::{Expiry, Health, Replaced};
 use crate::keep::lease::ROUNDING;
@@ -19,9 +19,6 @@ const READ_MAX: Duration = Duration::from_secs(30);
 
 /// The first lease, which variables hold, and the latest replaced ones. Regular replacements overlap by two.
 const REPLACED_MAX: usize = 4;
-
-/// Vault rounds the time until a static role's rotation down.
-const ROTATION_WAIT: Duration = Duration::from_secs(1);
 
 /// A secret that arrives with no more time left than this is of no use.
 const USEFUL_MIN: Duration = Duration::from_secs(1);
@@ -40,75 +37,6 @@ pub(crate) enum Outcome {
     /// The files still have the last values.
     Unwritable(Lifetime<LeaseId>),
     Failed(Answer),
-}
-
-/// What `ready` and the next start of `keep` must know about a source.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub(crate) struct SourceRecord {
-    /// `None`: never, or when the lease demands it.
-    pub(crate) read_at: Option<Time>,
-    /// `None`: the values do not expire.
-    pub(crate) valid_until: Option<Time>,
-    /// The lease of the values in the files.
-    pub(crate) current: Option<LeaseRecord>,
-    /// The oldest first.
-    pub(crate) replaced: Vec<LeaseRecord>,
-    /// The first scheduled rotation that has not been seen yet. Commit 43b6d7f ignores it, and does not write it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) rotation_due: Option<Time>,
-    /// The values that were replaced first, if they expire, and their lease. Version 0.4.0 ignores it, and does not write it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) first_replaced: Option<(Replaced, Option<LeaseId>)>,
-}
-
-impl SourceRecord {
-    /// The state file does not have the source.
-    pub(crate) const UNKNOWN: Self = Self {
-        read_at: Some(Time::ZERO),
-        valid_until: None,
-        current: None,
-        replaced: Vec::new(),
-        rotation_due: None,
-        first_replaced: None,
-    };
-
-    pub(crate) fn leases(&self) -> impl Iterator<Item = &LeaseRecord> {
-        self.replaced.iter().chain(&self.current)
-    }
-
-    pub(crate) fn leases_mut(&mut self) -> impl Iterator<Item = &mut LeaseRecord> {
-        self.replaced.iter_mut().chain(&mut self.current)
-    }
-
-    /// After a read that `token` started at `asked`. `interval` includes the jitter.
-    pub(crate) fn new(lifetime: Lifetime<LeaseId>, asked: Time, token: TokenId, interval: Duration) -> Self {
-        let mut record = Self { read_at: None, ..Self::UNKNOWN };
-        match lifetime {
-            Lifetime::Pinned => {}
-            Lifetime::Static => record.read_at = Some(asked + interval),
-            Lifetime::Rotates(left) => record.read_at = Some(asked + interval.min(left + ROTATION_WAIT)),
-            Lifetime::Scheduled(rotation) => {
-                let left = if rotation.may_be_due { Duration::ZERO } else { rotation.left };
-                record.read_at = Some(asked + interval.min(ROTATION_WAIT + left));
-                record.rotation_due = Some(asked + rotation.left);
-            }
-            Lifetime::Token(life) => {
-                record.read_at = Some(asked + interval.min(life - life / 3));
-                record.valid_until = Some(asked + life);
-            }
-            Lifetime::Certificate(life) => {
-                record.read_at = Some(asked + life * 2 / 3);
-                record.valid_until = Some(asked + life);
-            }
-            Lifetime::Lease { id, length, is_renewable } => {
-                let expires = asked + length;
-                record.valid_until = Some(expires);
-                record.current = Some(LeaseRecord { id, owner: Some(token), length, expires, is_renewable });
-            }
-        }
-        record
-    }
 }
 
 pub(super) struct SourceSchedule {
@@ -188,6 +116,15 @@ impl SourceSchedule {
     pub(super) fn refresh(&mut self, now: Time) {
         self.retry.reset_back_off();
         self.leases_mut().for_each(|lease| lease.wanted_check = Some(now));
+    }
+
+    /// The certificate in the files is revoked. With `generate_lease`, Vault still keeps its lease.
+    pub(super) fn on_revoked(&mut self, now: Time) {
+        if let Some(current) = &mut self.current {
+            current.lease.revoked(now);
+        }
+        self.unleased_expires = self.unleased_expires.min(Some(now));
+        self.read_at = self.read_at.min(Some(now));
     }
 
     /// Gives up all leases but the one in the files, and returns them.

@@ -1,0 +1,191 @@
+//! The requests of `keep` about secrets. A value exists only in the task that reads it and writes its files.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use references::summary::{Origin, Version};
+
+use super::histories::Histories;
+use super::revocations::Check;
+use super::schedule::{SecretEvent, SourceId};
+use crate::exit::ExitError;
+use crate::keep::on_change::application::Observation;
+use crate::keep::token::Answer;
+use crate::keep::token::requests::{TokenRequest, classify};
+use crate::log;
+use crate::secrets::history;
+use crate::secrets::plan::{Plan, Usage};
+use crate::secrets::read_vault::lifetime::Lifetime;
+use crate::secrets::read_vault::values::Values;
+use crate::secrets::read_vault::{self, Mounts};
+use crate::secrets::write_files::Volumes;
+use crate::secrets::wrong_values::null_references;
+use crate::vault::VaultError;
+
+/// Vault's errors for a lease that no longer exists, in new and old versions.
+const LEASE_IS_UNKNOWN: [&str; 3] = ["lease not found", "lease expired", "invalid lease"];
+
+/// What the tasks share.
+pub(super) struct Shared {
+    pub(super) plan: Arc<Plan>,
+    pub(super) volumes: Volumes,
+    pub(super) histories: Histories,
+    /// For each source. Those that expire have their own, so that they never wait for a lookup that hangs.
+    pub(super) mounts: Vec<Arc<Mounts>>,
+}
+
+/// The result of a task.
+pub(super) enum Completed {
+    /// The `lease_id` must be registered before the machine learns of it.
+    Read {
+        source: SourceId,
+        lifetime: Lifetime,
+        version: Option<Version>,
+        status_path: Option<String>,
+        is_written: bool,
+        observation: Option<Observation>,
+        null_references: BTreeSet<String>,
+    },
+    Certificate(Check, Result<bool, Answer>),
+    Other(SecretEvent),
+}
+
+impl Shared {
+    pub(super) async fn read(&self, id: SourceId, request: &TokenRequest, holds_back: bool) -> Result<Completed, Answer> {
+        let source = &self.plan.sources[id];
+        let mut vault = request.vault().map_err(|error| failed(&format!("read {source}"), &error, ""))?;
+        let read = read_vault::read(&mut vault, &request.token.0, source, &self.mounts[id], request.deadline).await;
+        let (values, lifetime) = read.map_err(|error| {
+            log::error(&format!("{} The last files stay.", error.text));
+            error.vault.as_ref().map_or(Answer::Refused, classify)
+        })?;
+        let lifetime = request.context.scheduled_lifetime(id, lifetime);
+        let expires = matches!(lifetime, Lifetime::Lease { .. } | Lifetime::Certificate(_));
+        // An init container may have passed other values on to the application.
+        let needs_restart =
+            request.context.restarts_on_change() && !(expires && self.plan.usages[id] == Usage::Finished);
+        let may_hold_back = holds_back && lifetime == Lifetime::Static && self.plan.is_in_file(id);
+        let null_references = self.new_null_references(id, &values);
+        let origin = history::origin(&values, &lifetime);
+        let written = if needs_restart {
+            self.observe_and_write(id, &values, origin, expires, may_hold_back).map(Some)
+        } else {
+            self.write(id, &values, origin).map(|()| None)
+        };
+        if let Err(failure) = &written {
+            log::error(&format!("{} The last files stay.", failure.what));
+        }
+        Ok(Completed::Read {
+            source: id,
+            lifetime,
+            version: values.version,
+            status_path: values.status_path,
+            is_written: written.is_ok(),
+            observation: written.ok().flatten(),
+            null_references,
+        })
+    }
+
+    /// A secret that the files already have needs no second warning.
+    fn new_null_references(&self, id: SourceId, values: &Values) -> BTreeSet<String> {
+        let references = null_references(&self.plan, id, values);
+        let is_new = || self.volumes.compare(id, values).is_ok_and(|comparison| comparison.new != comparison.current);
+        if !references.is_empty() && is_new() { references } else { BTreeSet::new() }
+    }
+
+    fn observe_and_write(
+        &self,
+        id: SourceId,
+        values: &Values,
+        origin: Origin,
+        expires: bool,
+        may_hold_back: bool,
+    ) -> Result<Observation, ExitError> {
+        let comparison = self.volumes.compare(id, values)?;
+        let has_container_started =
+            self.plan.variable_readers[id].iter().any(|name| self.volumes.has_started_with_current_variables(name));
+        let is_held_back = may_hold_back && comparison.new != comparison.current;
+        if is_held_back {
+            self.histories.all()[id].is_held_back = true;
+            log::debug(&format!("The new values of {} wait for the restart.", self.plan.sources[id]));
+        } else {
+            self.write(id, values, origin)?;
+        }
+        Ok(Observation { source: id, comparison, expires, has_container_started, is_held_back })
+    }
+
+    fn write(&self, id: SourceId, values: &Values, origin: Origin) -> Result<(), ExitError> {
+        self.histories.note_reads(&self.volumes);
+        if self.volumes.update(&[(id, values)])? {
+            let version = values.version.map(|version| format!(" to version {}", version.number)).unwrap_or_default();
+            log::debug(&format!("Updated the files of {}{version}.", self.plan.sources[id]));
+        }
+        self.histories.on_written(&self.volumes, id, origin)
+    }
+
+    pub(super) async fn renew(&self, id: SourceId, lease_id: &str, request: &TokenRequest) -> Answer {
+        let source = &self.plan.sources[id];
+        let lease = request.about_lease(source.namespace(), lease_id);
+        let renewed = async { request.vault()?.renew_lease(&lease).await };
+        let error = match renewed.await {
+            Ok(granted) => {
+                log::debug(&format!("Renewed the lease of {source} for {} s.", granted.as_secs()));
+                return Answer::Renewed { granted, is_capped: false };
+            }
+            Err(error) => error,
+        };
+        let permission = format!("The token needs the permission `update` on {}sys/leases/renew.", source.namespace());
+        let answer = failed(&format!("renew the lease of {source}"), &error, &permission);
+        if error.contains(&LEASE_IS_UNKNOWN) { Answer::Unknown } else { answer }
+    }
+
+    pub(super) async fn revoke(&self, id: SourceId, lease_id: &str, request: &TokenRequest) {
+        let source = &self.plan.sources[id];
+        let lease = request.about_lease(source.namespace(), lease_id);
+        let revoked = async { request.vault()?.revoke_lease(&lease).await };
+        let what = format!("the lease of {source} from before the restart");
+        match revoked.await {
+            Ok(()) => log::debug(&format!("Revoked {what}.")),
+            // Few roles have this permission, so its lack is no error.
+            Err(error) if classify(&error) == Answer::Forbidden => log::debug(&format!(
+                "No longer renewing {what}. It stays valid until it expires, because the token lacks the permission \
+                 `update` on {}sys/leases/revoke.",
+                source.namespace()
+            )),
+            Err(error) => {
+                log::error(&format!("Cannot revoke {what}, so it stays valid until it expires: {}.", error.text()));
+            }
+        }
+    }
+
+    pub(super) async fn is_revoked(&self, check: &Check, request: &TokenRequest) -> Result<bool, Answer> {
+        let checked = async { request.vault()?.is_revoked(&check.status_path, request.deadline).await };
+        let operation = format!("check whether the certificate of {} is revoked", self.plan.sources[check.source]);
+        checked.await.map_err(|error| failed(&operation, &error, "Let pods reach cert/ on its mount."))
+    }
+
+    pub(super) async fn check(&self, id: SourceId, lease_id: &str, request: &TokenRequest) -> Answer {
+        if request.role.has_limited_uses() {
+            return Answer::Valid(None);
+        }
+        let source = &self.plan.sources[id];
+        let lease = request.about_lease(source.namespace(), lease_id);
+        let checked = async { request.vault()?.check_lease(&lease).await };
+        match checked.await {
+            Ok(true) => Answer::Valid(None),
+            Ok(false) => Answer::Unknown,
+            Err(error) if error.contains(&LEASE_IS_UNKNOWN) => Answer::Unknown,
+            // A renewal follows, and logs its own error.
+            Err(error) if classify(&error) == Answer::Forbidden => Answer::Forbidden,
+            Err(error) => failed(&format!("check the lease of {source}"), &error, ""),
+        }
+    }
+}
+
+/// Logs the error. `if_forbidden`: the remedy for a 403.
+fn failed(operation: &str, error: &VaultError, if_forbidden: &str) -> Answer {
+    let answer = classify(error);
+    let remedy = if answer == Answer::Forbidden { if_forbidden } else { error.remedy().unwrap_or_default() };
+    log::error(format!("Cannot {operation}: {}. {remedy}", error.text()).trim_end());
+    answer
+}

@@ -1,0 +1,142 @@
+//! Reads and writes PEM, and finds the issuers of a certificate. It verifies no signature, because each peer does that.
+
+use std::collections::HashSet;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use rustls::pki_types::CertificateDer;
+use rustls::pki_types::pem::PemObject as _;
+use x509_parser::extensions::ParsedExtension;
+use zeroize::Zeroizing;
+
+use super::CertificateError;
+
+/// One value may have several times as many as there are public roots. The search for issuers compares all pairs.
+pub(super) const CERTIFICATES_MAX: usize = 1_000;
+
+/// A line of PEM has 64 characters.
+const LINE_BYTES: usize = 48;
+
+pub(super) struct Certificate {
+    pub(super) der: CertificateDer<'static>,
+    /// This is the SubjectPublicKeyInfo.
+    pub(super) public_key: Vec<u8>,
+    subject: Vec<u8>,
+    issuer: Vec<u8>,
+    key_id: Option<Vec<u8>>,
+    issuer_key_id: Option<Vec<u8>>,
+}
+
+impl Certificate {
+    /// `value` is PEM, or a JSON list of it as Vault sends a chain. The result is not empty.
+    pub(super) fn parse_all(value: &[u8]) -> Result<Vec<Self>, CertificateError> {
+        let text = match serde_json::from_slice::<Vec<String>>(value) {
+            Ok(list) => normalized(&list.join("\n")),
+            Err(_) => normalized(&String::from_utf8_lossy(value)),
+        };
+        let mut all = Vec::new();
+        for der in CertificateDer::pem_slice_iter(text.as_bytes()) {
+            if all.len() == CERTIFICATES_MAX {
+                return Err(CertificateError::TooMany);
+            }
+            all.push(der.ok().and_then(Self::parse).ok_or(CertificateError::Damaged)?);
+        }
+        // The parser skips a block with a damaged first line, and a truststore would then lack a root without a word.
+        if text.matches("CERTIFICATE-----").count() > 2 * all.len() {
+            return Err(CertificateError::Damaged);
+        }
+        if all.is_empty() { Err(CertificateError::NoCertificate) } else { Ok(all) }
+    }
+
+    fn parse(der: CertificateDer<'static>) -> Option<Self> {
+        let (_, parsed) = x509_parser::parse_x509_certificate(&der).ok()?;
+        let mut key_id = None;
+        let mut issuer_key_id = None;
+        for extension in parsed.extensions() {
+            match extension.parsed_extension() {
+                ParsedExtension::SubjectKeyIdentifier(id) => key_id = Some(id.0.to_vec()),
+                ParsedExtension::AuthorityKeyIdentifier(authority) => {
+                    issuer_key_id = authority.key_identifier.as_ref().map(|id| id.0.to_vec());
+                }
+                _ => {}
+            }
+        }
+        Some(Self {
+            public_key: parsed.public_key().raw.to_vec(),
+            subject: parsed.subject().as_raw().to_vec(),
+            issuer: parsed.issuer().as_raw().to_vec(),
+            key_id,
+            issuer_key_id,
+            der,
+        })
+    }
+
+    /// A rotated CA often keeps its name, so the identifier of its key counts too.
+    fn is_issued_by(&self, other: &Self) -> bool {
+        let ids = self.issuer_key_id.as_ref().zip(other.key_id.as_ref());
+        self.issuer == other.subject && ids.is_none_or(|(wanted, own)| wanted == own)
+    }
+
+    fn is_root(&self) -> bool {
+        self.is_issued_by(self)
+    }
+}
+
+pub(super) struct Chain {
+    pub(super) leaf: Certificate,
+    /// They are in Vault's order. With a cross-signed CA, they form several paths.
+    issuers: Vec<Certificate>,
+}
+
+impl Chain {
+    pub(super) fn new(certificates: Vec<Certificate>) -> Result<Self, CertificateError> {
+        let mut seen = HashSet::new();
+        let mut distinct = certificates.into_iter().filter(|certificate| seen.insert(certificate.der.clone()));
+        Ok(Self { leaf: distinct.next().ok_or(CertificateError::NoCertificate)?, issuers: distinct.collect() })
+    }
+
+    /// A server sends these, so that a client finds a path to whichever root it trusts.
+    pub(super) fn without_roots(&self) -> Vec<&Certificate> {
+        [&self.leaf].into_iter().chain(self.issuers.iter().filter(|issuer| !issuer.is_root())).collect()
+    }
+
+    /// Returns the roots. If Vault has none, it returns the highest intermediate.
+    pub(super) fn highest_issuers(&self) -> Vec<&Certificate> {
+        let roots: Vec<_> = [&self.leaf].into_iter().chain(&self.issuers).filter(|one| one.is_root()).collect();
+        if roots.is_empty() { Vec::from_iter(self.one_path()[1..].last().copied()) } else { roots }
+    }
+
+    /// Java accepts a chain only if each certificate is followed by its issuer.
+    pub(super) fn one_path(&self) -> Vec<&Certificate> {
+        let mut unused: Vec<&Certificate> = self.issuers.iter().collect();
+        let mut last = &self.leaf;
+        let mut path = vec![last];
+        while !last.is_root()
+            && let Some(index) = unused.iter().position(|issuer| last.is_issued_by(issuer))
+        {
+            last = unused.remove(index);
+            path.push(last);
+        }
+        path
+    }
+}
+
+/// Repairs what editors, YAML and `cat` do to PEM. Vault prints no last line break, so two blocks may share a line.
+pub(super) fn normalized(text: &str) -> Zeroizing<String> {
+    let separated = Zeroizing::new(text.replace("-----BEGIN ", "\n-----BEGIN ").replace('\u{feff}', ""));
+    let lines = separated.split(['\r', '\n']).map(str::trim).filter(|line| !line.is_empty());
+    Zeroizing::new(lines.flat_map(|line| [line, "\n"]).collect())
+}
+
+pub(super) fn pem(certificates: &[&Certificate]) -> String {
+    let mut text = String::new();
+    for certificate in certificates {
+        text += "-----BEGIN CERTIFICATE-----\n";
+        for line in certificate.der.chunks(LINE_BYTES) {
+            STANDARD.encode_string(line, &mut text);
+            text.push('\n');
+        }
+        text += "-----END CERTIFICATE-----\n";
+    }
+    text
+}

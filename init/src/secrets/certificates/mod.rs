@@ -1,0 +1,90 @@
+//! Converts certificates and their keys into the files that servers read: PEM files, keystores and truststores.
+
+mod chain;
+pub(super) mod pkcs12;
+#[cfg(test)]
+mod tests;
+
+use references::certificate::{CERTIFICATE, PRIVATE_KEY};
+use rustls::InconsistentKeys;
+use rustls::pki_types::PrivateKeyDer;
+use rustls::pki_types::pem::PemObject as _;
+use rustls::sign::CertifiedKey;
+use zeroize::Zeroizing;
+
+use self::chain::{CERTIFICATES_MAX, Certificate, Chain, pem};
+use super::read_vault::values::Values;
+
+/// Of the three files of `format=tls`, only this one gets the line's mode.
+pub(super) const KEY_FILE: &str = "tls.key";
+
+type Content = Zeroizing<Vec<u8>>;
+
+/// No error has the cause from a parser, which could quote a part of the value.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum CertificateError {
+    #[error(
+        "the secret is not a certificate, because it lacks the key {0}. Use MOUNT/issue/ROLE, or a secret with the keys \
+         certificate and private_key. For a truststore, write PATH#KEY encode=pkcs12"
+    )]
+    MissingKey(&'static str),
+    #[error(
+        "the value has no certificate in PEM. Store it with its BEGIN CERTIFICATE line and its line breaks, or remove \
+         the parameter format=der"
+    )]
+    NoCertificate,
+    #[error("a certificate in the value is damaged. Check each with `openssl x509`, and store them again")]
+    Damaged,
+    #[error("the value has more than {CERTIFICATES_MAX} certificates. Use fewer")]
+    TooMany,
+    #[error("private_key is not an unencrypted key in PEM. Convert it with `openssl pkey`, and store it again")]
+    InvalidKey,
+    #[error("private_key does not belong to the first certificate. Store both together, and the issuers after it")]
+    OtherKey,
+    #[error("the certificates cannot be encoded as PKCS#12. Use PEM files")]
+    NotEncodable,
+}
+
+/// A certificate with its issuers and its private key.
+pub(crate) struct Identity<'a> {
+    chain: Chain,
+    key: Zeroizing<PrivateKeyDer<'static>>,
+    key_pem: &'a str,
+}
+
+impl<'a> Identity<'a> {
+    pub(super) fn of(values: &'a Values) -> Result<Self, CertificateError> {
+        let needed = |name| values.keys.get(name).ok_or(CertificateError::MissingKey(name));
+        let mut certificates = Certificate::parse_all(needed(CERTIFICATE)?.as_bytes())?;
+        let key_pem = needed(PRIVATE_KEY)?;
+        for name in ["ca_chain", "issuing_ca"] {
+            let issuers = values.keys.get(name).filter(|text| !matches!(text.trim(), "" | "null" | "[]"));
+            if let Some(issuers) = issuers {
+                certificates.extend(Certificate::parse_all(issuers.as_bytes())?);
+            }
+        }
+        let key = PrivateKeyDer::from_pem_slice(chain::normalized(key_pem).as_bytes());
+        let key = Zeroizing::new(key.map_err(|_| CertificateError::InvalidKey)?);
+        let identity = Self { chain: Chain::new(certificates)?, key, key_pem };
+        if identity.has_other_key() { Err(CertificateError::OtherKey) } else { Ok(identity) }
+    }
+
+    /// rustls cannot check some valid keys, such as those of P-521. They pass.
+    fn has_other_key(&self) -> bool {
+        let provider = rustls::crypto::ring::default_provider();
+        let checked = CertifiedKey::from_der(vec![self.chain.leaf.der.clone()], self.key.clone_key(), &provider);
+        matches!(checked, Err(rustls::Error::InconsistentKeys(InconsistentKeys::KeyMismatch)))
+    }
+
+    /// As with cert-manager, there is no `ca.crt` if no issuer is known.
+    pub(super) fn tls_files(&self) -> Vec<(&'static str, Content)> {
+        let key = chain::normalized(self.key_pem);
+        let files = [
+            ("tls.crt", pem(&self.chain.without_roots())),
+            (KEY_FILE, key.to_string()),
+            ("ca.crt", pem(&self.chain.highest_issuers())),
+        ];
+        let present = files.into_iter().filter(|(_, text)| !text.is_empty());
+        present.map(|(name, text)| (name, text.into_bytes().into())).collect()
+    }
+}

@@ -1,0 +1,115 @@
+use p12_keystore::Pkcs12Archive;
+use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair};
+use serde_json::{Value, json};
+
+use super::*;
+
+struct Party {
+    params: CertificateParams,
+    key: KeyPair,
+}
+
+impl Party {
+    fn new(name: &str) -> Self {
+        let mut params = CertificateParams::default();
+        params.distinguished_name.push(DnType::CommonName, name);
+        params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+        params.use_authority_key_identifier_extension = true;
+        Self { params, key: KeyPair::generate().unwrap() }
+    }
+
+    fn signed_by(&self, issuer: &Self) -> String {
+        self.params.signed_by(&self.key, &Issuer::from_params(&issuer.params, &issuer.key)).unwrap().pem()
+    }
+}
+
+fn root() -> String {
+    let root = Party::new("root");
+    root.signed_by(&root)
+}
+
+fn values(secret: &Value) -> Values {
+    Values::parse(&secret.to_string()).unwrap()
+}
+
+fn der(pem: &[&str]) -> Option<Vec<u8>> {
+    Some(Certificate::parse_all(pem.concat().as_bytes()).unwrap().iter().flat_map(|one| one.der.to_vec()).collect())
+}
+
+fn texts(identity: &Identity<'_>) -> Vec<String> {
+    identity.tls_files().iter().map(|(_, content)| String::from_utf8(content.to_vec()).unwrap()).collect()
+}
+
+#[test]
+fn cross_signed_ca_gives_both_paths_to_pem_and_one_to_java() {
+    let [old, new, ca, web] = ["root", "root", "intermediate", "web"].map(Party::new);
+    let [leaf, by_old, by_new, old_root, new_root] =
+        [(&web, &ca), (&ca, &old), (&ca, &new), (&old, &old), (&new, &new)].map(|(one, issuer)| one.signed_by(issuer));
+    let key = web.key.serialize_pem();
+    let chain = [&by_old, &by_new, &new_root, &old_root];
+    let values =
+        values(&json!({"certificate": leaf, "private_key": key.trim(), "ca_chain": chain, "issuing_ca": by_old}));
+    let identity = Identity::of(&values).unwrap();
+    assert_eq!(texts(&identity), [format!("{leaf}{by_old}{by_new}"), key, format!("{new_root}{old_root}")]);
+    let store = pkcs12::keystore(&identity).unwrap();
+    assert_eq!(pkcs12::certificates_in(&store), der(&[&leaf, &by_old, &old_root]));
+}
+
+#[test]
+fn chain_without_a_root_keeps_its_intermediate() {
+    let [root, ca, web] = ["root", "intermediate", "web"].map(Party::new);
+    let leaf = web.signed_by(&ca);
+    let issuer = ca.signed_by(&root);
+    let key = web.key.serialize_pem();
+    let bundle = values(&json!({"certificate": format!("{key}{leaf}{issuer}"), "private_key": key}));
+    let identity = Identity::of(&bundle).unwrap();
+    assert_eq!(pkcs12::certificates_in(&pkcs12::keystore(&identity).unwrap()), der(&[&leaf, &issuer]));
+    assert_eq!(texts(&identity), [format!("{leaf}{issuer}"), key.clone(), issuer]);
+
+    let alone = values(&json!({"certificate": leaf, "private_key": key, "ca_chain": null}));
+    assert_eq!(texts(&Identity::of(&alone).unwrap()), [leaf, key]);
+}
+
+#[test]
+fn secret_must_be_a_certificate_with_its_key() {
+    let key = KeyPair::generate().unwrap().serialize_pem();
+    for (secret, error) in [
+        (json!({"password": "a"}), CertificateError::MissingKey(CERTIFICATE)),
+        (json!({"certificate": root()}), CertificateError::MissingKey(PRIVATE_KEY)),
+        (json!({"certificate": "MIIB", "private_key": key}), CertificateError::NoCertificate),
+        (json!({"certificate": root(), "private_key": "a"}), CertificateError::InvalidKey),
+        (json!({"certificate": root(), "private_key": key}), CertificateError::OtherKey),
+    ] {
+        assert_eq!(Identity::of(&values(&secret)).err(), Some(error));
+    }
+}
+
+#[test]
+fn truststore_has_each_root_once_however_it_is_saved() {
+    let [old, new] = [root(), root()];
+    let key = KeyPair::generate().unwrap().serialize_pem();
+    let expected = pkcs12::certificates_in(&pkcs12::truststore(format!("{old}{new}").as_bytes()).unwrap());
+    for text in [
+        format!("{new}{old}{new}{key}"),
+        format!("{}{}", old.trim(), new.trim()),
+        format!("\u{feff}{old}\n# The next one\n{new}").replace('\n', " \r\n  "),
+        json!([old, new]).to_string(),
+    ] {
+        let store = pkcs12::truststore(text.as_bytes()).unwrap();
+        let archive = Pkcs12Archive::from_pkcs12(&store, pkcs12::PASSWORD).unwrap();
+        assert_eq!((archive.certs.iter().filter(|bag| bag.trusted).count(), archive.keys.len()), (2, 0), "{text}");
+        assert_eq!(pkcs12::certificates_in(&store), expected);
+    }
+}
+
+#[test]
+fn truststore_never_lacks_a_root_silently() {
+    let good = root();
+    for damaged in [&good[..200], &good[1..], &good.replacen("MII", "AAA", 1), &good.replace('\n', " ")] {
+        for text in [format!("{good}{damaged}"), format!("{damaged}\n{good}")] {
+            assert_eq!(pkcs12::truststore(text.as_bytes()).err(), Some(CertificateError::Damaged), "{text}");
+        }
+    }
+    assert_eq!(pkcs12::truststore(b"").err(), Some(CertificateError::NoCertificate));
+    assert_eq!(pkcs12::truststore(good.repeat(CERTIFICATES_MAX + 1).as_bytes()).err(), Some(CertificateError::TooMany));
+}

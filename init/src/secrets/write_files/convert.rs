@@ -1,0 +1,107 @@
+//! Computes what one entry gets from a secret: it selects the keys, and applies the options.
+
+use std::borrow::Cow;
+
+use base64::Engine as _;
+use base64::engine::{DecodePaddingMode, GeneralPurpose, general_purpose};
+use references::encode;
+use references::line::{Target, is_file_name};
+use zeroize::Zeroizing;
+
+use super::format;
+use crate::secrets::certificates::pkcs12;
+use crate::secrets::plan::Entry;
+use crate::secrets::read_vault::values::Values;
+use crate::secrets::tree::FILES_MAX;
+
+const BASE64: GeneralPurpose = GeneralPurpose::new(
+    &base64::alphabet::STANDARD,
+    general_purpose::PAD.with_decode_padding_mode(DecodePaddingMode::Indifferent),
+);
+
+/// How much of a list of keys an error shows, so that it fits into a log line.
+const KEYS_BYTES_MAX: usize = 600;
+
+pub(super) type Content = Zeroizing<Vec<u8>>;
+
+/// Each content has its name in a directory, or an empty name.
+pub(super) fn contents<'a>(entry: &Entry, values: &'a Values) -> Result<Vec<(&'a str, Content)>, String> {
+    if let Some(format) = entry.options.format {
+        return format::write(format, values).map_err(|why| why.to_string());
+    }
+    if let Some(key) = &entry.key {
+        let value = values.get(key).ok_or_else(|| missing_key(key, values))?;
+        return Ok(vec![("", convert(entry, "", value.as_bytes())?)]);
+    }
+    if values.keys.is_empty() {
+        return Err("the secret has no keys. Add one".to_owned());
+    }
+    if let Some(key) = values.keys.keys().find(|key| !is_file_name(key)) {
+        return Err(format!(
+            "the key {:?} is not a valid file name. Rename it, write each key with NAME=PATH#KEY, or use format=json",
+            shorten(key)
+        ));
+    }
+    // The caller refuses one file too many, so the others need no conversion.
+    values.parts().into_iter().take(FILES_MAX + 1).map(|(key, value)| Ok((key, convert(entry, key, value)?))).collect()
+}
+
+/// Two contents of an entry mean the same to the application if these bytes are equal.
+pub(super) fn comparable<'a>(entry: &Entry, content: &'a [u8]) -> Cow<'a, [u8]> {
+    let certificates = entry.options.is_pkcs12().then(|| pkcs12::certificates_in(content));
+    certificates.flatten().map_or(Cow::Borrowed(content), Cow::Owned)
+}
+
+fn missing_key(key: &str, values: &Values) -> String {
+    let remedy = if key.contains('#') {
+        "For a version, write PATH?version=3#KEY".to_owned()
+    } else if values.keys.keys().any(|other| starts_with_word(key, other)) {
+        "If text follows the key, write ${vault:PATH#KEY}".to_owned()
+    } else if key.split_once('.').is_some_and(|(first, _)| values.keys.contains_key(first)) {
+        "Check the names after the dot. A dot follows an object, but not a list or a string that contains JSON".to_owned()
+    } else {
+        format!("Use one of its keys: {}", key_names(values))
+    };
+    format!("the secret has no such key. {remedy}")
+}
+
+fn starts_with_word(text: &str, word: &str) -> bool {
+    text.strip_prefix(word).is_some_and(|rest| rest.starts_with([',', ';', ':', '@', '/']))
+}
+
+/// As they are written in a reference.
+fn key_names(values: &Values) -> String {
+    let names: Vec<_> = values.keys.keys().map(|key| encode(key).to_string()).collect();
+    if names.is_empty() { "it has none".to_owned() } else { shorten(&names.join(", ")) }
+}
+
+fn shorten(text: &str) -> String {
+    let end = text.floor_char_boundary(KEYS_BYTES_MAX);
+    format!("{}{}", &text[..end], if end < text.len() { " (and more)" } else { "" })
+}
+
+fn convert(entry: &Entry, key: &str, value: &[u8]) -> Result<Content, String> {
+    let content = if entry.options.is_base64 { decode(key, value)? } else { value.to_vec().into() };
+    if entry.options.is_truststore {
+        return pkcs12::truststore(&content).map_err(|why| why.to_string());
+    }
+    let is_in_file = matches!(entry.target, Target::Part { is_in_file: true, .. });
+    match entry.options.encoding {
+        Some(encoding) => encoding.apply(&content).map_err(|why| why.to_string()),
+        None if is_in_file && content.iter().any(|byte| b"\n\r\"'\\".contains(byte)) => Err(
+            "the value has a line break, a quote or a backslash, which could change what the file means. After the \
+                 key, add encode=json (also for YAML), xml, properties, shell, mysql, url, base64 or none"
+                .to_owned(),
+        ),
+        None => Ok(content),
+    }
+}
+
+/// Skips white space, because `base64` breaks its lines. The decoder's error would quote a byte of the value.
+fn decode(key: &str, value: &[u8]) -> Result<Content, String> {
+    let digits: Content = value.iter().copied().filter(|byte| !byte.is_ascii_whitespace()).collect::<Vec<_>>().into();
+    BASE64.decode(digits.as_slice()).map(Zeroizing::new).map_err(|_| {
+        let of_key = if key.is_empty() { String::new() } else { format!(" of the key {key}") };
+        format!("the value{of_key} is not base64. Encode it, or remove decode=base64")
+    })
+}
