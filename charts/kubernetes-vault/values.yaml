@@ -38,6 +38,8 @@ restarts:
   inFlight: 10
   # The least time between two restarts of one workload.
   interval: 1m
+  # Also restarts Argo Rollouts. Their controller evicts a pod before it starts the next.
+  rollouts: false
 
 # false installs only the policies of serviceAccountLogin, and no pod.
 controller:

@@ -15,6 +15,9 @@ pub(crate) fn leave_those_of_the_policy(get: Get<'_>) {
     if let Some(variable) = get("CIPHERTEXT_VARIABLE") {
         leave(Warning::Ciphertext, &format!("the variable {variable}"));
     }
+    if get("SECRET_IN_ARGO_TEMPLATE").is_some() {
+        leave(Warning::InArgoTemplate, "the variable ARGO_TEMPLATE");
+    }
     if let Some(container) = get("TOKEN_FILE_CONFLICT") {
         leave(Warning::NoTokenFile, &format!("the container {container}"));
     }

@@ -22,6 +22,8 @@ pub enum Warning {
     KeptEscape,
     /// A private key and a certificate come from two requests. The place says how their references differ.
     KeyMismatch,
+    /// Argo Workflows has copied a step with a reference into a variable, which it writes to the node's disk.
+    InArgoTemplate,
 }
 
 impl Warning {
@@ -36,6 +38,7 @@ impl Warning {
         Self::NullValue,
         Self::KeptEscape,
         Self::KeyMismatch,
+        Self::InArgoTemplate,
     ];
 
     /// Part of the protocol: never changes.
@@ -50,6 +53,7 @@ impl Warning {
             Self::NullValue => "null-value=",
             Self::KeptEscape => "kept-escape=",
             Self::KeyMismatch => "key-mismatch=",
+            Self::InArgoTemplate => "in-argo-template=",
         }
     }
 
@@ -102,6 +106,10 @@ impl Warning {
             Self::KeyMismatch => format!(
                 "The private key does not fit the certificate, because the references to {place}, and each issues its \
                  own. Make both the same, or use one line with format=tls."
+            ),
+            Self::InArgoTemplate => format!(
+                "A secret is in {place}, which Argo Workflows writes to the node's disk. Add the annotation \
+                 pod.boostport.com/vault-literal-env: \"true\", and name the secret in vault-secret-env."
             ),
         }
     }

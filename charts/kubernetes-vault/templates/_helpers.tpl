@@ -96,7 +96,8 @@ annotations:
 {{- $_ := set $own "calls" (dict "address" ":45680") -}}
 {{- end -}}
 {{- if (.Values.restarts).enabled -}}
-{{- $_ := set $own "restarts" .Values.restarts -}}
+{{- /* A controller before 0.7.0 does not know the key `rollouts`. */ -}}
+{{- $_ := set $own "restarts" (.Values.restarts.rollouts | empty | ternary (omit .Values.restarts "rollouts") .Values.restarts) -}}
 {{- end -}}
 {{- $config := mergeOverwrite $own (deepCopy .Values.config) -}}
 {{- $mount := .Values.vault.pkiMount | default "pki" -}}

@@ -100,6 +100,7 @@ The defaults of values.yaml are repeated here, for `helm upgrade --reuse-values`
   "imagePullPolicy" $image.pullPolicy
   "imagePullSecrets" ($values.imagePullSecrets | default list)
   "resources" ($values.resources | default $resources)
+  "restartsRollouts" (and (.root.Values.restarts).enabled (.root.Values.restarts).rollouts | default false)
   "unresolvedReferences" ($values.unresolvedReferences | default "warn") -}}
 {{- range $key, $value := .settings }}{{ $_ := set $settings $key $value }}{{ end -}}
 {{- $files := list "injection/mutating.yaml" .login -}}

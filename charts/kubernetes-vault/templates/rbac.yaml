@@ -23,6 +23,10 @@ metadata:
 {{- $_ := set $pods "rules" (concat $pods.rules (list
   (dict "apiGroups" (list "apps") "resources" (list "replicasets") "verbs" (list "get"))
   (dict "apiGroups" (list "apps") "resources" (list "daemonsets" "deployments" "statefulsets") "verbs" (list "get" "patch")))) }}
+{{- if .Values.restarts.rollouts }}
+{{- $_ := set $pods "rules" (append $pods.rules
+  (dict "apiGroups" (list "argoproj.io") "resources" (list "rollouts") "verbs" (list "get" "patch"))) }}
+{{- end }}
 {{- end }}
 {{- /* To find the other replicas, and to see whether one that does not answer is running. */}}
 {{- $peers := dict

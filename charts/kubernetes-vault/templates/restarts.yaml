@@ -6,13 +6,15 @@
 {{- include "kubernetes-vault.needsValidatingPolicies" (list . "restarts.enabled") -}}
 {{- $user := printf "system:serviceaccount:%s:%s" .Release.Namespace (include "kubernetes-vault.account" .) -}}
 {{- $condition := dict "name" "is-the-controller" "expression" (printf "request.userInfo.username == %+q" $user) -}}
+{{- range $name := compact (list "restarts" (and .Values.restarts.rollouts "rollout-restarts")) -}}
 {{- include "kubernetes-vault.policy" (dict
-  "root" .
+  "root" $
   "kind" "ValidatingAdmissionPolicy"
   "version" "v1"
-  "name" "restarts"
-  "files" (list "policies/restarts.yaml")
+  "name" $name
+  "files" (list (printf "policies/%s.yaml" $name))
   "overrides" (dict "matchConditions" (list $condition))
   "binding" (dict "validationActions" (list "Deny"))
   "settings" dict) -}}
+{{- end -}}
 {{- end }}

@@ -110,6 +110,7 @@ impl Announcement {
             Self::FromPod(Warning::NotEncoded | Warning::KeptEscape, _) => "SecretNotEncoded",
             Self::FromPod(Warning::NullValue, _) => "SecretIsNull",
             Self::FromPod(Warning::KeyMismatch, _) => "CertificateKeyMismatch",
+            Self::FromPod(Warning::InArgoTemplate, _) => "SecretInArgoTemplate",
             Self::FromPod(Warning::NoTokenFile, _) => "TokenFileNotWritten",
             Self::FromPod(Warning::PathConflict, _) => "SecretsPathConflict",
             Self::EditRefused | Self::FromPod(Warning::EditNotApplied, _) => "EditNotApplied",

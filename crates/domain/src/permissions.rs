@@ -112,14 +112,15 @@ pub fn namespace_uses() -> [Use; 2] {
 }
 
 /// The permissions to find the workload of a pod, and to set its timestamp.
-pub fn restart_uses(watched: Option<&str>) -> Vec<Use> {
-    let workloads = ["deployments", "statefulsets", "daemonsets"];
-    let all = workloads.into_iter().flat_map(|resource| [(resource, "get"), (resource, "patch")]);
-    let needed = |(resource, verb)| Use {
+pub fn restart_uses(watched: Option<&str>, with_rollouts: bool) -> Vec<Use> {
+    let built_in = ["deployments", "statefulsets", "daemonsets"].map(|resource| ("apps", resource));
+    let workloads = built_in.into_iter().chain(with_rollouts.then_some(("argoproj.io", "rollouts")));
+    let all = workloads.flat_map(|workload| [(workload, "get"), (workload, "patch")]);
+    let needed = |((group, resource), verb)| Use {
         purpose: Purpose::Restarts,
-        permission: Permission { group: "apps", resource, verb, namespace: watched.map(str::to_owned), name: None },
+        permission: Permission { group, resource, verb, namespace: watched.map(str::to_owned), name: None },
     };
-    all.chain([("replicasets", "get")]).map(needed).collect()
+    all.chain([(("apps", "replicasets"), "get")]).map(needed).collect()
 }
 
 /// For tokens of pods that the API server's published keys cannot verify.

@@ -3,6 +3,7 @@
 //! RBAC cannot limit a patch to one annotation, so an admission policy does. A dry run checks before each patch that the
 //! policy refuses any other change. Reading the policy would not show that it is active, or that it matches this user.
 
+mod argo_rollout;
 mod decode;
 #[cfg(test)]
 mod tests;
@@ -17,7 +18,7 @@ use super::unserved::pod_api;
 use delivery::ports::Workloads;
 use domain::ids::{PodRef, Timestamp};
 use domain::problem::Problem;
-use domain::restart::{Obstacle, Origin, Owner, OwnerKind, RESTARTED_AT_ANNOTATION, Workload};
+use domain::restart::{Obstacle, Origin, Owner, OwnerKind, RESTARTED_AT_ANNOTATION, RestartLimits, Workload};
 
 /// In each message of the chart's policy.
 const GUARD_MESSAGE: &str = "kubernetes-vault may change only";
@@ -28,12 +29,20 @@ const MANAGER: &str = "kubernetes-vault";
 /// This many pods have about 2 MB. With more old pods, the rollout of a DaemonSet counts as unfinished.
 const OLD_PODS_MAX: u32 = 200;
 
-pub struct KubeWorkloads(pub kube::Client);
+pub struct KubeWorkloads {
+    client: kube::Client,
+    allows_rollouts: bool,
+}
 
 impl KubeWorkloads {
+    pub fn new(client: kube::Client, limits: RestartLimits) -> Self {
+        Self { client, allows_rollouts: limits.allows_rollouts }
+    }
+
     fn api(&self, owner: &Owner) -> Api<DynamicObject> {
-        let kind = GroupVersionKind::gvk("apps", "v1", owner.kind.as_str());
-        Api::namespaced_with(self.0.clone(), &owner.namespace, &ApiResource::from_gvk(&kind))
+        let (group, version) = owner.kind.api_version().split_once('/').expect("each kind has a group");
+        let kind = GroupVersionKind::gvk(group, version, owner.kind.as_str());
+        Api::namespaced_with(self.client.clone(), &owner.namespace, &ApiResource::from_gvk(&kind))
     }
 
     async fn get(&self, owner: &Owner) -> Result<Value, Obstacle> {
@@ -46,19 +55,24 @@ impl KubeWorkloads {
         Ok(json!(object))
     }
 
-    /// The Deployment of a ReplicaSet. Any other owner is the workload itself.
+    /// The Deployment or Rollout of a ReplicaSet. Any other owner is the workload itself.
     async fn workload_of(&self, owner: Owner) -> Result<Owner, Obstacle> {
         if owner.kind != OwnerKind::ReplicaSet {
             return Ok(owner);
         }
-        decode::owner(&owner.namespace, &self.get(&owner).await?["metadata"], &[OwnerKind::Deployment])
+        let kinds = [OwnerKind::Deployment, OwnerKind::Rollout];
+        let workload = decode::owner(&owner.namespace, &self.get(&owner).await?["metadata"], &kinds)?;
+        if workload.kind == OwnerKind::Rollout && !self.allows_rollouts {
+            return Err(Obstacle::RolloutsDisabled);
+        }
+        Ok(workload)
     }
 
     /// The status of a DaemonSet does not say which of its pods are available.
     async fn may_have_ready_old_pod(&self, daemon_set: &Owner, object: &Value) -> Result<bool, Obstacle> {
         let Some(selector) = decode::old_pods_selector(object) else { return Ok(true) };
         let params = ListParams::default().labels(&selector).limit(OLD_PODS_MAX);
-        let list = answered(pod_api(&self.0, Some(&daemon_set.namespace)).list(&params))
+        let list = answered(pod_api(&self.client, Some(&daemon_set.namespace)).list(&params))
             .await
             .map_err(|error| obstacle(&error))?;
         let has_more = list.metadata.continue_.is_some_and(|token| !token.is_empty());
@@ -68,7 +82,8 @@ impl KubeWorkloads {
 
     async fn check_guard(&self, workload: &Owner) -> Result<(), Obstacle> {
         // The same field as in a restart, so that no other policy has a reason of its own to refuse it.
-        let forbidden = json!({"spec": template_with("must-be-refused")});
+        // The schema of a Rollout needs a valid time, and our policies accept only UTC.
+        let forbidden = json!({"spec": spec_with(workload.kind, "2000-01-01T00:00:00+01:00")});
         match self.patch(workload, PatchParams::apply(MANAGER).dry_run(), &forbidden).await {
             Ok(_) => Err(Obstacle::NoGuard),
             Err(AccessError::Answered { message, .. }) if message.contains(GUARD_MESSAGE) => Ok(()),
@@ -82,7 +97,7 @@ impl Workloads for KubeWorkloads {
     async fn origin(&self, pod: &PodRef) -> Result<Option<Origin>, Problem> {
         // The controller may list pods, but not get them.
         let by_name = ListParams::default().fields(&format!("metadata.name={}", pod.name));
-        let list = answered(pod_api(&self.0, Some(&pod.namespace)).list(&by_name)).await;
+        let list = answered(pod_api(&self.client, Some(&pod.namespace)).list(&by_name)).await;
         let mut found = list.map_err(|error| error.problem())?.items.into_iter();
         let Some(object) = found.find(|other| other.metadata.uid.as_deref() == Some(pod.uid.as_str())) else {
             return Ok(None);
@@ -116,10 +131,12 @@ impl Workloads for KubeWorkloads {
     async fn restart(&self, workload: &Workload, now: Timestamp) -> Result<Option<Workload>, Obstacle> {
         let reference = &workload.reference;
         self.check_guard(reference).await?;
-        let time = jiff::Timestamp::from_millisecond(now.0.cast_signed()).unwrap_or_default();
+        // Argo Rollouts copies whole seconds to its status, and restarts until both times are equal.
+        let fraction = if reference.kind == OwnerKind::Rollout { now.0 % 1_000 } else { 0 };
+        let time = jiff::Timestamp::from_millisecond((now.0 - fraction).cast_signed()).unwrap_or_default();
         let patch = json!({
             "metadata": {"resourceVersion": *workload.version},
-            "spec": template_with(&time.to_string()),
+            "spec": spec_with(reference.kind, &time.to_string()),
         });
         match self.patch(reference, PatchParams::apply(MANAGER), &patch).await {
             Ok(object) => Ok(Some(decode::workload(reference, &object))),
@@ -133,7 +150,10 @@ fn origin_of(namespace: &str, pod: &Pod) -> Origin {
     decode::origin(namespace, &json!({"metadata": pod.metadata, "status": pod.status}))
 }
 
-fn template_with(restarted_at: &str) -> Value {
+fn spec_with(kind: OwnerKind, restarted_at: &str) -> Value {
+    if kind == OwnerKind::Rollout {
+        return json!({"restartAt": restarted_at});
+    }
     json!({"template": {"metadata": {"annotations": {RESTARTED_AT_ANNOTATION: restarted_at}}}})
 }
 

@@ -18,7 +18,7 @@ use crate::message;
 use crate::object::{Manifests, ObjectName};
 use crate::values::Values;
 use crate::vault_policy::{self, Mount};
-use crate::yaml::{Input, dialect};
+use crate::yaml::{Budget, Input, dialect};
 
 pub const AFTER_HELP: &str = "\
 Example:
@@ -50,6 +50,9 @@ pub struct Flags {
     /// repeated.
     #[arg(long, value_name = "FILE")]
     existing: Vec<PathBuf>,
+    /// Nothing reads this secret/NAME or configmap/NAME, so its references may stay text. Can be repeated.
+    #[arg(long, value_name = "OBJECT")]
+    allow_unread: Vec<String>,
     /// Fail on advice too.
     #[arg(long)]
     strict: bool,
@@ -224,10 +227,17 @@ fn read_and_lint(
     }
     let repaired = |inputs: &[Input]| inputs.iter().map(dialect::repaired).collect::<Vec<_>>();
     let existing = repaired(&reader.read_all(&flags.existing)?);
-    let existing = Manifests::parse(&existing)?;
+    let existing = Manifests::parse(&existing, Budget::default())?;
+    let used = existing.used;
     let existing = &existing.objects(namespace)?;
-    let options =
-        Options { namespace, values: &values, existing, lists_references: flags.references || flags.policy.is_some() };
+    let options = Options {
+        namespace,
+        values: &values,
+        existing,
+        used,
+        allowed_unread: &flags.allow_unread,
+        lists_references: flags.references || flags.policy.is_some(),
+    };
     let (mut report, printed) = match lint(flags, &inputs, &options) {
         // Few releases need a repair, and the search for one would parse each release twice.
         Err(InputError::At { problem: Problem::Syntax(_), .. }) => lint(flags, &repaired(&inputs), &options),
@@ -244,7 +254,8 @@ fn lint(flags: &Flags, inputs: &[Input], options: &Options<'_>) -> Result<(Repor
         (Some(role), _) => Login { label: "approle", role: role.clone() },
         (_, Some(role)) => Login { label: "role", role: role.clone() },
         (None, None) => {
-            let report = Check::start(&Manifests::parse(inputs)?.objects(options.namespace)?, options)?.finish()?;
+            let report = Check::start(&Manifests::parse(inputs, options.used)?.objects(options.namespace)?, options)?
+                .finish()?;
             return Ok((report, Zeroizing::default()));
         }
     };

@@ -110,8 +110,9 @@ impl Findings {
         }
     }
 
+    /// Leaves out the objects that no pod reads.
     pub(crate) fn into_errors(self) -> impl Iterator<Item = (ObjectName, String)> {
-        let errors = self.list.into_iter().filter(|finding| finding.severity == Severity::Error);
+        let errors = self.list.into_iter().filter(|one| one.severity == Severity::Error && one.code != "unread-object");
         errors.filter_map(|finding| Some((finding.location.object?, finding.message)))
     }
 

@@ -27,13 +27,20 @@ spec:
 fn fixed_manifests_need_no_second_fix() {
     fuzzing::text(&[SEED, &SEED.replace("&l ", "")], |text| {
         let input = |text: &str| [dialect::repaired(&Input::new(String::new(), text.to_owned().into()))];
-        let options = Options { namespace: None, values: &Values::default(), existing: &[], lists_references: true };
+        let options = Options {
+            namespace: None,
+            values: &Values::default(),
+            existing: &[],
+            used: Budget::default(),
+            allowed_unread: &[],
+            lists_references: true,
+        };
         let login = Login { label: "approle", role: "a".to_owned() };
         let once = fix(&input(text), &options, &login).ok().filter(|fixed| fixed.report.findings.errors == 0)?;
         let count = |text: &str| parse(&input(text)[0], &mut Budget::default()).map(|all| all.len()).ok();
         assert_eq!(count(&once.manifests), count(text));
         let fixed = input(&once.manifests);
-        let manifests = Manifests::parse(&fixed).unwrap();
+        let manifests = Manifests::parse(&fixed, options.used).unwrap();
         assert!(Check::start(&manifests.objects(None).unwrap(), &options).unwrap().changes.is_empty());
         Some(())
     });

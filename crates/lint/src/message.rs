@@ -7,7 +7,7 @@ use std::fmt::Display;
 
 use references::line::REFERENCES_MAX;
 
-use crate::finding::Severity;
+use crate::finding::{Severity, shortened};
 use crate::object::ObjectName;
 use crate::policy::{Failure, TEMPLATES_MAX, TIME_MAX};
 
@@ -186,6 +186,10 @@ pub(crate) fn refused(words_of_policy: &str) -> Message {
     error("refused-pod", "The admission policy would refuse this pod.", format!("{words_of_policy}."))
 }
 
+pub(crate) fn invalid_pod(remedy: &str) -> Message {
+    error("refused-pod", "The API server would refuse this pod.", format!("{remedy}."))
+}
+
 pub(crate) fn refused_with_token(words_of_policy: &str) -> Message {
     let cause = "The admission policy would refuse this pod, unless its service account mounts no token.";
     advice("uncertain-pod", cause, format!("{words_of_policy}."))
@@ -242,14 +246,21 @@ pub(crate) fn other_projected_sources(volume: &str, are_objects: bool) -> Messag
 
 // Other readers.
 
-pub(crate) fn unread_object() -> Message {
+pub(crate) fn unread_object(name: &str) -> Message {
     let cause = "No pod in these manifests reads this object. A program that reads it from the API server gets the \
                  reference as text.";
     let remedy = format!(
         "Remove the reference, and give the chart {REAL_SECRET}. If a labelled pod of other manifests resolves it, or \
-         nothing reads it, give the object {IGNORE}."
+         nothing reads it, give the object {IGNORE}, or run lint with --allow-unread {}.",
+        shortened(name)
     );
     error("unread-object", cause, remedy)
+}
+
+pub(crate) fn in_pull_secret(message: Message) -> Message {
+    let remedy =
+        format!("A pull secret must be a real Secret, because the kubelet reads it. Give the chart {REAL_SECRET}.");
+    Message { remedy, ..message }
 }
 
 pub(crate) fn unread_key() -> Message {

@@ -13,6 +13,7 @@ pub(crate) struct Manifests<'a> {
     pub(crate) inputs: &'a [Input],
     /// For each input.
     documents: Vec<Vec<Document>>,
+    pub(crate) used: Budget,
 }
 
 pub(crate) struct Object<'a> {
@@ -37,10 +38,9 @@ pub struct ObjectName {
 }
 
 impl<'a> Manifests<'a> {
-    pub(crate) fn parse(inputs: &'a [Input]) -> Result<Self, InputError> {
-        let mut used = Budget::default();
+    pub(crate) fn parse(inputs: &'a [Input], mut used: Budget) -> Result<Self, InputError> {
         let documents = inputs.iter().map(|input| yaml::parse(input, &mut used)).collect::<Result<_, _>>()?;
-        Ok(Self { inputs, documents })
+        Ok(Self { inputs, documents, used })
     }
 
     /// `namespace`: that of the objects which name none.
@@ -114,6 +114,12 @@ impl<'a> Object<'a> {
 
     pub(crate) fn ignores_references(&self) -> bool {
         option(self.node, "unresolved-references") == Some("ignore")
+    }
+
+    /// The kubelet reads such a Secret before any container starts.
+    pub(crate) fn is_pull_secret(&self) -> bool {
+        self.kind == "Secret"
+            && self.node.text_at(&["type"]).is_some_and(|name| name.starts_with("kubernetes.io/docker"))
     }
 
     /// These kinds only describe references, or repeat those of another object.

@@ -34,6 +34,7 @@ pub(super) fn mutating(settings: &Settings) -> Value {
         ("imagePullPolicy", double_quoted("IfNotPresent")),
         ("imagePullSecrets", "[]".to_owned()),
         ("resources", RESOURCES.to_owned()),
+        ("restartsRollouts", "false".to_owned()),
         ("roleIdConfigMap", double_quoted("kubernetes-vault-role-ids")),
         ("unresolvedReferences", double_quoted("warn")),
         ("validation", "true".to_owned()),

@@ -165,7 +165,11 @@ impl Line {
 
     /// The pod starts only if the secret has these keys.
     pub fn needed_keys(&self) -> Vec<&str> {
-        if self.options.takes_certificate() { vec![CERTIFICATE, PRIVATE_KEY] } else { Vec::from_iter(self.key.as_deref()) }
+        if self.options.takes_certificate() {
+            vec![CERTIFICATE, PRIVATE_KEY]
+        } else {
+            Vec::from_iter(self.key.as_deref())
+        }
     }
 }
 

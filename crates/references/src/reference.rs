@@ -100,6 +100,8 @@ pub fn parse(text: &str) -> Result<Reference, ReferenceError> {
 
 fn parameters(query: &str) -> Result<Vec<(String, String)>, ReferenceError> {
     let mut parameters: Vec<(String, String)> = Vec::new();
+    // Helm's toJson escapes an ampersand, and `quote` then escapes the backslash.
+    let query = query.replace(r"\\u0026", "&").replace(r"\u0026", "&");
     for parameter in query.split('&') {
         let pair = parameter.split_once('=').filter(|(name, _)| !name.is_empty());
         let (name, value) = pair.ok_or(ReferenceError::Parameter)?;

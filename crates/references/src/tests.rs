@@ -35,3 +35,10 @@ fn each_place_agrees_with_the_table() {
         assert_eq!(validating == "refused", explain == "reported", "{value}");
     }
 }
+
+#[test]
+fn ampersand_that_json_has_escaped_separates_parameters() {
+    for text in [r"pki/issue/a?b=c\u0026d=e#k", r"pki/issue/a?b=c\\u0026d=e#k"] {
+        assert_eq!(crate::parse(text), crate::parse("pki/issue/a?b=c&d=e#k"));
+    }
+}

@@ -148,8 +148,12 @@ impl Case<'_> {
             (Kind::Lease | Kind::Certificate, _) if has_sidecar && awaits_check => {
                 unknown("the sidecar has not checked for a revocation since vault-refresh", Advice::AwaitCheck)
             }
-            (Kind::Lease | Kind::Certificate, _) if has_sidecar => Verdict::new(State::Current, "", Advice::LateRevocation),
-            (Kind::Lease | Kind::Certificate | Kind::Expiring, _) => Verdict::new(State::Current, "", Advice::UnseenRevocation),
+            (Kind::Lease | Kind::Certificate, _) if has_sidecar => {
+                Verdict::new(State::Current, "", Advice::LateRevocation)
+            }
+            (Kind::Lease | Kind::Certificate | Kind::Expiring, _) => {
+                Verdict::new(State::Current, "", Advice::UnseenRevocation)
+            }
         }
     }
 

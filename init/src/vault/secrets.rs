@@ -29,7 +29,9 @@ impl Vault {
                 let status: Data<CertificateStatus> = parse(&body, "lookup").map_err(|failed| failed.error)?;
                 Ok(status.data.revocation_time > 0)
             }
-            Err(failed) if failed.not_found.as_ref().is_some_and(|body| body.trim_ascii() == br#"{"errors":[]}"#) => Ok(false),
+            Err(failed) if failed.not_found.as_ref().is_some_and(|body| body.trim_ascii() == br#"{"errors":[]}"#) => {
+                Ok(false)
+            }
             Err(failed) => Err(failed.cause.error),
         }
     }

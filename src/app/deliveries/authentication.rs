@@ -41,7 +41,9 @@ pub(in crate::app) async fn start(
     let pod_client = TlsPodClient::new()?;
     let calls = Calls::default();
     let reports = Reports::default();
-    let restarts = config.restarts.map(|limits| Restarts { workloads: Arc::new(KubeWorkloads(kube.clone())), limits });
+    let restarts = config
+        .restarts
+        .map(|limits| Restarts { workloads: Arc::new(KubeWorkloads::new(kube.clone(), limits)), limits });
     let Some(identity) = identity else {
         return Ok(Authentication { pod_client: Arc::new(pod_client), calls, reports, restarts, ca: None });
     };

@@ -102,8 +102,8 @@ async fn permissions(kube: &Client, config: &Config, rules: &Rules, findings: &m
     if rules.needs_namespaces() {
         uses.extend(permissions::namespace_uses());
     }
-    if config.restarts.is_some() {
-        uses.extend(permissions::restart_uses(kubernetes.watch_namespace.exact()));
+    if let Some(restarts) = config.restarts {
+        uses.extend(permissions::restart_uses(kubernetes.watch_namespace.exact(), restarts.allows_rollouts));
     }
     match tokio::try_join!(access::review(kube, uses), access::may(kube, &permissions::TOKEN_REVIEW)) {
         Ok((answers, may_review_tokens)) => {

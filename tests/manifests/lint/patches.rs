@@ -58,6 +58,12 @@ async fn argo_plugin(bed: &Testbed, shell: &Shell) -> Result<()> {
     let command = format!("(cd source && {variables} {program} \"$(cat {script})\" 2>/dev/null)");
     shell.one("cp -R \"$CHART\" source && cat values.yaml >> source/values.yaml").await?;
     same_as_fix(shell, &shell.one(&command).await?).await?;
+    let hashed = "{kind: Secret, apiVersion: v1, metadata: {name: a}, stringData: {a: {{ sha256sum .Values.a }} }}";
+    shell.one(&format!("echo '{hashed}' > source/templates/a.yaml && touch source/prod.yaml")).await?;
+    shell
+        .one(&format!("export ARGOCD_ENV_VALUES=prod.yaml && echo 'a: text' >> source/values.yaml && {command}"))
+        .await?;
+    shell.one(&format!("sed -i 's|^a: text|a: vault:secret/a#k|' source/values.yaml && ! {command}")).await?;
     // With an empty result, Argo CD would prune the whole application.
     shell.one(&format!("rm source/Chart.yaml && ! {command}")).await.map(drop)
 }

@@ -4,7 +4,7 @@ use std::cell::RefCell;
 
 use anyhow::{Context as _, Result, bail};
 use delivery::ports::Workloads as _;
-use domain::restart::{Owner, OwnerKind};
+use domain::restart::{Owner, OwnerKind, RestartLimits};
 use kubernetes::workloads::KubeWorkloads;
 use serde_json::{Value, json};
 use testbed::{Testbed, poll_until};
@@ -106,7 +106,7 @@ impl<'a> Run<'a> {
     }
 
     async fn status(&self) -> Result<String> {
-        let read = KubeWorkloads(self.bed.client()).read(&self.owner).await;
+        let read = KubeWorkloads::new(self.bed.client(), RestartLimits::default()).read(&self.owner).await;
         let workload = read.map_err(|obstacle| anyhow::anyhow!("{}", obstacle.problem()))?;
         let status = workload.status;
         if !status.is_current {

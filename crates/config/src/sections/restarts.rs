@@ -16,6 +16,7 @@ pub(crate) fn read(section: &Section<'_>, accepts_calls: bool, cx: &mut Context<
     let limits = RestartLimits {
         in_flight: in_flight(section, "rollouts", RestartLimits::MAX_IN_FLIGHT, cx).unwrap_or(defaults.in_flight),
         interval: time(section, "interval", defaults.interval, &INTERVAL, cx).unwrap_or(defaults.interval),
+        allows_rollouts: section.flag("rollouts", cx),
     };
     let is_enabled = section.flag("enabled", cx);
     if is_enabled && !accepts_calls {

@@ -10,6 +10,9 @@ use crate::ids::Timestamp;
 /// The default `progressDeadlineSeconds` of a Deployment. The other kinds have no deadline.
 const STUCK_AFTER: Duration = Duration::from_secs(600);
 
+/// An Argo Rollout does not show the progress of a restart, so each of its pods adds this time.
+const EVICTION_TIME: Duration = Duration::from_secs(60);
+
 /// A rollout that takes longer frees its place. Credentials with a TTL of an hour can wait for eight of them.
 const PLACE_MAX: Duration = Duration::from_secs(300);
 
@@ -185,8 +188,14 @@ impl Entry {
         if let Some(obstacle) = &workload.obstacle {
             return RestartState::Blocked(obstacle.clone());
         }
-        let is_older = request.restarted_at != workload.restarted_at;
+        let is_older = workload.replaces(request);
         let is_stuck = self.is_stuck(workload);
+        if workload.is_argo_rollout() && workload.restart_time > Some(now.plus(MAX_CLOCK_DIFFERENCE)) {
+            return RestartState::Blocked(Obstacle::RestartScheduled);
+        }
+        if workload.is_argo_rollout() && is_stuck {
+            return RestartState::Blocked(Obstacle::NotEvicted);
+        }
         // During a rollout, the pod may be a new one that is still starting.
         let may_be_starting = !is_older && !workload.status.has_completed && !is_stuck;
         if workload.is_ordered && !request.is_ready && !may_be_starting {
@@ -210,12 +219,24 @@ impl Entry {
         // The memory counts too, because `kubectl rollout undo` brings an older timestamp back.
         let of_template = workload.restart_time.filter(|time| *time <= now.plus(MAX_CLOCK_DIFFERENCE));
         let last_restart = of_template.max(self.restarts.first().copied());
-        if last_restart.is_some_and(|at| now < at.plus(interval)) { RestartState::TooSoon } else { RestartState::Due }
+        if last_restart.is_some_and(|at| now < at.plus(interval)) {
+            RestartState::TooSoon
+        } else if workload.status.has_too_few_ready {
+            RestartState::Blocked(Obstacle::TooFewReady)
+        } else {
+            RestartState::Due
+        }
     }
 
     fn is_stuck(&self, workload: &Workload) -> bool {
         let Some(progress) = &self.progress else { return false };
         let has_given_up = workload.status.is_current && workload.status.is_past_deadline;
-        has_given_up || progress.at.plus(STUCK_AFTER + workload.min_ready) <= progress.seen_at
+        let pods = u32::try_from(workload.status.wanted).unwrap_or(u32::MAX);
+        let for_pods = if workload.is_argo_rollout() {
+            (EVICTION_TIME + workload.min_ready).saturating_mul(pods)
+        } else {
+            workload.min_ready
+        };
+        has_given_up || progress.at.plus(STUCK_AFTER + for_pods) <= progress.seen_at
     }
 }

@@ -27,6 +27,15 @@ pub enum Obstacle {
     Unready,
     /// With the owner of the workload, if it has one.
     Undone(Option<Arc<str>>),
+    RolloutsDisabled,
+    /// The admission policy cannot read the template that a Rollout's `workloadRef` names.
+    WorkloadRef,
+    RolloutPaused,
+    /// A Rollout has one replica, or routes requests to a single pod of one version.
+    SinglePod,
+    TooFewReady,
+    RestartScheduled,
+    NotEvicted,
     NoGuard,
     VaultUnavailable(Problem),
     /// The API server has not answered, or has refused a request.
@@ -77,6 +86,33 @@ impl Obstacle {
                     operator.as_ref().map_or("another client".into(), |name| format!("its owner, the {name},"));
                 Problem::new(format!("the workload was restarted twice, and {client} has undone both"), by_hand())
             }
+            Self::RolloutsDisabled => Problem::new(
+                "it belongs to a Rollout, which this installation does not restart",
+                format!("set restarts.rollouts=true in the chart, {}", by_hand()),
+            ),
+            Self::WorkloadRef => Problem::new(
+                "its Rollout has workloadRef, and does not ask for restarts itself",
+                format!("also give the Rollout's own metadata the annotation {ON_CHANGE_ANNOTATION}: restart"),
+            ),
+            Self::RolloutPaused => {
+                Problem::new("its Rollout has spec.paused", "resume it, or replace the pod yourself")
+            }
+            Self::SinglePod => Problem::new(
+                "a single pod serves its Rollout or one version of a canary, and Argo Rollouts evicts a pod before it \
+                 starts the next",
+                format!("run two pods of each version, finish the canary, {}", by_hand()),
+            ),
+            Self::TooFewReady => Problem::new(
+                "its Rollout has too few ready pods for Argo Rollouts to evict one",
+                "repair or delete the pods that are not ready",
+            ),
+            Self::RestartScheduled => {
+                Problem::new("its Rollout has a spec.restartAt in the future", "wait until then, or remove that field")
+            }
+            Self::NotEvicted => Problem::new(
+                "Argo Rollouts has not finished the last restart",
+                "check that its controller runs, that the new pods are ready, and that a PodDisruptionBudget allows evictions",
+            ),
             Self::NoGuard => Problem::new(
                 "the admission policy that limits the controller to one annotation is not active",
                 "install the chart again with restarts.enabled=true",

@@ -32,6 +32,8 @@ pub struct RestartLimits {
     pub in_flight: usize,
     /// `restarts.interval`: the least time between two restarts of one workload.
     pub interval: Duration,
+    /// `restarts.rollouts`: the controller may restart the Rollouts of Argo.
+    pub allows_rollouts: bool,
 }
 
 impl RestartLimits {
@@ -42,7 +44,7 @@ impl RestartLimits {
 impl Default for RestartLimits {
     /// Ten surges fit into most clusters, and 500 workloads of a minute each are done within an hour.
     fn default() -> Self {
-        Self { in_flight: 10, interval: Duration::from_secs(60) }
+        Self { in_flight: 10, interval: Duration::from_secs(60), allows_rollouts: false }
     }
 }
 

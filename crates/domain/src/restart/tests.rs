@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::*;
 use crate::ids::{PodRef, Timestamp};
 
-const LIMITS: RestartLimits = RestartLimits { in_flight: 1, interval: Duration::from_secs(60) };
+const LIMITS: RestartLimits = RestartLimits { in_flight: 1, interval: Duration::from_secs(60), allows_rollouts: true };
 
 fn at(seconds: u64) -> Timestamp {
     Timestamp((1_000_000 + seconds) * 1_000)
@@ -163,4 +163,28 @@ fn large_namespace_does_not_delay_the_read_of_another() {
     requests.push(request("b", "web", None));
     let reads = scheduler([]).start_steps(&requests, at(0));
     assert_eq!((reads.len(), &reads[1]), (16, &Step::Read(requests[1_000].owner.clone())));
+}
+
+#[test]
+fn rollout_restarts_once_for_the_pods_before_its_timestamp() {
+    let mut pod = Request { created: at(100), ..request("a", "web", None) };
+    pod.owner.kind = OwnerKind::Rollout;
+    let blocked = RestartState::Blocked;
+    for (restarted, old_pods, has_too_few_ready, now, state) in [
+        (None, 0, false, 200, RestartState::Due),
+        (Some(100), 0, false, 200, RestartState::Due),
+        (Some(101), 1, true, 200, RestartState::Started),
+        (Some(100), 1, true, 200, RestartState::TooSoon),
+        (Some(100), 0, true, 159, RestartState::TooSoon),
+        (Some(100), 0, true, 160, blocked(Obstacle::TooFewReady)),
+        (Some(261), 1, false, 200, blocked(Obstacle::RestartScheduled)),
+        (Some(101), 1, false, 779, RestartState::Started),
+        (Some(101), 1, false, 780, blocked(Obstacle::NotEvicted)),
+    ] {
+        let mut rollout = workload(&pod, restarted, old_pods);
+        rollout.status = Status { wanted: 3, has_too_few_ready, ..rollout.status };
+        let mut scheduler = scheduler([rollout.clone()]);
+        scheduler.on_read(&pod.owner, Ok(rollout), at(now));
+        assert_eq!(scheduler.state(&pod, at(now)), state, "restarted at {restarted:?}, read at {now}");
+    }
 }

@@ -25,6 +25,8 @@ pub enum OwnerKind {
     Deployment,
     StatefulSet,
     DaemonSet,
+    /// This kind belongs to Argo Rollouts.
+    Rollout,
 }
 
 impl OwnerKind {
@@ -35,7 +37,12 @@ impl OwnerKind {
             Self::Deployment => "Deployment",
             Self::StatefulSet => "StatefulSet",
             Self::DaemonSet => "DaemonSet",
+            Self::Rollout => "Rollout",
         }
+    }
+
+    pub fn api_version(self) -> &'static str {
+        if self == Self::Rollout { "argoproj.io/v1alpha1" } else { "apps/v1" }
     }
 }
 
@@ -48,7 +55,7 @@ impl fmt::Display for Owner {
 /// What a restart needs to know about a pod.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Origin {
-    /// Its Deployment, StatefulSet or DaemonSet.
+    /// Its Deployment, StatefulSet, DaemonSet or Rollout.
     pub owner: Result<Owner, Obstacle>,
     /// The pod's copy of [`RESTARTED_AT_ANNOTATION`].
     pub restarted_at: Option<Arc<str>>,
@@ -77,15 +84,15 @@ pub struct Request {
     pub since: Timestamp,
 }
 
-/// A Deployment, StatefulSet or DaemonSet.
+/// A Deployment, StatefulSet, DaemonSet or Rollout.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Workload {
     pub reference: Owner,
     /// `resourceVersion`.
     pub version: Arc<str>,
-    /// A hash of the pod template.
+    /// A hash of the pod template, or of a Rollout's `restartAt`.
     pub template: u64,
-    /// [`RESTARTED_AT_ANNOTATION`], as written.
+    /// [`RESTARTED_AT_ANNOTATION`] or `restartAt`, as written.
     pub restarted_at: Option<Arc<str>>,
     /// The same, if it is a time.
     pub restart_time: Option<Timestamp>,
@@ -98,6 +105,20 @@ pub struct Workload {
     /// `minReadySeconds`.
     pub min_ready: Duration,
     pub status: Status,
+}
+
+impl Workload {
+    pub(super) fn is_argo_rollout(&self) -> bool {
+        self.reference.kind == OwnerKind::Rollout
+    }
+
+    /// Whether the last restart replaces this pod. The pods of a Rollout get no copy of its timestamp.
+    pub(super) fn replaces(&self, request: &Request) -> bool {
+        if self.is_argo_rollout() {
+            return self.restart_time.is_some_and(|time| request.created < time);
+        }
+        request.restarted_at != self.restarted_at
+    }
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -113,6 +134,8 @@ pub struct Status {
     pub has_completed: bool,
     /// `ProgressDeadlineExceeded`.
     pub is_past_deadline: bool,
+    /// Argo Rollouts would evict no pod now, or the last one that serves requests.
+    pub has_too_few_ready: bool,
 }
 
 impl Status {

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 
+use super::argo_rollout;
 use crate::truncate;
 use domain::ids::Timestamp;
 use domain::restart::{
@@ -28,7 +29,7 @@ pub(super) fn origin(namespace: &str, pod: &Value) -> Origin {
 pub(super) fn owner(namespace: &str, metadata: &Value, kinds: &[OwnerKind]) -> Result<Owner, Obstacle> {
     let reference = controller(metadata).ok_or(Obstacle::NoOwner)?;
     let written_kind = text(&reference["kind"]).unwrap_or_default();
-    let kind = kinds.iter().find(|kind| reference["apiVersion"] == "apps/v1" && kind.as_str() == written_kind);
+    let kind = kinds.iter().find(|kind| reference["apiVersion"] == kind.api_version() && kind.as_str() == written_kind);
     let kind = *kind.ok_or_else(|| Obstacle::UnknownOwner(written_kind.into()))?;
     // The name becomes part of a URL.
     let name = text(&reference["name"]).filter(|name| is_name(name)).ok_or(Obstacle::OwnerGone)?;
@@ -38,9 +39,10 @@ pub(super) fn owner(namespace: &str, metadata: &Value, kinds: &[OwnerKind]) -> R
 
 pub(super) fn workload(reference: &Owner, object: &Value) -> Workload {
     let spec = &object["spec"];
-    let restarted_at = restarted_at(&spec["template"]["metadata"]);
+    let is_argo = reference.kind == OwnerKind::Rollout;
+    let restarted_at = if is_argo { text(&spec["restartAt"]) } else { restarted_at(&spec["template"]["metadata"]) };
     let mut template = DefaultHasher::new();
-    spec["template"].hash(&mut template);
+    spec[if is_argo { "restartAt" } else { "template" }].hash(&mut template);
     let describe = |owner: &Value| Some(format!("{} {}", text(&owner["kind"])?, text(&owner["name"])?).into());
     Workload {
         reference: reference.clone(),
@@ -48,11 +50,11 @@ pub(super) fn workload(reference: &Owner, object: &Value) -> Workload {
         template: template.finish(),
         restarted_at: restarted_at.map(Into::into),
         restart_time: restarted_at.and_then(time),
-        obstacle: obstacle(spec),
+        obstacle: if is_argo { argo_rollout::obstacle(object) } else { obstacle(spec) },
         operator: controller(&object["metadata"]).and_then(describe),
         is_ordered: spec["podManagementPolicy"] == "OrderedReady",
         min_ready: Duration::from_secs(number(&spec["minReadySeconds"])),
-        status: status(reference.kind, object),
+        status: if is_argo { argo_rollout::status(object) } else { status(reference.kind, object) },
     }
 }
 
@@ -102,6 +104,7 @@ fn status(kind: OwnerKind, object: &Value) -> Status {
         available: count("numberAvailable", "availableReplicas"),
         has_completed,
         is_past_deadline: progress.is_some_and(|progress| progress["reason"] == "ProgressDeadlineExceeded"),
+        has_too_few_ready: false,
     }
 }
 
@@ -113,11 +116,11 @@ fn condition<'a>(object: &'a Value, name: &str) -> Option<&'a Value> {
     object["status"]["conditions"].as_array()?.iter().find(|condition| condition["type"] == name)
 }
 
-fn number(value: &Value) -> u64 {
+pub(super) fn number(value: &Value) -> u64 {
     value.as_u64().unwrap_or(0)
 }
 
-fn time(text: &str) -> Option<Timestamp> {
+pub(super) fn time(text: &str) -> Option<Timestamp> {
     text.parse::<jiff::Timestamp>().ok()?.as_millisecond().try_into().ok().map(Timestamp)
 }
 

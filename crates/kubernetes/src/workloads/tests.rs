@@ -69,7 +69,7 @@ async fn old_pod_on_a_dead_node_does_not_prolong_a_rollout() {
             [Answer::Json(200, daemon_set.clone())],
             Answer::Json(200, json!({"metadata": {}, "items": [old]})),
         );
-        let read = KubeWorkloads(api.client()).read(&owner("DaemonSet")).await.unwrap();
+        let read = KubeWorkloads::new(api.client(), RestartLimits::default()).read(&owner("DaemonSet")).await.unwrap();
         assert_eq!(read.status.is_rolling_out(false), is_rolling_out);
     }
 }
@@ -98,7 +98,7 @@ async fn pod_leads_to_its_deployment_until_it_is_deleted() {
         replica_set["uid"] = json!(uid);
         let pods = Answer::Json(200, json!({"metadata": {}, "items": [{"metadata": metadata}]}));
         let api = FakeApi::new([pods], Answer::Json(200, json!({"metadata": replica_set})));
-        let origin = KubeWorkloads(api.client()).origin(&pod).await.unwrap();
+        let origin = KubeWorkloads::new(api.client(), RestartLimits::default()).origin(&pod).await.unwrap();
         assert_eq!(origin.map(|origin| origin.owner.map(|owner| owner.kind)), expected);
     }
 }
@@ -107,13 +107,19 @@ async fn pod_leads_to_its_deployment_until_it_is_deleted() {
 async fn only_a_refused_dry_run_is_followed_by_a_patch() {
     let workload = decode::workload(&owner("DaemonSet"), &workload(json!({}), &Value::Null));
     let unguarded = FakeApi::new([], Answer::Json(200, json!({})));
-    assert_eq!(KubeWorkloads(unguarded.client()).restart(&workload, Timestamp(0)).await, Err(Obstacle::NoGuard));
+    assert_eq!(
+        KubeWorkloads::new(unguarded.client(), RestartLimits::default()).restart(&workload, Timestamp(0)).await,
+        Err(Obstacle::NoGuard)
+    );
     assert!(unguarded.requests().iter().all(|request| request.query.contains("dryRun=All")));
     assert_eq!(unguarded.requests()[0].body, json!({"spec": template_with("must-be-refused")}));
 
     let refusal = Answer::Json(403, status(403, "Forbidden", GUARD_MESSAGE));
     let guarded = FakeApi::new([refusal], Answer::Json(409, status(409, "Conflict", "")));
-    assert_eq!(KubeWorkloads(guarded.client()).restart(&workload, Timestamp(1_500)).await, Ok(None));
+    assert_eq!(
+        KubeWorkloads::new(guarded.client(), RestartLimits::default()).restart(&workload, Timestamp(1_500)).await,
+        Ok(None)
+    );
     let annotations = json!({RESTARTED_AT_ANNOTATION: "1970-01-01T00:00:01.5Z"});
     let patch =
         json!({"metadata": {"resourceVersion": "7"}, "spec": {"template": {"metadata": {"annotations": annotations}}}});

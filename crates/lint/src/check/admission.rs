@@ -17,6 +17,9 @@ pub(super) fn check(objects: &[Object<'_>], pods: &[(&Object<'_>, Pod<'_>)], fin
     let mut numbers: HashMap<Request, usize> = HashMap::new();
     let mut number_of_pod = Vec::new();
     for (object, pod) in pods {
+        if let Some(words) = policy::unquoted_option(pod) {
+            findings.add(pod.location(object), message::invalid_pod(&words));
+        }
         let request = Request::new(object, pod, accounts.get(&(object.namespace, pod.service_account())).copied());
         let count = numbers.len();
         if count == TEMPLATES_MAX && !numbers.contains_key(&request) {
@@ -33,6 +36,7 @@ pub(super) fn check(objects: &[Object<'_>], pods: &[(&Object<'_>, Pod<'_>)], fin
             Ok(Verdict::Admitted) => continue,
             Ok(Verdict::PathConflict(container)) => message::path_conflict(container),
             Ok(Verdict::Refused(words)) => pod.unless_completed(object, message::refused(words)),
+            Ok(Verdict::Invalid(words)) => pod.unless_completed(object, message::invalid_pod(words)),
             Ok(Verdict::RefusedWithToken(words)) => message::refused_with_token(words),
             Err(failure) => message::unchecked_pod(*failure),
         };

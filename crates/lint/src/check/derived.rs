@@ -122,7 +122,8 @@ impl<'a> Candidates<'a> {
                 report(message::hashed(&self.texts[hashed]));
             }
             if has_base64_reference(line) {
-                report(message::encoded());
+                let message = message::encoded();
+                report(if object.is_pull_secret() { message::in_pull_secret(message) } else { message });
             }
         }
         Ok(())

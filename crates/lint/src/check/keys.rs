@@ -194,14 +194,18 @@ impl<'a> Keys<'a> {
     }
 
     /// After all pods.
-    pub(super) fn check_unread(&self, findings: &mut Findings) {
+    pub(super) fn check_unread(&self, allowed: &[String], findings: &mut Findings) {
         for entry in self.all.iter().filter(|entry| !entry.is_existing && entry.is_checked()) {
             for (key, references) in entry.references.iter().filter(|(_, key)| !key.is_read.get()) {
                 let first_line = references.found.first_line();
                 let (line, message) = if entry.is_read.get() {
                     references.found.error.clone().unwrap_or_else(|| (first_line, message::unread_key()))
+                } else if entry.object.is_pull_secret() {
+                    (first_line, message::in_pull_secret(message::unread_object(&entry.data.name)))
+                } else if allowed.iter().any(|name| name.eq_ignore_ascii_case(&entry.data.name)) {
+                    continue;
                 } else {
-                    (first_line, message::unread_object())
+                    (first_line, message::unread_object(&entry.data.name))
                 };
                 findings.add(entry.location(key, line), message);
             }

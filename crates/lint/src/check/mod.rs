@@ -24,6 +24,7 @@ use crate::pod::Pod;
 use crate::search::Found;
 use crate::values::{Settings, Values};
 use crate::workload;
+use crate::yaml::Budget;
 
 /// What the flags add to the manifests.
 pub(crate) struct Options<'a> {
@@ -31,6 +32,9 @@ pub(crate) struct Options<'a> {
     pub(crate) namespace: Option<&'a str>,
     pub(crate) values: &'a Values,
     pub(crate) existing: &'a [Object<'a>],
+    /// The existing objects stay in memory, so they share one limit with the manifests.
+    pub(crate) used: Budget,
+    pub(crate) allowed_unread: &'a [String],
     pub(crate) lists_references: bool,
 }
 
@@ -38,6 +42,7 @@ pub(crate) struct Options<'a> {
 pub(crate) struct Check<'a> {
     objects: &'a [Object<'a>],
     values: &'a Values,
+    allowed_unread: &'a [String],
     keys: Keys<'a>,
     results: Results,
     for_policies: Vec<(&'a Object<'a>, Pod<'a>)>,
@@ -127,13 +132,21 @@ impl<'a> Check<'a> {
                 }
             }
         }
-        Ok(Self { objects, values: options.values, keys, results, for_policies, changes })
+        Ok(Self {
+            objects,
+            values: options.values,
+            allowed_unread: options.allowed_unread,
+            keys,
+            results,
+            for_policies,
+            changes,
+        })
     }
 
     pub(crate) fn finish(self) -> Result<Report, InputError> {
-        let Self { objects, values, keys, mut results, for_policies, .. } = self;
+        let Self { objects, values, allowed_unread, keys, mut results, for_policies, .. } = self;
         admission::check(objects, &for_policies, &mut results.findings);
-        keys.check_unread(&mut results.findings);
+        keys.check_unread(allowed_unread, &mut results.findings);
         derived::check(objects, &keys, &values.settings, &mut results)?;
         results.check_values(&values.settings);
         if !results.seen.is_empty() || keys.all.iter().any(|entry| entry.is_existing) {

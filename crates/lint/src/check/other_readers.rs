@@ -13,6 +13,9 @@ use crate::pod::{CONTAINER_LISTS, Origin, Pod};
 use crate::workload;
 use crate::yaml::{self, Budget, Input, Node, Step};
 
+/// Kubernetes stores no larger value. The tree of one would need memory beside that of the manifests.
+const VALUE_BYTES_MAX: usize = 1 << 20;
+
 /// Checks the fields of `object` that name a Secret or ConfigMap.
 pub(super) fn check_fields<'a>(object: &Object<'a>, keys: &Keys<'a>, results: &mut Results) {
     let specs = workload::pods(object).into_iter().filter_map(|pod| pod.node.at(&["spec"]));
@@ -20,7 +23,9 @@ pub(super) fn check_fields<'a>(object: &Object<'a>, keys: &Keys<'a>, results: &m
     fields::walk(object, &mut |path, node| {
         let is_metadata =
             matches!(path.last(), Some(Step::Key("labels" | "matchLabels" | "ownerReferences" | "annotations")));
-        if is_metadata || checked.contains(&std::ptr::from_ref(node)) {
+        // This list only says what the account's pods may mount.
+        let is_mountable = object.kind == "ServiceAccount" && matches!(path, [Step::Key("secrets")]);
+        if is_metadata || is_mountable || checked.contains(&std::ptr::from_ref(node)) {
             return false;
         }
         let mut report = |name: &str| {
@@ -71,7 +76,8 @@ pub(super) fn check_data(keys: &Keys<'_>, results: &mut Results) -> Result<(), I
     for entry in keys.all.iter().filter(|entry| entry.is_checked()) {
         for (key, content) in &entry.data.values {
             let text = str::from_utf8(&content.bytes).unwrap_or_default();
-            if !text.contains("containers:") && !text.contains("\"containers\"") {
+            let has_containers = text.contains("containers:") || text.contains("\"containers\"");
+            if !has_containers || text.len() > VALUE_BYTES_MAX {
                 continue;
             }
             let mut steps = BTreeSet::new();

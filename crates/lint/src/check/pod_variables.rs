@@ -18,6 +18,7 @@ use crate::message::{self, Malformed, Message};
 use crate::object::{Object, PREFIX, our_entry};
 use crate::pod::{Pod, PodContainer};
 use crate::search::{Found, Reference, pod_variable, search};
+use crate::yaml::Value;
 
 pub(super) struct PodCheck<'a, 'r> {
     pub(super) object: &'a Object<'a>,
@@ -55,7 +56,17 @@ impl<'a, 'r> PodCheck<'a, 'r> {
             needs_keep: false,
             needs_token: false,
         };
-        Self { object, pod, secret_env, results, change, references: 0, issued: Issued::default(), is_refused: false, steps: BTreeSet::new() }
+        Self {
+            object,
+            pod,
+            secret_env,
+            results,
+            change,
+            references: 0,
+            issued: Issued::default(),
+            is_refused: false,
+            steps: BTreeSet::new(),
+        }
     }
 
     pub(super) fn run(mut self, keys: &Keys<'a>) -> Result<CheckedPod<'a>, InputError> {
@@ -225,7 +236,9 @@ impl<'a, 'r> PodCheck<'a, 'r> {
             }
             if !is_valid_name(name) {
                 self.refuse(location.clone(), message::malformed(Malformed::VariableName));
-            } else if definitions.get(&Some(name)) > Some(&1) || variable.at(&["valueFrom"]).is_some() {
+            } else if definitions.get(&Some(name)) > Some(&1)
+                || variable.at(&["valueFrom"]).is_some_and(|from| matches!(from.value, Value::Map(..)))
+            {
                 self.refuse(location.clone(), message::malformed(Malformed::DefinedTwice));
             }
             self.check_value(&target, value, &found, location);

@@ -25,7 +25,7 @@ pub(crate) fn fix(inputs: &[Input], options: &Options<'_>, login: &Login) -> Res
     let mut fixed = inputs.to_vec();
     // The first round may only rewrite documents, and the last one only checks the result.
     for round in 1..=ROUNDS {
-        let manifests = Manifests::parse(&fixed)?;
+        let manifests = Manifests::parse(&fixed, options.used)?;
         let objects = manifests.objects(options.namespace)?;
         let check = Check::start(&objects, options)?;
         if check.changes.is_empty() || round == ROUNDS {
@@ -73,7 +73,7 @@ fn join(inputs: &[Input]) -> Zeroizing<String> {
 
 /// The changes of [`fix`], as the field `patches` of a Kustomization.
 pub(crate) fn patches(inputs: &[Input], options: &Options<'_>, login: &Login) -> Result<String, InputError> {
-    let manifests = Manifests::parse(inputs)?;
+    let manifests = Manifests::parse(inputs, options.used)?;
     let objects = manifests.objects(options.namespace)?;
     if objects.is_empty() {
         return Err(InputError::NothingToPatch);

@@ -103,7 +103,7 @@ fn is_less_than(left: &CelDouble, right: &CelDouble) -> CelBool {
 }
 
 /// The policies only compare quantities, so a float is exact enough.
-fn parse_quantity(text: &str) -> Option<f64> {
+pub(super) fn parse_quantity(text: &str) -> Option<f64> {
     let (number, suffix) = text.split_at(text.find(char::is_alphabetic).unwrap_or(text.len()));
     let mut binary = ["Ki", "Mi", "Gi", "Ti", "Pi", "Ei"].into_iter().zip(1..);
     if let Some((_, power)) = binary.find(|(name, _)| *name == suffix) {

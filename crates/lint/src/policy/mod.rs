@@ -5,6 +5,7 @@
 mod functions;
 mod program;
 mod request;
+mod validation;
 
 use std::collections::HashMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -16,6 +17,7 @@ use serde_json::{Value as Json, json};
 
 use self::program::{Policy, Spec};
 pub(crate) use self::request::Request;
+pub(crate) use self::validation::unquoted_option;
 use crate::object::PREFIX;
 
 /// The policies take a few milliseconds for each different template. Large charts have about 50.
@@ -62,6 +64,8 @@ pub(crate) enum Verdict {
     /// The pod is admitted, but with most images this container would not start.
     PathConflict(String),
     Refused(String),
+    /// The policies complete the pod, and the API server then refuses it.
+    Invalid(String),
     /// The pod is admitted only if its service account has `automountServiceAccountToken: false`.
     RefusedWithToken(String),
 }
@@ -100,7 +104,10 @@ pub(crate) fn on_large_stack<T: Send>(work: impl FnOnce() -> T + Send) -> Option
 fn verdict(request: &Request, deadline: &Deadline) -> Result<Verdict, Failure> {
     let mut pod = request.pod(request.mounts_token.unwrap_or(true))?;
     Ok(match (admit(&mut pod, deadline)?, request.mounts_token) {
-        (None, _) => path_conflict(&pod).map_or(Verdict::Admitted, Verdict::PathConflict),
+        (None, _) => match validation::error_in_completed(&pod) {
+            Some(words) => Verdict::Invalid(words),
+            None => path_conflict(&pod).map_or(Verdict::Admitted, Verdict::PathConflict),
+        },
         (Some(message), Some(_)) => Verdict::Refused(message),
         (Some(message), None) => {
             admit(&mut request.pod(false)?, deadline)?.map_or(Verdict::RefusedWithToken(message), Verdict::Refused)
@@ -146,6 +153,7 @@ fn settings(label: &str, marker: &str) -> Json {
         "loginAudience": "",
         "marker": marker,
         "resources": {},
+        "restartsRollouts": false,
         "roleIdConfigMap": "kubernetes-vault-role-ids",
         "unresolvedReferences": "warn",
         "validation": true,

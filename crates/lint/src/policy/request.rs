@@ -114,7 +114,7 @@ fn field(key: &str, node: &Node) -> Json {
 }
 
 /// Kubernetes reads YAML 1.1.
-fn typed(text: &str) -> Json {
+pub(super) fn typed(text: &str) -> Json {
     match text.to_ascii_lowercase().as_str() {
         "true" | "yes" | "on" | "y" => json!(true),
         "false" | "no" | "off" | "n" => json!(false),

@@ -256,3 +256,48 @@ fn certificate_options_are_checked_like_the_others() {
     assert_eq!(with_files("a=pki/issue/a?alt_names=b#certificate\nb=pki/issue/a#private_key"), ["key-mismatch"]);
     assert_eq!(codes(&[labelled(with_variable("vault:secret/a#k encode=pkcs12"), &[])]), ["malformed"]);
 }
+
+#[test]
+fn pod_is_refused_as_the_api_server_would() {
+    let pod = |options| labelled(with_variable(REFERENCE), options);
+    for (name, value) in [("keep", "true"), ("run-as-user", "1000"), ("cpu", "0.5")] {
+        let quoted = stream(&[labelled(with_variable(REFERENCE), &[(name, value)])]);
+        assert_eq!(codes_with(&[], &quoted), NONE);
+        assert_eq!(codes_with(&[], &quoted.replace('\'', "")), ["refused-pod"], "{name}");
+    }
+    let path = ("secrets-path", "/var/run/secrets/boostport.com");
+    let at_token = [("credentials", "token"), ("secret-files", "a=secret/a#k"), path];
+    assert_eq!(codes(&[pod(&at_token)]), ["refused-pod"]);
+    for (request, expected) in [("50m", &["refused-pod"][..]), ("0.1", &[])] {
+        let mut object = pod(&[("cpu", "100m")]);
+        object["spec"]["template"]["spec"]["resources"] = json!({"requests": {"cpu": request}});
+        assert_eq!(codes(&[object]), expected);
+    }
+    let with_null = json!({"env": [{"name": "A", "value": REFERENCE, "valueFrom": null}]});
+    assert_eq!(codes(&[labelled(deployment(with_null, &json!([])), &[])]), NONE);
+}
+
+#[test]
+fn flag_accepts_one_unread_object() {
+    let input = stream(&[db(), secret("other", &[("password", REFERENCE)])]);
+    assert!(run(&[], &input).out.contains("--allow-unread secret/db."));
+    assert_eq!(codes_with(&["--allow-unread=Secret/db"], &input), ["unread-object"]);
+}
+
+#[test]
+fn pull_secret_must_be_a_real_secret() {
+    let reference = "${vault:secret/a#k}";
+    let login = json!({"auths": {"a": {"password": reference, "auth": STANDARD.encode(format!("user:{reference}"))}}});
+    let mut object = secret("pull", &[(".dockerconfigjson", &login.to_string())]);
+    object["type"] = json!("kubernetes.io/dockerconfigjson");
+    let printed = run(&[], stream(&[object])).out;
+    assert_eq!(printed.matches("help: A pull secret must be a real Secret").count(), 2, "{}", *printed);
+}
+
+#[test]
+fn service_account_reads_only_its_pull_secrets() {
+    for (field, expected) in [("secrets", &[][..]), ("imagePullSecrets", &["other-reader"])] {
+        let account = json!({"kind": "ServiceAccount", "metadata": {"name": "db"}, field: [{"name": "db"}]});
+        assert_eq!(codes(&[db(), account, labelled(with_key_of("db"), &[("resolve", "secret/db")])]), expected);
+    }
+}

@@ -108,3 +108,13 @@ fn empty_input_is_advice_and_has_no_patches() {
         assert!(output.code == 2 && output.out.is_empty() && output.err.contains("no objects"), "{}", output.err);
     }
 }
+
+#[test]
+fn existing_objects_count_towards_the_limit() {
+    // The aliases repeat a thousand values five thousand times.
+    let large = format!("kind: Event\na: &a [{}]\nb: [{}]\n", "1,".repeat(1_000), "*a ,".repeat(5_000));
+    let existing = file(&large);
+    let arguments = ["--existing", existing.path().to_str().unwrap()];
+    assert_eq!(run(&arguments, "kind: Event").code, 0);
+    assert!(run(&arguments, &large).err.contains("more than 8000000 keys and values"));
+}

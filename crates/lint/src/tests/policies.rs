@@ -13,7 +13,7 @@ fn with_options(options: &[(&str, &str)]) -> Value {
 /// Returns the completed pod, or the refusal.
 fn admit(text: String) -> Result<Value, String> {
     let inputs = [Input::new(String::new(), text.into())];
-    let manifests = Manifests::parse(&inputs).unwrap();
+    let manifests = Manifests::parse(&inputs, crate::yaml::Budget::default()).unwrap();
     let object = &manifests.objects(None).unwrap()[0];
     let template = &workload::pods(object)[0];
     let has_token = template.node.text_at(&["spec", "automountServiceAccountToken"]) != Some("false");

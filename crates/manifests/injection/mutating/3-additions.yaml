@@ -116,6 +116,7 @@
         ['POD_OBJECTS', size(variables.objects) > 0 ? variables.description.replace('$', '$$') : ''],
         ['ENCODED_VARIABLES', variables.encodedVariables.replace('$', '$$')],
         ['CIPHERTEXT_VARIABLE', string(variables.ciphertexts[?0].orValue('')).replace('$', '$$')],
+        ['SECRET_IN_ARGO_TEMPLATE', variables.innerReferences.exists(found, found.exists(e, e.variable == 'ARGO_TEMPLATE')) ? 'true' : ''],
         ['SECRETS_PATH_CONFLICT', string(variables.pathConflicts[?0].orValue(''))],
         ['UNRESOLVED_REFERENCES', size(variables.objects) > 0 || variables.encodedVariables != '' ? string(variables.unresolved) : ''],
         ['DUPLICATE_VARIABLES', variables.definesTwice ? 'first' : ''],
@@ -210,11 +211,14 @@
           (variables.hasEnvVolume ? [dyn({'name': 'vault-env', 'mountPath': '/vault/env'})] : []) +
           variables.objectMounts)
       }
-  # A StatefulSet with OrderedReady replaces no pod while one is unready, and only a new pod gets new variables.
+  # Only a new pod gets new variables. A StatefulSet with OrderedReady and an Argo Rollout replace none while all are unready.
   - name: readinessOptions
     expression: |-
-      variables.onChange == 'restart' && object.metadata.?ownerReferences.orValue([]).exists(owner,
-        owner.?apiVersion.orValue('') == 'apps/v1' && owner.?kind.orValue('') == 'StatefulSet') ? [] : ['--variables']
+      variables.onChange == 'restart' && (
+        variables.restartsRollouts && 'rollouts-pod-template-hash' in object.metadata.labels ||
+        object.metadata.?ownerReferences.orValue([]).exists(owner,
+          owner.?apiVersion.orValue('') == 'apps/v1' && owner.?kind.orValue('') == 'StatefulSet')
+      ) ? [] : ['--variables']
   - name: initContainers
     expression: |-
       (

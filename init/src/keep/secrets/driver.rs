@@ -89,7 +89,10 @@ impl SecretDriver {
             }
         }
         let shared = Arc::new(Shared { mounts: mounts.collect(), plan, volumes, histories });
-        Ok((Self { shared, leases: state.leases, versions: state.versions, revocations, requests: JoinSet::new() }, records))
+        Ok((
+            Self { shared, leases: state.leases, versions: state.versions, revocations, requests: JoinSet::new() },
+            records,
+        ))
     }
 
     pub(crate) fn volumes(&self) -> &Volumes {

@@ -51,7 +51,12 @@ pub(super) enum Completed {
 }
 
 impl Shared {
-    pub(super) async fn read(&self, id: SourceId, request: &TokenRequest, holds_back: bool) -> Result<Completed, Answer> {
+    pub(super) async fn read(
+        &self,
+        id: SourceId,
+        request: &TokenRequest,
+        holds_back: bool,
+    ) -> Result<Completed, Answer> {
         let source = &self.plan.sources[id];
         let mut vault = request.vault().map_err(|error| failed(&format!("read {source}"), &error, ""))?;
         let read = read_vault::read(&mut vault, &request.token.0, source, &self.mounts[id], request.deadline).await;

@@ -125,7 +125,9 @@ fn other(error: &VaultError, remedy: &str) -> String {
 fn guess_rule(source: &Source) -> String {
     let plain = rule(source, &source.path, source.path.contains("/issue/"));
     let mount_before = |parts: &[&str]| parts.iter().find_map(|part| Some(&source.path[..=source.path.find(part)?]));
-    if let Some(mount) = mount_before(&["/issuer/", "/issue/", "/creds/", "/static-creds/"]).filter(|_| source.looks_dynamic()) {
+    if let Some(mount) =
+        mount_before(&["/issuer/", "/issue/", "/creds/", "/static-creds/"]).filter(|_| source.looks_dynamic())
+    {
         return format!("Check that `vault secrets list` has the mount {mount}. {SPELLING_OR_RULE}: {plain}");
     }
     if let Some(mount) = mount_before(&["/cert/ca", "/ca/pem", "/ca_chain", "/issuer/"]) {

@@ -40,7 +40,15 @@ impl Values {
             null_keys.extend((value == "null").then(|| key.clone()));
             keys.insert(key, as_written(value)?);
         }
-        Some(Self { json: text.to_owned().into(), keys, null_keys, counts_down: false, version: None, mount: None, status_path: None })
+        Some(Self {
+            json: text.to_owned().into(),
+            keys,
+            null_keys,
+            counts_down: false,
+            version: None,
+            mount: None,
+            status_path: None,
+        })
     }
 
     pub(crate) fn get(&self, key: &str) -> Option<Zeroizing<String>> {

@@ -58,7 +58,8 @@ fn missing_key(key: &str, values: &Values) -> String {
     } else if values.keys.keys().any(|other| starts_with_word(key, other)) {
         "If text follows the key, write ${vault:PATH#KEY}".to_owned()
     } else if key.split_once('.').is_some_and(|(first, _)| values.keys.contains_key(first)) {
-        "Check the names after the dot. A dot follows an object, but not a list or a string that contains JSON".to_owned()
+        "Check the names after the dot. A dot follows an object, but not a list or a string that contains JSON"
+            .to_owned()
     } else {
         format!("Use one of its keys: {}", key_names(values))
     };

@@ -10,8 +10,8 @@ use references::summary::Place;
 use super::convert::comparable;
 use super::render::{Trees, current_templates};
 use crate::secrets::history::Digests;
-use crate::secrets::plan::{Entry, Plan};
 use crate::secrets::plan::snapshot::Destination;
+use crate::secrets::plan::{Entry, Plan};
 
 /// ring's SHA-256 would leave a block of the value on the stack. If another build hashes differently, the pod is `unknown`.
 pub(super) fn digests(plan: &Plan, trees: &Trees, only: Option<usize>) -> Vec<Digests> {

@@ -13,9 +13,9 @@ use std::time::Duration;
 use wire::report::Failure;
 
 pub(crate) use self::secret_lease::{CHECK_AGAIN_AFTER, LeaseId};
-use self::source_schedule::SourceSchedule;
 pub(crate) use self::source_record::SourceRecord;
 pub(crate) use self::source_schedule::Outcome;
+use self::source_schedule::SourceSchedule;
 use crate::clock::Time;
 use crate::keep::health::{Expiry, Health};
 use crate::keep::retry::Jitter;
@@ -40,7 +40,10 @@ pub(crate) enum SecretEvent {
     /// [`Answer::Unknown`]: the lease or its token does not exist.
     Renewed(SourceId, LeaseId, Answer),
     Checked(SourceId, LeaseId, Answer),
-    CertificateChecked { source: SourceId, is_revoked: bool },
+    CertificateChecked {
+        source: SourceId,
+        is_revoked: bool,
+    },
 }
 
 /// Each `Duration` is a time limit.

@@ -1,0 +1,63 @@
+# The spec of the MutatingAdmissionPolicy that repairs a pod which Velero restores: docs/recovery.md.
+#
+# Velero up to 1.18 has the types of Kubernetes 1.33, which drop fileKeyRef and restartPolicyRules. This policy adds them
+# again, as injection/mutating/3-additions.yaml has written them. If it fails, the API server refuses the damaged pod.
+failurePolicy: Ignore
+reinvocationPolicy: Never
+matchConstraints:
+  matchPolicy: Equivalent
+  namespaceSelector: {}
+  objectSelector:
+    matchExpressions:
+      - {key: velero.io/restore-name, operator: Exists}
+  resourceRules:
+    - {apiGroups: [""], apiVersions: [v1], operations: [CREATE], resources: [pods], scope: "*"}
+matchConditions:
+  - name: has-the-init-container
+    expression: |-
+      ['approle', 'role'].exists(login, 'pod.boostport.com/vault-' + login in object.metadata.labels) &&
+        object.spec.?initContainers.orValue([]).exists(c, c.name == 'vault-init')
+mutations:
+  - patchType: JSONPatch
+    jsonPatch:
+      expression: |-
+        !variables.watched ? [] :
+        variables.emptied.map(e, JSONPatch{op: 'add', path: e.path + '/valueFrom/fileKeyRef', value: {
+          'volumeName': dyn('vault-env'), 'path': dyn(e.container + '.env'), 'key': dyn(e.key), 'optional': dyn(e.key != e.name)
+        }}) +
+        object.spec.initContainers.transformList(i, c, variables.restartsInPlace && c.name == 'vault-keep',
+          JSONPatch{op: 'add', path: '/spec/initContainers/' + string(i) + '/restartPolicyRules', value: [
+            {'action': dyn('RestartAllContainers'), 'exitCodes': dyn({'operator': dyn('In'), 'values': dyn([12])})}
+          ]})
+variables:
+  - name: restartsInPlace
+    expression: object.metadata.?annotations[?'pod.boostport.com/vault-on-change'].orValue('') == 'restart-containers'
+  - name: containers
+    expression: object.spec.initContainers + object.spec.containers
+  # POD_OBJECTS has a section for each container.
+  - name: sections
+    expression: |-
+      ('\n' + variables.containers.filter(c, c.name == 'vault-init')[0].env.map(e, e.name == 'POD_OBJECTS', e.value).join(''))
+        .split('\ncontainer ').transformMapEntry(i, text, {text.split('\n')[0]: text.split('\n').map(line, line.split(' '))})
+  # Each variable without a source has the index of its container, and its own.
+  - name: positions
+    expression: |-
+      variables.containers.transformList(i, c, c.?env.orValue([]).transformList(j, e,
+        has(e.valueFrom) && size(dyn(e.valueFrom)) == 0, string(i) + ' ' + string(j)).join(',')
+      ).join(',').findAll('[^,]+').map(pair, pair.split(' ').map(number, int(number)))
+  # A second definition follows a key of a Secret or ConfigMap. Its number comes from POD_OBJECTS, and not from its
+  # position, because a webhook may have added variables.
+  - name: emptied
+    expression: |-
+      variables.positions.map(at, [variables.containers[at[0]]].map(c, {
+        'container': string(c.name),
+        'name': string(c.env[at[1]].name),
+        'path': (at[0] < size(object.spec.initContainers)
+          ? '/spec/initContainers/' + string(at[0])
+          : '/spec/containers/' + string(at[0] - size(object.spec.initContainers))) + '/env/' + string(at[1]),
+        'key': at[1] == 0 || c.env[at[1] - 1].name != c.env[at[1]].name ? string(c.env[at[1]].name) :
+          [c.env[at[1] - 1].valueFrom].map(from, [from.?secretKeyRef.or(from.?configMapKeyRef).value()].map(ref,
+            'VAULT_KEY_' + variables.sections[c.name].filter(words, size(words) == 5 && words[2] == 'key' &&
+              words[0] == (has(from.secretKeyRef) ? 'secret/' : 'configmap/') + ref.name && words[4] == ref.key)[0][3]
+          )[0])[0]
+      })[0])
