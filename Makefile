@@ -62,7 +62,8 @@ test-newer: ## after `make test` on an older Kubernetes: the cases that need a n
 	@scripts/test --newer
 
 .PHONY: test-changed
-test-changed: ci ## `make ci`, and the longer checks that the changes since BASE (origin/main) need
+test-changed: ## `make ci`, unless only pages have changed, and the longer checks that the changes since BASE (origin/main) need
+	@[[ -n $$(scripts/changed-targets --pages $(BASE)) && -z $$(scripts/changed-targets --code $(BASE)) ]] || $(MAKE) ci
 	@targets=$$(scripts/changed-targets $(BASE)) && echo "The changes also need:" $${targets:-nothing} && \
 		{ [[ -z $$targets ]] || $(MAKE) --keep-going $$targets; }
 
@@ -79,8 +80,10 @@ lint: ## format, clippy, licences and bans, scripts, workflows, and the manual's
 check: lint rustdoc ## `make lint` and `make rustdoc`
 
 .PHONY: deny
-deny: ## licences, bans and sources of all dependencies
+deny: ## licences, bans and sources of all dependencies, and advisories if their database can be fetched
 	@scripts/tool cargo-deny --workspace --log-level error check bans licenses sources
+	@if timeout 120 scripts/tool cargo-deny fetch db &>/dev/null; then scripts/tool cargo-deny --workspace --log-level error check advisories; \
+		else echo "The advisories are not checked, because their database cannot be fetched."; fi
 
 .PHONY: fmt
 fmt: ## formats the code
@@ -112,7 +115,7 @@ test-slow: ## the next three parts, side by side where they can be
 
 # The parts of `make test-all`. tests/changed-paths.tsv says which change needs which.
 
-.PHONY: test-slow-cases test-faults test-scripts rustdoc
+.PHONY: test-slow-cases test-faults test-scripts test-pages rustdoc
 test-slow-cases: ## whole installation guides, rolling updates, outages, expiring leases
 	@scripts/test --slow-cases
 
@@ -121,6 +124,9 @@ test-faults: ## three replicas, sidecars and three nodes of Vault under faults, 
 
 test-scripts: prerequisites ## our scripts
 	@tests/scripts/run
+
+test-pages: docs ## the tests that read the pages which have changed since BASE
+	@scripts/test --pages $$(scripts/changed-targets --pages $(BASE))
 
 rustdoc: ## the documentation of the crates builds without a warning
 	@scripts/prerequisites --compilers
@@ -133,13 +139,14 @@ test-updates: ## pods see the same as with the last release, and each release up
 test-seeds: ## 200 more seeds of the simulation
 test-seeded-bugs: ## the simulation and the models of `keep` and of restarts find each seeded bug
 test-install: ## `cargo install --git`
+test-certificates: ## Java and nginx talk mutual TLS through a renewal and a new root CA
 test-arm64: ## the arm64 init container, in an emulator
 test-images: ## builds the images, and tests their init container
 test-nix: ## the flake's checks, and a second build with the same digests
 test-registry: ## pushes the images and the chart to a registry, and signs them
 test-release: ## a release has the same images
 test-apps: ## `nix run .#demo`, and `nix run .#e2e` with the cases of `make kind-smoke`
-REST := demo old-servers old-label updates seeds seeded-bugs install arm64 images nix registry release apps
+REST := demo old-servers old-label updates seeds seeded-bugs install certificates arm64 images nix registry release apps
 .PHONY: $(REST:%=test-%)
 $(REST:%=test-%):
 	@scripts/test-rest $(@:test-%=%)
@@ -169,6 +176,14 @@ gitops: ## real Flux installs the recipe, two applications and a patched chart f
 .PHONY: migrations
 migrations: ## moves workloads away from vault-k8s and Vault Secrets Operator, and measures both: PEERS=DIRECTORY
 	@tests/migrations/run "$(or $(PEERS),$(error name the directory with the programs of the peers: make migrations PEERS=DIRECTORY))"
+
+.PHONY: argo
+argo: export KV_ARGO := $(PEERS)
+argo: ## the real Argo CD, Argo Rollouts and Argo Workflows: PEERS=DIRECTORY
+	@: $(if $(PEERS),,$(error name the directory with the programs of Argo: make argo PEERS=DIRECTORY))
+	@scripts/apt-install redis-server:redis-server
+	@scripts/ready
+	@scripts/suite manifests $(or $(ARGS),argo_)
 
 .PHONY: soak
 soak: ready ## the fault suite for HOURS (1 unless given): simulated seeds, then faults on real servers, in turn

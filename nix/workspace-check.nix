@@ -11,7 +11,7 @@ pkgs.rustPlatform.buildRustPackage {
   src = import ./source.nix {
     withTests = true;
     paths = [
-      ".cargo"
+      ".cargo/config.toml"
       "Cargo.lock"
       "Cargo.toml"
       "benches"
@@ -47,7 +47,7 @@ pkgs.rustPlatform.buildRustPackage {
     export RUSTFLAGS='--cfg tokio_unstable'
     cargo fmt --all --check
     cargo clippy --locked --offline --workspace --all-targets -- -D warnings
-    cargo test --locked --offline --workspace --lib --bins
+    cargo test --locked --offline --workspace --lib --bins -- --include-ignored --skip=model_finds_each_bug
   '';
   installPhase = "echo 'format, lints and unit tests' > $out";
   dontFixup = true;

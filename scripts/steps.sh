@@ -34,9 +34,12 @@ step() {
     # As a job, because bash would ignore `set -e` in a function that is called before `||`.
     "${@:2}" >"$LOGS/$1.log" 2>&1 &
     wait $! || code=$?
+    awk -f scripts/has-tested.awk "$LOGS/$1.log" || code=1
     printf '%s\t%s\t%s\n' "$1" "$code" $((SECONDS - begin)) >>"$RESULTS"
     if ((code == 0)); then echo "$1: ok"; else echo "$1: FAILED"; fi
 }
+
+wait_for_steps() { wait "${groups[@]}" || true; }
 
 has_passed() {
     grep -q "^$1"$'\t0\t' "$RESULTS"
@@ -60,7 +63,7 @@ summary() {
         awk '/^---- .* ----$/ { left = 30 } left-- > 0' "$LOGS/$name.log" | cut -c1-400
         tail -n 30 "$LOGS/$name.log" | cut -c1-400
     done <"$RESULTS"
-    printf '\n%-18s %7s %7s %8s %7s\n' '' passed failed ignored time
+    printf '\n%-20.20s %7s %7s %8s %7s\n' '' passed failed ignored time
     while read -r name code seconds; do
         read -r passed failed ignored < <(counts "$LOGS/$name.log")
         result=
@@ -68,12 +71,12 @@ summary() {
         # A step without cases, or one that broke off, counts as one case.
         ((code != 0 || passed + ignored > 0)) || passed=1
         ((code == 0 || failed > 0)) || failed=1
-        printf '%-18s %7d %7d %8d %4d:%02d%s\n' "$name" "$passed" "$failed" "$ignored" $((seconds / 60)) $((seconds % 60)) "$result"
+        printf '%-20.20s %7d %7d %8d %4d:%02d%s\n' "$name" "$passed" "$failed" "$ignored" $((seconds / 60)) $((seconds % 60)) "$result"
         all_passed=$((all_passed + passed)) all_failed=$((all_failed + failed))
     done <"$RESULTS"
     cat "$LOGS"/*.log | sed -n 's/.* ignored, needs //p' | sort | uniq -c | sed -E 's/^ *([0-9]+) /ignored: \1, which would need /'
     cat "$LOGS"/*.log | grep -ao 'LEFT OUT: .*' | sort -u || true
     printf '\n%s\nThis took %d:%02d. The logs are in %s.\n' "$1" $((SECONDS / 60)) $((SECONDS % 60)) "$LOGS"
     echo "$all_passed passed, $all_failed failed"
-    ((all_failed == 0))
+    ((all_failed == 0 && all_passed > 0))
 }

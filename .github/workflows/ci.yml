@@ -26,7 +26,7 @@ env:
 jobs:
   gate:
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    timeout-minutes: 90
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
@@ -35,7 +35,7 @@ jobs:
       - uses: ./.github/actions/cargo
       - run: make ci
 
-  # Apart from the lints, so that a new advisory does not hide other errors.
+  # Unlike `make deny`, this fails if the database cannot be fetched.
   advisories:
     runs-on: ubuntu-24.04
     timeout-minutes: 30

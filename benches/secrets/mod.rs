@@ -46,6 +46,7 @@ pub(crate) async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Re
     report.note(format!("secrets: {few_time:.1} ms for {FEW} references, {many_time:.1} ms for {MANY}"));
 
     measure_texts(&mut runs, sizes, report).await?;
+    measure_keystore(&mut runs, sizes, report).await?;
 
     let (requests, for_token) = audited(rig, Box::pin(runs.init_container(COMPARED))).await?;
     report.row("secrets_vault_requests", requests as f64, "", Target::AtMost(REQUESTS as f64), "-");
@@ -57,6 +58,19 @@ pub(crate) async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Re
          {agent_requests} requests; not counted are requests below auth/, {for_token} with our token"
     ));
     controller.stop().await
+}
+
+async fn measure_keystore(runs: &mut Runs<'_>, sizes: &Sizes, report: &mut Report) -> Result<()> {
+    let with_keystore = Wanted { keystore: true, ..COMPARED };
+    let mut added = Vec::new();
+    for _ in 0..sizes.init_starts {
+        let without = runs.init_container(COMPARED).await?.until_files_ms;
+        added.push(runs.init_container(with_keystore).await?.until_files_ms - without);
+    }
+    report.row("keystore_added_p50_ms", quantile(&mut added, 0.5)?, "ms", Target::AtMost(20.0), "-");
+    let memory = runs.keep_at_rest(with_keystore).await? - runs.keep_at_rest(COMPARED).await?;
+    report.row("keystore_keep_added_mib", memory, "MiB", Target::AtMost(0.5), "-");
+    Ok(())
 }
 
 async fn measure_texts(runs: &mut Runs<'_>, sizes: &Sizes, report: &mut Report) -> Result<()> {

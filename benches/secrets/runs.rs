@@ -36,12 +36,14 @@ const ADDRESSES: u16 = 1_000;
 pub(super) struct Wanted {
     pub(super) kv: usize,
     pub(super) certificate: bool,
+    /// It has the same certificate.
+    pub(super) keystore: bool,
     /// The size of a text to resolve, or 0.
     pub(super) text_bytes: usize,
 }
 
-pub(super) const COMPARED: Wanted = Wanted { kv: FEW, certificate: true, text_bytes: 0 };
-pub(super) const NOTHING: Wanted = Wanted { kv: 0, certificate: false, text_bytes: 0 };
+pub(super) const COMPARED: Wanted = Wanted { kv: FEW, certificate: true, keystore: false, text_bytes: 0 };
+pub(super) const NOTHING: Wanted = Wanted { kv: 0, certificate: false, keystore: false, text_bytes: 0 };
 
 /// One start of an init container.
 pub(super) struct Run {
@@ -97,7 +99,8 @@ impl Wanted {
             format!("{ISSUE}?{COMMON_NAME} format=json"),
             template(&format!("{ISSUE:?} {COMMON_NAME:?}"), ".Data | toJSON"),
         );
-        kv.chain(self.certificate.then_some(certificate))
+        let keystore = ("keystore.p12".to_owned(), format!("{ISSUE}?{COMMON_NAME} format=pkcs12"), String::new());
+        kv.chain(self.certificate.then_some(certificate)).chain(self.keystore.then_some(keystore))
     }
 
     fn paths(self, directory: &Path) -> Vec<PathBuf> {
@@ -162,6 +165,14 @@ impl Runs<'_> {
         let directory = self.next_directory();
         let mut command = self.agent_command(&directory).await?;
         Started::new(command.arg("-exit-after-auth"), COMPARED, directory)?.finish().await.context("Vault Agent")
+    }
+
+    /// Returns its peak memory in MiB.
+    pub(super) async fn keep_at_rest(&mut self, wanted: Wanted) -> Result<f64> {
+        let directory = self.init_container(wanted).await?.directory;
+        let keep = self.our_command(wanted, &directory).arg("keep").spawn()?;
+        tokio::time::sleep(REST).await;
+        Ok(peak_kib(keep.id().context("keep has exited")?)? / 1_024.0)
     }
 
     /// The peak memory of `keep` and of the agent in MiB, after both have read all KV secrets and written a new value.

@@ -52,6 +52,7 @@ mod tests {
 
     /// In a time namespace, only the boot clock is ahead, as after a suspension.
     #[test]
+    #[ignore = "needs user namespaces: make test runs it"]
     fn boot_clock_counts_suspended_time() {
         if std::env::var_os("KUBERNETES_VAULT_TEST_INSIDE").is_some() {
             return assert!(Clocks::read().boot.as_secs() >= SUSPENDED_SECS);
@@ -59,7 +60,7 @@ mod tests {
         let output = std::process::Command::new("unshare")
             .args(["--user", "--map-root-user", "--time", "--fork", &format!("--boottime={SUSPENDED_SECS}")])
             .arg(std::env::current_exe().unwrap())
-            .args(["--exact", "clock::tests::boot_clock_counts_suspended_time"])
+            .args(["--ignored", "--exact", "clock::tests::boot_clock_counts_suspended_time"])
             .env("KUBERNETES_VAULT_TEST_INSIDE", "1")
             .output()
             .expect("this test needs `unshare`: install the package util-linux");

@@ -11,17 +11,17 @@ use crate::helpers::commands::{Checked, explained};
 use crate::helpers::controller::{Controller, Settings};
 use crate::helpers::fault_proxy::{Fault, FaultProxy};
 use crate::helpers::pods::{Pod, annotations, custom_pod, init_running, namespace};
-use crate::helpers::suite::{LIMIT, Suite, cases};
+use crate::helpers::suite::{LIMIT, Suite};
 
-cases! { ALL:
-    an_unbound_pod_waits_for_a_binding,
-    a_removed_binding_stops_a_waiting_pod,
-    an_emptied_file_keeps_the_old_bindings,
-    a_shared_pattern_ends_the_start,
-    approle_names_ignore_case,
-    a_namespace_grants_and_withdraws_its_approles,
-    a_mirror_pod_gets_no_secret_id,
-    check_lists_running_pods_without_a_binding,
+testbed::cases! {
+    Shared: an_unbound_pod_waits_for_a_binding,
+    Shared: a_removed_binding_stops_a_waiting_pod,
+    Shared: an_emptied_file_keeps_the_old_bindings,
+    Shared: a_shared_pattern_ends_the_start,
+    Shared: approle_names_ignore_case,
+    Shared: a_namespace_grants_and_withdraws_its_approles,
+    Shared: a_mirror_pod_gets_no_secret_id,
+    Shared: check_lists_running_pods_without_a_binding,
 }
 
 async fn an_unbound_pod_waits_for_a_binding(suite: &Suite) -> Result<()> {

@@ -14,15 +14,15 @@ use wire::proof::CALL_PORT;
 use crate::helpers::controller::{Controller, Settings};
 use crate::helpers::fault_proxy::{Fault, FaultProxy};
 use crate::helpers::pods::{Pod, namespace};
-use crate::helpers::suite::{LIMIT, Suite, cases};
+use crate::helpers::suite::{LIMIT, Suite};
 
-cases! { ALL:
-    stolen_token_fails_from_another_address,
-    calls_are_limited_to_one_a_minute,
-    a_call_gets_one_secret_id_despite_crashes,
-    a_call_beyond_the_limits_gets_retry_after,
-    a_pod_may_call_during_its_grace_period,
-    a_port_in_use_stops_the_controller,
+testbed::cases! {
+    Shared: stolen_token_fails_from_another_address,
+    Shared: calls_are_limited_to_one_a_minute,
+    Shared: a_call_gets_one_secret_id_despite_crashes,
+    Shared: a_call_beyond_the_limits_gets_retry_after,
+    Shared: a_pod_may_call_during_its_grace_period,
+    Shared: a_port_in_use_stops_the_controller,
 }
 
 /// A controller, the address of its port for calls, and a running pod.

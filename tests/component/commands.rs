@@ -10,18 +10,18 @@ use crate::helpers::commands::{Checked, DENIED, Printed, SEALED, STANDBY, explai
 use crate::helpers::controller::{Controller, program};
 use crate::helpers::fault_proxy::{Fault, FaultProxy};
 use crate::helpers::pods::{Pod, create, namespace};
-use crate::helpers::suite::{Suite, cases};
+use crate::helpers::suite::Suite;
 
-cases! { ALL:
-    check_without_findings_exits_0_and_changes_nothing,
-    check_names_each_missing_right_and_its_consequence,
-    check_explains_an_invalid_token,
-    check_distinguishes_vault_states_and_certificates,
-    check_names_the_roles_that_pods_cannot_get,
-    check_lists_all_configuration_errors_and_exits_2,
-    explain_names_the_cause_for_each_pod,
-    explain_names_missing_objects_in_vault,
-    commands_without_a_controller_exit_1_and_misuse_2,
+testbed::cases! {
+    Shared: check_without_findings_exits_0_and_changes_nothing,
+    Shared: check_names_each_missing_right_and_its_consequence,
+    Shared: check_explains_an_invalid_token,
+    Shared: check_distinguishes_vault_states_and_certificates,
+    Shared: check_names_the_roles_that_pods_cannot_get,
+    Shared: check_lists_all_configuration_errors_and_exits_2,
+    Shared: explain_names_the_cause_for_each_pod,
+    Shared: explain_names_missing_objects_in_vault,
+    Shared: commands_without_a_controller_exit_1_and_misuse_2,
 }
 
 async fn check_without_findings_exits_0_and_changes_nothing(suite: &Suite) -> Result<()> {

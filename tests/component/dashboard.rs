@@ -11,10 +11,10 @@ use url::Url;
 
 use crate::helpers::controller::Controller;
 use crate::helpers::pods::Pod;
-use crate::helpers::suite::{LIMIT, Suite, cases};
+use crate::helpers::suite::{LIMIT, Suite};
 
-cases! { ALL:
-    each_panel_of_the_dashboard_has_data,
+testbed::cases! {
+    Shared: each_panel_of_the_dashboard_has_data,
 }
 
 /// Metrics that a single replica without TLS and without an incident does not have.

@@ -9,12 +9,12 @@ use testbed::poll_until;
 
 use crate::helpers::controller::{Controller, Settings};
 use crate::helpers::pods::{Pod, namespace};
-use crate::helpers::suite::{LIMIT, Suite, cases};
+use crate::helpers::suite::{LIMIT, Suite};
 
-cases! { ALL:
-    a_rate_limit_shows_in_metrics_and_events,
-    a_busy_namespace_does_not_delay_another,
-    no_more_claims_at_the_in_flight_limit,
+testbed::cases! {
+    Shared: a_rate_limit_shows_in_metrics_and_events,
+    Shared: a_busy_namespace_does_not_delay_another,
+    Shared: no_more_claims_at_the_in_flight_limit,
 }
 
 /// Pods of one role that accept their push.

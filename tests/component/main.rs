@@ -52,8 +52,8 @@ mod vault {
 use std::process::ExitCode;
 
 use helpers::controller::with_logs;
-use helpers::suite::{Case, Suite};
-use testbed::runner::{Access, Pool, Runner};
+use helpers::suite::{Function, Suite};
+use testbed::runner::{Access as Needs, Body, Pool, Runner};
 
 /// Cases mostly wait for timers and servers.
 const CASES_AT_ONCE: usize = 12;
@@ -63,7 +63,7 @@ fn main() -> ExitCode {
     let mut runner = Runner::from_args();
     let pool = Pool::new(1, CASES_AT_ONCE, Suite::start);
     // Slow cases start first; those that run alone come last.
-    let parallel: [&[(&str, &str, Case)]; _] = [
+    let parts = [
         secrets::ALL,
         limits::ALL,
         kubernetes::ca::ALL,
@@ -83,32 +83,27 @@ fn main() -> ExitCode {
         vault::secret_ids::ALL,
         vault::tls::ALL,
         vault::tokens::ALL,
+        vault::outages::ALL,
         kubernetes::watch::ALL,
         kubernetes::events::ALL,
         kubernetes::faults::ALL,
         kubernetes::peers::ALL,
         push::start::ALL,
         bindings::ALL,
-        proofs::PARALLEL,
+        proofs::ALL,
         calls::ALL,
         secret_id_limits::ALL,
         dashboard::ALL,
-        push::outages::PARALLEL,
-        explain::outages::PARALLEL,
+        push::outages::ALL,
+        explain::outages::ALL,
     ];
-    let alone = [
-        vault::outages::ALONE,
-        push::outages::ALONE,
-        kubernetes::watch::ALONE,
-        explain::outages::ALONE,
-        proofs::ALONE,
-        check::label::ALONE,
-    ];
-    for (cases, access) in [(parallel.concat(), Access::Shared), (alone.concat(), Access::Exclusive)] {
-        for (module, function, case) in cases {
-            let name = format!("{}::{function}", module.trim_start_matches("component::").replace("::", "_"));
-            runner.add(&name, pool, access, async move |suite| with_logs(case(suite).await));
-        }
+    let mut cases = parts.concat();
+    cases.sort_by_key(|case| matches!(case.body, Body::On(Needs::Exclusive, _)));
+    for case in cases {
+        let name = format!("{}::{}", case.module.trim_start_matches("component::").replace("::", "_"), case.name);
+        runner.add_case(case, |runner, access, function| {
+            runner.add(&name, pool, access, async move |suite| with_logs(function(suite).await));
+        });
     }
     runner.run()
 }

@@ -18,18 +18,15 @@ use crate::helpers::commands::explained;
 use crate::helpers::controller::{Controller, Settings};
 use crate::helpers::fault_proxy::{Fault, FaultProxy};
 use crate::helpers::pods::{AUDIENCE, Pod, namespace};
-use crate::helpers::suite::{LIMIT, Suite, cases};
+use crate::helpers::suite::{LIMIT, Suite};
 
-cases! { PARALLEL:
-    a_binding_can_require_a_proof,
-    token_of_another_pod_is_rejected,
-    invalid_tokens_are_rejected,
-    a_proof_ends_with_its_leader,
-    a_review_decides_what_the_keys_cannot,
-}
-
-cases! { ALONE:
-    proofs_outlast_the_api_server_and_its_key,
+testbed::cases! {
+    Shared: a_binding_can_require_a_proof,
+    Shared: token_of_another_pod_is_rejected,
+    Shared: invalid_tokens_are_rejected,
+    Shared: a_proof_ends_with_its_leader,
+    Shared: a_review_decides_what_the_keys_cannot,
+    Exclusive: proofs_outlast_the_api_server_and_its_key,
 }
 
 const REQUIRED: &str = "  - {name: all, approles: ['*'], namespaces: ['*'], authenticated: true}";

@@ -7,13 +7,13 @@ use support::simulated_init_container::{Reaction, Receiver};
 use crate::helpers::bindings::Files;
 use crate::helpers::controller::{Controller, Settings};
 use crate::helpers::pods::{Pod, namespace};
-use crate::helpers::suite::{Suite, cases};
+use crate::helpers::suite::Suite;
 
-cases! { ALL:
-    secret_id_limits_reach_vault,
-    wrong_cidrs_stop_only_their_approle,
-    a_dual_stack_pod_needs_both_families,
-    limits_are_never_left_out,
+testbed::cases! {
+    Shared: secret_id_limits_reach_vault,
+    Shared: wrong_cidrs_stop_only_their_approle,
+    Shared: a_dual_stack_pod_needs_both_families,
+    Shared: limits_are_never_left_out,
 }
 
 /// A binding for all pods of `namespace` that ask for `role`.

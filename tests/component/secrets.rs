@@ -19,10 +19,10 @@ use testbed::{ControllerPolicy, KnownSecrets};
 use crate::helpers::controller::{Controller, Settings};
 use crate::helpers::fault_proxy::{Fault, FaultProxy};
 use crate::helpers::pods::{Pod, namespace};
-use crate::helpers::suite::{Suite, cases};
+use crate::helpers::suite::Suite;
 
-cases! { ALL:
-    no_output_contains_a_secret,
+testbed::cases! {
+    Shared: no_output_contains_a_secret,
 }
 
 const LEVELS: [&str; 4] = ["debug", "info", "warn", "error"];

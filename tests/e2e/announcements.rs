@@ -9,9 +9,7 @@ use support::installation::controller::sample;
 use support::installation::setup::{Plan, Setup};
 use support::installation::workload::INIT;
 
-use crate::helpers::clusters::cases;
-
-cases! {
+testbed::cases! {
     Any: an_unknown_role_gets_an_event_and_few_retries,
     Any: a_role_that_is_created_later_is_served,
     Any: a_wrong_annotation_gets_an_event_and_no_push,

@@ -16,14 +16,13 @@ use tls::Channel;
 use tokio::net::TcpStream;
 use wire::limits::PORT;
 
-use crate::helpers::clusters::cases;
 use crate::helpers::unauthorized_peers::UnauthorizedPeers;
 
 const MAP: &str = "kubernetes-vault-ca";
 
-cases! {
+testbed::cases! {
     Testbed: false_controllers_and_relays_get_nothing,
-    Testbed: both_cas_are_trusted_during_rotation,
+    #[slow] Testbed: both_cas_are_trusted_during_rotation,
     Testbed: ca_is_published_with_narrow_rights,
 }
 

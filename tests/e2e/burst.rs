@@ -11,16 +11,14 @@ use support::installation::cluster::{Cluster, eventually};
 use support::installation::setup::{Plan, Policy, Setup};
 use support::installation::workload::field;
 
-use crate::helpers::clusters::cases;
-
 const PODS: usize = 200;
 /// Parallel requests to the API server while pods are created and watched.
 const PARALLEL: usize = 25;
 /// Until all of them run.
 const STARTED: Duration = Duration::from_secs(420);
 
-cases! {
-    Any: two_hundred_pods_at_once_get_one_token_each,
+testbed::cases! {
+    #[slow] Any: two_hundred_pods_at_once_get_one_token_each,
 }
 
 async fn two_hundred_pods_at_once_get_one_token_each(cluster: Arc<Cluster>) -> Result<()> {

@@ -15,7 +15,6 @@ use support::installation::setup::{Plan, Setup};
 use testbed::KnownSecrets;
 
 use crate::helpers::audit;
-use crate::helpers::clusters::cases;
 
 /// A secret in the KV store that must not be in any log.
 const KV_CANARY: &str = "canary-7f3a9c51d0e84b62";
@@ -30,7 +29,7 @@ const SECRETS: [&str; 7] = [
     "/response/data/secret_id",
 ];
 
-cases! {
+testbed::cases! {
     Testbed: no_secret_is_in_any_log_event_metric_or_status,
 }
 

@@ -20,7 +20,6 @@ use support::installation::controller::{NAME, sample};
 use support::installation::setup::{Plan, Setup};
 use tokio::time::{Instant, sleep};
 
-use crate::helpers::clusters::cases;
 use crate::helpers::scraper::{FileCa, LIFE, PORT, Pair, SecretVolume, VaultPki, scrape};
 
 const ROTATIONS: usize = 2;
@@ -32,8 +31,8 @@ const TIME_LIMIT: Duration = LIFE.saturating_mul(4);
 const PODS_EVERY: Duration = Duration::from_secs(5);
 const SCRAPE_EVERY: Duration = Duration::from_millis(250);
 
-cases! {
-    Testbed: metrics_certificates_rotate_without_scrape_errors,
+testbed::cases! {
+    #[slow] Testbed: metrics_certificates_rotate_without_scrape_errors,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]

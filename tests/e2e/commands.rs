@@ -8,10 +8,9 @@ use support::installation::cluster::{Cluster, LIMIT, eventually};
 use support::installation::replicas::Replicas;
 use support::installation::setup::{Plan, Setup};
 
-use crate::helpers::clusters::cases;
 use crate::helpers::commands::run;
 
-cases! {
+testbed::cases! {
     Node: check_and_explain_work_in_the_controllers_pod,
     Node: every_replica_gives_the_leaders_answer,
 }

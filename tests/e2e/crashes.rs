@@ -9,17 +9,16 @@ use support::installation::controller::sample;
 use support::installation::setup::{Plan, Policy, Setup};
 use support::installation::workload::INIT;
 
-use crate::helpers::clusters::cases;
 use crate::helpers::ensured;
 
 /// Pods that are being served when the controller dies.
 const PODS: usize = 10;
 
-cases! {
+testbed::cases! {
     Any: a_killed_controller_serves_all_pods_after_restart,
     Any: a_replaced_controller_misses_no_pod,
-    Testbed: a_crash_looping_init_container_leaves_no_secret_id,
-    Testbed: a_crash_loop_with_the_go_versions_policy_is_slow,
+    #[slow] Testbed: a_crash_looping_init_container_leaves_no_secret_id,
+    #[slow] Testbed: a_crash_loop_with_the_go_versions_policy_is_slow,
 }
 
 async fn a_killed_controller_serves_all_pods_after_restart(cluster: Arc<Cluster>) -> Result<()> {

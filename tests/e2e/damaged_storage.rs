@@ -14,14 +14,12 @@ use support::installation::replicas::Replicas;
 use support::installation::setup::Plan;
 use testbed::Signal;
 
-use crate::helpers::clusters::cases;
-
 const DIRECTORY: &str = "/var/lib/damaged-storage";
 /// In the first record of RocksDB's log. More records follow it, so a crash cannot explain the damage.
 const PLACE: u64 = 20;
 
-cases! {
-    Testbed: a_replica_with_damaged_storage_does_not_start,
+testbed::cases! {
+    #[slow] Testbed: a_replica_with_damaged_storage_does_not_start,
 }
 
 async fn a_replica_with_damaged_storage_does_not_start(cluster: Arc<Cluster>) -> Result<()> {

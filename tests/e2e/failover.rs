@@ -17,8 +17,6 @@ use tokio::io::copy_bidirectional;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::timeout;
 
-use crate::helpers::clusters::cases;
-
 const GO_VERSION: &str = include_str!("../fixtures/reference/kubernetes-vault.yaml");
 /// Pods that are being served when the leader fails.
 const PODS: usize = 10;
@@ -31,9 +29,9 @@ const PARTED: Duration = Duration::from_millis(10_000);
 /// A push that starts within the lease may be answered this much later.
 const LAST_ANSWER: Duration = Duration::from_secs(2);
 
-cases! {
+testbed::cases! {
     Testbed: main_job_with_a_lost_leader,
-    Testbed: the_go_versions_manifests_survive_a_lost_leader,
+    #[slow] Testbed: the_go_versions_manifests_survive_a_lost_leader,
 }
 
 async fn main_job_with_a_lost_leader(cluster: Arc<Cluster>) -> Result<()> {

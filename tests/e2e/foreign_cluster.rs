@@ -9,12 +9,10 @@ use support::installation::cluster::Cluster;
 use tokio::process::Command;
 use tokio::time::timeout;
 
-use crate::helpers::clusters::cases;
-
 /// It refuses before it connects.
 const RUN_LIMIT: Duration = Duration::from_secs(60);
 
-cases! {
+testbed::cases! {
     Testbed: a_cluster_that_kind_up_did_not_make_is_refused,
 }
 

@@ -9,8 +9,6 @@ use support::installation::controller::{NAME, persistent_set};
 use support::installation::replicas::{Replicas, read};
 use support::installation::setup::Plan;
 
-use crate::helpers::clusters::cases;
-
 const DIRECTORY: &str = "/var/lib/full-disk";
 /// A replica takes 8 MiB, most of it reserved for its log. With less, the disk would be full too early.
 const DISK_BYTES: u64 = 32 << 20;
@@ -25,8 +23,8 @@ const SAYS: [&str; 3] = [
 /// The start that fills the disk, one that finds it full, and one that finds the remains of that one.
 const STARTS: usize = 3;
 
-cases! {
-    Testbed: a_replica_with_a_full_disk_stops_and_recovers,
+testbed::cases! {
+    #[slow] Testbed: a_replica_with_a_full_disk_stops_and_recovers,
 }
 
 async fn a_replica_with_a_full_disk_stops_and_recovers(cluster: Arc<Cluster>) -> Result<()> {

@@ -7,9 +7,7 @@ use support::installation::cluster::{Cluster, LIMIT, eventually};
 use support::installation::setup::{Plan, Setup};
 use support::installation::workload::field;
 
-use crate::helpers::clusters::cases;
-
-cases! {
+testbed::cases! {
     Any: same_named_pods_get_one_token_each,
     Any: a_recreated_pod_is_served_again,
     Node: a_pod_with_a_new_sandbox_is_served_again,

@@ -11,12 +11,10 @@ use support::installation::replicas::Replicas;
 use support::installation::setup::{Plan, Setup};
 use support::installation::workload::{APP, field};
 
-use crate::helpers::clusters::cases;
-
-cases! {
-    Node: keep_replaces_token_before_max_ttl,
+testbed::cases! {
+    #[gate] Node: keep_replaces_token_before_max_ttl,
     Any: keep_revokes_token_at_the_end,
-    Any: a_pod_that_no_push_reaches_calls,
+    #[slow] Any: a_pod_that_no_push_reaches_calls,
     Kind: restart_all_containers_brings_a_new_token,
 }
 

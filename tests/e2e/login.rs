@@ -14,7 +14,6 @@ use support::installation::cluster::{Cluster, LIMIT, eventually};
 use support::installation::controller::sample;
 use support::installation::setup::{Plan, Setup, controller_policy, controller_token};
 
-use crate::helpers::clusters::cases;
 use crate::helpers::ensured;
 use crate::helpers::plans::with_token_file;
 
@@ -29,10 +28,10 @@ const MAX_TTL: &str = "20s";
 const FILE_NOTICED: Duration = Duration::from_secs(20);
 const NAME: &str = "kubernetes-vault";
 
-cases! {
-    Any: a_token_with_a_short_period_is_renewed,
-    Testbed: a_changed_token_file_is_read_again,
-    Testbed: a_service_account_logs_in_and_again,
+testbed::cases! {
+    #[slow] Any: a_token_with_a_short_period_is_renewed,
+    #[slow] Testbed: a_changed_token_file_is_read_again,
+    #[slow] Testbed: a_service_account_logs_in_and_again,
 }
 
 async fn a_token_with_a_short_period_is_renewed(cluster: Arc<Cluster>) -> Result<()> {

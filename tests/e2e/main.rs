@@ -36,7 +36,7 @@ mod two_clusters;
 
 use std::process::ExitCode;
 
-use helpers::clusters::{Named, Pools};
+use helpers::clusters::{Function, Named, On as Needs, Pools};
 use support::installation::cluster::Place;
 use testbed::runner::{Access, Runner};
 
@@ -53,11 +53,15 @@ fn main() -> ExitCode {
     }
     let (mut runner, pools) = (Runner::from_args(), Pools::new(place));
     let (shared, exclusive) = (beside_each_other(), one_by_one());
-    let known = |name: &&str| shared.iter().chain(&exclusive).any(|(case, ..)| case == name);
+    let known = |name: &&str| shared.iter().chain(&exclusive).any(|case| case.name == *name);
     assert!(kind::SMOKE.iter().all(known), "kind::SMOKE names a case that does not exist");
     for (cases, access) in [(shared, Access::Shared), (exclusive, Access::Exclusive)] {
-        for case in cases.into_iter().filter(|(name, on, _)| place != Place::Kind || kind::is_for_shape(name, *on)) {
-            pools.add(&mut runner, case, access);
+        for case in cases {
+            runner.add_case(case, |runner, on, function| {
+                if place != Place::Kind || kind::is_for_shape(case.name, on) {
+                    pools.add(runner, case.name, on, function, access);
+                }
+            });
         }
     }
     if place == Place::Kind && !runner.has_cases() {

@@ -13,15 +13,14 @@ use support::installation::setup::Plan;
 use support::pages::block;
 use testbed::Signal;
 
-use crate::helpers::clusters::cases;
 use crate::helpers::plans::with_token_file;
 
-cases! {
-    Node: one_replica_grows_to_three_and_shrinks_to_one,
-    Testbed: replicas_with_volumes_can_leave_when_scaled_down,
-    Testbed: lost_storage_is_replaced_from_other_replicas,
-    Testbed: recover_restores_a_cluster_that_lost_two_volumes,
-    Testbed: replicas_without_a_shared_secret_name_the_remedy,
+testbed::cases! {
+    #[slow] Node: one_replica_grows_to_three_and_shrinks_to_one,
+    #[slow] Testbed: replicas_with_volumes_can_leave_when_scaled_down,
+    #[slow] Testbed: lost_storage_is_replaced_from_other_replicas,
+    #[slow] Testbed: recover_restores_a_cluster_that_lost_two_volumes,
+    #[slow] Testbed: replicas_without_a_shared_secret_name_the_remedy,
 }
 
 async fn one_replica_grows_to_three_and_shrinks_to_one(cluster: Arc<Cluster>) -> Result<()> {

@@ -7,9 +7,7 @@ use support::installation::cluster::Cluster;
 use support::installation::setup::{Plan, Policy, Setup};
 use support::installation::workload::field;
 
-use crate::helpers::clusters::cases;
-
-cases! {
+testbed::cases! {
     Any: a_pod_holds_a_token_that_reads_a_secret,
     Any: main_job_in_three_modes,
     Any: another_mount_of_approle_is_served,

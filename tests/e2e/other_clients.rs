@@ -13,16 +13,15 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
-use crate::helpers::clusters::cases;
 use crate::helpers::unauthorized_peers::{CLOSE_LIMIT, UnauthorizedPeers};
 
 const PORTS: [(u16, Channel); 2] = [(45_678, Channel::Gossip), (45_679, Channel::Raft)];
 /// The client may receive a TLS alert of at most this size.
 const ALERT: usize = 64;
 
-cases! {
-    Testbed: the_peers_ports_reject_other_clients,
-    Testbed: a_replica_with_another_token_does_not_join,
+testbed::cases! {
+    #[slow] Testbed: the_peers_ports_reject_other_clients,
+    #[slow] Testbed: a_replica_with_another_token_does_not_join,
 }
 
 async fn the_peers_ports_reject_other_clients(cluster: Arc<Cluster>) -> Result<()> {

@@ -12,18 +12,16 @@ use support::installation::cluster::{Cluster, LIMIT};
 use support::installation::setup::{Plan, Setup};
 use support::installation::workload::field;
 
-use crate::helpers::clusters::cases;
-
 /// The length of the outage under test, not a timeout.
 const SEALED: Duration = Duration::from_secs(20);
 /// The controller gives a request to Vault ten seconds.
 const TIMEOUT_REPORTED: Duration = Duration::from_secs(15);
 
-cases! {
-    Breakable: main_job_begins_in_a_quiet_cluster,
-    Breakable: pods_wait_while_vault_is_sealed,
-    Breakable: pods_wait_while_vault_does_not_answer,
-    Breakable: a_ca_bundle_reaches_the_pod_and_verifies_vault,
+testbed::cases! {
+    #[slow] Breakable: main_job_begins_in_a_quiet_cluster,
+    #[gate] Breakable: pods_wait_while_vault_is_sealed,
+    #[slow] Breakable: pods_wait_while_vault_does_not_answer,
+    #[slow] Breakable: a_ca_bundle_reaches_the_pod_and_verifies_vault,
 }
 
 /// Before Kubernetes 1.31, the API server's cache of pods stays behind etcd while no pod changes. The watch runs outside

@@ -17,7 +17,6 @@ use testbed::Signal;
 use tokio::process::{Child, Command};
 use tokio::time::Instant;
 
-use crate::helpers::clusters::cases;
 use crate::helpers::scraper::{FileCa, LIFE, PORT, Pair, SecretVolume, VaultPki, scrape};
 
 const ROTATIONS: usize = 3;
@@ -28,9 +27,9 @@ const PROMETHEUS: &str = "127.0.0.1:19090";
 /// A peer certificate from files may have this DNS name instead of the URI.
 const SERVICE: &str = "kubernetes-vault.peers-files-system.svc";
 
-cases! {
-    Testbed: peers_renew_certificates_from_vault,
-    Testbed: peers_reload_certificates_and_cas_from_files,
+testbed::cases! {
+    #[slow] Testbed: peers_renew_certificates_from_vault,
+    #[slow] Testbed: peers_reload_certificates_and_cas_from_files,
 }
 
 async fn peers_renew_certificates_from_vault(cluster: Arc<Cluster>) -> Result<()> {

@@ -14,7 +14,6 @@ use support::installation::replicas::Replicas;
 use support::installation::setup::{Plan, Setup};
 use support::installation::workload::{INIT, Workload};
 
-use crate::helpers::clusters::cases;
 use crate::helpers::ensured;
 
 /// Between two new pods. All replicas are replaced within three seconds.
@@ -27,10 +26,10 @@ const LONGEST_WAIT: Duration = Duration::from_secs(8);
 /// The same with real containers, which take seconds to start on two cores.
 const LONGEST_WAIT_KUBELETS: Duration = Duration::from_secs(15);
 
-cases! {
-    Node: a_rolling_update_does_not_delay_pods,
-    Testbed: a_rolling_update_with_volumes_keeps_all_voters,
-    Node: a_surging_deployment_does_not_delay_pods,
+testbed::cases! {
+    #[slow] Node: a_rolling_update_does_not_delay_pods,
+    #[slow] Testbed: a_rolling_update_with_volumes_keeps_all_voters,
+    #[slow] Node: a_surging_deployment_does_not_delay_pods,
 }
 
 async fn a_rolling_update_does_not_delay_pods(cluster: Arc<Cluster>) -> Result<()> {

@@ -7,9 +7,7 @@ use support::installation::cluster::{Cluster, LIMIT, eventually};
 use support::installation::controller::Rbac;
 use support::installation::setup::{Plan, Setup};
 
-use crate::helpers::clusters::cases;
-
-cases! {
+testbed::cases! {
     Any: a_regular_expression_selects_namespaces,
     Any: a_plain_namespace_needs_a_role_only,
     Any: missing_event_rights_cause_one_warning,

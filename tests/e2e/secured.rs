@@ -14,7 +14,6 @@ use support::pages::block;
 use support::paths::repository;
 use tokio::process::Command;
 
-use crate::helpers::clusters::cases;
 use crate::helpers::plans::{EXTERNAL_CA, EXTERNAL_CA_SCRIPT, configured};
 use crate::helpers::scraper::{Pair, SecretVolume, VaultPki, scrape};
 
@@ -22,9 +21,9 @@ const PAGE: &str = "docs/certificates.md";
 const PRODUCTION: &str = include_str!("../../deploy/production/configmap.yaml");
 const PKI_POLICY: &str = include_str!("../../deploy/vault/pki.hcl");
 
-cases! {
-    Breakable: the_example_with_an_external_ca_works,
-    Breakable: the_example_with_vault_as_the_ca_works,
+testbed::cases! {
+    #[slow] Breakable: the_example_with_an_external_ca_works,
+    #[slow] Breakable: the_example_with_vault_as_the_ca_works,
 }
 
 async fn the_example_with_an_external_ca_works(cluster: Arc<Cluster>) -> Result<()> {

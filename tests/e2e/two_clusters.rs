@@ -12,7 +12,6 @@ use support::installation::replicas::{Replicas, read};
 use support::installation::setup::Plan;
 use testbed::Signal;
 
-use crate::helpers::clusters::cases;
 use crate::helpers::ensured;
 
 /// The label that the service selects pods by, also set on the separate pod.
@@ -25,8 +24,8 @@ const NEWCOMER: &str = "kubernetes-vault-3";
 /// The log messages of members and of a new replica.
 const SEVERAL: &str = "several clusters are behind this service";
 
-cases! {
-    Testbed: two_clusters_behind_one_service_stay_apart,
+testbed::cases! {
+    #[slow] Testbed: two_clusters_behind_one_service_stay_apart,
 }
 
 async fn two_clusters_behind_one_service_stay_apart(cluster: Arc<Cluster>) -> Result<()> {

@@ -9,7 +9,7 @@ use support::installation::controller::documents;
 use testbed::{Testbed, poll_until};
 
 use crate::helpers::LIMIT;
-use crate::helpers::clusters::{DOCUMENTED, cases, deploy, file, printed};
+use crate::helpers::clusters::{DOCUMENTED, deploy, file, printed};
 
 /// The Prometheus operator's kinds, as far as the manifests use them.
 const KINDS: &str = include_str!("helpers/operator-kinds.yaml");
@@ -17,9 +17,9 @@ const RESTRICTED: &str = "pod-security.kubernetes.io/enforce=restricted";
 /// Namespaces of the profiles, in addition to those that their manifests create.
 const NAMESPACES: [&str; 2] = ["default", "team-a"];
 
-cases! {
-    ApiServer: every_profile_applies_strictly_and_unchanged_twice = twice,
-    ApiServer: our_pods_pass_the_restricted_profile = restricted,
+testbed::cases! {
+    #[slow] ApiServer: every_profile_applies_strictly_and_unchanged_twice = twice,
+    #[slow] ApiServer: our_pods_pass_the_restricted_profile = restricted,
     ApiServer: a_field_that_does_not_exist_is_refused = strict,
 }
 

@@ -8,10 +8,10 @@ use config::reference::KEYS;
 use serde_json::{Value, json};
 use support::installation::controller::documents;
 
-use crate::helpers::clusters::{cases, printed};
+use crate::helpers::clusters::printed;
 use crate::helpers::helm::{EXTERNAL_CA, MONITORING, PRODUCTION, chart, helm, rendered, stateful_set, template};
 
-cases! {
+testbed::cases! {
     NoServer: the_chart_makes_the_printed_objects = same_objects,
     NoServer: bad_values_get_one_clear_line = bad_values,
     NoServer: the_chart_keeps_what_kubernetes_cannot_change = unchangeable,

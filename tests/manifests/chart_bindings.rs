@@ -7,10 +7,9 @@ use domain::ids::RoleName;
 use serde_json::{Value, json};
 use testbed::Testbed;
 
-use crate::helpers::clusters::cases;
 use crate::helpers::helm::{PRODUCTION, chart, done, helm_in, rendered, template};
 
-cases! {
+testbed::cases! {
     NoServer: the_chart_mounts_the_bindings = bindings,
     NoServer: only_bindings_that_read_namespaces_get_the_right = namespace_rights,
     NoServer: required_bindings_refuse_all_pods_when_empty = required,

@@ -5,13 +5,13 @@ use anyhow::{Result, bail, ensure};
 use testbed::{Testbed, poll_until};
 
 use crate::helpers::LIMIT;
-use crate::helpers::clusters::{cases, deploy};
+use crate::helpers::clusters::deploy;
 use crate::helpers::helm::{done, helm_in};
 
 /// Other cases leave the usual one in the shared control plane.
 const CLASS: &str = "of-the-first";
 
-cases! {
+testbed::cases! {
     ApiServer: the_chart_takes_over_a_running_stateful_set = taken_over,
     ApiServer: an_interrupted_upgrade_and_a_reinstall_keep_the_secret = interrupted,
     ApiServer: a_second_release_names_the_first_and_the_remedy = two_releases,

@@ -6,16 +6,16 @@ use testbed::Testbed;
 
 use crate::chart::ensure_refused;
 use crate::chart_values::{configuration, object, objects};
-use crate::helpers::clusters::{cases, file};
+use crate::helpers::clusters::file;
 use crate::helpers::helm::{MONITORING, PRODUCTION, done};
 use crate::helpers::pages::steps;
 use crate::helpers::shell::Shell;
 
-cases! {
+testbed::cases! {
     ApiServer: the_service_monitor_takes_scrape_options = scrape_options,
     NoServer: alerts_can_be_disabled_labelled_and_linked = alerts,
     NoServer: the_service_monitor_uses_cert_managers_secret = scraper_secret,
-    Cluster: vault_signs_what_cert_manager_would_request = signed,
+    #[gate] Cluster: vault_signs_what_cert_manager_would_request = signed,
     NoServer: bad_monitoring_values_get_one_clear_line = bad_values,
 }
 

@@ -7,10 +7,10 @@ use testbed::Testbed;
 
 use crate::chart::{SECRET, ensure_refused};
 use crate::chart_values::{object, objects};
-use crate::helpers::clusters::{cases, file};
+use crate::helpers::clusters::file;
 use crate::helpers::helm::{done, helm};
 
-cases! {
+testbed::cases! {
     NoServer: annotations_reach_only_their_own_object = annotations,
     NoServer: the_secrets_keys_can_have_other_names = secret_keys,
     ApiServer: extra_objects_come_and_go_with_the_release = extra_objects,

@@ -3,10 +3,9 @@
 use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
 
-use crate::helpers::clusters::cases;
 use crate::helpers::helm::{EXTERNAL_CA, MONITORING, PRODUCTION, rendered, stateful_set};
 
-cases! {
+testbed::cases! {
     NoServer: secured_profiles_accept_calls = calls,
     NoServer: another_mount_replaces_pki_everywhere = mount,
     NoServer: labels_of_the_ca_reach_the_configuration = ca_labels,

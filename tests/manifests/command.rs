@@ -2,9 +2,9 @@
 
 use anyhow::{Result, ensure};
 
-use crate::helpers::clusters::{cases, printed, run};
+use crate::helpers::clusters::{printed, run};
 
-cases! {
+testbed::cases! {
     NoServer: contradicting_flags_exit_2_with_one_line = contradictions,
     NoServer: files_of_others_are_not_overwritten = not_ours,
 }

@@ -6,10 +6,10 @@ use support::installation::controller::documents;
 use support::pages::block;
 use testbed::Testbed;
 
-use crate::helpers::clusters::{cases, deploy};
+use crate::helpers::clusters::deploy;
 use crate::injection::Release;
 
-cases! {
+testbed::cases! {
     ApiServer: the_component_makes_the_policys_pods = same_pods,
     ApiServer: the_component_completes_pods_with_vault_role = with_role,
     ApiServer: the_component_changes_only_labelled_templates = kinds,

@@ -9,7 +9,7 @@ use kube::{Api, ResourceExt as _};
 use testbed::{Testbed, poll_until};
 
 use crate::helpers::LIMIT;
-use crate::helpers::clusters::{IN_VAULT, cases};
+use crate::helpers::clusters::IN_VAULT;
 use crate::helpers::pages::{INSTALLATION, other_steps, page, printed_commands, steps};
 use crate::helpers::shell::Shell;
 use crate::{chart_pods, documented_pod};
@@ -27,13 +27,13 @@ pub(crate) const REMOVE_MANIFESTS: [&str; 3] = ["before-removal", "remove-manife
 pub(crate) const KINDS: &str = "all,configmap,secret,serviceaccount,role,rolebinding,networkpolicy,poddisruptionbudget,\
                                 clusterrole,clusterrolebinding,priorityclass";
 
-cases! {
+testbed::cases! {
     Cluster: the_readme_installs_and_uninstalls_everything = readme,
-    Cluster: the_trial_without_the_label_installs_and_uninstalls = trial,
-    Cluster: printed_commands_replace_quick_start_by_production = printed,
-    Cluster: uninstall_without_a_token_revokes_no_token = no_token,
-    Cluster: a_pod_shows_why_its_controller_ended = ended,
-    Cluster: one_replica_works_without_pods_behind_its_service = lone_service,
+    #[slow] Cluster: the_trial_without_the_label_installs_and_uninstalls = trial,
+    #[slow] Cluster: printed_commands_replace_quick_start_by_production = printed,
+    #[slow] Cluster: uninstall_without_a_token_revokes_no_token = no_token,
+    #[slow] Cluster: a_pod_shows_why_its_controller_ended = ended,
+    #[slow] Cluster: one_replica_works_without_pods_behind_its_service = lone_service,
 }
 
 /// Runs `commands` and then cleans up Vault, in a shell that has the guide's variables. Checks that nothing is left,

@@ -4,13 +4,13 @@ use anyhow::{Context as _, Result, ensure};
 use testbed::Testbed;
 
 use crate::documented_commands::{REMOVE_MANIFESTS, REMOVE_RELEASE, WAIT, uninstall};
-use crate::helpers::clusters::{cases, file};
+use crate::helpers::clusters::file;
 use crate::helpers::pages::{MONITORING, OTHER, other_steps, replaced, shows, steps};
 use crate::helpers::shell::Shell;
 
-cases! {
-    Cluster: the_helm_guide_installs_scales_and_uninstalls = helm,
-    Cluster: the_kustomize_guide_installs_and_uninstalls = kustomize,
+testbed::cases! {
+    #[slow] Cluster: the_helm_guide_installs_scales_and_uninstalls = helm,
+    #[slow] Cluster: the_kustomize_guide_installs_and_uninstalls = kustomize,
 }
 
 /// Installs with the commands of the marker `tool`, and returns the output.

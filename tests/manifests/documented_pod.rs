@@ -6,11 +6,11 @@ use support::pages::block;
 use testbed::{Testbed, poll_until};
 
 use crate::helpers::LIMIT;
-use crate::helpers::clusters::{cases, file};
+use crate::helpers::clusters::file;
 use crate::helpers::pages::{OTHER, page};
 use crate::helpers::shell::Shell;
 
-cases! {
+testbed::cases! {
     NoServer: the_readme_shows_the_pod_that_it_applies = readme_pod,
     NoServer: tutorials_show_the_manifests_that_they_apply = tutorial_manifests,
 }

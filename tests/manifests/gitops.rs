@@ -13,7 +13,7 @@ use testbed::{Testbed, poll_until};
 
 use crate::documented_commands::{KINDS, as_variable};
 use crate::helpers::LIMIT;
-use crate::helpers::clusters::{IN_VAULT, cases, file};
+use crate::helpers::clusters::{IN_VAULT, file};
 use crate::helpers::pages::{APPLICATIONS, INSTALLATION, RECOVERY, replaced, steps};
 use crate::helpers::shell::Shell;
 
@@ -24,16 +24,16 @@ const VALIDATION: &str = "kubernetes-vault-kubernetes-vault-validation";
 const POLICY_KINDS: &str =
     "mutatingadmissionpolicy,mutatingadmissionpolicybinding,validatingadmissionpolicy,validatingadmissionpolicybinding";
 
-cases! {
-    Cluster: gitops_guide_installs_serves_and_uninstalls = guide,
-    Cluster: gitops_login_is_bound_and_follows_the_keys = login::bound,
+testbed::cases! {
+    #[slow] Cluster: gitops_guide_installs_serves_and_uninstalls = guide,
+    #[slow] Cluster: gitops_login_is_bound_and_follows_the_keys = login::bound,
     NoServer: gitops_keys_are_converted_like_openssl_does = keys::converted,
-    Cluster: gitops_application_gets_only_its_own_paths = applications::added,
+    #[gate] Cluster: gitops_application_gets_only_its_own_paths = applications::added,
     Cluster: gitops_scripts_stop_before_they_change_vault = applications::refused,
-    Cluster: gitops_application_is_restored_and_removed = lifecycle::restored_and_removed,
-    Cluster: gitops_scripts_are_ready_only_if_checked = lifecycle::checked,
-    Cluster: gitops_no_namespace_reaches_other_secrets = lifecycle::reserved_names,
-    Cluster: gitops_terraform_creates_what_the_scripts_do = terraform::same,
+    #[slow] Cluster: gitops_application_is_restored_and_removed = lifecycle::restored_and_removed,
+    #[slow] Cluster: gitops_scripts_are_ready_only_if_checked = lifecycle::checked,
+    #[slow] Cluster: gitops_no_namespace_reaches_other_secrets = lifecycle::reserved_names,
+    #[slow] Cluster: gitops_terraform_creates_what_the_scripts_do = terraform::same,
 }
 
 /// A shell with the page's variables.

@@ -10,7 +10,6 @@ use testbed::{Testbed, poll_until};
 
 use crate::documented_commands::{PKI, READ, REMOVE_MANIFESTS, uninstall};
 use crate::helpers::LIMIT;
-use crate::helpers::clusters::cases;
 use crate::helpers::pages::{other_steps, replaced};
 use crate::helpers::shell::Shell;
 
@@ -24,8 +23,8 @@ const OWN: &str = "-f kubernetes-vault.yaml";
 /// By default Vault locks a role after this many failed logins.
 const LOCKS_A_ROLE: usize = 5;
 
-cases! {
-    Cluster: install_page_brings_secrets_to_pods_in_each_mode = production,
+testbed::cases! {
+    #[slow] Cluster: install_page_brings_secrets_to_pods_in_each_mode = production,
 }
 
 async fn production(bed: &Testbed) -> Result<()> {

@@ -4,6 +4,8 @@
 //! Each case declares which servers it needs: see `helpers/clusters.rs`.
 
 mod apply;
+mod argo;
+mod certificates;
 mod chart;
 mod chart_bindings;
 mod chart_install;
@@ -35,7 +37,7 @@ mod vault_faults;
 
 use std::process::ExitCode;
 
-use helpers::clusters::{self, Case};
+use helpers::clusters::{self, Function, Needs};
 use testbed::runner::{Access, Pool, Runner};
 
 /// One keeps a core busy with kubectl and Helm.
@@ -54,7 +56,9 @@ fn main() -> ExitCode {
     testbed::enter();
     let mut runner = Runner::from_args();
     let api_servers = Pool::new(API_SERVERS, 1, clusters::start_api_server);
-    let with_nodes = Pool::new(CLUSTERS, 1, clusters::start_cluster);
+    let with_nodes = Pool::new(CLUSTERS, 1, async || clusters::with_nodes()?.start().await);
+    let with_java = Pool::new(1, 1, certificates::start_cluster);
+    let with_argo = Pool::new(1, 1, argo::start_cluster);
     let parts = [
         rotation::ALL,
         vault_faults::ALL,
@@ -82,25 +86,25 @@ fn main() -> ExitCode {
         component::ALL,
         injection::ALL,
         upgrade::ALL,
+        certificates::ALL,
+        argo::ALL,
     ];
-    for (name, case) in parts.concat() {
-        match case {
-            Case::NoServer(case) => runner.add_without_servers(name, case),
-            Case::ApiServer(case) => runner.add(name, api_servers, Access::Exclusive, case),
-            Case::Cluster(case) => runner.add(name, with_nodes, Access::Exclusive, async move |bed| {
+    for case in parts.concat() {
+        runner.add_case(case, |runner, needs, function| {
+            if let Some(remedy) = needs.missing() {
+                return runner.add_ignored(case.name, remedy);
+            }
+            let pool = match needs {
+                Needs::ApiServer => return runner.add(case.name, api_servers, Access::Exclusive, function),
+                Needs::Cluster | Needs::OpenBao => with_nodes,
+                Needs::Java => with_java,
+                Needs::Argo => with_argo,
+            };
+            runner.add(case.name, pool, Access::Exclusive, async move |bed| {
                 clusters::empty(bed).await?;
-                case(bed).await
-            }),
-        }
-    }
-    let name = "service_account_uses_vault_namespaces";
-    if std::env::var_os("KV_OPENBAO").is_some_and(|version| !version.is_empty()) {
-        runner.add(name, with_nodes, Access::Exclusive, async |bed| {
-            clusters::empty(bed).await?;
-            Box::pin(service_account::several_vaults::namespaces(bed)).await
+                function(bed).await
+            });
         });
-    } else {
-        runner.add_ignored(name, "KV_OPENBAO=default");
     }
     comparison::add_cases(&mut runner);
     runner.run()

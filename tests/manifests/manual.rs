@@ -8,22 +8,22 @@ use testbed::network::BRIDGE_IP;
 use testbed::{Testbed, poll_until};
 
 use crate::helpers::LIMIT;
-use crate::helpers::clusters::{cases, file};
+use crate::helpers::clusters::file;
 use crate::helpers::helm::remove_release;
 use crate::helpers::pages::{APPLICATIONS, INSTALLATION, MONITORING, RECOVERY, shows, steps, wait_until_shown};
 use crate::helpers::shell::Shell;
 
-cases! {
-    Cluster: manual_shows_a_first_secret_and_its_errors = first_secret,
-    Cluster: manual_rotates_database_credentials = tutorial,
-    Cluster: manual_has_the_events_of_a_second_month = second_month,
+testbed::cases! {
+    #[slow] Cluster: manual_shows_a_first_secret_and_its_errors = first_secret,
+    #[slow] Cluster: manual_rotates_database_credentials = tutorial,
+    #[slow] Cluster: manual_has_the_events_of_a_second_month = second_month,
 }
 
 const FIRST_SECRET: &str = "docs/first-secret.md";
 const TROUBLESHOOTING: &str = "docs/troubleshooting.md";
 
 /// Runs `case`, and removes what it has installed.
-async fn with_shell(bed: &Testbed, case: impl AsyncFnOnce(&Shell) -> Result<()>) -> Result<()> {
+pub(crate) async fn with_shell(bed: &Testbed, case: impl AsyncFnOnce(&Shell) -> Result<()>) -> Result<()> {
     let shell = Shell::new(bed, true)?;
     let result = Box::pin(case(&shell)).await;
     bed.kubectl(&["delete", "--ignore-not-found", "namespace", "shop"]).await?;
@@ -164,12 +164,14 @@ async fn monitor(bed: &Testbed, shell: &Shell) -> Result<()> {
 }
 
 async fn certificate(bed: &Testbed, shell: &Shell) -> Result<()> {
+    let allow = "sh $CHART/vault/add-application.sh --apply --issue pki/issue/web shop web";
+    let printed = shell.one(allow).await?;
+    ensure!(printed.contains("no mount for pki/issue/web") && !printed.contains("is ready"), "{printed}");
     let pki = "vault secrets enable pki && vault write pki/root/generate/internal common_name=root key_type=ec &&
         vault write pki/roles/web allow_any_name=true key_type=ec ttl=1h";
     shell.one(pki).await?;
-    shell.all(&steps(APPLICATIONS, "certificate")?).await?;
-    let shown: Value = serde_yaml::from_str(&block(APPLICATIONS, "certificate-deployment")?)?;
-    let annotations = &shown["spec"]["template"]["metadata"]["annotations"];
-    deploy(bed, "secret", annotations, "head -qn 1 /vault/secrets/tls/tls.crt /vault/secrets/tls/tls.key").await?;
+    ensure!(shell.one(allow).await?.contains("is ready"));
+    let annotations = json!({"pod.boostport.com/vault-secret-files": "tls/=pki/issue/web?common_name=web format=tls"});
+    deploy(bed, "secret", &annotations, "head -qn 1 /vault/secrets/tls/tls.crt /vault/secrets/tls/tls.key").await?;
     wait_for_log(shell, "BEGIN CERTIFICATE-----\n-----BEGIN EC PRIVATE KEY").await
 }

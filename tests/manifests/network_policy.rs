@@ -8,9 +8,9 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use support::installation::controller::documents;
 
-use crate::helpers::clusters::{cases, deploy, printed};
+use crate::helpers::clusters::{deploy, printed};
 
-cases! {
+testbed::cases! {
     NoServer: only_the_controller_may_push_and_other_ports_stay_open = pushes_only,
 }
 

@@ -7,10 +7,9 @@ use anyhow::{Result, ensure};
 use regex::Regex;
 use support::paths::repository;
 
-use crate::helpers::clusters::cases;
 use crate::helpers::pages::{all_steps, is_excerpt, page, printed_commands};
 
-cases! {
+testbed::cases! {
     NoServer: no_command_does_harm_when_a_variable_is_empty = no_harm,
     NoServer: helm_commands_keep_the_users_image = one_chart,
     NoServer: the_security_page_names_existing_tests = named_tests,

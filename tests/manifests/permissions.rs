@@ -7,10 +7,10 @@ use domain::permissions::{ca_uses, uses};
 use serde_json::json;
 use testbed::Testbed;
 
-use crate::helpers::clusters::{cases, file, printed};
+use crate::helpers::clusters::{file, printed};
 
-cases! {
-    ApiServer: the_account_has_the_permissions_check_asks_for = exactly,
+testbed::cases! {
+    #[gate] ApiServer: the_account_has_the_permissions_check_asks_for = exactly,
 }
 
 /// A permission as kubectl lists it: resource, name, verb.

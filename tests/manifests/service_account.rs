@@ -9,18 +9,20 @@ use support::pages::block;
 use testbed::{Image, Testbed, poll_until};
 
 use crate::helpers::LIMIT;
-use crate::helpers::clusters::{cases, file};
+use crate::helpers::clusters::file;
 use crate::helpers::helm::remove_release;
 use crate::helpers::pages::{RECOVERY, page, steps};
 use crate::helpers::shell::Shell;
 
-cases! {
+testbed::cases! {
+    #[pages("docs/several-vaults.md")]
+    OpenBao: service_account_uses_vault_namespaces = several_vaults::namespaces,
     Cluster: service_account_serves_the_injectors_tutorial = tutorial,
-    Cluster: service_account_errors_name_their_remedy = errors,
-    Cluster: service_account_reads_only_its_own_path = own_path,
-    Cluster: service_account_serves_a_stock_vault_agent = stock_agent,
-    Cluster: service_account_uses_several_vaults_and_mounts = several_vaults::vaults_and_mounts,
-    Cluster: migration_pages_give_pods_their_secrets = migrations::follow,
+    #[slow] Cluster: service_account_errors_name_their_remedy = errors,
+    #[slow] Cluster: service_account_reads_only_its_own_path = own_path,
+    #[slow] Cluster: service_account_serves_a_stock_vault_agent = stock_agent,
+    #[slow] Cluster: service_account_uses_several_vaults_and_mounts = several_vaults::vaults_and_mounts,
+    #[slow] Cluster: migration_pages_give_pods_their_secrets = migrations::follow,
 }
 
 const PAGE: &str = "docs/service-account-login.md";

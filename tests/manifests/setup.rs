@@ -7,7 +7,6 @@ use serde_json::{Value, json};
 use testbed::{Testbed, poll_until};
 
 use crate::helpers::LIMIT;
-use crate::helpers::clusters::cases;
 use crate::helpers::pages::printed_commands;
 use crate::helpers::shell::Shell;
 
@@ -34,12 +33,12 @@ const RECORD: &str = "mkdir recorded
     done
     chmod +x recorded/*";
 
-cases! {
+testbed::cases! {
     Cluster: setup_keeps_existing_objects_in_vault = vault_in_use,
     Cluster: setup_creates_secrets_and_passes_no_token_as_argument = apply,
     Cluster: setup_stops_with_one_line_that_names_the_remedy = stops,
     Cluster: setup_takes_a_namespace_bao_and_no_sample = options,
-    Cluster: pki_changes_a_foreign_mount_only_when_told = pki::foreign_mount,
+    #[gate] Cluster: pki_changes_a_foreign_mount_only_when_told = pki::foreign_mount,
 }
 
 /// Existing objects under the names that setup.sh uses.

@@ -10,7 +10,7 @@ use support::installation::controller::documents;
 use testbed::Testbed;
 
 use crate::helpers::UPDATE;
-use crate::helpers::clusters::{DOCUMENTED, cases, deploy, printed, run};
+use crate::helpers::clusters::{DOCUMENTED, deploy, printed, run};
 use crate::helpers::helm::chart;
 
 const HOW: &str = "update it with\n\n    make generate\n";
@@ -48,7 +48,7 @@ const RELEASED_VALUES: [(&str, &str); 8] = [
 
 const POLICIES: &str = "../crates/manifests/injection";
 
-cases! {
+testbed::cases! {
     NoServer: deploy_is_what_the_command_writes = same_tree,
     ApiServer: kustomize_builds_the_printed_objects = same_objects,
     ApiServer: kustomize_can_move_a_profile = moved,

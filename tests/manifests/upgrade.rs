@@ -11,12 +11,12 @@ use support::paths::repository;
 use tempfile::TempDir;
 use testbed::Testbed;
 
-use crate::helpers::clusters::{cases, deploy, file};
+use crate::helpers::clusters::{deploy, file};
 use crate::helpers::helm::done;
 
-cases! {
-    ApiServer: the_released_chart_upgrades_and_rolls_back = chart,
-    ApiServer: released_profiles_upgrade_and_roll_back = profiles,
+testbed::cases! {
+    #[gate] ApiServer: the_released_chart_upgrades_and_rolls_back = chart,
+    #[slow] ApiServer: released_profiles_upgrade_and_roll_back = profiles,
 }
 
 /// 0.2.0, the first release with a chart.

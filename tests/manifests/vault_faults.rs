@@ -12,13 +12,12 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::helpers::LIMIT;
-use crate::helpers::clusters::cases;
 use crate::helpers::helm::remove_release;
 use crate::helpers::shell::Shell;
 
-cases! {
-    Cluster: controller_explains_and_avoids_sealed_nodes = sealed_nodes,
-    Cluster: check_finds_an_expired_certificate = expired_certificate,
+testbed::cases! {
+    #[slow] Cluster: controller_explains_and_avoids_sealed_nodes = sealed_nodes,
+    #[slow] Cluster: check_finds_an_expired_certificate = expired_certificate,
 }
 
 const PEER_ROLE: &str = "kubernetes-vault-pki/roles/kubernetes-vault-peer";

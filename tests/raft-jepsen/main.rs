@@ -5,7 +5,6 @@
 
 mod excuses;
 mod helpers;
-#[cfg(feature = "seeded-bugs")]
 mod seeded;
 mod simulation;
 mod store;
@@ -22,7 +21,8 @@ fn main() {
     let mut trials = simulation::trials();
     trials.extend(store::trials());
     trials.extend(excuses::trials());
-    #[cfg(feature = "seeded-bugs")]
-    trials.extend(seeded::trials());
+    if env!("CARGO_PKG_VERSION_PRE").ends_with("seeded") {
+        trials.extend(seeded::trials());
+    }
     libtest_mimic::run(&arguments, trials).exit();
 }

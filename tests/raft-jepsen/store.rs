@@ -21,7 +21,6 @@ use domain::ids::{AttemptId, BootId, ContainerId, InstanceKey, NodeId, PodRef, P
 use domain::ledger::{Claim, Command, Proposer, Reply};
 use domain::peers::Listed;
 use libtest_mimic::{Failed, Trial};
-use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use util::clock::RandomSource;
@@ -31,31 +30,16 @@ use crate::helpers::sim::rng::Rng;
 /// Commands that are proposed one by one.
 const COMMANDS: u32 = 50;
 
-/// A seeded bug in RocksDB affects the whole process, so cases run one at a time.
-static ALONE: Mutex<()> = Mutex::new(());
+pub(crate) const SYNC_CASE: &str = "each_acknowledged_command_was_synced_by_rocksdb";
 
 pub(crate) fn trials() -> Vec<Trial> {
     let case = |name: &str, run: fn() -> Result<()>| {
-        Trial::test(format!("store::{name}"), move || {
-            let _alone = ALONE.lock();
-            run().map_err(|error| Failed::from(format!("{error:#}")))
-        })
+        Trial::test(format!("store::{name}"), move || run().map_err(|error| Failed::from(format!("{error:#}"))))
     };
     vec![
-        case("each_acknowledged_command_was_synced_by_rocksdb", each_command_is_synced),
+        case(SYNC_CASE, each_command_is_synced),
         case("a_power_cut_takes_nothing_that_was_committed", committed_survives),
     ]
-}
-
-/// For the suite's own test: whether a missing sync is found.
-#[cfg(feature = "seeded-bugs")]
-pub(crate) fn finds_a_missing_sync() -> Result<()> {
-    use domain::seeded::{Bug, in_process};
-    let _alone = ALONE.lock();
-    in_process(Some(Bug::NoSyncInRocks));
-    let found = each_command_is_synced();
-    in_process(None);
-    found.err().map(drop).context("not found")
 }
 
 fn runtime() -> std::io::Result<tokio::runtime::Runtime> {

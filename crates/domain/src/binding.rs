@@ -10,7 +10,6 @@ pub use self::pattern::{Pattern, PatternError, RolePattern};
 use super::ids::RoleName;
 use super::pod::{Decision, Pod, PodError, decide};
 use super::secret_id_limits::{RequestedLimits, SecretIdLimits};
-use super::seeded::{self, Bug};
 
 /// Most bindings in force at once. A ConfigMap of 1 MiB holds about as many.
 pub const MAX_BINDINGS: usize = 4096;
@@ -186,8 +185,7 @@ impl Rules {
 
     /// Whether a pod that no binding matches is refused.
     pub fn is_enforced(&self) -> bool {
-        // SEEDED BUG
-        matches!(self, Self::Enforced(_)) && !seeded::on(Bug::BindingsIgnored)
+        matches!(self, Self::Enforced(_))
     }
 
     /// How many bindings there are.

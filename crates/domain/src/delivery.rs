@@ -5,8 +5,6 @@
 
 use std::time::Duration;
 
-use crate::seeded::{self, Bug};
-
 use super::ids::{AttemptId, Term, Timestamp};
 use super::ledger::{Attempt, AttemptState, Entry, Verdict};
 use super::pod::{EXIT_SECRET_FAILED, StartOutcome};
@@ -69,8 +67,6 @@ impl Answer {
             status::DONE => Self::Accepted { named, unresolved: None },
             // The push did not arrive completely. The init container has used nothing of it and still waits.
             status::TOO_SLOW => Self::Unable { retry_after: None, cause: cause() },
-            // SEEDED BUG
-            status::BUSY if seeded::on(Bug::BusyIsDelivered) => Self::Accepted { named, unresolved: None },
             status::BUSY => Self::Busy(cause()),
             status::DONE_EARLIER => Self::DoneEarlier { named, cause: cause() },
             status::NOT_THIS_POD => Self::WrongPod(cause()),
@@ -154,8 +150,6 @@ pub fn settle_by_answer(entry: &Entry, current: &AttemptId, answer: &Answer) -> 
         Answer::Busy(_) => Settlement::default(),
         Answer::WrongPod(_) | Answer::TokenRefused { .. } | Answer::Unable { .. } => one(Verdict::Refused, false),
         Answer::Final(_) => one(Verdict::RefusedForGood, true),
-        // SEEDED BUG
-        Answer::Unknown(_) if seeded::on(Bug::UnknownIsRefused) => one(Verdict::Refused, false),
         Answer::Unknown(_) => one(Verdict::Unknown, false),
     }
 }

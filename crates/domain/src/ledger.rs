@@ -11,8 +11,6 @@ mod rules;
 use rpds::{RedBlackTreeMapSync, RedBlackTreeSetSync};
 use serde::{Deserialize, Serialize};
 
-use crate::seeded::{self, Bug};
-
 use super::format::Format;
 use super::ids::{InstanceKey, Term, Timestamp};
 
@@ -109,7 +107,7 @@ impl Ledger {
 
     fn claim(&mut self, claim: &Claim, term: Term) -> Result<(), Refused> {
         // FENCING: the claim of a former leader may be committed after its term has ended.
-        if claim.by.term != term && !seeded::on(Bug::NoTermFence) {
+        if claim.by.term != term {
             return Err(Refused::Fenced);
         }
         if !self.entries.contains_key(&claim.key) {
@@ -151,7 +149,7 @@ impl Ledger {
 
     fn issued(&mut self, issued: &Issued, term: Term) -> Result<(), Refused> {
         // FENCING: a former leader must not begin a push.
-        if issued.by.term != term && !seeded::on(Bug::NoTermFence) {
+        if issued.by.term != term {
             return Err(Refused::Fenced);
         }
         let entry = self.entries.get_mut(&issued.key).ok_or(Refused::NotOpen)?;

@@ -27,7 +27,6 @@ pub mod report;
 pub mod requested_roles;
 pub mod restart;
 pub mod secret_id_limits;
-pub mod seeded;
 #[cfg(test)]
 mod test_support;
 pub mod unbound_pods;

@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use super::ids::PodRef;
 use super::problem::Problem;
-use super::seeded::{self, Bug};
 
 /// What the other side of a connection has shown.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -51,8 +50,6 @@ impl Proof {
     /// Whether the controller may push the `secret_id` of `pod`. `required`: its binding requires a proof.
     pub fn check(&self, pod: &PodRef, service_account: &str, required: bool) -> Result<(), ProofError> {
         match self {
-            // SEEDED BUG
-            _ if seeded::on(Bug::ProofsIgnored) => Ok(()),
             Self::Valid(shown) if shown.pod == *pod && *shown.service_account == *service_account => Ok(()),
             Self::Valid(shown) => Err(ProofError::AnotherPod(shown.pod.clone())),
             Self::None | Self::Invalid(TokenError::Unverifiable(_)) if !required => Ok(()),

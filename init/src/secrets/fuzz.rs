@@ -2,6 +2,7 @@
 
 use references::line::{Target, is_file_name};
 
+use super::certificates::pkcs12;
 use super::plan::tests::lines::plan;
 use super::write_files::env_file;
 
@@ -41,6 +42,24 @@ fn value_defines_one_variable() {
     fuzzing::bytes(&["a\nB=\"b\" $(C) # d\r"], |value| {
         let definition = env_file::definition("A", value).ok()?;
         assert_eq!(env_file::variables(&definition).collect::<Vec<_>>(), [(&b"A"[..], value)]);
+        Some(())
+    });
+}
+
+#[test]
+fn truststore() {
+    let root = "-----BEGIN CERTIFICATE-----
+MIIBMjCB5aADAgECAhRmgsBGcUJu+oO7uiN1GkPf/gf8qDAFBgMrZXAwDzENMAsG
+A1UEAwwEcm9vdDAeFw0yNjEyMzEwMzMzMDlaFw0yNzAxMzAwMzMzMDlaMA8xDTAL
+BgNVBAMMBHJvb3QwKjAFBgMrZXADIQBdjzUwi+f9LGtoDFTenGr5YRrb8V/FUTXN
+McIrMW92oaNTMFEwHQYDVR0OBBYEFGnK+2CyWBW0gnU0StgodH9N09ODMB8GA1Ud
+IwQYMBaAFGnK+2CyWBW0gnU0StgodH9N09ODMA8GA1UdEwEB/wQFMAMBAf8wBQYD
+K2VwA0EAntqPKrNX5MLilhtYPTIRPbLCMhkfwGx+6ddpBTlieNaPhHn43YETpG8q
+Kt+uKS6OZ2YwJhrZB2iXpOAu3QtxCA==
+-----END CERTIFICATE-----";
+    fuzzing::text(&[root], |text| {
+        let store = pkcs12::truststore(text.as_bytes()).ok()?;
+        assert!(pkcs12::certificates_in(&store).is_some_and(|certificates| !certificates.is_empty()));
         Some(())
     });
 }

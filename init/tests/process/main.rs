@@ -7,6 +7,7 @@
 #![expect(clippy::unwrap_used, reason = "a test ends where its assumptions do not hold")]
 
 mod authentication;
+mod certificates;
 mod dns;
 mod environment;
 mod files;

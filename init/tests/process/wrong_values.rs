@@ -68,3 +68,18 @@ sandboxed_test!(advice_for_a_denial_starts_with_the_spelling, async {
         assert_eq!(message.split(". ").nth(1), Some("Check the spelling of the path"), "{message}");
     }
 });
+
+sandboxed_test!(key_with_dots_follows_objects, async {
+    const DATA: &str = r#"{"a.b":"whole","a":{"b":"hidden","c":{"tls.crt":"x\ny"},"n":12345678901234567890123,"null":null},
+        "text":"{\"b\":1}","list":[{"b":1}]}"#;
+    let secret = || Answer::Json(200, format!(r#"{{"data":{DATA}}}"#));
+    let vault = FakeVault::start(move |path, _| if path == "old/a" { secret() } else { engines(path) }).await;
+    let volumes = SecretVolumes::new();
+    let end = volumes.deliver(&vault, "1=old/a#a.b\n2=old/a#a.c.tls.crt\n3=old/a#a.n\n4=old/a#a.null").await;
+    assert!(end.message.ends_with("\nnull-value=old/a#a.null"), "{}", end.message);
+    assert_eq!(["1", "2", "3"].map(|name| volumes.file(name)), ["whole", "x\ny", "12345678901234567890123"]);
+    for key in ["a.typo", "text.b", "list.0.b"] {
+        let volumes = SecretVolumes::new();
+        volumes.assert_failed(&volumes.deliver(&vault, &format!("a=old/a#{key}")).await, 10, "after the dot");
+    }
+});

@@ -11,14 +11,14 @@ use testbed::ControllerPolicy;
 use crate::helpers::commands::{Checked, Printed, STANDBY, found};
 use crate::helpers::fault_proxy::{Fault, FaultProxy};
 use crate::helpers::pods::namespace;
-use crate::helpers::suite::{Suite, cases};
+use crate::helpers::suite::Suite;
 
-cases! { ALL:
-    check_names_each_invalid_configuration_key,
-    check_explains_each_unsuitable_token,
-    check_distinguishes_each_vault_error,
-    check_explains_each_rejected_certificate,
-    check_finds_invalid_certificates_of_the_controller,
+testbed::cases! {
+    Shared: check_names_each_invalid_configuration_key,
+    Shared: check_explains_each_unsuitable_token,
+    Shared: check_distinguishes_each_vault_error,
+    Shared: check_explains_each_rejected_certificate,
+    Shared: check_finds_invalid_certificates_of_the_controller,
 }
 
 const SOUND: &str = "vault:\n  addr: http://vault:8200\n  token: hvs.canary\nkubernetes:\n  watchNamespace: default\n  \

@@ -14,18 +14,15 @@ use crate::helpers::accounts::watcher_kubeconfig;
 use crate::helpers::commands::{Checked, Printed, explained, found};
 use crate::helpers::controller::{Controller, program};
 use crate::helpers::pods::{Pod, create, namespace};
-use crate::helpers::suite::{LIMIT, Suite, cases};
+use crate::helpers::suite::{LIMIT, Suite};
 
-cases! { ALL:
-    check_tries_both_policies,
-    check_and_explain_name_pods_without_the_policy,
-    the_controller_reports_pods_without_the_policy,
-    explain_names_what_a_changed_pod_waits_for,
-}
-
-// `check --injection` of other cases would warn about its node.
-cases! { ALONE:
-    check_names_nodes_too_old_for_variables,
+testbed::cases! {
+    Shared: check_tries_both_policies,
+    Shared: check_and_explain_name_pods_without_the_policy,
+    Shared: the_controller_reports_pods_without_the_policy,
+    Shared: explain_names_what_a_changed_pod_waits_for,
+    // `check --injection` of other cases would warn about its node.
+    Exclusive: check_names_nodes_too_old_for_variables,
 }
 
 const LABEL: &str = "pod.boostport.com/vault-approle";

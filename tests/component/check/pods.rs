@@ -23,23 +23,23 @@ use crate::helpers::controller::{Controller, Settings};
 use crate::helpers::pods::{
     Pod, annotations, create, custom_pod, init_failed, init_running, namespace, undecodable_pod,
 };
-use crate::helpers::suite::{Suite, cases};
+use crate::helpers::suite::Suite;
 
-cases! { ALL:
-    check_and_explain_name_each_wrong_annotation,
-    check_explains_each_api_server_error,
-    check_and_explain_name_an_undecodable_pod,
-    explain_reports_a_revoked_right,
-    check_finds_a_missing_service_and_annotation,
-    check_finds_a_missing_pki_role,
-    check_reads_bindings_without_any_server,
-    check_tests_an_approle_before_a_pod_exists,
-    check_warns_if_the_policy_changes_approles,
-    check_and_explain_name_keep_without_calls,
-    check_and_explain_show_a_refused_config_map,
-    check_warns_of_a_config_map_without_vault,
-    check_verifies_a_real_token,
-    check_shows_a_policy_that_refuses_events,
+testbed::cases! {
+    Shared: check_and_explain_name_each_wrong_annotation,
+    Shared: check_explains_each_api_server_error,
+    Shared: check_and_explain_name_an_undecodable_pod,
+    Shared: explain_reports_a_revoked_right,
+    Shared: check_finds_a_missing_service_and_annotation,
+    Shared: check_finds_a_missing_pki_role,
+    Shared: check_reads_bindings_without_any_server,
+    Shared: check_tests_an_approle_before_a_pod_exists,
+    Shared: check_warns_if_the_policy_changes_approles,
+    Shared: check_and_explain_name_keep_without_calls,
+    Shared: check_and_explain_show_a_refused_config_map,
+    Shared: check_warns_of_a_config_map_without_vault,
+    Shared: check_verifies_a_real_token,
+    Shared: check_shows_a_policy_that_refuses_events,
 }
 
 // A misspelt kubernetes.service, and our init container in a pod without annotations.

@@ -7,12 +7,12 @@ use testbed::fake_pods::FakePod;
 use crate::helpers::commands::explained;
 use crate::helpers::controller::Controller;
 use crate::helpers::pods::Pod;
-use crate::helpers::suite::{Suite, cases};
+use crate::helpers::suite::Suite;
 
-cases! { ALL:
-    explain_covers_each_complete_answer,
-    explain_covers_init_containers_without_an_answer,
-    explain_covers_each_end_of_an_init_container,
+testbed::cases! {
+    Shared: explain_covers_each_complete_answer,
+    Shared: explain_covers_init_containers_without_an_answer,
+    Shared: explain_covers_each_end_of_an_init_container,
 }
 
 /// Name, reaction of the init container, and the expected kind, exit code and words.

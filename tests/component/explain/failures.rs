@@ -8,12 +8,12 @@ use crate::helpers::commands::{DENIED, explained};
 use crate::helpers::controller::{Controller, Settings};
 use crate::helpers::fault_proxy::{Fault, FaultProxy};
 use crate::helpers::pods::{Pod, create, namespace};
-use crate::helpers::suite::{Suite, cases};
+use crate::helpers::suite::Suite;
 
-cases! { ALL:
-    explain_covers_each_vault_error,
-    explain_covers_an_unreachable_vault,
-    explain_distinguishes_pods_with_the_same_name,
+testbed::cases! {
+    Shared: explain_covers_each_vault_error,
+    Shared: explain_covers_an_unreachable_vault,
+    Shared: explain_distinguishes_pods_with_the_same_name,
 }
 
 async fn explain_covers_each_vault_error(suite: &Suite) -> Result<()> {

@@ -9,14 +9,11 @@ use crate::helpers::api_proxy::ApiProxy;
 use crate::helpers::commands::explained;
 use crate::helpers::controller::Controller;
 use crate::helpers::pods::{Pod, create, namespace};
-use crate::helpers::suite::{LIMIT, Suite, cases};
+use crate::helpers::suite::{LIMIT, Suite};
 
-cases! { PARALLEL:
-    explain_reports_watches_that_keep_ending,
-}
-
-cases! { ALONE:
-    explain_reports_an_api_server_outage_and_recovers,
+testbed::cases! {
+    Shared: explain_reports_watches_that_keep_ending,
+    Exclusive: explain_reports_an_api_server_outage_and_recovers,
 }
 
 /// The text about the watch, if it is not up to date.

@@ -11,19 +11,10 @@ use serde_json::{Value, json};
 use testbed::fake_pods::simulated_ip;
 use testbed::{ControllerPolicy, Testbed, TokenRole, Vault, VaultOptions, poll_until};
 
-pub(crate) type Case = for<'a> fn(&'a Suite) -> LocalBoxFuture<'a, Result<()>>;
+pub(crate) type Function = for<'a> fn(&'a Suite) -> LocalBoxFuture<'a, Result<()>>;
 
 /// A limit for busy machines; cases wait for events, not for time to pass.
 pub(crate) const LIMIT: Duration = Duration::from_secs(45);
-
-/// The cases of a module, each with the names of the module and of its function.
-macro_rules! cases {
-    ($list:ident: $($name:ident),* $(,)?) => {
-        pub(crate) const $list: &[(&str, &str, crate::helpers::suite::Case)] =
-            &[$((module_path!(), stringify!($name), |suite| Box::pin($name(suite)))),*];
-    };
-}
-pub(crate) use cases;
 
 pub(crate) struct Suite {
     pub(crate) bed: Testbed,

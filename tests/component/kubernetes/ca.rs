@@ -12,15 +12,15 @@ use testbed::poll_until;
 use crate::helpers::accounts::kubeconfig;
 use crate::helpers::controller::{Controller, Settings};
 use crate::helpers::pods::{Pod, namespace};
-use crate::helpers::suite::{LIMIT, Suite, cases};
+use crate::helpers::suite::{LIMIT, Suite};
 
-cases! { ALL:
-    a_deleted_configmap_is_restored,
-    released_roles_restore_it_too,
-    all_namespaces_get_it_after_a_late_permission,
-    a_quota_is_reported_on_the_waiting_pod,
-    added_labels_satisfy_an_admission_policy,
-    another_owners_configmap_stays,
+testbed::cases! {
+    Shared: a_deleted_configmap_is_restored,
+    Shared: released_roles_restore_it_too,
+    Shared: all_namespaces_get_it_after_a_late_permission,
+    Shared: a_quota_is_reported_on_the_waiting_pod,
+    Shared: added_labels_satisfy_an_admission_policy,
+    Shared: another_owners_configmap_stays,
 }
 
 const NAME: &str = "kubernetes-ca";

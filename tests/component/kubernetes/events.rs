@@ -19,12 +19,12 @@ use util::clock::{Clock, SystemClock};
 
 use crate::helpers::accounts::watcher_only;
 use crate::helpers::pods::{create, namespace};
-use crate::helpers::suite::{LIMIT, Suite, cases, with_own_time};
+use crate::helpers::suite::{LIMIT, Suite, with_own_time};
 
-cases! { ALL:
-    an_event_names_the_pod_and_what_to_do,
-    repeated_events_become_one_series,
-    events_without_permission_are_dropped_and_counted,
+testbed::cases! {
+    Shared: an_event_names_the_pod_and_what_to_do,
+    Shared: repeated_events_become_one_series,
+    Shared: events_without_permission_are_dropped_and_counted,
 }
 
 async fn pod(suite: &Suite, namespace: &str, name: &str) -> Result<PodRef> {

@@ -11,12 +11,12 @@ use crate::helpers::accounts::watcher_kubeconfig;
 use crate::helpers::api_proxy::ApiProxy;
 use crate::helpers::controller::{Controller, Settings};
 use crate::helpers::pods::{Pod, namespace, undecodable_pod};
-use crate::helpers::suite::{LIMIT, Suite, cases};
+use crate::helpers::suite::{LIMIT, Suite};
 
-cases! { ALL:
-    ending_watches_cause_no_busy_loop_and_lose_no_pod,
-    an_undecodable_pod_hides_no_other_pod,
-    the_go_versions_rights_suffice_with_one_warning,
+testbed::cases! {
+    Shared: ending_watches_cause_no_busy_loop_and_lose_no_pod,
+    Shared: an_undecodable_pod_hides_no_other_pod,
+    Shared: the_go_versions_rights_suffice_with_one_warning,
 }
 
 async fn ending_watches_cause_no_busy_loop_and_lose_no_pod(suite: &Suite) -> Result<()> {

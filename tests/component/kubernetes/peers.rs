@@ -17,15 +17,15 @@ use tokio_util::sync::CancellationToken;
 
 use crate::helpers::accounts::limited;
 use crate::helpers::pods::{create, namespace};
-use crate::helpers::suite::{LIMIT, Suite, cases};
+use crate::helpers::suite::{LIMIT, Suite};
 
-cases! { ALL:
-    unready_and_terminating_pods_are_peers,
-    the_go_versions_rights_are_enough_to_find_peers,
-    a_peer_without_a_running_container_is_absent,
-    our_manifests_grant_enough_rights_to_find_peers,
-    an_unlisted_pod_is_not_gone,
-    unlisted_pods_of_the_same_owner_are_found,
+testbed::cases! {
+    Shared: unready_and_terminating_pods_are_peers,
+    Shared: the_go_versions_rights_are_enough_to_find_peers,
+    Shared: a_peer_without_a_running_container_is_absent,
+    Shared: our_manifests_grant_enough_rights_to_find_peers,
+    Shared: an_unlisted_pod_is_not_gone,
+    Shared: unlisted_pods_of_the_same_owner_are_found,
 }
 
 /// A namespace with the headless service `kv`.

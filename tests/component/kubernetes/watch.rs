@@ -20,21 +20,18 @@ use tokio::time::timeout;
 
 use crate::helpers::accounts::{limited, watcher_only};
 use crate::helpers::pods::{Pod, create, namespace};
-use crate::helpers::suite::{LIMIT, Suite, cases};
+use crate::helpers::suite::{LIMIT, Suite};
 
-cases! { ALL:
-    the_watch_shows_a_pods_whole_start,
-    running_pods_are_not_listed,
-    running_pods_that_initialise_again_are_listed,
-    one_namespace_needs_a_role_only,
-    a_missing_watch_right_is_reported,
-    a_pod_is_read_by_name_in_any_phase,
-    a_cluster_wide_watch_skips_other_namespaces,
-    hundreds_of_pods_come_in_one_complete_list,
-}
-
-cases! { ALONE:
-    a_restart_of_the_api_server_loses_nothing,
+testbed::cases! {
+    Shared: the_watch_shows_a_pods_whole_start,
+    Shared: running_pods_are_not_listed,
+    Shared: running_pods_that_initialise_again_are_listed,
+    Shared: one_namespace_needs_a_role_only,
+    Shared: a_missing_watch_right_is_reported,
+    Shared: a_pod_is_read_by_name_in_any_phase,
+    Shared: a_cluster_wide_watch_skips_other_namespaces,
+    Shared: hundreds_of_pods_come_in_one_complete_list,
+    Exclusive: a_restart_of_the_api_server_loses_nothing,
 }
 
 struct Watch {

@@ -10,16 +10,16 @@ use testbed::ControllerPolicy;
 
 use crate::helpers::controller::{Controller, Settings};
 use crate::helpers::pods::{Pod, namespace};
-use crate::helpers::suite::{LIMIT, Suite, cases};
+use crate::helpers::suite::{LIMIT, Suite};
 
-cases! { ALL:
-    an_accepted_push_uses_one_secret_id,
-    final_refusals_leave_no_secret_id,
-    a_410_settles_the_pod_as_served,
-    a_retry_gets_a_new_secret_id,
-    a_busy_receiver_gets_the_same_attempt_again,
-    a_used_wrapping_token_is_a_security_event,
-    without_destroy_right_refused_ones_are_unwrapped,
+testbed::cases! {
+    Shared: an_accepted_push_uses_one_secret_id,
+    Shared: final_refusals_leave_no_secret_id,
+    Shared: a_410_settles_the_pod_as_served,
+    Shared: a_retry_gets_a_new_secret_id,
+    Shared: a_busy_receiver_gets_the_same_attempt_again,
+    Shared: a_used_wrapping_token_is_a_security_event,
+    Shared: without_destroy_right_refused_ones_are_unwrapped,
 }
 
 async fn an_accepted_push_uses_one_secret_id(suite: &Suite) -> Result<()> {

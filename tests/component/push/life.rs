@@ -9,14 +9,14 @@ use testbed::poll_until;
 
 use crate::helpers::controller::{Controller, Settings};
 use crate::helpers::pods::{Pod, annotations, custom_pod, init_running, namespace};
-use crate::helpers::suite::{LIMIT, Suite, cases};
+use crate::helpers::suite::{LIMIT, Suite};
 
-cases! { ALL:
-    a_busy_init_container_gets_a_new_token_in_time,
-    the_controller_finishes_a_push_before_it_stops,
-    the_second_address_is_tried_if_the_first_fails,
-    a_pod_on_its_nodes_network_is_served_and_warned,
-    a_restarted_sidecar_gets_an_event,
+testbed::cases! {
+    Shared: a_busy_init_container_gets_a_new_token_in_time,
+    Shared: the_controller_finishes_a_push_before_it_stops,
+    Shared: the_second_address_is_tried_if_the_first_fails,
+    Shared: a_pod_on_its_nodes_network_is_served_and_warned,
+    Shared: a_restarted_sidecar_gets_an_event,
 }
 
 async fn a_busy_init_container_gets_a_new_token_in_time(suite: &Suite) -> Result<()> {

@@ -7,17 +7,14 @@ use crate::helpers::commands::{Checked, SEALED, found};
 use crate::helpers::controller::Controller;
 use crate::helpers::fault_proxy::{Fault, FaultProxy};
 use crate::helpers::pods::{Pod, namespace};
-use crate::helpers::suite::{Suite, cases};
+use crate::helpers::suite::Suite;
 
-cases! { PARALLEL:
-    pods_wait_while_vault_limits_the_rate,
-    check_reports_that_the_controller_cannot_use_vault,
-    a_lost_vault_answer_leaves_one_secret_id_to_expire,
-    a_redirect_to_another_host_is_an_event,
-}
-
-cases! { ALONE:
-    pods_that_start_during_an_api_outage_are_served,
+testbed::cases! {
+    Shared: pods_wait_while_vault_limits_the_rate,
+    Shared: check_reports_that_the_controller_cannot_use_vault,
+    Shared: a_lost_vault_answer_leaves_one_secret_id_to_expire,
+    Shared: a_redirect_to_another_host_is_an_event,
+    Exclusive: pods_that_start_during_an_api_outage_are_served,
 }
 
 /// The most log lines about an API server that was away for a few seconds.

@@ -10,18 +10,18 @@ use testbed::fake_pods::{self, FakePod};
 use crate::helpers::controller::Controller;
 use crate::helpers::fault_proxy::FaultProxy;
 use crate::helpers::pods::{Pod, annotations, create, custom_pod, init_failed, namespace};
-use crate::helpers::suite::{Suite, cases};
+use crate::helpers::suite::Suite;
 
-cases! { ALL:
-    same_named_pods_in_two_namespaces_are_served,
-    a_recreated_pod_is_a_new_pod,
-    an_address_of_two_pods_gets_no_push,
-    a_reused_address_serves_the_new_pod,
-    a_late_status_causes_no_surplus_secret_id,
-    a_container_that_is_restarted_is_served_again,
-    wrong_annotations_get_an_event,
-    an_unknown_role_gets_an_event_and_few_retries,
-    invalid_role_names_never_reach_vault,
+testbed::cases! {
+    Shared: same_named_pods_in_two_namespaces_are_served,
+    Shared: a_recreated_pod_is_a_new_pod,
+    Shared: an_address_of_two_pods_gets_no_push,
+    Shared: a_reused_address_serves_the_new_pod,
+    Shared: a_late_status_causes_no_surplus_secret_id,
+    Shared: a_container_that_is_restarted_is_served_again,
+    Shared: wrong_annotations_get_an_event,
+    Shared: an_unknown_role_gets_an_event_and_few_retries,
+    Shared: invalid_role_names_never_reach_vault,
 }
 
 fn uid(receiver: &Receiver) -> Value {

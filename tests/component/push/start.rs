@@ -8,15 +8,15 @@ use tokio::net::TcpStream;
 use crate::helpers::controller::{Controller, Settings};
 use crate::helpers::fault_proxy::{Fault, FaultProxy};
 use crate::helpers::pods::{Pod, namespace};
-use crate::helpers::suite::{LIMIT, Suite, cases};
+use crate::helpers::suite::{LIMIT, Suite};
 
 const RAFT: u16 = 45_679;
 
-cases! { ALL:
-    a_refused_token_ends_the_controller_with_code_1,
-    pods_wait_for_a_vault_that_is_down_at_the_start,
-    a_failing_peer_pki_mount_is_named_and_counted,
-    replicas_from_a_fixed_list_survive_their_leader,
+testbed::cases! {
+    Shared: a_refused_token_ends_the_controller_with_code_1,
+    Shared: pods_wait_for_a_vault_that_is_down_at_the_start,
+    Shared: a_failing_peer_pki_mount_is_named_and_counted,
+    Shared: replicas_from_a_fixed_list_survive_their_leader,
 }
 
 async fn a_refused_token_ends_the_controller_with_code_1(suite: &Suite) -> Result<()> {

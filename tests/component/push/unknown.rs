@@ -10,21 +10,21 @@ use tokio::time::Instant;
 use crate::helpers::commands::explained;
 use crate::helpers::controller::Controller;
 use crate::helpers::pods::Pod;
-use crate::helpers::suite::{LIMIT, Suite, cases};
+use crate::helpers::suite::{LIMIT, Suite};
 
-cases! { ALL:
-    a_hanging_init_container_delays_no_other_pod,
-    an_unanswered_push_is_revoked_after_a_failed_exit,
-    an_unanswered_push_is_kept_after_a_successful_exit,
-    the_termination_message_names_the_used_attempt,
-    a_failed_secret_is_not_a_refused_push,
-    an_accepted_attempt_refuses_the_earlier_ones,
-    an_unnamed_200_leaves_earlier_attempts_unknown,
-    a_pod_that_vanishes_keeps_its_secret_id,
-    a_pod_that_left_pending_has_used_its_secret_id,
-    an_init_container_that_still_waits_is_served_again,
-    an_answer_of_1_gib_is_cut_off,
-    a_failed_handshake_uses_no_secret_id,
+testbed::cases! {
+    Shared: a_hanging_init_container_delays_no_other_pod,
+    Shared: an_unanswered_push_is_revoked_after_a_failed_exit,
+    Shared: an_unanswered_push_is_kept_after_a_successful_exit,
+    Shared: the_termination_message_names_the_used_attempt,
+    Shared: a_failed_secret_is_not_a_refused_push,
+    Shared: an_accepted_attempt_refuses_the_earlier_ones,
+    Shared: an_unnamed_200_leaves_earlier_attempts_unknown,
+    Shared: a_pod_that_vanishes_keeps_its_secret_id,
+    Shared: a_pod_that_left_pending_has_used_its_secret_id,
+    Shared: an_init_container_that_still_waits_is_served_again,
+    Shared: an_answer_of_1_gib_is_cut_off,
+    Shared: a_failed_handshake_uses_no_secret_id,
 }
 
 async fn a_hanging_init_container_delays_no_other_pod(suite: &Suite) -> Result<()> {

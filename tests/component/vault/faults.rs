@@ -9,20 +9,20 @@ use tokio::time::Instant;
 use vault::State;
 
 use crate::helpers::fault_proxy::{Fault, FaultProxy};
-use crate::helpers::suite::{Suite, cases};
+use crate::helpers::suite::Suite;
 use crate::helpers::vault_adapter::{Adapter, plain, static_token, vault_error};
 
-cases! { ALL:
-    a_vault_that_never_answers_is_a_timeout,
-    a_reset_connection_is_unreachable,
-    a_truncated_answer_may_have_issued,
-    a_lost_answer_may_have_issued,
-    a_rate_limit_carries_its_retry_after,
-    a_server_error_does_not_concern_the_role,
-    a_standby_is_not_a_rate_limit,
-    a_redirect_never_sends_the_token,
-    a_wrapping_token_for_another_path_is_refused,
-    the_start_waits_for_vault_and_honours_retry_after,
+testbed::cases! {
+    Shared: a_vault_that_never_answers_is_a_timeout,
+    Shared: a_reset_connection_is_unreachable,
+    Shared: a_truncated_answer_may_have_issued,
+    Shared: a_lost_answer_may_have_issued,
+    Shared: a_rate_limit_carries_its_retry_after,
+    Shared: a_server_error_does_not_concern_the_role,
+    Shared: a_standby_is_not_a_rate_limit,
+    Shared: a_redirect_never_sends_the_token,
+    Shared: a_wrapping_token_for_another_path_is_refused,
+    Shared: the_start_waits_for_vault_and_honours_retry_after,
 }
 
 struct Setup {

@@ -15,14 +15,14 @@ use testbed::fake_pods::create_namespace;
 use testbed::{ControllerPolicy, controller_rules};
 use vault::{Login, Options};
 
-use crate::helpers::suite::{Suite, cases, with_own_time};
+use crate::helpers::suite::{Suite, with_own_time};
 use crate::helpers::vault_adapter::{Adapter, options};
 
-cases! { ALL:
-    a_service_accounts_token_is_revoked_at_the_end,
-    a_service_account_outside_the_role_is_refused,
-    a_token_file_is_read_before_its_old_token_fails,
-    a_token_file_may_end_with_a_line_break,
+testbed::cases! {
+    Shared: a_service_accounts_token_is_revoked_at_the_end,
+    Shared: a_service_account_outside_the_role_is_refused,
+    Shared: a_token_file_is_read_before_its_old_token_fails,
+    Shared: a_token_file_may_end_with_a_line_break,
 }
 
 /// Sets up Kubernetes auth in the real Vault. Returns the options for the service account `name`.

@@ -5,12 +5,12 @@ use domain::vault_error::VaultError;
 use testbed::ControllerPolicy;
 use vault::State;
 
-use crate::helpers::suite::{Suite, cases};
+use crate::helpers::suite::Suite;
 use crate::helpers::vault_adapter::{Adapter, options, vault_error};
 
-cases! { ALONE:
-    a_sealed_vault_is_reported_until_it_is_unsealed,
-    the_start_waits_for_a_sealed_vault,
+testbed::cases! {
+    Exclusive: a_sealed_vault_is_reported_until_it_is_unsealed,
+    Exclusive: the_start_waits_for_a_sealed_vault,
 }
 
 async fn a_sealed_vault_is_reported_until_it_is_unsealed(suite: &Suite) -> Result<()> {

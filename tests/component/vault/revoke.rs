@@ -9,15 +9,15 @@ use secrecy::{ExposeSecret as _, SecretString};
 use testbed::ControllerPolicy;
 
 use crate::helpers::fault_proxy::{Fault, FaultProxy};
-use crate::helpers::suite::{Suite, cases};
+use crate::helpers::suite::Suite;
 use crate::helpers::vault_adapter::{Adapter, options, plain, static_token};
 
-cases! { ALL:
-    our_policy_allows_to_destroy_a_secret_id,
-    a_missing_secret_id_counts_as_destroyed,
-    the_go_versions_policy_leads_to_unwrapping,
-    without_token_and_right_a_secret_id_expires,
-    a_failed_destroy_falls_back_to_unwrapping,
+testbed::cases! {
+    Shared: our_policy_allows_to_destroy_a_secret_id,
+    Shared: a_missing_secret_id_counts_as_destroyed,
+    Shared: the_go_versions_policy_leads_to_unwrapping,
+    Shared: without_token_and_right_a_secret_id_expires,
+    Shared: a_failed_destroy_falls_back_to_unwrapping,
 }
 
 async fn our_policy_allows_to_destroy_a_secret_id(suite: &Suite) -> Result<()> {

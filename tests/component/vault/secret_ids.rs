@@ -10,19 +10,19 @@ use serde_json::{Value, json};
 use testbed::{ControllerPolicy, controller_rules};
 
 use crate::helpers::fault_proxy::FaultProxy;
-use crate::helpers::suite::{Suite, cases};
+use crate::helpers::suite::Suite;
 use crate::helpers::vault_adapter::{Adapter, options, plain, static_token, vault_error};
 
-cases! { ALL:
-    a_secret_id_is_wrapped_once_and_names_its_pod,
-    an_unknown_role_costs_one_request,
-    every_valid_role_name_works,
-    invalid_role_names_are_refused_locally,
-    metadata_is_left_out_if_the_policy_refuses_it,
-    a_role_outside_the_policy_is_forbidden,
-    a_wrapping_ttl_above_the_policys_limit_is_named,
-    a_missing_mount_is_named,
-    a_nested_mount_path_works,
+testbed::cases! {
+    Shared: a_secret_id_is_wrapped_once_and_names_its_pod,
+    Shared: an_unknown_role_costs_one_request,
+    Shared: every_valid_role_name_works,
+    Shared: invalid_role_names_are_refused_locally,
+    Shared: metadata_is_left_out_if_the_policy_refuses_it,
+    Shared: a_role_outside_the_policy_is_forbidden,
+    Shared: a_wrapping_ttl_above_the_policys_limit_is_named,
+    Shared: a_missing_mount_is_named,
+    Shared: a_nested_mount_path_works,
 }
 
 async fn a_secret_id_is_wrapped_once_and_names_its_pod(suite: &Suite) -> Result<()> {

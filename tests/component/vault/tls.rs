@@ -12,18 +12,18 @@ use tls::x509::Fingerprint;
 use vault::{Ca, ClientCertificate, Options, State, Tls};
 
 use crate::helpers::fault_proxy::{Fault, FaultProxy};
-use crate::helpers::suite::{LIMIT, Suite, cases};
+use crate::helpers::suite::{LIMIT, Suite};
 use crate::helpers::vault_adapter::{Adapter, options, plain, static_token};
 
-cases! { ALL:
-    a_vault_of_another_ca_is_rejected_with_a_remedy,
-    the_public_roots_reject_a_private_ca,
-    a_wrong_server_name_is_rejected,
-    vault_gets_the_configured_client_certificate,
-    a_ca_from_a_pki_mount_goes_to_init_containers,
-    pods_get_both_roots_during_a_rotation,
-    a_pinned_ca_of_a_pki_mount_must_match,
-    a_pki_mount_without_a_ca_is_named,
+testbed::cases! {
+    Shared: a_vault_of_another_ca_is_rejected_with_a_remedy,
+    Shared: the_public_roots_reject_a_private_ca,
+    Shared: a_wrong_server_name_is_rejected,
+    Shared: vault_gets_the_configured_client_certificate,
+    Shared: a_ca_from_a_pki_mount_goes_to_init_containers,
+    Shared: pods_get_both_roots_during_a_rotation,
+    Shared: a_pinned_ca_of_a_pki_mount_must_match,
+    Shared: a_pki_mount_without_a_ca_is_named,
 }
 
 async fn unreachable(options: Options, words: &[&str]) -> Result<()> {

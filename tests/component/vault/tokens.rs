@@ -7,18 +7,18 @@ use testbed::{ControllerPolicy, ROOT_TOKEN};
 use vault::Login;
 
 use crate::helpers::fault_proxy::FaultProxy;
-use crate::helpers::suite::{Suite, cases};
+use crate::helpers::suite::Suite;
 use crate::helpers::vault_adapter::{Adapter, options, plain, static_token, vault_error};
 
-cases! { ALL:
-    a_root_token_is_refused,
-    a_non_renewable_token_is_refused,
-    a_token_without_a_token_role_is_refused,
-    a_token_role_with_a_max_ttl_is_refused,
-    a_token_role_without_a_period_is_refused,
-    an_unreadable_token_role_is_refused,
-    an_unknown_token_is_refused,
-    a_revoked_token_does_not_refuse_the_role,
+testbed::cases! {
+    Shared: a_root_token_is_refused,
+    Shared: a_non_renewable_token_is_refused,
+    Shared: a_token_without_a_token_role_is_refused,
+    Shared: a_token_role_with_a_max_ttl_is_refused,
+    Shared: a_token_role_without_a_period_is_refused,
+    Shared: an_unreadable_token_role_is_refused,
+    Shared: an_unknown_token_is_refused,
+    Shared: a_revoked_token_does_not_refuse_the_role,
 }
 
 async fn refused(suite: &Suite, token: &str, words: &[&str]) -> Result<()> {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use anyhow::Result;
 use futures::future::LocalBoxFuture;
 use support::installation::cluster::{Cluster, Place};
-use testbed::runner::{Access, Pool, Runner};
+use testbed::runner::{Access, Case, Pool, Runner};
 
 use crate::kind;
 
@@ -17,17 +17,8 @@ const CASES_AT_ONCE: usize = 4;
 /// Real containers take CPU time to start.
 const CASES_ON_KUBELETS: usize = 2;
 
-pub(crate) type Case = fn(Arc<Cluster>) -> LocalBoxFuture<'static, Result<()>>;
-pub(crate) type Named = (&'static str, On, Case);
-
-/// The cases of a module, each after the kind of cluster that it needs. A case has the name of its function.
-macro_rules! cases {
-    ($($on:ident: $name:ident,)*) => {
-        pub(crate) const ALL: &[crate::helpers::clusters::Named] =
-            &[$((stringify!($name), crate::helpers::clusters::On::$on, |cluster| Box::pin($name(cluster)))),*];
-    };
-}
-pub(crate) use cases;
+pub(crate) type Function = fn(Arc<Cluster>) -> LocalBoxFuture<'static, Result<()>>;
+pub(crate) type Named = Case<On, Function>;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum On {
@@ -89,7 +80,7 @@ impl Pools {
         Self { place, shared, breakable: testbed(1, true) }
     }
 
-    pub(crate) fn add(&self, runner: &mut Runner, (name, on, case): Named, access: Access) {
+    pub(crate) fn add(&self, runner: &mut Runner, name: &str, on: On, case: Function, access: Access) {
         if !on.runs_at(self.place) {
             let needs = if self.place == Place::Testbed {
                 "kind: make e2e-kind".to_owned()

@@ -7,11 +7,9 @@ use support::installation::cluster::Cluster;
 use support::installation::replicas::Replicas;
 use support::installation::setup::Plan;
 
-use crate::helpers::clusters::cases;
-
 const PODS: usize = 3;
 
-cases! {
+testbed::cases! {
     DualStack: replicas_and_pods_connect_over_ipv6,
 }
 

@@ -14,7 +14,6 @@ use support::installation::replicas::Replicas;
 use support::installation::setup::Plan;
 use tokio::process::Command;
 
-use crate::helpers::clusters::cases;
 use crate::helpers::plans::{EXTERNAL_CA, EXTERNAL_CA_SCRIPT, configured};
 
 const PRIORITY_CLASS: &str = include_str!("../../../deploy/external-ca/priority-class.yaml");
@@ -23,7 +22,7 @@ const STATEFUL_SET: &str = include_str!("../../../deploy/external-ca/statefulset
 const FILES: [&str; 5] = ["ca.crt", "metrics.crt", "metrics.key", "peer.crt", "peer.key"];
 const PODS: usize = 3;
 
-cases! {
+testbed::cases! {
     ThreeNodes: replicas_read_their_certificates_from_a_secret,
 }
 

@@ -11,8 +11,6 @@ use support::installation::setup::{Plan, Setup};
 use support::installation::workload::{APP, INIT};
 use support::paths::target_directory;
 
-use crate::helpers::clusters::cases;
-
 /// One after another: this measures one pod, not a busy node.
 const PODS: usize = 15;
 /// The limits are for two idle cores. With other builds beside it the suite still has to pass.
@@ -25,7 +23,7 @@ const INIT_MS: f64 = 100.0;
 /// Older kubelets check their containers once a second, so the controller learns of a start up to a second later.
 const INIT_BEFORE_1_36_MS: f64 = 1_100.0;
 
-cases! {
+testbed::cases! {
     Kind: a_pod_gets_its_token_within_the_promised_time,
 }
 

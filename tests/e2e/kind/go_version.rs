@@ -11,7 +11,6 @@ use support::installation::controller::{NAME, Rbac, documents};
 use support::installation::replicas::Replicas;
 use support::installation::setup::{Plan, Policy};
 
-use crate::helpers::clusters::cases;
 use crate::helpers::scraper::VaultPki;
 
 const RBAC: &str = include_str!("../../../deploy/reference/rbac.yaml");
@@ -25,7 +24,7 @@ const ARBITRARY_USER: u32 = 4711;
 const REPLICAS: usize = 3;
 const PODS: usize = 3;
 
-cases! {
+testbed::cases! {
     Kind: the_go_versions_quick_start_runs_unchanged,
 }
 

@@ -14,8 +14,6 @@ use support::installation::replicas::{Replicas, check_duration};
 use support::installation::setup::Plan;
 use support::installation::workload::INIT;
 
-use crate::helpers::clusters::cases;
-
 /// It runs the API server and etcd, so it must not be lost.
 const CONTROL_PLANE: &str = "control-plane";
 const CONTROL_PLANE_LABEL: &str = "node-role.kubernetes.io/control-plane";
@@ -26,7 +24,7 @@ const NODE_LOST: Duration = Duration::from_secs(15);
 /// Transfers until the leader is on another node. With three replicas, two usually suffice.
 const HANDOVERS: usize = 8;
 
-cases! {
+testbed::cases! {
     ThreeNodes: pods_get_one_token_while_a_node_is_drained,
     ThreeNodes: deliveries_continue_when_the_leaders_node_fails,
 }

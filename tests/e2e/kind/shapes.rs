@@ -12,9 +12,7 @@ use support::installation::replicas::Replicas;
 use support::installation::setup::{Plan, Setup};
 use support::installation::workload::{APP, field};
 
-use crate::helpers::clusters::cases;
-
-cases! {
+testbed::cases! {
     Kind: all_pods_run_in_restricted_namespaces,
     Kind: a_job_and_a_native_sidecar_get_a_token,
     Kind: same_named_stateful_sets_get_one_token_per_pod,

@@ -9,14 +9,12 @@ use support::installation::controller::{NAME, persistent_set};
 use support::installation::replicas::Replicas;
 use support::installation::setup::Plan;
 
-use crate::helpers::clusters::cases;
-
 /// The tag that `kind/suite` gives the released controller's image on each node.
 const EARLIER: &str = "localhost/kubernetes-vault/controller:earlier";
 const REPLICAS: usize = 3;
 const PODS: usize = 3;
 
-cases! {
+testbed::cases! {
     EarlierImage: an_update_keeps_the_storage_of_an_earlier_version,
 }
 

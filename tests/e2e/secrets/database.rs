@@ -15,12 +15,11 @@ use support::postgres::Postgres;
 use testbed::Signal;
 use tokio::time::{Instant, sleep, sleep_until};
 
-use crate::helpers::clusters::cases;
 use crate::helpers::secret_pod::{SecretPod, allow};
 
-cases! {
-    Testbed: database_client_survives_faults,
-    Testbed: database_users_end_with_a_failed_pod,
+testbed::cases! {
+    #[gate] Testbed: database_client_survives_faults,
+    #[slow] Testbed: database_users_end_with_a_failed_pod,
 }
 
 // All times are in seconds.

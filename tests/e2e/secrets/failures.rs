@@ -10,11 +10,10 @@ use support::installation::controller::sample;
 use support::installation::setup::{Plan, Setup};
 use support::installation::workload::INIT;
 
-use crate::helpers::clusters::cases;
 use crate::helpers::commands::run;
 use crate::helpers::secret_pod::{SecretPod, allow};
 
-cases! {
+testbed::cases! {
     Testbed: a_pod_gets_all_of_its_secrets_or_none,
 }
 

@@ -10,13 +10,13 @@ use support::installation::workload::INIT;
 use support::paths::repository;
 use support::programs::controller_image;
 
-use crate::helpers::clusters::{RELEASED, cases};
+use crate::helpers::clusters::RELEASED;
 use crate::helpers::secret_pod::{SecretPod, allow};
 
-cases! {
+testbed::cases! {
     Testbed: main_job_delivers_kv_secrets,
     OpenBao: main_job_reads_from_a_vault_namespace,
-    Released: released_controllers_serve_pods_with_secrets,
+    #[updates] Released: released_controllers_serve_pods_with_secrets,
 }
 
 /// Only a file can hold this.

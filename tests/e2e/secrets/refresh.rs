@@ -19,12 +19,11 @@ use tokio::net::TcpStream;
 use tokio::process::Command;
 use tokio_rustls::TlsConnector;
 
-use crate::helpers::clusters::cases;
 use crate::helpers::secret_pod::{APP, SecretPod, allow};
 
-cases! {
-    Testbed: a_tls_server_gets_a_new_certificate_in_time,
-    Testbed: a_server_that_watches_its_files_follows_each_change,
+testbed::cases! {
+    #[slow] Testbed: a_tls_server_gets_a_new_certificate_in_time,
+    #[slow] Testbed: a_server_that_watches_its_files_follows_each_change,
     Testbed: keep_follows_vault_kv_put,
     Testbed: a_certificate_has_the_pods_name_and_address,
 }

@@ -11,10 +11,9 @@ use support::installation::setup::{Plan, Setup};
 use support::installation::workload::INIT;
 
 use crate::helpers::audit;
-use crate::helpers::clusters::cases;
 use crate::helpers::secret_pod::{SecretPod, allow};
 
-cases! {
+testbed::cases! {
     Testbed: each_path_and_each_mount_costs_one_request,
     Testbed: no_application_starts_while_vault_is_sealed,
 }

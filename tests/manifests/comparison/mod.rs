@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use anyhow::{Result, bail, ensure};
 use domain::label::{ERROR_ANNOTATION, ESCAPED_ANNOTATION, POLICY_ANNOTATIONS};
-use testbed::runner::{Access, Pool, Runner};
+use testbed::runner::{Access, Marks, Pool, Runner};
 use tokio::time::{Instant, sleep};
 
 use self::allowed::{ALLOWED, is_restarted_stateful_set};
@@ -57,14 +57,17 @@ impl fmt::Display for Difference<'_> {
 }
 
 pub(crate) fn add_cases(runner: &mut Runner) {
-    runner.add_without_servers("comparison_has_each_annotation", has_each_annotation);
+    let updates = Marks::NONE.updates();
+    runner.marked(updates).add_without_servers("comparison_has_each_annotation", has_each_annotation);
     let pool = Pool::new(1, 1, async || Ok(()));
     let name = "comparison_with_the_last_release";
+    runner.marked(updates);
     match Release::named_by("KV_0_6_BIN") {
         Some(last) => runner.add(name, pool, Access::Exclusive, async move |()| with_last_release(&last).await),
         None => runner.add_ignored(name, "KV_0_6_BIN=$(scripts/released 0.6.0)"),
     }
     let name = "comparison_finds_what_0_6_broke";
+    runner.marked(updates);
     match Release::named_by("KV_0_5_BIN").zip(Release::named_by("KV_0_6_BIN")) {
         Some((old, new)) => runner.add(name, pool, Access::Exclusive, async move |()| known_breaks(&old, &new).await),
         None => runner.add_ignored(name, "KV_0_5_BIN=$(scripts/released 0.5.0) KV_0_6_BIN=$(scripts/released 0.6.0)"),

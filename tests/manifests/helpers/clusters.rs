@@ -7,32 +7,39 @@ use anyhow::{Context as _, Result, ensure};
 use futures::future::LocalBoxFuture;
 use support::paths::repository;
 use support::programs;
-use testbed::{Image, Testbed, VaultOptions};
+use testbed::{Builder, Image, Testbed, VaultOptions};
 
 use super::shell::Shell;
 
-type Run = for<'a> fn(&'a Testbed) -> LocalBoxFuture<'a, Result<()>>;
+pub(crate) type Function = for<'a> fn(&'a Testbed) -> LocalBoxFuture<'a, Result<()>>;
 
-/// A case, by what it needs. It has its servers to itself, because cases apply objects with the same names.
+/// A case has its servers to itself, because cases apply objects with the same names.
 #[derive(Clone, Copy)]
-pub(crate) enum Case {
-    NoServer(fn() -> Result<()>),
+pub(crate) enum Needs {
     /// A control plane without nodes: it accepts or refuses objects, but runs nothing.
-    ApiServer(Run),
+    ApiServer,
     /// Nodes and a Vault over https, without any installation.
-    Cluster(Run),
+    Cluster,
+    /// The same with OpenBao, which has namespaces.
+    OpenBao,
+    /// The same, with images for Java, nginx and curl.
+    Java,
+    /// The same, with the programs of Argo.
+    Argo,
 }
 
-/// The cases of a module: what each needs, its name, and its function.
-macro_rules! cases {
-    ($($needs:ident: $name:ident = $function:path,)*) => {
-        pub(crate) const ALL: &[(&str, crate::helpers::clusters::Case)] =
-            &[$((stringify!($name), cases!(@$needs $function))),*];
-    };
-    (@NoServer $function:path) => { crate::helpers::clusters::Case::NoServer($function) };
-    (@$needs:ident $function:path) => { crate::helpers::clusters::Case::$needs(|bed| Box::pin($function(bed))) };
+impl Needs {
+    /// Returns how to get the programs that this run lacks.
+    pub(crate) fn missing(self) -> Option<&'static str> {
+        let (variable, remedy) = match self {
+            Self::ApiServer | Self::Cluster => return None,
+            Self::OpenBao => ("KV_OPENBAO", "KV_OPENBAO=default"),
+            Self::Java => ("KV_JAVA", "make test-certificates"),
+            Self::Argo => ("KV_ARGO", "make argo"),
+        };
+        std::env::var_os(variable).is_none_or(|value| value.is_empty()).then_some(remedy)
+    }
 }
-pub(crate) use cases;
 
 /// Each replica of `production` needs its own node, and the quick start may be installed as well.
 const NODES: u8 = 4;
@@ -84,18 +91,16 @@ pub(crate) async fn empty(bed: &Testbed) -> Result<()> {
     Shell::new(bed, false)?.one(IN_CLUSTER).await.map(drop)
 }
 
-pub(crate) async fn start_cluster() -> Result<Testbed> {
+pub(crate) fn with_nodes() -> Result<Builder> {
     // The image's entry point reads this file if a pod names no other.
     let controller =
         programs::controller_image(programs::controller()?).args(["--config=/kubernetes-vault/kubernetes-vault.yml"]);
-    programs::testbed_with_images()?
+    Ok(programs::testbed_with_images()?
         .image(programs::CONTROLLER_IMAGE, controller)
         // Like `busybox`, it has this machine's tools.
         .image("postgres", Image::new("/bin/sh"))
         .nodes(NODES)
-        .vault(VaultOptions { tls: true, lasting: false })
-        .start()
-        .await
+        .vault(VaultOptions { tls: true, lasting: false }))
 }
 
 pub(crate) fn deploy() -> PathBuf {

@@ -18,6 +18,9 @@ pub(crate) const OTHER: &str = "docs/other-installations.md";
 pub(crate) const RECOVERY: &str = "docs/recovery.md";
 
 pub(crate) fn page(name: &str) -> Result<String> {
+    if name.ends_with(".md") {
+        testbed::runner::check_page_mark(name)?;
+    }
     let path = repository().join(name);
     std::fs::read_to_string(&path).with_context(|| format!("cannot read {}", path.display()))
 }

@@ -16,6 +16,7 @@ mod pods;
 mod random;
 mod refusals;
 mod rendering;
+mod restore;
 mod service_account;
 mod upgrade;
 
@@ -24,11 +25,10 @@ use serde_json::{Value, json};
 use testbed::{Testbed, poll_until};
 
 use crate::helpers::LIMIT;
-use crate::helpers::clusters::cases;
 use crate::helpers::helm::done;
 
-cases! {
-    ApiServer: injection_gives_the_golden_results = golden::unchanged,
+testbed::cases! {
+    #[newer] ApiServer: injection_gives_the_golden_results = golden::unchanged,
     ApiServer: injection_completes_labelled_pods = pods::completed,
     ApiServer: injection_completes_the_pods_of_charts = charts::completed,
     ApiServer: injection_resolves_secrets_and_configmaps = objects::resolved,
@@ -41,9 +41,10 @@ cases! {
     ApiServer: injection_guards_the_label_of_a_workload = label_removal::guarded,
     ApiServer: injection_warns_of_a_missing_label = missing_label::warned,
     ApiServer: injection_leaves_outside_text_alone = outside_text::stays_text,
+    ApiServer: injection_repairs_a_pod_that_velero_restores = restore::repaired,
     NoServer: injection_warns_only_beside_a_policy = missing_label::rendering,
-    ApiServer: injection_agrees_with_lint_on_random_pods = golden::random_pods,
-    ApiServer: released_policies_upgrade_and_roll_back = upgrade::policies,
+    #[slow] ApiServer: injection_agrees_with_lint_on_random_pods = golden::random_pods,
+    #[gate] ApiServer: released_policies_upgrade_and_roll_back = upgrade::policies,
     NoServer: injection_agrees_with_lint = golden::agree_with_lint,
     NoServer: injection_annotations_agree_everywhere = annotations::agree,
     NoServer: injection_refuses_values_that_cannot_work = rendering::refused_values,

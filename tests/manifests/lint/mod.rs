@@ -11,16 +11,16 @@ use support::paths::repository;
 use testbed::{Testbed, poll_until};
 
 use crate::helpers::LIMIT;
-use crate::helpers::clusters::{cases, file};
+use crate::helpers::clusters::file;
 use crate::helpers::helm::remove_release;
 use crate::helpers::pages::{shows, steps};
 use crate::helpers::shell::Shell;
 
-cases! {
-    Cluster: lint_makes_a_chart_work_at_the_first_attempt = first_attempt,
+testbed::cases! {
+    #[slow] Cluster: lint_makes_a_chart_work_at_the_first_attempt = first_attempt,
     Cluster: lint_refuses_in_helm_with_the_cause = without_pods,
     Cluster: lint_patches_give_the_result_of_fix = patches::equal_fix,
-    NoServer: lint_prints_what_its_page_shows = findings::examples,
+    #[gate] NoServer: lint_prints_what_its_page_shows = findings::examples,
 }
 
 const PAGE: &str = "docs/helm-charts.md";

@@ -35,11 +35,14 @@ pub(super) async fn keys_exist(bed: &Testbed, shell: &Shell) -> Result<()> {
         ("typo#admin", "no such secret"),
         ("blog?version=9#admin", "no such secret or version"),
     ] {
-        let render =
-            format!("kubectl run a --image=a --dry-run=client -o yaml '--env=A=vault:secret/shop/{reference}'");
+        let render = format!(
+            "kubectl run a --image=a -l pod.boostport.com/vault-approle=a --dry-run=client -o yaml '--env=A=vault:secret/shop/{reference}'"
+        );
         let printed = shell.one(&format!("{render} > release.yaml && ! {check}")).await?;
         ensure!(printed.contains(" missing ") && printed.contains(words), "{reference}: {printed}");
     }
+    let printed = shell.one(&format!("sed -i s/version=9/version=a/ release.yaml && ! {check}")).await?;
+    ensure!(printed.contains(" unresolved ") && printed.contains("reference is invalid"), "{printed}");
     shell.one("vault policy delete pipeline").await.map(drop)
 }
 

@@ -20,14 +20,14 @@ use tokio::time::timeout;
 use super::NAMESPACE;
 use crate::helpers::LIMIT;
 
-pub(super) struct Cache {
+pub(crate) struct Cache {
     slices: Store<EndpointSlice>,
     deployments: Store<Deployment>,
     _watches: JoinSet<()>,
 }
 
 impl Cache {
-    pub(super) async fn start(bed: &Testbed) -> Result<Self> {
+    pub(crate) async fn start(bed: &Testbed) -> Result<Self> {
         let mut watches = JoinSet::new();
         let slices = watch(bed, &mut watches).await?;
         let deployments = watch(bed, &mut watches).await?;
@@ -35,7 +35,7 @@ impl Cache {
     }
 
     /// The addresses to which kube-proxy would send a call.
-    pub(super) fn endpoints(&self, service: &str) -> Vec<String> {
+    pub(crate) fn endpoints(&self, service: &str) -> Vec<String> {
         let mut slices = self.slices.state();
         slices.retain(|slice| slice.labels().get("kubernetes.io/service-name").is_some_and(|name| name == service));
         slices
@@ -47,7 +47,7 @@ impl Cache {
     }
 
     /// The generation of a Deployment, unless it is rolling out.
-    pub(super) fn generation(&self, name: &str) -> Option<i64> {
+    pub(crate) fn generation(&self, name: &str) -> Option<i64> {
         let deployment = self.deployments.get(&ObjectRef::new(name).within(NAMESPACE))?;
         let (spec, status) = (deployment.spec.as_ref()?, deployment.status.as_ref()?);
         let is_done = [status.replicas, status.updated_replicas, status.available_replicas] == [spec.replicas; 3];

@@ -8,7 +8,7 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, ensure};
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use jiff::Timestamp;
-use serde_json::json;
+use serde_json::{Value, json};
 use support::postgres::Postgres;
 use testbed::network::BRIDGE_IP;
 use testbed::{Signal, Testbed, poll_until};
@@ -17,7 +17,7 @@ use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep_until, timeout_at};
 
 use super::cache::Cache;
-use super::{NAMESPACE, SECRET, apply, list, template, with_installation, workload};
+use super::{SECRET, apply, list, template, with_installation, workload};
 use crate::helpers::LIMIT;
 use crate::helpers::shell::Shell;
 
@@ -28,11 +28,11 @@ const CALL_LIMIT: Duration = Duration::from_secs(10);
 /// A slow call must not delay the next ones.
 const PARALLEL_CALLS: usize = 50;
 /// In seconds. `keep` replaces credentials when two thirds of it are left.
-const TTL: u64 = 60;
-const SHORTEST_MAX_TTL: u64 = 85;
+pub(crate) const TTL: u64 = 60;
+pub(crate) const SHORTEST_MAX_TTL: u64 = 85;
 
 /// For each Deployment, the answer to its latest call.
-type Answers = RefCell<BTreeMap<&'static str, String>>;
+pub(crate) type Answers = RefCell<BTreeMap<&'static str, String>>;
 
 /// With `KV_ROTATION_SECONDS`, it runs for that long, and the maximum TTL is a quarter of it.
 pub(super) async fn no_call_fails(bed: &Testbed) -> Result<()> {
@@ -61,6 +61,18 @@ pub(super) async fn no_call_fails(bed: &Testbed) -> Result<()> {
 async fn start(bed: &Testbed, shell: &Shell, cache: &Cache, postgres: &Postgres) -> Result<()> {
     let policies = "token_policies=kubernetes-vault-applications,rotation.default";
     shell.one(&format!("vault write auth/kubernetes-vault-jwt/role/applications role_type=jwt {policies}")).await?;
+    for (name, login, replicas) in DEPLOYMENTS {
+        let (template, service) = application(name, login, postgres)?;
+        apply(bed, &[workload("Deployment", &template, json!({"replicas": replicas})), service]).await?;
+    }
+    for (name, _, replicas) in DEPLOYMENTS {
+        poll_until(name, LIMIT, || async { Ok((cache.endpoints(name).len() == replicas).then_some(())) }).await?;
+    }
+    Ok(())
+}
+
+/// Returns the pod template and its Service.
+pub(crate) fn application(name: &str, login: &str, postgres: &Postgres) -> Result<(Value, Value)> {
     let variables = [
         ("PGUSER", "vault:database/creds/app#username".to_owned()),
         ("PGPASSWORD", "vault:database/creds/app#password".to_owned()),
@@ -71,24 +83,18 @@ async fn start(bed: &Testbed, shell: &Shell, cache: &Cache, postgres: &Postgres)
     ];
     // The kubelet would expand "$(" and "$$".
     let program = include_str!("server.pl").replace('$', "$$");
-    for (name, login, replicas) in DEPLOYMENTS {
-        let mut template = template(name, login, &["perl", "-e", &program]);
-        let app = &mut template["spec"]["containers"][0];
-        app["readinessProbe"] = json!({"tcpSocket": {"port": 8080}, "periodSeconds": 1});
-        let env = app["env"].as_array_mut().context("no variables")?;
-        env.extend(variables.iter().map(|(name, value)| json!({"name": name, "value": value})));
-        let service = json!({"apiVersion": "v1", "kind": "Service", "metadata": {"name": name},
+    let mut template = template(name, login, &["perl", "-e", &program]);
+    let app = &mut template["spec"]["containers"][0];
+    app["readinessProbe"] = json!({"tcpSocket": {"port": 8080}, "periodSeconds": 1});
+    let env = app["env"].as_array_mut().context("no variables")?;
+    env.extend(variables.iter().map(|(name, value)| json!({"name": name, "value": value})));
+    let service = json!({"apiVersion": "v1", "kind": "Service", "metadata": {"name": name},
             "spec": {"selector": {"app": name}, "ports": [{"port": 8080}]}});
-        apply(bed, &[workload("Deployment", &template, json!({"replicas": replicas})), service]).await?;
-    }
-    for (name, _, replicas) in DEPLOYMENTS {
-        poll_until(name, LIMIT, || async { Ok((cache.endpoints(name).len() == replicas).then_some(())) }).await?;
-    }
-    Ok(())
+    Ok((template, service))
 }
 
 /// Returns at the first call that fails.
-async fn call_forever(cache: &Cache, name: &'static str, answers: &Answers) -> Result<()> {
+pub(crate) async fn call_forever(cache: &Cache, name: &'static str, answers: &Answers) -> Result<()> {
     let start = Instant::now();
     let due = stream::iter(0_u32..).then(async |n| {
         sleep_until(start + CALL_INTERVAL * n).await;
@@ -160,11 +166,11 @@ async fn wait_for_new_credentials(cache: &Cache, limit: Duration) -> Result<()> 
     .await
 }
 
-async fn kill_leader(bed: &Testbed, shell: &Shell) -> Result<()> {
+pub(crate) async fn kill_leader(bed: &Testbed, shell: &Shell) -> Result<()> {
     const NAME: &str = "kubernetes-vault";
     let newest =
         "--field-selector=reason=SecretIdDelivered --sort-by=.eventTime -o jsonpath='{.items[-1].reportingInstance}'";
-    let leader = shell.one(&format!("kubectl -n {NAMESPACE} get events {newest}")).await?;
+    let leader = shell.one(&format!("kubectl get events --all-namespaces {newest}")).await?;
     bed.node_of(NAME, &leader)?.signal(NAME, &leader, NAME, Signal::KILL)
 }
 

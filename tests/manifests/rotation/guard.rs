@@ -13,11 +13,70 @@ const TIMESTAMP: &str = "kubectl.kubernetes.io/restartedAt";
 const TIME: &str = "2030-01-02T03:04:05.678Z";
 const REFUSED: &str = "kubernetes-vault may change only";
 
+/// This stands for the CRD of Argo Rollouts. The real one keeps fewer fields.
+const ROLLOUTS: &str = "
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata: {name: rollouts.argoproj.io}
+spec:
+  group: argoproj.io
+  scope: Namespaced
+  names: {kind: Rollout, plural: rollouts}
+  versions:
+    - {name: v1alpha1, served: true, storage: true, schema: {openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}}}
+";
+
 pub(super) async fn holds(bed: &Testbed) -> Result<()> {
+    with_release(bed, "--set=restarts.rollouts=false", try_patches(bed)).await
+}
+
+pub(super) async fn holds_for_rollouts(bed: &Testbed) -> Result<()> {
+    with_release(bed, "--set=restarts.rollouts=true", try_rollouts(bed)).await
+}
+
+async fn with_release(bed: &Testbed, option: &str, case: impl Future<Output = Result<()>>) -> Result<()> {
     let values = "--set=watchNamespace=~^guard$,calls.enabled=true,restarts.enabled=true";
-    done(bed, &["install", "guard", ".", "--namespace=guard", "--create-namespace", values]).await?;
-    let result = try_patches(bed).await;
-    result.and(done(bed, &["uninstall", "guard", "--namespace=guard"]).await.map(drop))
+    done(bed, &["install", "guard", ".", "--namespace=guard", "--create-namespace", values, option]).await?;
+    case.await.and(done(bed, &["uninstall", "guard", "--namespace=guard"]).await.map(drop))
+}
+
+async fn try_rollouts(bed: &Testbed) -> Result<()> {
+    bed.kubectl(&["apply", "-f", &file(bed, "rollouts.yaml", ROLLOUTS)?]).await?;
+    let asking = json!({"metadata": {"annotations": {"pod.boostport.com/vault-on-change": "restart"}}});
+    let with_template = json!({"spec": {"replicas": 2, "template": asking}});
+    for (namespace, name, mut rollout) in [
+        ("guard", "a", with_template.clone()),
+        ("guard", "b", json!({"spec": {"workloadRef": {}}})),
+        ("guard", "c", json!({"metadata": asking["metadata"], "spec": {"workloadRef": {}}})),
+        ("default", "a", with_template),
+    ] {
+        rollout["apiVersion"] = json!("argoproj.io/v1alpha1");
+        rollout["kind"] = json!("Rollout");
+        rollout["metadata"]["name"] = json!(name);
+        let create = ["-n", namespace, "create", "-f", &file(bed, "guarded.json", &rollout.to_string())?];
+        poll_until("the CRD", LIMIT, || async { Ok(bed.kubectl(&create).await.ok()) }).await?;
+    }
+    let restart = json!({"spec": {"restartAt": "2030-01-02T03:04:05Z"}});
+    let is_refused = async |namespace, name, change: &Value| {
+        patch(bed, namespace, name, change).await.is_err_and(|error| format!("{error:#}").contains(REFUSED))
+    };
+    poll_until("the policy", LIMIT, || async { Ok(is_refused("guard", "rollout/b", &restart).await.then_some(())) })
+        .await?;
+    ensure!(is_refused("default", "rollout/a", &restart).await, "a namespace that is not watched");
+    patch(bed, "guard", "rollout/a", &restart).await?;
+    patch(bed, "guard", "rollout/c", &restart).await?;
+    for change in [
+        json!({"spec": {"restartAt": "2030-01-02T03:04:05+01:00"}}),
+        json!({"spec": {"restartAt": null}}),
+        json!({"spec": {"replicas": null}}),
+        json!({"spec": {"paused": true}}),
+        json!({"status": {"abort": true}}),
+        json!({"metadata": {"labels": {"a": "b"}}}),
+        with_timestamp(json!({})),
+    ] {
+        ensure!(is_refused("guard", "rollout/a", &change).await, "a Rollout accepts {change}");
+    }
+    Ok(())
 }
 
 async fn try_patches(bed: &Testbed) -> Result<()> {

@@ -1,8 +1,8 @@
 //! `vault-on-change` with the chart, the real controller manager and a real PostgreSQL server.
 
-mod cache;
+pub(crate) mod cache;
 mod containers;
-mod database;
+pub(crate) mod database;
 mod guard;
 mod leak;
 mod rollouts;
@@ -16,27 +16,29 @@ use serde_json::{Value, json};
 use testbed::{Testbed, poll_until};
 
 use crate::helpers::LIMIT;
-use crate::helpers::clusters::{cases, file};
+use crate::helpers::clusters::file;
 use crate::helpers::helm::remove_release;
 use crate::helpers::shell::Shell;
 
-cases! {
-    Cluster: rotation_fails_no_call_to_the_database = database::no_call_fails,
-    Cluster: rotation_restarts_each_kind_or_says_why_not = workloads::kinds,
-    Cluster: rotation_restarts_containers_in_place = containers::recover,
-    Cluster: rotation_replaces_a_leaked_secret_at_once = leak::recipe,
-    Cluster: pods_with_doubtful_values_get_events = warnings::events,
-    Cluster: secrets_agrees_with_the_containers = verdicts::seeded,
-    Cluster: secrets_reports_each_state = states::each,
-    ApiServer: rotation_model_has_the_real_rollouts = rollouts::are_as_in_the_model,
+testbed::cases! {
+    // It has 35 s to replace three pods before their credentials expire.
+    #[gate] #[alone] Cluster: rotation_fails_no_call_to_the_database = database::no_call_fails,
+    #[slow] Cluster: rotation_restarts_each_kind_or_says_why_not = workloads::kinds,
+    #[slow] Cluster: rotation_restarts_containers_in_place = containers::recover,
+    #[slow] Cluster: rotation_replaces_a_leaked_secret_at_once = leak::recipe,
+    #[slow] Cluster: pods_with_doubtful_values_get_events = warnings::events,
+    #[slow] Cluster: secrets_agrees_with_the_containers = verdicts::seeded,
+    #[gate] Cluster: secrets_reports_each_state = states::each,
+    #[slow] ApiServer: rotation_model_has_the_real_rollouts = rollouts::are_as_in_the_model,
     ApiServer: rotation_may_change_only_the_timestamp = guard::holds,
+    ApiServer: rotation_may_change_only_restart_at = guard::holds_for_rollouts,
 }
 
-const NAMESPACE: &str = "rotation";
-const SECRET: &str = "secret/rotation/default";
+pub(crate) const NAMESPACE: &str = "rotation";
+pub(crate) const SECRET: &str = "secret/rotation/default";
 
 /// Runs `case` with the recipe, restarts, both logins and the AppRole `rotation.default`.
-async fn with_installation(bed: &Testbed, case: impl AsyncFnOnce(&Shell) -> Result<()>) -> Result<()> {
+pub(crate) async fn with_installation(bed: &Testbed, case: impl AsyncFnOnce(&Shell) -> Result<()>) -> Result<()> {
     let shell = Shell::new(bed, true)?;
     let result = async {
         shell.one(INSTALL).await?;
@@ -60,7 +62,7 @@ const INSTALL: &str = r#"chart=charts/kubernetes-vault &&
     kubectl -n kubernetes-vault rollout status statefulset/kubernetes-vault"#;
 
 /// A pod template with the variable COLOUR. `login` is `approle` or `role`.
-fn template(name: &str, login: &str, command: &[&str]) -> Value {
+pub(crate) fn template(name: &str, login: &str, command: &[&str]) -> Value {
     let role = if login == "role" { "applications" } else { "rotation.default" };
     let env = json!([{"name": "COLOUR", "value": format!("vault:{SECRET}#colour")}]);
     json!({
@@ -73,27 +75,27 @@ fn template(name: &str, login: &str, command: &[&str]) -> Value {
 }
 
 /// `spec` gets the selector and the template.
-fn workload(kind: &str, template: &Value, mut spec: Value) -> Value {
+pub(crate) fn workload(kind: &str, template: &Value, mut spec: Value) -> Value {
     let name = &template["metadata"]["labels"]["app"];
     spec["selector"] = json!({"matchLabels": {"app": name}});
     spec["template"] = template.clone();
     json!({"apiVersion": "apps/v1", "kind": kind, "metadata": {"name": name}, "spec": spec})
 }
 
-async fn apply(bed: &Testbed, objects: &[Value]) -> Result<()> {
+pub(crate) async fn apply(bed: &Testbed, objects: &[Value]) -> Result<()> {
     let list = json!({"apiVersion": "v1", "kind": "List", "items": objects});
     bed.kubectl(&["-n", NAMESPACE, "apply", "-f", &file(bed, "rotation.json", &list.to_string())?]).await.map(drop)
 }
 
 /// `path`: of a collection, with `{}` for the namespace.
-async fn list(bed: &Testbed, path: &str) -> Result<Vec<Value>> {
+pub(crate) async fn list(bed: &Testbed, path: &str) -> Result<Vec<Value>> {
     let request = http::Request::get(path.replace("{}", &format!("namespaces/{NAMESPACE}"))).body(Vec::new())?;
     let mut list: Value = bed.client().request(request).await?;
     Ok(serde_json::from_value(list["items"].take())?)
 }
 
 /// Waits for an Event of a pod whose name starts with `pod`.
-async fn wait_for_event(bed: &Testbed, pod: &str, reason: &str, words: &str) -> Result<()> {
+pub(crate) async fn wait_for_event(bed: &Testbed, pod: &str, reason: &str, words: &str) -> Result<()> {
     poll_until(&format!("{reason} with {words:?} for {pod}"), LIMIT, || async {
         let events = list(bed, &format!("/api/v1/{{}}/events?fieldSelector=reason={reason}")).await?;
         let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();

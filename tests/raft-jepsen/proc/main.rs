@@ -25,7 +25,7 @@ use anyhow::{Context as _, Result};
 use helpers::number;
 use support::installation::cluster::Cluster;
 use support::paths::repository;
-use testbed::runner::{Access, Pool, Runner};
+use testbed::runner::{Access, Marks, Pool, Runner};
 
 /// Each case of [`installations`], with the variable that names its released controller, and the version of that.
 const INSTALLATIONS: [(&str, &str, &str, &[installations::Part]); 5] = [
@@ -47,15 +47,24 @@ fn main() -> Result<ExitCode> {
     // A case stops servers and cuts links, so it has its testbed to itself.
     let (plain, tls) = (Pool::new(1, 1, || start(false)), Pool::new(1, 1, || start(true)));
     let access = Access::Exclusive;
-    runner.add("faults", plain, access, async move |cluster| faults::run(cluster, seed).await.with_context(replay));
-    runner.add("sidecars", tls, access, async move |cluster| sidecars::run(cluster, seed).await.with_context(replay));
-    runner.add("followers", plain, access, followers::run);
+    // On busy cores a crashed API server needs 40 s to start. Late heartbeats cost the leader its lease, which `followers`
+    // would blame on the disks.
+    let alone = Marks::NONE.alone();
+    runner
+        .marked(alone)
+        .add("faults", plain, access, async move |cluster| faults::run(cluster, seed).await.with_context(replay));
+    runner
+        .marked(Marks::NONE.slow())
+        .add("sidecars", tls, access, async move |cluster| sidecars::run(cluster, seed).await.with_context(replay));
+    runner.marked(alone).add("followers", plain, access, followers::run);
     let released = |variable| std::env::var_os(variable).map(|path| repository().join(path));
+    runner.marked(Marks::NONE.updates());
     match released("KV_RELEASED_BIN") {
         Some(old) => runner.add("updates", plain, access, async move |cluster| update::run(cluster, &old).await),
         None => runner.add_ignored("updates", "KV_RELEASED_BIN=$(scripts/released 0.1.0)"),
     }
     for (name, variable, version, parts) in INSTALLATIONS {
+        runner.marked(Marks::NONE.updates());
         match released(variable) {
             Some(old) => {
                 runner.add(name, plain, access, async move |cluster| installations::run(cluster, &old, parts).await);

@@ -17,6 +17,7 @@ pub fn shell_blocks(page: &str) -> Result<String> {
 }
 
 fn read(arguments: &[&str]) -> Result<String> {
+    testbed::runner::check_page_mark(arguments[0])?;
     let mut script = Command::new("bash");
     let output = script.arg("scripts/blocks").args(arguments).current_dir(repository()).output();
     let output = output.context("cannot start bash")?;

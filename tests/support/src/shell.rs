@@ -13,6 +13,7 @@ use tokio::process::Command;
 use tokio::time::timeout;
 
 use crate::paths::{repository, target_directory};
+use crate::process::Process;
 use crate::programs;
 
 /// One command has this long, on two busy cores.
@@ -84,15 +85,26 @@ impl Shell {
         Ok(printed)
     }
 
-    pub async fn one(&self, command: &str) -> Result<String> {
-        let script = format!("[ ! -e state ] || . ./state\nset -a\n{command}\ncode=$?\nexport -p > state\nexit $code");
-        let output = Command::new("bash")
-            .args(["-o", "pipefail", "-c", &script])
+    /// Starts a server with the variables of this shell.
+    pub fn start(&self, command: &str) -> Result<Process> {
+        Process::start(self.bash(&format!("exec {command}")))
+    }
+
+    fn bash(&self, command: &str) -> Command {
+        let script = format!(
+            "[ ! -e state ] || . ./state\nset -a\n{command}\ncode=$?\nexport -p > state.$$ && mv state.$$ state\nexit $code"
+        );
+        let mut bash = Command::new("bash");
+        bash.args(["-o", "pipefail", "-c", &script])
             .current_dir(self.folder.path())
             .envs(self.environment.iter().map(|(name, value)| (name, value)))
             .stdin(Stdio::null())
-            .kill_on_drop(true)
-            .output();
+            .kill_on_drop(true);
+        bash
+    }
+
+    pub async fn one(&self, command: &str) -> Result<String> {
+        let output = self.bash(command).output();
         let output = timeout(LIMIT, output).await.with_context(|| format!("it does not end: {command}"))??;
         let printed = [output.stdout, output.stderr].map(|bytes| String::from_utf8_lossy(&bytes).into_owned()).concat();
         ensure!(output.status.success(), "{}: {command}\n{printed}", output.status);

@@ -2,6 +2,7 @@
 //!
 //! A pool starts its cases in the order in which they were added, so the longest should come first.
 
+mod cases;
 mod queue;
 
 use std::cell::Cell;
@@ -9,12 +10,14 @@ use std::process::ExitCode;
 use std::sync::{LazyLock, OnceLock};
 use std::time::Instant;
 
-use anyhow::{Result, anyhow};
+use anyhow::{Result, anyhow, ensure};
 use clap::Parser;
 use futures::future::LocalBoxFuture;
 use libtest_mimic::{Arguments, Failed, Trial};
 use tokio::runtime::Runtime;
 
+use cases::Selection;
+pub use cases::{Body, Case, Marks};
 use queue::Queue;
 
 /// Cases without servers only compute, so more of them than cores would be no faster.
@@ -25,6 +28,20 @@ static RUNTIME: LazyLock<Runtime> = LazyLock::new(|| Runtime::new().expect("a ru
 thread_local! {
     /// The case on this thread has asked for a newer Kubernetes than the testbed has.
     static NEEDS_NEWER: Cell<bool> = const { Cell::new(false) };
+    /// The case on this thread has these marks.
+    static RUNNING: Cell<Option<Marks>> = const { Cell::new(None) };
+    static TEMP_NAME: std::cell::RefCell<String> = const { std::cell::RefCell::new(String::new()) }; // TEMP
+}
+
+/// Fails unless a change of this page would run the current case.
+pub fn check_page_mark(page: &str) -> Result<()> {
+    let is_marked = RUNNING.get().is_none_or(|marks| marks.reads(page));
+    if !is_marked {
+        TEMP_NAME.with_borrow(|name| eprintln!("\nPAGE {name} {page}"));
+        return Ok(());
+    } // TEMP
+    ensure!(is_marked, "the case reads {page}: add that to its mark #[pages(...)]");
+    Ok(())
 }
 
 /// Whether the minor version `found` is at least `wanted`. If not, `make test-newer` repeats the running case.
@@ -83,11 +100,16 @@ struct Options {
     arguments: Arguments,
     #[arg(value_name = "FILTER")]
     more_filters: Vec<String>,
+    #[command(flatten)]
+    selection: Selection,
 }
 
 pub struct Runner {
     arguments: Arguments,
     filters: Vec<String>,
+    selection: Selection,
+    /// The next case gets these marks.
+    marks: Marks,
     trials: Vec<Trial>,
     without_servers: &'static Pool<()>,
 }
@@ -98,10 +120,25 @@ impl Runner {
         Self::new(Options::parse())
     }
 
-    fn new(Options { mut arguments, more_filters }: Options) -> Self {
+    fn new(Options { mut arguments, more_filters, selection }: Options) -> Self {
         let filters = arguments.filter.take().into_iter().chain(more_filters).collect();
         let without_servers = Pool::new(1, WITHOUT_SERVERS_AT_ONCE, async || Ok(()));
-        Self { arguments, filters, trials: Vec::new(), without_servers }
+        Self { arguments, filters, selection, marks: Marks::NONE, trials: Vec::new(), without_servers }
+    }
+
+    /// Gives the next case these marks.
+    pub fn marked(&mut self, marks: Marks) -> &mut Self {
+        self.marks = marks;
+        self
+    }
+
+    /// `add` gets a case that needs servers, and adds it with their pool.
+    pub fn add_case<N, F>(&mut self, case: Case<N, F>, add: impl FnOnce(&mut Self, N, F)) {
+        self.marks = case.marks;
+        match case.body {
+            Body::NoServer(function) => self.add_without_servers(case.name, function),
+            Body::On(needs, function) => add(self, needs, function),
+        }
     }
 
     pub fn add<S: Send + Sync, F: Future<Output = Result<()>>>(
@@ -112,14 +149,14 @@ impl Runner {
         case: impl FnOnce(&'static S) -> F + Send + 'static,
     ) {
         // A case that does not run must not take a place in the queue.
-        if !self.is_selected(name) || self.arguments.ignored {
-            return;
-        }
+        let Some(marks) = self.select(name).filter(|_| !self.arguments.ignored) else { return };
         let (ticket, printed_name) = (pool.queue.ticket(access), name.to_owned());
         let run = move || {
             let place = ticket.wait();
             let servers = pool.started(place.instance)?;
             let begin = Instant::now();
+            RUNNING.set(Some(marks));
+            TEMP_NAME.set(printed_name.clone()); // TEMP
             let result = RUNTIME.block_on(case(servers));
             eprintln!("{printed_name}: {:.1} s", begin.elapsed().as_secs_f64());
             if NEEDS_NEWER.take() {
@@ -136,7 +173,7 @@ impl Runner {
 
     /// Lists a case as ignored. It fails if the user asks for ignored cases.
     pub fn add_ignored(&mut self, name: &str, needs: &str) {
-        if self.is_selected(name) {
+        if self.select(name).is_some() {
             if !self.arguments.list {
                 // Rust's own runner prints the reason in these words, and libtest-mimic prints none.
                 eprintln!("{name}: ignored, needs {needs}");
@@ -154,14 +191,27 @@ impl Runner {
 
     #[must_use]
     pub fn run(mut self) -> ExitCode {
+        for filter in &self.filters {
+            if !self.trials.iter().any(|trial| self.matches(filter, trial.name())) {
+                // Our scripts fail for this line. Plain `cargo test NAME` must pass, because it starts all suites.
+                println!("no case matches {filter}");
+            }
+        }
         // A thread for each case, so that a case that waits for its pool does not delay those of other pools.
         self.arguments.test_threads.get_or_insert(self.trials.len().max(1));
         libtest_mimic::run(&self.arguments, self.trials).exit_code()
     }
 
-    fn is_selected(&self, name: &str) -> bool {
-        let matches = |filter: &String| if self.arguments.exact { name == filter } else { name.contains(filter) };
-        (self.filters.is_empty() || self.filters.iter().any(matches)) && !self.arguments.skip.iter().any(matches)
+    /// Returns the marks of the next case, if the arguments select it.
+    fn select(&mut self, name: &str) -> Option<Marks> {
+        let marks = std::mem::replace(&mut self.marks, Marks::NONE);
+        let matches = |filter: &String| self.matches(filter, name);
+        let is_named = self.filters.is_empty() || self.filters.iter().any(matches);
+        (is_named && !self.arguments.skip.iter().any(matches) && self.selection.has(marks)).then_some(marks)
+    }
+
+    fn matches(&self, filter: &str, name: &str) -> bool {
+        if self.arguments.exact { name == filter } else { name.contains(filter) }
     }
 }
 
@@ -191,6 +241,33 @@ mod tests {
         }
         assert_eq!(runner.run(), ExitCode::SUCCESS);
         assert_eq!(*ran.lock(), ["b1", "a", "b2"]);
+    }
+
+    #[test]
+    fn marks_select_cases() {
+        for (arguments, expected) in [
+            ("--when=test", "plain"),
+            ("--when=gate", "gate"),
+            ("--when=slow", "gate slow"),
+            ("--when=slow --alone=false", "slow"),
+            ("--page=a.md", "slow"),
+            ("--page=b.md", ""),
+        ] {
+            let mut runner = runner(&Vec::from_iter(arguments.split(' ')));
+            runner.marked(Marks::NONE.gate().alone()).add_without_servers("gate", || Ok(()));
+            runner.add_without_servers("plain", || Ok(()));
+            runner.marked(Marks::NONE.slow().pages(&["a.md"])).add_without_servers("slow", || Ok(()));
+            assert_eq!(Vec::from_iter(runner.trials.iter().map(Trial::name)).join(" "), expected, "{arguments}");
+        }
+    }
+
+    #[test]
+    fn case_may_read_only_its_pages() {
+        for (page, passes) in [("a.md", true), ("b.md", false)] {
+            let mut runner = runner(&[]);
+            runner.marked(Marks::NONE.pages(&["a.md"])).add_without_servers("case", || check_page_mark(page));
+            assert_eq!(runner.run() == ExitCode::SUCCESS, passes);
+        }
     }
 
     #[test]

@@ -16,7 +16,6 @@ use super::running::Running;
 use delivery::ports::{LedgerError, LedgerPort};
 use domain::ids::{InstanceKey, Term};
 use domain::ledger::{Command, Entry, Reply};
-use domain::seeded::{self, Bug};
 use util::causes::with_causes;
 
 /// A majority answers in milliseconds, and an election takes half a second. After this time the outcome is unknown, and
@@ -57,11 +56,6 @@ impl LedgerPort for RaftLedger {
         let Some(running) = self.running() else { return Err(LedgerError("there is no cluster yet".into())) };
         let _permit = self.proposals.acquire().await;
         let fact = matches!(command, Command::Outcome(_));
-        // SEEDED BUG: reported as done before it is committed.
-        if seeded::on(Bug::DoneBeforeCommit) {
-            drop(tokio::spawn(async move { running.propose(command).await }));
-            return Ok(Reply::Done);
-        }
         let proposed = async {
             match fact && !running.is_leader() {
                 true => running.forward(command).await.map_err(|error| with_causes(&error)),

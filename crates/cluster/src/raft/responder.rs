@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use openraft::async_runtime::WatchReceiver as _;
-use openraft::raft::{SnapshotResponse, VoteRequest, VoteResponse};
+use openraft::raft::{SnapshotResponse, VoteRequest};
 use parking_lot::Mutex;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
@@ -27,7 +27,6 @@ use domain::ids::{ClusterId, Epoch, NodeId};
 use domain::ledger::Command;
 use domain::membership::Member;
 use domain::peers::NodeState;
-use domain::seeded::{self, Bug};
 
 /// The maximum number of remembered nodes: five voters, a few learners, and the nodes that replaced them.
 const MAX_PRESENTED: usize = 64;
@@ -177,9 +176,7 @@ impl Handler for Responder {
                     let late = || Response::Unable("it took too long".into());
                     tokio::time::timeout(RAFT_LIMIT, answered).await.unwrap_or_else(|_| late())
                 }
-                // SEEDED BUG
-                Err(_) if seeded::on(Bug::VoteWhileUninitialised) && self.ledger.running().is_none() => grant(request),
-                Err(misdirected) => misdirected.into(),
+                Err(misdirected) => Response::from(misdirected),
             },
             Request::Member(address, request) => match self.find_target(&address) {
                 // The sender logs this text. It is not ready, so a rollout of its version stops.
@@ -220,9 +217,7 @@ impl Handler for Responder {
 impl Running {
     fn is_target(&self, address: &Address) -> bool {
         let mine = self.identity;
-        address.cluster == mine.cluster
-            && address.epoch == mine.epoch
-            && (address.target == mine.node || seeded::on(Bug::NoTargetCheck))
+        address.cluster == mine.cluster && address.epoch == mine.epoch && address.target == mine.node
     }
 
     /// Rejects a candidate that is not in this node's configuration. But a candidate with a longer log may know a newer
@@ -283,15 +278,4 @@ pub(super) fn stored_standing(marker: &Marker, store: &Store) -> NodeState {
     // If this cannot be read, Raft cannot start either.
     let ever_voter = was_voter(store).unwrap_or(true);
     NodeState::Remembers { cluster, epoch, ever_voter }
-}
-
-/// The answer of a seeded bug: a vote for every candidate.
-fn grant(request: RaftRequest) -> Response {
-    match request {
-        RaftRequest::Vote(request) | RaftRequest::PreVote(request) => {
-            let granted = VoteResponse { vote: request.vote, vote_granted: true, last_log_id: None };
-            Response::Raft(Box::new(RaftResponse::Vote(granted)))
-        }
-        _ => Response::Unable("a seeded bug".into()),
-    }
 }

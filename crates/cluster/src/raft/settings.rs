@@ -5,7 +5,6 @@ use std::time::Duration;
 use openraft::{Config, SnapshotPolicy};
 
 use domain::ids::ClusterId;
-use domain::seeded::{self, Bug};
 
 /// The minimum number of entries between two snapshots. An entry has about 250 bytes, so this is 2 MiB of log, replayed
 /// in milliseconds. A large ledger waits for more ([`super::storage::state_machine`]).
@@ -54,8 +53,7 @@ pub(super) fn config(cluster: ClusterId, timings: Timings) -> Config {
         // panic.
         allow_log_reversion: Some(true),
         // A restarted leader has to be elected again: only then is it known what is committed.
-        // SEEDED BUG if it is on.
-        enable_leader_restore: Some(seeded::on(Bug::LeaderRestored)),
+        enable_leader_restore: Some(false),
         ..Config::default()
     }
 }

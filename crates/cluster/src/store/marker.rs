@@ -13,7 +13,6 @@ use super::keys;
 use super::writer::StoreError;
 use domain::format::Format;
 use domain::ids::{ClusterId, Epoch, NodeId, PodUid, Timestamp};
-use domain::seeded::{self, Bug};
 
 /// The process that wants to use the storage.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -158,9 +157,6 @@ fn check(found: &Marker, claimant: &Claimant) -> Result<(), MarkerError> {
 
 fn new_marker(claimant: Claimant) -> Marker {
     let Claimant { fresh, pod, bound_to_pod, owner, now } = claimant;
-    // SEEDED BUG: an id derived from the pod is used again after the storage was lost.
-    let reused = pod.as_ref().filter(|_| seeded::on(Bug::NodeIdReused));
-    let fresh = reused.map_or(fresh, |pod| NodeId(crc32fast::hash(pod.as_str().as_bytes()).into()));
     Marker { format: Format::V1.0.into(), node: fresh, pod, bound_to_pod, owner, cluster: None, made: now }
 }
 

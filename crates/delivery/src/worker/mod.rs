@@ -22,7 +22,6 @@ use domain::binding::Terms;
 use domain::call::is_call;
 use domain::ids::AttemptId;
 use domain::ledger::{Accessors, AttemptState, Claim, Command, Issued, Outcome, Refused, Reply, Verdict};
-use domain::seeded::{self, Bug};
 use domain::vault_error::VaultError;
 
 /// An init container closes a connection that is silent for 30 s after the handshake. Vault may take 10 s of these,
@@ -187,10 +186,6 @@ async fn claim(ctx: &Context, job: &Job, progress: &mut Progress) -> Result<Atte
     if ctx.leadership.ended.is_cancelled() {
         return Err(AttemptEnd::NotLeading);
     }
-    // SEEDED BUG
-    if seeded::on(Bug::NoClaim) {
-        return Ok(new_attempt_id(ctx));
-    }
     if confirm_claim(ctx, job, progress).await?
         && let Some((attempt, _)) = &progress.claim
     {
@@ -236,10 +231,6 @@ fn already_closed(ctx: &Context, job: &Job) -> AttemptEnd {
 
 /// Whether there is a claim that can be used now.
 async fn confirm_claim(ctx: &Context, job: &Job, progress: &mut Progress) -> Result<bool, AttemptEnd> {
-    // SEEDED BUG
-    if seeded::on(Bug::NoClaim) {
-        return Ok(true);
-    }
     let Some((attempt, confirmed)) = &mut progress.claim else { return Ok(false) };
     // FENCING: an old claim does not prove that this replica still leads.
     if confirmed.elapsed() > CLAIM_MAX_AGE {

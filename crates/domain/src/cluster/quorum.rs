@@ -22,7 +22,6 @@ use std::fmt;
 use super::membership::{Configuration, Member};
 use super::peers::{Answer, Listed, LogId, LogState, PodState, ProbeError, ProbeResult};
 use crate::ids::{ClusterId, Epoch, NodeId, PodUid};
-use crate::seeded::{self, Bug};
 pub use recovery::{AnsweringPeer, RecoverError, Recovery, recover};
 
 /// What a survivor without a leader has found by probing all peers.
@@ -53,10 +52,6 @@ impl Round<'_> {
     fn unlisted_pod(&self, member: &Member) -> Option<PodState> {
         if self.listed.unwrap_or_default().iter().any(|listed| listed.uid == member.pod) {
             return None;
-        }
-        // SEEDED BUG
-        if seeded::on(Bug::UnlistedIsGone) {
-            return Some(PodState::Gone);
         }
         Some(self.unlisted.get(&member.pod).copied().unwrap_or(PodState::Unknown))
     }

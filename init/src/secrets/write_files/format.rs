@@ -32,9 +32,9 @@ pub(super) fn write(format: Format, values: &Values) -> Result<Files, FormatErro
     let text = match format {
         Format::Json => values.json.to_string(),
         Format::Env => pairs.map(|(key, value)| assignment(key, value)).collect::<Result<String, _>>()?,
-        Format::Export => {
-            pairs.map(|(key, value)| Ok(format!("export {}", assignment(key, value)?))).collect::<Result<_, _>>()?
-        }
+        Format::Export => pairs
+            .map(|(key, value)| Ok(format!("export {}", assignment(key, value)?)))
+            .collect::<Result<_, FormatError>>()?,
         Format::Properties => pairs.map(|(key, value)| properties(key) + "=" + &properties(value) + "\n").collect(),
         Format::Tls => return Ok(Identity::of(values)?.tls_files()),
         Format::Pkcs12 => return Ok(vec![("", pkcs12::keystore(&Identity::of(values)?)?)]),

@@ -50,7 +50,7 @@ mount --rbind "$2/dev" /dev
 mount --bind "$2/etc" /etc
 ip link set lo up
 ip addr add 10.9.9.9/32 dev lo
-exec "$0" --exact "$1" --nocapture
+exec "$0" --exact "$1" --ignored --nocapture
 "#;
 
 /// The programs that a minimal system may lack, with their packages in Debian and Ubuntu.
@@ -61,6 +61,7 @@ macro_rules! sandboxed_test {
     ($(#[$meta:meta])* $name:ident, $body:expr) => {
         $(#[$meta])*
         #[test]
+        #[ignore = "needs user namespaces: make test runs it"]
         fn $name() {
             $crate::support::harness::sandbox(concat!(module_path!(), "::", stringify!($name)), $body);
         }

@@ -251,7 +251,6 @@ impl Sim {
 }
 
 /// The seeds whose first fault is `fault`.
-#[cfg(feature = "seeded-bugs")]
 pub(crate) fn seeds_that_begin_with(fault: nemesis::Fault) -> impl Iterator<Item = u64> {
     let all = nemesis::all();
     let at = all.iter().position(|known| *known == fault).unwrap_or(0);

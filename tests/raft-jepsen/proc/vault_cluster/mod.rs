@@ -21,7 +21,7 @@ use anyhow::{Context as _, Result, ensure};
 use rand::SeedableRng as _;
 use rand::rngs::StdRng;
 use rand::seq::SliceRandom as _;
-use testbed::runner::{Access, Pool, Runner};
+use testbed::runner::{Access, Marks, Pool, Runner};
 
 use self::deployments::Deployments;
 use self::installation::{Installation, Options};
@@ -49,16 +49,27 @@ pub(crate) fn add_cases(runner: &mut Runner, previous_vault: Option<PathBuf>, se
             Box::pin(run(case, options, seed)).await.with_context(|| format!("KV_PROC_SEED={seed}"))
         });
     };
-    add(runner, "vault_election", Case::Election, Options::default());
-    add(runner, "vault_operations", Case::Operations, Options::default());
-    add(runner, "vault_restore", Case::Restore, Options::default());
+    let alone = Marks::NONE.alone();
+    add(runner.marked(alone.gate()), "vault_election", Case::Election, Options::default());
+    add(runner.marked(alone), "vault_operations", Case::Operations, Options::default());
+    add(runner.marked(alone.pages(&["docs/recovery.md"])), "vault_restore", Case::Restore, Options::default());
     if previous_vault.is_some() {
-        add(runner, "vault_upgrade", Case::Upgrade, Options { first_program: previous_vault, ..Options::default() });
+        add(
+            runner.marked(alone),
+            "vault_upgrade",
+            Case::Upgrade,
+            Options { first_program: previous_vault, ..Options::default() },
+        );
     } else {
         runner.add_ignored("vault_upgrade", "KV_PREVIOUS_VAULT=1.21");
     }
     if std::env::var_os("KV_OPENBAO").is_some_and(|version| !version.is_empty()) {
-        add(runner, "vault_namespace", Case::Election, Options { vault_namespace: Some("team"), ..Options::default() });
+        add(
+            runner.marked(alone),
+            "vault_namespace",
+            Case::Election,
+            Options { vault_namespace: Some("team"), ..Options::default() },
+        );
     } else {
         runner.add_ignored("vault_namespace", "KV_OPENBAO=default");
     }

@@ -19,7 +19,6 @@ use crate::raft::rpc::network::Network;
 use domain::bootstrap::{Decision, LOG_EVERY, Round, RoundDecision, SEVERAL_CLUSTERS_REMEDY};
 use domain::ids::{ClusterId, PodUid};
 use domain::peers::{Listed, PodState, Probe, ProbeError, ProbeResult};
-use domain::seeded::{self, Bug};
 
 /// A live peer answers in milliseconds.
 const PROBE_LIMIT: Duration = Duration::from_secs(1);
@@ -126,8 +125,7 @@ impl Rounds {
         heard: &mut BTreeMap<PodUid, ProbeResult>,
     ) -> Option<Vec<Listed>> {
         let probe = self.responder.with(|bootstrap| bootstrap.probe(listed));
-        // SEEDED BUG
-        let Some(probe) = probe.filter(|_| !seeded::on(Bug::UnlistedIsGone)) else { return Some(Vec::new()) };
+        let Some(probe) = probe else { return Some(Vec::new()) };
         let unlisted = self.directory.unlisted(listed).await.inspect_err(|why| self.log(&[why.to_string()])).ok()?;
         heard.extend(self.ask_all(&unlisted, probe).await);
         Some(unlisted)

@@ -12,7 +12,6 @@ use openraft::storage::{IOFlushed, LogState, RaftLogReader, RaftLogStorage};
 
 use crate::raft::types::{Entry, LogId, TypeConfig, Vote, format_of};
 use crate::store::{Batch, Family, Store, codec, keys, marker};
-use domain::seeded::{self, Bug};
 
 /// The number of entries in one read. openraft reads a few hundred for a message, or all entries to apply after a
 /// restart.
@@ -170,12 +169,6 @@ impl RaftLogStorage<TypeConfig> for LogStore {
             marker::raise_format(&self.store, &mut batch, format).map_err(io::Error::other)?;
             let value = codec::encode_as(format, &entry).map_err(io::Error::other)?;
             batch.put(Family::Log, keys::log(entry.log_id.index()), value);
-        }
-        // SEEDED BUG: acknowledged before the sync.
-        if seeded::on(Bug::NoSyncInCaller) {
-            self.store.write(batch).await.map_err(io::Error::other)?;
-            callback.io_completed(Ok(()));
-            return Ok(());
         }
         let durable = move |result: Result<(), _>| callback.io_completed(result.map_err(io::Error::other));
         self.store.append(batch, durable).await.map_err(io::Error::other)

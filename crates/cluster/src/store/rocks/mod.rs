@@ -26,7 +26,6 @@ use rocksdb::{
 use super::engine::{Batch, Change, Engine, EngineError, Family, Record};
 use super::rocks_error::RocksError;
 use compactor::SnapshotCompactor;
-use domain::seeded::{self, Bug};
 
 /// The unit of `st_blocks`, whatever the block size of the disk.
 const STAT_BLOCK_BYTES: u64 = 512;
@@ -206,8 +205,7 @@ impl Engine for RocksEngine {
     }
 
     fn sync(&self) -> Result<(), EngineError> {
-        // SEEDED BUG: the log is written, but not synced.
-        self.db.flush_wal(!seeded::on(Bug::NoSyncInRocks)).map_err(failed("a sync of the storage"))
+        self.db.flush_wal(true).map_err(failed("a sync of the storage"))
     }
 
     fn get(&self, family: Family, key: &[u8]) -> Result<Option<Vec<u8>>, EngineError> {

@@ -45,7 +45,7 @@ fn on_a_small_disk(test: &str, mount: &str) {
     let script = format!("{mount} && exec \"$0\" \"$@\"");
     let mut command = Command::new("unshare");
     command.args(["--user", "--map-root-user", "--mount", "sh", "-c", &script]);
-    command.arg(std::env::current_exe().unwrap()).args(only(test)).env(CHILD, dir.path());
+    command.arg(std::env::current_exe().unwrap()).args(only(test)).arg("--ignored").env(CHILD, dir.path());
     let output = command.output().unwrap();
     let (out, err) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
     assert!(
@@ -140,6 +140,7 @@ fn missing_dir_is_created_with_its_parents() {
 }
 
 #[test]
+#[ignore = "needs user namespaces: make test runs it"]
 fn read_only_dir_is_rejected() {
     let Some(dir) = child_dir() else {
         let mount = format!("mount -t tmpfs -o ro none \"${CHILD}\"");
@@ -153,6 +154,7 @@ fn read_only_dir_is_rejected() {
 }
 
 #[test]
+#[ignore = "needs user namespaces: make test runs it"]
 fn full_disk_keeps_acknowledged_writes() {
     let Some(dir) = child_dir() else {
         let mount = format!("mount -t tmpfs -o size=12m none \"${CHILD}\"");

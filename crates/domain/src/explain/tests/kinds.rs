@@ -3,7 +3,7 @@
 use super::*;
 
 #[test]
-fn every_kind_is_unique_and_documented() {
+fn each_kind_is_on_its_page() {
     let text = || "words".to_owned();
     let all = [
         Conclusion::NotFound,

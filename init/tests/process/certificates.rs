@@ -1,0 +1,108 @@
+//! Certificates as PEM files and stores, and their revocation. `make test-certificates` has real Vault, Java and nginx.
+
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::Path;
+use std::sync::LazyLock;
+
+use serde_json::json;
+
+use crate::support::fake_vault::{Answer, FakeVault, denied, errors};
+use crate::support::harness::sandboxed_test;
+use crate::support::rig::{OFTEN, Rig, answer};
+use crate::support::secrets::{SecretVolumes, engines};
+
+const ISSUE: &str = "pki/issue/app";
+const STATUS: &str = "pki/cert/0a:00";
+const FILES: (&str, &str) =
+    ("SECRET_FILES", "tls/=pki/issue/app format=tls mode=0400\na.p12=pki/issue/app format=pkcs12");
+const REVOKED: usize = 1;
+const LEASED_AND_REVOKED: usize = 2;
+
+/// Each certificate has its key.
+static PAIRS: LazyLock<[(String, String); 2]> = LazyLock::new(|| {
+    let pairs = [(); 2].map(|()| rcgen::generate_simple_self_signed(["web".to_owned()]).unwrap());
+    pairs.map(|pair| (pair.cert.pem(), pair.signing_key.serialize_pem()))
+});
+
+fn pki(path: &str, n: usize, state: usize) -> Answer {
+    let ok = |body: serde_json::Value| Answer::Json(200, body.to_string());
+    match (path, n) {
+        (ISSUE, _) => {
+            let (certificate, key) = &PAIRS[n];
+            let data = json!({"certificate": certificate, "private_key": key, "serial_number": format!("0a:0{n}"), "expiration": u32::MAX});
+            let lease = (state == LEASED_AND_REVOKED).then(|| format!("{ISSUE}/{n}"));
+            ok(json!({"data": data, "lease_id": lease, "lease_duration": 3600}))
+        }
+        (STATUS, _) if state > 0 => ok(json!({"data": {"revocation_time": 1}})),
+        (STATUS, 0) => errors(500, "internal error"),
+        (STATUS, 1) => denied(),
+        (STATUS, 2) => Answer::Json(404, r#"{"errors":[]}"#.into()),
+        _ if path.starts_with("pki/cert/") => ok(json!({"data": {"revocation_time": 0}})),
+        ("sys/leases/lookup", _) => ok(json!({"data": {"ttl": 3600}})),
+        ("kv/data/trust", _) => {
+            let roots = PAIRS.get(state).map_or("CANARY", |(certificate, _)| certificate);
+            ok(json!({"data": {"data": {"roots": format!("# Read {n}\n{roots}")}}}))
+        }
+        _ => answer(path, n, state),
+    }
+}
+
+sandboxed_test!(only_a_revocation_replaces_a_certificate, async {
+    let rig = Rig::with(pki).await;
+    let mut keep = rig.start(&[FILES, OFTEN]).await;
+    rig.vault.wait_until(|| rig.reads(STATUS) > 3).await;
+    assert_eq!((rig.reads(ISSUE), &rig.volumes.file("tls/tls.crt")), (1, &PAIRS[0].0));
+    assert_eq!(rig.vault.tokens_at(&format!("/v1/{STATUS}")).concat(), "");
+    rig.set(REVOKED);
+    keep.wait_for_log("Updated the files of pki/issue/app").await;
+    rig.vault.wait_for_request("pki/cert/0a:01").await;
+    assert_eq!((rig.volumes.file("tls/tls.crt"), rig.volumes.file("tls/tls.key")), PAIRS[1]);
+    let mode = |name| rig.volumes.path(name).metadata().unwrap().permissions().mode() & 0o777;
+    assert_eq!(["tls/tls.key", "tls/tls.crt", "tls/ca.crt"].map(mode), [0o400, 0o444, 0o444]);
+    assert_eq!(keep.stop().await.log.matches("Cannot check whether").count(), 2);
+});
+
+sandboxed_test!(refresh_finds_a_revoked_certificate_with_a_lease, async {
+    let rig = Rig::with(pki).await;
+    rig.set(LEASED_AND_REVOKED);
+    std::fs::write(Path::new(&rig.pod.token_path).with_file_name("refresh"), "1").unwrap();
+    let mut keep = rig.start(&[("SECRET_FILES", "a=pki/issue/app#certificate")]).await;
+    keep.wait_for_log("Updated the files of pki/issue/app").await;
+    assert_eq!(rig.volumes.file("a"), PAIRS[1].0);
+});
+
+sandboxed_test!(truststore_changes_only_with_its_certificates, async {
+    let rig = Rig::with(pki).await;
+    let mut keep = rig.start(&[("SECRET_FILES", "a.p12=kv/trust#roots encode=pkcs12"), OFTEN]).await;
+    let store = || std::fs::read(rig.volumes.path("a.p12")).unwrap();
+    let first = store();
+    rig.vault.wait_until(|| rig.reads("kv/data/trust") > 2).await;
+    rig.set(PAIRS.len());
+    keep.wait_for_log("has no certificate in PEM").await;
+    assert_eq!(store(), first);
+    rig.set(1);
+    keep.wait_for_log("Updated the files of kv/trust").await;
+    assert_ne!(store(), first);
+});
+
+sandboxed_test!(key_of_another_certificate_gets_a_warning, async {
+    let vault = FakeVault::start(|path, _| engines(path)).await;
+    let lines = "a=pki/issue/app#full_chain\nb=pki/issue/app?private_key_format=pkcs8#private_key";
+    let end = SecretVolumes::new().deliver(&vault, lines).await;
+    assert!(end.message.ends_with("\nkey-mismatch=pki/issue/app differ in private_key_format"), "{}", end.message);
+    assert_eq!(end.code, Some(0));
+});
+
+sandboxed_test!(wrong_reference_to_a_certificate_names_the_right_one, async {
+    let pem = || Answer::Json(200, PAIRS[0].0.clone());
+    let vault = FakeVault::start(move |path, _| if path == "pki/ca/pem" { pem() } else { engines(path) }).await;
+    for (line, words) in [
+        ("a=pki/ca/pem#certificate", "pki/cert/ca_chain#certificate"),
+        ("a=other/cert/ca#certificate", "other/cert/ca_chain#certificate"),
+        ("a=other/issue/web#certificate", "`vault secrets list` has the mount other/"),
+        ("a/=kv/a format=tls", "the secret is not a certificate"),
+    ] {
+        let volumes = SecretVolumes::new();
+        volumes.assert_failed(&volumes.deliver(&vault, line).await, 10, words);
+    }
+});

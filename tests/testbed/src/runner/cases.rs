@@ -1,0 +1,122 @@
+//! The table in which a file declares its cases: when each runs, and which servers it needs.
+
+use anyhow::Result;
+use clap::{Args, ValueEnum};
+
+/// Defines `ALL`, the cases of a module. Each row is `#[MARK]... NEEDS: name [= function],`.
+///
+/// A mark is a method of [`Marks`]. `NEEDS` is `NoServer`, or a variant of the type `Needs` in the suite's `main.rs`.
+/// That file also has the type `Function`.
+#[macro_export]
+#[expect(clippy::crate_in_macro_def, reason = "each suite has its own servers")]
+macro_rules! cases {
+    ($($(#[$mark:ident $(($($value:expr),*))?])* $needs:ident: $name:ident $(= $function:path)?,)*) => {
+        pub(crate) const ALL: &[$crate::runner::Case<crate::Needs, crate::Function>] = &[$($crate::runner::Case {
+            module: module_path!(),
+            name: stringify!($name),
+            marks: $crate::runner::Marks::NONE$(.$mark($(&[$($value),*])?))*,
+            body: $crate::cases!(@$needs $($function,)? $name,),
+        }),*];
+    };
+    (@NoServer $function:path, $($name:ident,)?) => { $crate::runner::Body::NoServer($function) };
+    (@$needs:ident $function:path, $($name:ident,)?) => {
+        $crate::runner::Body::On(crate::Needs::$needs, |servers| Box::pin($function(servers)))
+    };
+}
+
+#[derive(Clone, Copy)]
+pub struct Case<N, F> {
+    pub module: &'static str,
+    pub name: &'static str,
+    pub marks: Marks,
+    pub body: Body<N, F>,
+}
+
+#[derive(Clone, Copy)]
+pub enum Body<N, F> {
+    NoServer(fn() -> Result<()>),
+    On(N, F),
+}
+
+/// A case without marks runs with `make test`.
+#[derive(Clone, Copy)]
+pub struct Marks {
+    is_slow: bool,
+    also_with: Option<When>,
+    is_alone: bool,
+    pages: &'static [&'static str],
+}
+
+impl Marks {
+    pub const NONE: Self = Self { is_slow: false, also_with: None, is_alone: false, pages: &[] };
+
+    /// It runs with `make test-slow`, and not with `make test`.
+    pub const fn slow(self) -> Self {
+        Self { is_slow: true, ..self }
+    }
+
+    /// It is slow, and `make ci` runs it too.
+    pub const fn gate(self) -> Self {
+        Self { also_with: Some(When::Gate), ..self.slow() }
+    }
+
+    /// `make test-newer` always repeats it.
+    pub const fn newer(self) -> Self {
+        Self { also_with: Some(When::Newer), ..self }
+    }
+
+    /// `make test-updates` runs it with the released programs.
+    pub const fn updates(self) -> Self {
+        Self { also_with: Some(When::Updates), ..self }
+    }
+
+    /// It is slow, and has time limits that it would miss beside another cluster.
+    pub const fn alone(self) -> Self {
+        Self { is_alone: true, ..self.slow() }
+    }
+
+    /// It reads these pages, so `make test-pages` runs it after a change of one. `*` stands for all.
+    pub const fn pages(self, pages: &'static [&'static str]) -> Self {
+        Self { pages, ..self }
+    }
+
+    pub(super) fn reads(self, page: &str) -> bool {
+        self.pages.iter().any(|own| *own == page || *own == "*" || page == "*")
+    }
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
+enum When {
+    Test,
+    Gate,
+    Slow,
+    Newer,
+    Updates,
+}
+
+#[derive(Args)]
+pub(super) struct Selection {
+    /// Run only the cases of this command.
+    #[arg(long)]
+    when: Option<When>,
+    /// Run only the cases that must run alone, or only the others.
+    #[arg(long)]
+    alone: Option<bool>,
+    /// Run only the cases that read one of these pages.
+    #[arg(long = "page", value_delimiter = ',')]
+    pages: Vec<String>,
+}
+
+impl Selection {
+    pub(super) fn has(&self, marks: Marks) -> bool {
+        let is_due = match self.when {
+            None => true,
+            Some(When::Test) => !marks.is_slow,
+            Some(When::Slow) => marks.is_slow,
+            other => marks.also_with == other,
+        };
+        is_due
+            && self.alone.is_none_or(|alone| alone == marks.is_alone)
+            && (self.pages.is_empty() || self.pages.iter().any(|page| marks.reads(page)))
+    }
+}
