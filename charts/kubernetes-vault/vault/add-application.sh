@@ -67,6 +67,7 @@ has_namespace "$app_namespace" ||
 check_installation
 read_kv_store
 wanted=$(wanted_grants "$@")
+unmounted=$(missing_mounts "$wanted")
 role=$(run "$vault" read "$role_path")
 
 #  secret_id_num_uses=1  a secret_id is good for one login, so that a stolen one is noticed
@@ -87,6 +88,7 @@ else
 fi
 
 publish_role_id "$app_namespace"
+[ -z "$unmounted" ] || printf '\n%s\n' "$unmounted"
 [ -z "$role" ] || cat <<EOF
 
 The AppRole $approle exists already. If the namespace $app_namespace had another owner before, its pods can now read
@@ -101,6 +103,7 @@ fi
 reference=$kv/$app_namespace/$app
 [ "$app_namespace" != data ] || reference=$data/$app_namespace/$app
 state=ready.
+[ -z "$unmounted" ] || state="added, but a mount is missing."
 [ -z "$unchecked" ] || state="added, but not checked. $unchecked"
 label="labels: {pod.boostport.com/vault-approle: $approle}"
 [ ${#approle} -le 63 ] || label="labels: {pod.boostport.com/vault-approle: see-annotation}

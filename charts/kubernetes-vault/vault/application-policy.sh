@@ -1,7 +1,7 @@
 # shellcheck shell=sh disable=SC2154
 # The policy of add-application.sh. A *grant* is a line with a capability and a path, such as "read secret/data/a/b".
 
-# Sets $data, the start of each secret's path in a policy, and $kv2_mounts.
+# Sets $data, the start of each secret's path in a policy, $all_mounts and $kv2_mounts.
 read_kv_store() {
   found=$(mount_of secrets "$kv")
   case $found in
@@ -10,6 +10,7 @@ read_kv_store() {
     *) stop "Vault has no KV store at $kv/. Set KV_MOUNT to the path of yours." ;;
   esac
   kv2_mounts=$(run "$vault" secrets list -format=json)
+  all_mounts=$(printf '%s\n' "$kv2_mounts" | awk -F '"' '/^  "/ { print $2 }')
   kv2_mounts=$(printf '%s\n' "$kv2_mounts" | awk -F '"' '/^  "/ { path = $2 } /"version": "2"/ { print path }')
 }
 
@@ -58,6 +59,17 @@ wanted_grants() {
       read_grant "$2"
     fi
     shift 2
+  done
+}
+
+# missing_mounts GRANTS: prints a sentence for each path that is in no mount. A child namespace may still have one.
+missing_mounts() {
+  echo "$1" | while read -r _ path; do
+    for mount in $all_mounts; do
+      case $path in "$mount"*) continue 2 ;; esac
+    done
+    echo "Vault has no mount for $path, so a pod with that reference cannot start. Check the path, or create the mount \
+with \`$vault secrets enable\`."
   done
 }
 

@@ -11,7 +11,6 @@ use support::pages::block;
 use support::paths::repository;
 use testbed::{Image, Testbed, poll_until};
 
-use crate::helpers::LIMIT;
 use crate::helpers::clusters::{file, with_nodes};
 use crate::helpers::pages::{replaced, steps};
 use crate::helpers::shell::Shell;
@@ -36,7 +35,7 @@ fn java_home() -> Result<PathBuf> {
 
 pub(crate) async fn start_cluster() -> Result<Testbed> {
     let home = java_home()?;
-    let mut java = Image::new("/bin/sh");
+    let mut java = Image::new("/bin/sh").env("PATH", "/usr/bin");
     // Debian's JDK has its configuration in /etc.
     let security = home.join("conf/security/java.security").canonicalize()?;
     for directory in [&home, security.ancestors().nth(2).context("no directory")?] {
@@ -44,11 +43,11 @@ pub(crate) async fn start_cluster() -> Result<Testbed> {
             java = java.file(directory, &directory.to_string_lossy());
         }
     }
-    let nginx = Image::new("/usr/sbin/nginx").args(["-e", "stderr", "-c", "/nginx.conf"]);
+    let nginx = Image::new("/usr/sbin/nginx").env("PATH", "/usr/bin").args(["-e", "stderr", "-c", "/nginx.conf"]);
     with_nodes()?
         .image("java", java)
         .image("nginxinc/nginx-unprivileged", nginx.file(repository().join(HERE).join("nginx.conf"), "/nginx.conf"))
-        .image("curlimages/curl", Image::new("/bin/sh"))
+        .image("curlimages/curl", Image::new("/bin/sh").env("PATH", "/usr/bin"))
         .start()
         .await
 }
@@ -129,7 +128,8 @@ async fn start_java(bed: &Testbed, shell: &Shell, directory: &Path, name: &str, 
     deployment["metadata"]["labels"] = json!({"example": "mutual-tls"});
     let path = file(bed, "java.json", &deployment.to_string())?;
     shell.one(&format!("kubectl -n shop apply -f {path} && kubectl -n shop expose -f {path} --port=8443")).await?;
-    shell.one(&format!("{SETTLE} --timeout={}s", LIMIT.as_secs())).await.map(drop)
+    let logs = format!("kubectl -n shop describe pods -l app={name}; kubectl -n shop logs -l app={name} --all-containers");
+    shell.one(&format!("{SETTLE} --timeout=30s || {{ {logs}; false; }}")).await.map(drop)
 }
 
 async fn save_certificate_of_nginx(bed: &Testbed, shell: &Shell) -> Result<()> {

@@ -24,8 +24,10 @@ const CREATE_CAS: &str = "set -e; vault secrets enable pki
       vault write -field=certificate pki/root/rotate/internal common_name=root issuer_name=$root key_type=ec ttl=9h > $root.crt
       vault write -field=certificate pki/issuer/$root/sign-intermediate csr=@request.pem ttl=8h > signed.crt
       issuer=$(vault write -format=json pki/intermediate/set-signed certificate=@signed.crt | jq -r '.data.imported_issuers[0]')
+      vault patch pki/issuer/$issuer issuer_name=by-$root
     done
-    vault write pki/config/issuers default=$issuer";
+    vault patch pki/issuer/by-new manual_chain=self,by-old,old,new
+    vault write pki/config/issuers default=by-new";
 
 pub(super) async fn of_each_key_type(bed: &Testbed) -> Result<()> {
     with_installation(bed, async |shell| {
@@ -63,7 +65,9 @@ pub(super) async fn of_each_key_type(bed: &Testbed) -> Result<()> {
 }
 
 async fn read_files(shell: &Shell, name: &str) -> Result<()> {
-    for roots in ["old.crt", "new.crt", &format!("{name}/ca.crt")] {
+    ensure!(shell.one(&format!("grep -hc BEGIN {name}/tls.crt {name}/ca.crt")).await? == "3\n2\n");
+    // OpenSSL tries only the first of two intermediates with one key.
+    for roots in ["new.crt", &format!("{name}/ca.crt")] {
         shell.one(&format!("openssl verify -CAfile {roots} -untrusted {name}/tls.crt {name}/tls.crt")).await?;
     }
     // Java checks the chain and the key when it copies them.

@@ -82,7 +82,7 @@ fn malformed_file_line_is_refused() {
         ("a/=kv/a format=json", "whole secret into one file"),
         ("a=kv/a format=json decode=base64", "whole secret into one file"),
         ("a=kv/a format=env encode=none", "whole secret into one file"),
-        ("a=kv/a format=yaml", "format=json, env, export or properties"),
+        ("a=kv/a format=yaml", "format=json, env, export, properties, tls or pkcs12"),
         ("a=kv/a#x encode=yaml", "encode=url, json, xml"),
         ("a=kv/a#x encode=url encode=json", "repeated"),
         ("a/=kv/a#x", "all keys"),
