@@ -2,7 +2,7 @@
 
 mod stores;
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
@@ -35,7 +35,7 @@ fn java_home() -> Result<PathBuf> {
 
 pub(crate) async fn start_cluster() -> Result<Testbed> {
     let home = java_home()?;
-    let mut java = Image::new("/bin/sh").env("PATH", "/usr/bin");
+    let mut java = Image::new("/bin/sh");
     // Debian's JDK has its configuration in /etc.
     let security = home.join("conf/security/java.security").canonicalize()?;
     for directory in [&home, security.ancestors().nth(2).context("no directory")?] {
@@ -43,11 +43,12 @@ pub(crate) async fn start_cluster() -> Result<Testbed> {
             java = java.file(directory, &directory.to_string_lossy());
         }
     }
-    let nginx = Image::new("/usr/sbin/nginx").env("PATH", "/usr/bin").args(["-e", "stderr", "-c", "/nginx.conf"]);
+    // The testbed's hooks take the environment of the first process, and nginx overwrites its own.
+    let nginx = Image::new("/bin/sh").args(["-c", "nginx -e stderr -c /nginx.conf & trap 'kill $!' TERM; wait"]);
     with_nodes()?
         .image("java", java)
         .image("nginxinc/nginx-unprivileged", nginx.file(repository().join(HERE).join("nginx.conf"), "/nginx.conf"))
-        .image("curlimages/curl", Image::new("/bin/sh").env("PATH", "/usr/bin"))
+        .image("curlimages/curl", Image::new("/bin/sh"))
         .start()
         .await
 }
@@ -55,9 +56,9 @@ pub(crate) async fn start_cluster() -> Result<Testbed> {
 async fn follow_the_page(bed: &Testbed) -> Result<()> {
     with_shell(bed, async |shell| {
         let follow = async |marker| shell.all(&steps(PAGE, marker)?).await;
-        let results = tempfile::tempdir_in(bed.directory())?;
+        let results = bed.nodes()[0].host_path("/results")?;
         let source = repository().join(HERE).join("Peer.java");
-        shell.one(&format!("$KV_JAVA/bin/javac -Xlint:all -Werror -d {:?} {source:?}", results.path())).await?;
+        shell.one(&format!("$KV_JAVA/bin/javac -Xlint:all -Werror -d {results:?} {source:?}")).await?;
         shell.all(&steps("README.md", "install")?).await?;
         shell
             .all(&replaced(steps("docs/rotation.md", "enable")?, "=true", "=true,restarts.interval=1s --wait")?)
@@ -70,8 +71,8 @@ async fn follow_the_page(bed: &Testbed) -> Result<()> {
                 "vault patch pki/roles/server allowed_domains=server.shop.svc,java.shop.svc key_type=rsa key_bits=2048",
             )
             .await?;
-        start_java(bed, shell, results.path(), "java", &[]).await?;
-        start_java(bed, shell, results.path(), "caller", &["server.shop.svc", "java.shop.svc"]).await?;
+        start_java(bed, shell, "java", &[]).await?;
+        start_java(bed, shell, "caller", &["server.shop.svc", "java.shop.svc"]).await?;
         shell.one("vault patch pki/roles/server ttl=24h && vault patch pki/roles/client ttl=24h").await?;
         poll_until("a renewal in each Deployment", FIRST_TTL, || async {
             Ok(generations(shell).await?.split(' ').all(|generation| generation == "2").then_some(()))
@@ -86,7 +87,7 @@ async fn follow_the_page(bed: &Testbed) -> Result<()> {
         follow("leak").await?;
         ensure!(generations(shell).await? == "5 5 5 6", "only nginx must restart after the revocation");
 
-        let lines = std::fs::read_to_string(results.path().join("java"))?;
+        let lines = std::fs::read_to_string(results.join("java"))?;
         let failed: Vec<&str> = lines.lines().filter(|line| !line.starts_with("Hello, CN=client.shop.svc")).collect();
         ensure!(failed.is_empty(), "{failed:#?}");
         for (host, root) in [("server", 1), ("server", 2), ("java", 1), ("java", 2)] {
@@ -102,8 +103,8 @@ async fn generations(shell: &Shell) -> Result<String> {
     shell.one("kubectl -n shop get deployments -o jsonpath='{.items[*].metadata.generation}'").await
 }
 
-/// With `hosts`, it is a client. Its results outlast its pods in `directory`, which also has its class.
-async fn start_java(bed: &Testbed, shell: &Shell, directory: &Path, name: &str, hosts: &[&str]) -> Result<()> {
+/// With `hosts`, it is a client. Its results outlast its pods on the first node, which also has its class.
+async fn start_java(bed: &Testbed, shell: &Shell, name: &str, hosts: &[&str]) -> Result<()> {
     let lines = block(PAGE, "java")?;
     let (role, files) = match hosts {
         [] => ("shop.server", lines.replace("server.shop", "java.shop")),
@@ -122,13 +123,17 @@ async fn start_java(bed: &Testbed, shell: &Shell, directory: &Path, name: &str, 
             "labels": {"app": name, "example": "mutual-tls", "pod.boostport.com/vault-approle": role},
             "annotations": {"pod.boostport.com/vault-on-change": "restart", "pod.boostport.com/vault-secret-files": files},
         },
-        "spec": {"containers": [container], "volumes": [{"name": "results", "hostPath": {"path": directory}}]},
+        "spec": {
+            "nodeName": bed.nodes()[0].name(),
+            "containers": [container],
+            "volumes": [{"name": "results", "hostPath": {"path": "/results"}}],
+        },
     });
     let mut deployment: Value = crate::rotation::workload("Deployment", &template, json!({}));
     deployment["metadata"]["labels"] = json!({"example": "mutual-tls"});
     let path = file(bed, "java.json", &deployment.to_string())?;
     shell.one(&format!("kubectl -n shop apply -f {path} && kubectl -n shop expose -f {path} --port=8443")).await?;
-    let logs = format!("kubectl -n shop describe pods -l app={name}; kubectl -n shop logs -l app={name} --all-containers");
+    let logs = format!("kubectl -n shop get pods; kubectl -n shop logs -l app={name} -c app");
     shell.one(&format!("{SETTLE} --timeout=30s || {{ {logs}; false; }}")).await.map(drop)
 }
 

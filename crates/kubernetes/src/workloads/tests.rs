@@ -112,7 +112,10 @@ async fn only_a_refused_dry_run_is_followed_by_a_patch() {
         Err(Obstacle::NoGuard)
     );
     assert!(unguarded.requests().iter().all(|request| request.query.contains("dryRun=All")));
-    assert_eq!(unguarded.requests()[0].body, json!({"spec": spec_with(OwnerKind::Deployment, "2000-01-01T00:00:00+01:00")}));
+    assert_eq!(
+        unguarded.requests()[0].body,
+        json!({"spec": spec_with(OwnerKind::Deployment, "2000-01-01T00:00:00+01:00")})
+    );
 
     let refusal = Answer::Json(403, status(403, "Forbidden", GUARD_MESSAGE));
     let guarded = FakeApi::new([refusal], Answer::Json(409, status(409, "Conflict", "")));
