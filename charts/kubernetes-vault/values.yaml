@@ -114,7 +114,7 @@ tls:
   # A Secret with certificates, which is mounted at /tls.
   existingSecret: ""
 
-# 1, 3 or 5; 0 stops the controller. With `persistence`, read "Scale" in docs/operations.md before you reduce it.
+# 1, 3 or 5; 0 stops the controller. With `persistence`, read "Replicas" in docs/operations.md before you reduce it.
 replicaCount: 1
 
 image:

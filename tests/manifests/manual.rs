@@ -15,11 +15,12 @@ use crate::helpers::shell::Shell;
 
 testbed::cases! {
     #[slow] Cluster: manual_shows_a_first_secret_and_its_errors = first_secret,
-    #[slow] Cluster: manual_rotates_database_credentials = tutorial,
+    #[slow] Cluster: manual_rotates_database_credentials = trial_to_production,
     #[slow] Cluster: manual_has_the_events_of_a_second_month = second_month,
 }
 
 const FIRST_SECRET: &str = "docs/first-secret.md";
+const DEBUG: &str = "docs/debug-an-application.md";
 const TROUBLESHOOTING: &str = "docs/troubleshooting.md";
 
 /// Runs `case`, and removes what it has installed.
@@ -47,8 +48,8 @@ async fn first_secret(bed: &Testbed) -> Result<()> {
             wait_until_shown(shell, "kubectl describe pod guest", FIRST_SECRET, &format!("{marker}-output")).await?;
         }
         credential_files(shell).await?;
-        shell.all(&steps(TROUBLESHOOTING, "typo")?).await?;
-        for marker in ["describe", "explain", "check", "refused"] {
+        debug_as_developer(bed).await?;
+        for marker in ["explain", "check"] {
             let command = block(TROUBLESHOOTING, marker)?;
             wait_until_shown(shell, &command, TROUBLESHOOTING, &format!("{marker}-output")).await?;
         }
@@ -58,6 +59,23 @@ async fn first_secret(bed: &Testbed) -> Result<()> {
     let left = ["job/hello", "pod/guest", "configmap/kubernetes-vault-role-ids", "configmap/kubernetes-vault-ca"];
     bed.kubectl(&[&["delete", "--ignore-not-found", "--cascade=foreground"][..], &left].concat()).await?;
     result
+}
+
+/// This user has the role `edit` in one namespace, and no token for Vault.
+async fn debug_as_developer(bed: &Testbed) -> Result<()> {
+    const BECOME_DEVELOPER: &str = r#"kubectl -n shop create serviceaccount developer &&
+        kubectl -n shop create rolebinding developer --clusterrole=edit --serviceaccount=shop:developer &&
+        kubectl config view --minify --flatten -o json |
+          jq --arg token "$(kubectl -n shop create token developer)" '.users[0].user = {$token}' > developer.json &&
+        KUBECONFIG=developer.json VAULT_TOKEN="#;
+    let shell = Shell::new(bed, true)?;
+    shell.one(BECOME_DEVELOPER).await?;
+    ensure!(shell.one("! kubectl -n kubernetes-vault get pods").await?.contains("Forbidden"));
+    shell.all(&[steps(DEBUG, "typo")?, steps(DEBUG, "no-label")?].concat()).await?;
+    for marker in ["describe", "refused", "secrets", "lint"] {
+        wait_until_shown(&shell, &block(DEBUG, marker)?, DEBUG, &format!("{marker}-output")).await?;
+    }
+    shell.one("kubectl -n shop delete pod no-label").await.map(drop)
 }
 
 async fn credential_files(shell: &Shell) -> Result<()> {
@@ -73,18 +91,28 @@ async fn credential_files(shell: &Shell) -> Result<()> {
     Ok(())
 }
 
-async fn tutorial(bed: &Testbed) -> Result<()> {
+/// Each page starts where the one before has ended.
+async fn trial_to_production(bed: &Testbed) -> Result<()> {
     let postgres = Postgres::start().await?;
     with_shell(bed, async |shell| {
         let port = postgres.port;
         shell.one(&format!("PGHOST={BRIDGE_IP} PGPORT={port} PGUSER={ADMIN} PGPASSWORD={ADMIN_PASSWORD}")).await?;
-        shell.all(&steps("README.md", "install")?).await?;
+        shell.all(&[steps("README.md", "install")?, steps(FIRST_SECRET, "variable-and-file")?].concat()).await?;
         let printed = shell.all(&steps("docs/rotating-credentials.md", "tutorial")?).await?;
         let users: Vec<&str> =
             printed.lines().filter(|line| line.starts_with("logged in as v-kubernet-orders-")).collect();
         ensure!(users.iter().any(|user| *user != users[0]) && printed.contains("WorkloadRestarted"), "{printed}");
         ensure!(!printed.contains("psql: error"), "{printed}");
-        shows("docs/rotating-credentials.md", "output", &printed)
+        shows("docs/rotating-credentials.md", "output", &printed)?;
+
+        for marker in ["variables", "vault", "install"] {
+            shell.all(&steps(INSTALLATION, marker)?).await?;
+        }
+        shows(INSTALLATION, "check-output", &shell.all(&steps(INSTALLATION, "check")?).await?)?;
+        let nodes = "kubectl -n kubernetes-vault get pods -o json | jq '[.items[].spec.nodeName] | unique | length'";
+        ensure!(shell.one(nodes).await?.trim() == "3", "the replicas share a node");
+        shell.one("kubectl -n shop rollout restart deployment/web").await?;
+        wait_for_log(shell, "variable: second").await
     })
     .await
 }

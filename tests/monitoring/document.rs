@@ -16,7 +16,7 @@ const HEAD: &str = "# Metrics
 
 <!-- Generated from src/metrics by tests/monitoring/document.rs. -->
 
-Start with `oldest_waiting_pod_seconds`: near 0 on any replica, all is well. If it grows, `push_outcomes_total` and
+Start with `oldest_waiting_pod_seconds`: near 0, no pod waits for a `secret_id`. If it grows, `push_outcomes_total` and
 `incidents_total` show the cause. See also [scraping and the dashboard](monitoring.md), and [runbooks](runbooks.md).
 
 - Each replica serves its own `/metrics`. The leader counts the deliveries, so sum counters over all replicas, and take

@@ -52,6 +52,20 @@ read_installation
 jwt=$installation-jwt
 pki=$installation-pki
 
+# These are the issuers of EKS, GKE and AKS. The issuer is only a hint, so an error in reading it stops nothing.
+warn_of_rotating_keys() {
+  issuer=$(kubectl get --raw /.well-known/openid-configuration 2> /dev/null | sed -n 's/.*"issuer": *"\([^"]*\)".*/\1/p')
+  case $issuer in
+    https://oidc.eks.* | https://oidc-eks.* | https://container.googleapis.com/* | https://*.oic.prod-aks.azure.com/*)
+      cat >&2 <<EOF
+WARNING: this cluster can rotate its keys by itself. The controller then loses its login, and new pods wait. Run this
+script with --replace-keys --jwks-url URL. The URL is the jwks_uri in ${issuer%/}/.well-known/openid-configuration
+
+EOF
+      ;;
+  esac
+}
+
 # Everything is read and checked first, so that an error leaves nothing half done.
 # $known has a line that identifies each key, or the URL.
 case $jwks_url in
@@ -61,6 +75,7 @@ case $jwks_url in
     keys=$(printf '%s\n' "$jwks" | awk -f "$here/jwks-to-pem.awk")
     known=$(echo "$keys" | sed -n '/BEGIN/{n;p;}')
     key_source=jwt_validation_pubkeys=$(echo "$keys" | sed '$!s/END PUBLIC KEY-----/&,/')
+    warn_of_rotating_keys
     ;;
   https://* | http://127.0.0.1:*)
     known=$jwks_url
@@ -187,6 +202,7 @@ EOF
   serviceAccountLogin.audience=kubernetes-vault-applications
 
 A pod with the label pod.boostport.com/vault-role: applications may read $kv/NAMESPACE/SERVICEACCOUNT and below.
+For its Events and restarts, also set serviceAccountLogin.rolesHaveAudience=true, if all roles in Vault have an audience.
 EOF
 cat <<EOF
 

@@ -106,6 +106,8 @@ pub(super) async fn refused(bed: &Testbed) -> Result<()> {
     let before = objects().await?;
     let plan = shell.one(INSTALL).await?;
     ensure!(plan.contains("Would run: vault policy write kubernetes-vault-controller - <<'EOF'\n"), "{plan}");
+    ensure!(!plan.contains("--jwks-url"), "{plan}");
+    warns_of_rotating_keys(&shell).await?;
     fails(&shell, &format!("{ADD} --apply team-a web"), "Create it: sh deploy/vault/install.sh --apply").await?;
     fails(&shell, &format!("{INSTALL} --apply --jwks-url"), "--jwks-url needs an https:// URL").await?;
     fails(&shell, &format!("INSTALLATION='a\"' {INSTALL} --apply"), "INSTALLATION must be a Kubernetes name").await?;
@@ -125,4 +127,13 @@ pub(super) async fn refused(bed: &Testbed) -> Result<()> {
     ensure!(objects().await? == before, "add-application.sh has changed Vault");
     ensure!(vault.read("auth/kubernetes-vault/role/team-a.web").await.is_err(), "the AppRole exists");
     fails(&shell, ROLE_IDS, "not found").await
+}
+
+async fn warns_of_rotating_keys(shell: &Shell) -> Result<()> {
+    const ISSUER: &str = "https://oidc.eks.eu-west-1.amazonaws.com/id/0";
+    let kubectl = format!(r#"#!/bin/sh\n%s "$@" | sed "/issuer/s|https://[a-z.]*|{ISSUER}|"\n"#);
+    let write = format!("mkdir eks && printf '{kubectl}' $(command -v kubectl) > eks/kubectl && chmod +x eks/kubectl");
+    let plan = shell.one(&format!("{write} && PATH=$PWD/eks:$PATH {INSTALL}")).await?;
+    ensure!(plan.contains("--jwks-url URL") && plan.contains(ISSUER), "{plan}");
+    Ok(())
 }

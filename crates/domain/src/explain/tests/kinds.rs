@@ -56,10 +56,13 @@ fn each_kind_is_on_its_page() {
     ];
     let kinds: std::collections::BTreeSet<&str> = all.iter().map(Conclusion::kind).collect();
     assert_eq!(kinds.len(), all.len());
-    let page = include_str!("../../../../../docs/troubleshooting.md");
+    let pages = concat!(
+        include_str!("../../../../../docs/troubleshooting.md"),
+        include_str!("../../../../../docs/debug-an-application.md")
+    );
     for conclusion in &all {
         says(conclusion, &[]);
         let kind = conclusion.kind();
-        assert!(page.contains(&format!("`{kind}`")), "docs/troubleshooting.md does not mention {kind}");
+        assert!(pages.contains(&format!("`{kind}`")), "docs/troubleshooting.md does not mention {kind}");
     }
 }
