@@ -31,6 +31,7 @@ const LAST_ANSWER: Duration = Duration::from_secs(2);
 
 testbed::cases! {
     Testbed: main_job_with_a_lost_leader,
+    #[pages("docs/from-the-go-version.md")]
     #[slow] Testbed: the_go_versions_manifests_survive_a_lost_leader,
 }
 

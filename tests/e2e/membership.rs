@@ -19,6 +19,7 @@ testbed::cases! {
     #[slow] Node: one_replica_grows_to_three_and_shrinks_to_one,
     #[slow] Testbed: replicas_with_volumes_can_leave_when_scaled_down,
     #[slow] Testbed: lost_storage_is_replaced_from_other_replicas,
+    #[pages("docs/commands.md")]
     #[slow] Testbed: recover_restores_a_cluster_that_lost_two_volumes,
     #[slow] Testbed: replicas_without_a_shared_secret_name_the_remedy,
 }

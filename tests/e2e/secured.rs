@@ -23,6 +23,7 @@ const PKI_POLICY: &str = include_str!("../../deploy/vault/pki.hcl");
 
 testbed::cases! {
     #[slow] Breakable: the_example_with_an_external_ca_works,
+    #[pages(PAGE)]
     #[slow] Breakable: the_example_with_vault_as_the_ca_works,
 }
 

@@ -18,6 +18,7 @@ testbed::cases! {
     NoServer: openshift_chooses_the_group_of_volumes = openshift,
     NoServer: helm_lint_accepts_the_chart = lint,
     NoServer: values_and_schema_have_equal_keys = equal_keys,
+    #[pages("charts/kubernetes-vault/README.md")]
     NoServer: the_charts_readme_names_every_value = readme,
 }
 

@@ -15,6 +15,7 @@ testbed::cases! {
     ApiServer: the_service_monitor_takes_scrape_options = scrape_options,
     NoServer: alerts_can_be_disabled_labelled_and_linked = alerts,
     NoServer: the_service_monitor_uses_cert_managers_secret = scraper_secret,
+    #[pages("docs/certificates.md")]
     #[gate] Cluster: vault_signs_what_cert_manager_would_request = signed,
     NoServer: bad_monitoring_values_get_one_clear_line = bad_values,
 }

@@ -15,6 +15,7 @@ testbed::cases! {
     NoServer: the_secrets_keys_can_have_other_names = secret_keys,
     ApiServer: extra_objects_come_and_go_with_the_release = extra_objects,
     NoServer: bad_extra_objects_get_one_clear_line = bad_extra_objects,
+    #[pages("docs/install.md")]
     ApiServer: extra_network_rules_follow_the_charts_own = network_rules,
 }
 

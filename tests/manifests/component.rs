@@ -10,6 +10,7 @@ use crate::helpers::clusters::deploy;
 use crate::injection::Release;
 
 testbed::cases! {
+    #[pages("docs/other-installations.md")]
     ApiServer: the_component_makes_the_policys_pods = same_pods,
     ApiServer: the_component_completes_pods_with_vault_role = with_role,
     ApiServer: the_component_changes_only_labelled_templates = kinds,

@@ -28,11 +28,16 @@ pub(crate) const KINDS: &str = "all,configmap,secret,serviceaccount,role,rolebin
                                 clusterrole,clusterrolebinding,priorityclass";
 
 testbed::cases! {
+    #[pages("README.md", "docs/first-secret.md", INSTALLATION)]
     Cluster: the_readme_installs_and_uninstalls_everything = readme,
+    #[pages("README.md", "docs/other-installations.md")]
     #[slow] Cluster: the_trial_without_the_label_installs_and_uninstalls = trial,
+    #[pages("docs/other-installations.md")]
     #[slow] Cluster: printed_commands_replace_quick_start_by_production = printed,
+    #[pages("docs/other-installations.md")]
     #[slow] Cluster: uninstall_without_a_token_revokes_no_token = no_token,
     #[slow] Cluster: a_pod_shows_why_its_controller_ended = ended,
+    #[pages("docs/other-installations.md")]
     #[slow] Cluster: one_replica_works_without_pods_behind_its_service = lone_service,
 }
 

@@ -9,7 +9,9 @@ use crate::helpers::pages::{MONITORING, OTHER, other_steps, replaced, shows, ste
 use crate::helpers::shell::Shell;
 
 testbed::cases! {
+    #[pages(MONITORING, "docs/operations.md", OTHER)]
     #[slow] Cluster: the_helm_guide_installs_scales_and_uninstalls = helm,
+    #[pages(MONITORING, OTHER)]
     #[slow] Cluster: the_kustomize_guide_installs_and_uninstalls = kustomize,
 }
 

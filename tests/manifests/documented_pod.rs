@@ -11,7 +11,9 @@ use crate::helpers::pages::{OTHER, page};
 use crate::helpers::shell::Shell;
 
 testbed::cases! {
+    #[pages("README.md")]
     NoServer: the_readme_shows_the_pod_that_it_applies = readme_pod,
+    #[pages("docs/first-secret.md", "docs/rotating-credentials.md")]
     NoServer: tutorials_show_the_manifests_that_they_apply = tutorial_manifests,
 }
 

@@ -25,14 +25,22 @@ const POLICY_KINDS: &str =
     "mutatingadmissionpolicy,mutatingadmissionpolicybinding,validatingadmissionpolicy,validatingadmissionpolicybinding";
 
 testbed::cases! {
+    #[pages(PAGE, INSTALLATION, APPLICATIONS, RECOVERY)]
     #[slow] Cluster: gitops_guide_installs_serves_and_uninstalls = guide,
+    #[pages(PAGE, INSTALLATION)]
     #[slow] Cluster: gitops_login_is_bound_and_follows_the_keys = login::bound,
     NoServer: gitops_keys_are_converted_like_openssl_does = keys::converted,
+    #[pages(PAGE, INSTALLATION)]
     #[gate] Cluster: gitops_application_gets_only_its_own_paths = applications::added,
+    #[pages(PAGE, INSTALLATION)]
     Cluster: gitops_scripts_stop_before_they_change_vault = applications::refused,
+    #[pages(PAGE, INSTALLATION)]
     #[slow] Cluster: gitops_application_is_restored_and_removed = lifecycle::restored_and_removed,
+    #[pages(PAGE, INSTALLATION)]
     #[slow] Cluster: gitops_scripts_are_ready_only_if_checked = lifecycle::checked,
+    #[pages(PAGE, INSTALLATION)]
     #[slow] Cluster: gitops_no_namespace_reaches_other_secrets = lifecycle::reserved_names,
+    #[pages(PAGE, INSTALLATION)]
     #[slow] Cluster: gitops_terraform_creates_what_the_scripts_do = terraform::same,
 }
 

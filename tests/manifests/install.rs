@@ -24,6 +24,7 @@ const OWN: &str = "-f kubernetes-vault.yaml";
 const LOCKS_A_ROLE: usize = 5;
 
 testbed::cases! {
+    #[pages("docs/other-installations.md")]
     #[slow] Cluster: install_page_brings_secrets_to_pods_in_each_mode = production,
 }
 

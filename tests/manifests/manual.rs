@@ -14,8 +14,11 @@ use crate::helpers::pages::{APPLICATIONS, INSTALLATION, MONITORING, RECOVERY, sh
 use crate::helpers::shell::Shell;
 
 testbed::cases! {
+    #[pages("README.md", DEBUG, FIRST_SECRET, "docs/init-container.md", TROUBLESHOOTING)]
     #[slow] Cluster: manual_shows_a_first_secret_and_its_errors = first_secret,
+    #[pages("README.md", FIRST_SECRET, INSTALLATION, "docs/rotating-credentials.md")]
     #[slow] Cluster: manual_rotates_database_credentials = trial_to_production,
+    #[pages(INSTALLATION, APPLICATIONS, MONITORING, RECOVERY, "docs/rotation.md", "docs/several-clusters.md")]
     #[slow] Cluster: manual_has_the_events_of_a_second_month = second_month,
 }
 

@@ -10,9 +10,13 @@ use support::paths::repository;
 use crate::helpers::pages::{all_steps, is_excerpt, page, printed_commands};
 
 testbed::cases! {
+    #[pages("*")]
     NoServer: no_command_does_harm_when_a_variable_is_empty = no_harm,
+    #[pages("*")]
     NoServer: helm_commands_keep_the_users_image = one_chart,
+    #[pages("docs/contributing/details.md")]
     NoServer: the_security_page_names_existing_tests = named_tests,
+    #[pages("*")]
     NoServer: pages_have_the_headings_that_messages_name = named_headings,
     NoServer: shown_output_may_omit_text_but_not_change_it = excerpts,
 }

@@ -176,6 +176,8 @@ pub struct Release {
     pub unseen: BTreeSet<Unseen>,
     /// A reference with an error may be missing from the list. Each error has its object and its cause.
     pub errors: BTreeSet<(ObjectName, String)>,
+    /// `lint` would fail, perhaps only for a missing label or annotation.
+    pub fails_lint: bool,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -197,6 +199,7 @@ impl Release {
         Ok(Self {
             references: report.references.unwrap_or_default(),
             unseen: report.unseen,
+            fails_lint: report.findings.errors > 0,
             errors: report.findings.into_errors().collect(),
         })
     }

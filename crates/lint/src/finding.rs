@@ -110,9 +110,12 @@ impl Findings {
         }
     }
 
-    /// Leaves out the objects that no pod reads.
+    /// The errors that can hide a reference from the list. A post-renderer with `--fix` may still add labels and
+    /// annotations, and the list already has those references.
     pub(crate) fn into_errors(self) -> impl Iterator<Item = (ObjectName, String)> {
-        let errors = self.list.into_iter().filter(|one| one.severity == Severity::Error && one.code != "unread-object");
+        let hides_nothing = |code| matches!(code, "no-label" | "not-named" | "env-from" | "unread-object");
+        let errors =
+            self.list.into_iter().filter(move |one| one.severity == Severity::Error && !hides_nothing(one.code));
         errors.filter_map(|finding| Some((finding.location.object?, finding.message)))
     }
 

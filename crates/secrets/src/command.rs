@@ -176,6 +176,11 @@ impl Command<'_> {
         report
             .notes
             .extend((others > 0).then(|| format!("Not checked: references to other engines than KV ({others}).")));
+        if release.fails_lint && release.errors.is_empty() {
+            report
+                .notes
+                .push("A reference would stay text. Run kubernetes-vault lint --fix on these manifests.".to_owned());
+        }
         Ok(report)
     }
 }

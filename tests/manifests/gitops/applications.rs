@@ -137,3 +137,4 @@ async fn warns_of_rotating_keys(shell: &Shell) -> Result<()> {
     ensure!(plan.contains("--jwks-url URL") && plan.contains(ISSUER), "{plan}");
     Ok(())
 }
+use crate::helpers::shell::Shell;

@@ -17,6 +17,7 @@ mod random;
 mod refusals;
 mod rendering;
 mod restore;
+mod rollouts;
 mod service_account;
 mod upgrade;
 
@@ -42,10 +43,12 @@ testbed::cases! {
     ApiServer: injection_warns_of_a_missing_label = missing_label::warned,
     ApiServer: injection_leaves_outside_text_alone = outside_text::stays_text,
     ApiServer: injection_repairs_a_pod_that_velero_restores = restore::repaired,
+    ApiServer: injection_keeps_the_pods_of_a_rollout_ready = rollouts::stay_ready,
     NoServer: injection_warns_only_beside_a_policy = missing_label::rendering,
     #[slow] ApiServer: injection_agrees_with_lint_on_random_pods = golden::random_pods,
     #[gate] ApiServer: released_policies_upgrade_and_roll_back = upgrade::policies,
     NoServer: injection_agrees_with_lint = golden::agree_with_lint,
+    #[pages("docs/annotations.md")]
     NoServer: injection_annotations_agree_everywhere = annotations::agree,
     NoServer: injection_refuses_values_that_cannot_work = rendering::refused_values,
     NoServer: injection_is_equal_in_chart_and_command = rendering::same_objects,

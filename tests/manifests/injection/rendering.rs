@@ -45,11 +45,12 @@ pub(super) fn same_objects() -> Result<()> {
         ),
     ] {
         let command = policies(documents(&printed(&[flags, &["--namespace=vault"]].concat())?)?);
-        // Only the chart has that policy.
-        let chart = policies(rendered(
+        // Only the chart has the policies for the label and for restored pods.
+        let mut chart = policies(rendered(
             "vault",
             &[values, &["--set=injection.labelRemoval=ignore,injection.missingLabel=ignore"]].concat(),
         )?);
+        chart.retain(|object| !object["metadata"]["name"].as_str().is_some_and(|name| name.ends_with("-restore")));
         ensure!(command.len() == count && chart.len() == count, "{flags:?}: {} and {}", command.len(), chart.len());
         for (command, chart) in command.iter().zip(&chart) {
             ensure!(command == chart, "{flags:?}: the chart makes {chart}\n\nnot {command}");

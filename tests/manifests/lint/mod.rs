@@ -17,9 +17,13 @@ use crate::helpers::pages::{shows, steps};
 use crate::helpers::shell::Shell;
 
 testbed::cases! {
+    #[pages("README.md", "docs/check-a-release.md", "docs/find-old-secrets.md", PAGE)]
     #[slow] Cluster: lint_makes_a_chart_work_at_the_first_attempt = first_attempt,
+    #[pages(PAGE)]
     Cluster: lint_refuses_in_helm_with_the_cause = without_pods,
+    #[pages(PAGE)]
     Cluster: lint_patches_give_the_result_of_fix = patches::equal_fix,
+    #[pages("docs/lint.md")]
     #[gate] NoServer: lint_prints_what_its_page_shows = findings::examples,
 }
 

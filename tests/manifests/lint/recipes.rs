@@ -26,7 +26,7 @@ pub(super) async fn keys_exist(bed: &Testbed, shell: &Shell) -> Result<()> {
     shell.one("PIPELINE=$(vault token create -policy=pipeline -field=token)").await?;
     shell.one("! VAULT_TOKEN=$PIPELINE vault kv get secret/shop/blog").await?;
     let check = format!("KUBECONFIG=/none VAULT_TOKEN=$PIPELINE {}", block(RECIPES, "keys")?.trim());
-    shell.one(&check).await?;
+    ensure!(shell.one(&check).await?.contains("lint --fix"), "the release has no label yet");
     for (reference, words) in [
         ("blog#typo", "has no key typo"),
         ("blog#admin%20", "has no key admin%20"),

@@ -25,9 +25,12 @@ testbed::cases! {
     #[gate] #[alone] Cluster: rotation_fails_no_call_to_the_database = database::no_call_fails,
     #[slow] Cluster: rotation_restarts_each_kind_or_says_why_not = workloads::kinds,
     #[slow] Cluster: rotation_restarts_containers_in_place = containers::recover,
+    #[pages("docs/recovery.md")]
     #[slow] Cluster: rotation_replaces_a_leaked_secret_at_once = leak::recipe,
     #[slow] Cluster: pods_with_doubtful_values_get_events = warnings::events,
+    #[pages("docs/find-old-secrets.md")]
     #[slow] Cluster: secrets_agrees_with_the_containers = verdicts::seeded,
+    #[pages("docs/find-old-secrets.md")]
     #[gate] Cluster: secrets_reports_each_state = states::each,
     #[slow] ApiServer: rotation_model_has_the_real_rollouts = rollouts::are_as_in_the_model,
     ApiServer: rotation_may_change_only_the_timestamp = guard::holds,

@@ -30,16 +30,11 @@ thread_local! {
     static NEEDS_NEWER: Cell<bool> = const { Cell::new(false) };
     /// The case on this thread has these marks.
     static RUNNING: Cell<Option<Marks>> = const { Cell::new(None) };
-    static TEMP_NAME: std::cell::RefCell<String> = const { std::cell::RefCell::new(String::new()) }; // TEMP
 }
 
 /// Fails unless a change of this page would run the current case.
 pub fn check_page_mark(page: &str) -> Result<()> {
     let is_marked = RUNNING.get().is_none_or(|marks| marks.reads(page));
-    if !is_marked {
-        TEMP_NAME.with_borrow(|name| eprintln!("\nPAGE {name} {page}"));
-        return Ok(());
-    } // TEMP
     ensure!(is_marked, "the case reads {page}: add that to its mark #[pages(...)]");
     Ok(())
 }
@@ -156,7 +151,6 @@ impl Runner {
             let servers = pool.started(place.instance)?;
             let begin = Instant::now();
             RUNNING.set(Some(marks));
-            TEMP_NAME.set(printed_name.clone()); // TEMP
             let result = RUNTIME.block_on(case(servers));
             eprintln!("{printed_name}: {:.1} s", begin.elapsed().as_secs_f64());
             if NEEDS_NEWER.take() {
