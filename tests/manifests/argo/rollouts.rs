@@ -39,14 +39,19 @@ pub(super) async fn no_call_fails(bed: &Testbed) -> Result<()> {
         let (mut template, service) = application("web", "approle", &postgres)?;
         template["metadata"]["annotations"]["pod.boostport.com/vault-readiness"] = json!("true");
         apply(bed, &[rollout(&template, 3, &canary()), service]).await?;
-        wait_for_generation(bed, &cache, 1).await?;
+        wait_for(shell, &format!("{GET} web -o jsonpath='{{.status.phase}}'"), "Healthy").await?;
         let answers = Answers::default();
+        let mut restart_at = Value::Null;
+        let two_rotations = async {
+            wait_for_restart(bed, &cache, &mut restart_at).await?;
+            wait_for_restart(bed, &cache, &mut restart_at).await
+        };
         tokio::select! {
-            rotated = wait_for_generation(bed, &cache, 3) => rotated?,
+            rotated = two_rotations => rotated?,
             failed = call_forever(&cache, "web", &answers) => failed?,
         }
         shell.one("vault lease revoke -sync -prefix database/creds/app").await?;
-        wait_for_generation(bed, &cache, 4).await?;
+        wait_for_restart(bed, &cache, &mut restart_at).await?;
         wait_for(shell, "kubectl vault-secrets -n rotation | xargs", "Rollout/web 3/3 current").await?;
         ensure!(list(bed, "/apis/apps/v1/{}/replicasets").await?.len() == 1, "a restart has made a revision");
         Ok(())
@@ -54,19 +59,21 @@ pub(super) async fn no_call_fails(bed: &Testbed) -> Result<()> {
     result.await.and(bed.vault()?.delete("sys/mounts/database").await)
 }
 
-/// Each restart adds one. Returns when that restart has ended.
-async fn wait_for_generation(bed: &Testbed, cache: &Cache, generation: u64) -> Result<()> {
+/// Returns when a restart after that of `restart_at` has ended, and stores its time there.
+async fn wait_for_restart(bed: &Testbed, cache: &Cache, restart_at: &mut Value) -> Result<()> {
     let limit = Duration::from_secs(2 * SHORTEST_MAX_TTL) + LIMIT;
-    poll_until(&format!("generation {generation}"), limit, || async {
+    *restart_at = poll_until(&format!("restart after {restart_at}"), limit, || async {
         if cache.endpoints("web").len() < 3 {
             return Ok(None);
         }
         let rollout = &list(bed, "/apis/argoproj.io/v1alpha1/{}/rollouts").await?[0];
-        let has_ended = rollout["spec"]["restartAt"] == rollout["status"]["restartedAt"];
+        let latest = &rollout["spec"]["restartAt"];
+        let has_ended = *latest == rollout["status"]["restartedAt"];
         let is_healthy = rollout["status"]["phase"] == "Healthy";
-        Ok((rollout["metadata"]["generation"] == generation && has_ended && is_healthy).then_some(()))
+        Ok((*latest != *restart_at && has_ended && is_healthy).then(|| latest.clone()))
     })
-    .await
+    .await?;
+    Ok(())
 }
 
 pub(super) async fn in_each_state(bed: &Testbed) -> Result<()> {

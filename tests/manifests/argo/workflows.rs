@@ -30,7 +30,7 @@ pub(super) async fn steps(bed: &Testbed) -> Result<()> {
         apply(bed, &[workflow()?]).await?;
         wait_for(shell, "kubectl -n rotation get workflow", "Succeeded").await?;
 
-        let log = async |step| shell.one(&format!("kubectl -n rotation logs -l step={step} -c main --tail=-1")).await;
+        let log = async |step| shell.one(&format!("kubectl -n rotation logs -l step={step} -c main --tail=1000")).await;
         for step in ["plain", "sidecar"] {
             let printed = log(step).await?;
             for text in [format!("\nPASSWORD={PASSWORD}\n"), format!("<==\n{PASSWORD}"), format!("\nTITLE={TITLE}\n")] {
