@@ -154,11 +154,12 @@ mod tests {
                 "kubectl -n b exec service/kubernetes-vault -- kubernetes-vault",
             ),
         ] {
-            let output = run(&Command::Status { output: Output::Json }, &source, Paint::PLAIN).await.unwrap();
+            let output = Box::pin(run(&Command::Status { output: Output::Json }, &source, Paint::PLAIN)).await.unwrap();
             let json: serde_json::Value = serde_json::from_str(&output.text).unwrap();
             assert!(json["error"].as_str().is_some_and(|error| error.contains(words)), "{}", output.text);
             assert_eq!(output.code, code);
-            let error = run(&Command::Status { output: Output::Text }, &source, Paint::PLAIN).await.unwrap_err();
+            let error =
+                Box::pin(run(&Command::Status { output: Output::Text }, &source, Paint::PLAIN)).await.unwrap_err();
             assert_eq!(error.code(), code, "text errors go to standard error");
         }
     }

@@ -178,7 +178,7 @@ impl<'a> Generator<'a> {
         let has_readiness = self.maybe_annotate(if reacts { share } else { 0.15 }, "readiness", &["true"]);
         let has_sidecar = reacts || has_readiness || self.maybe_annotate(0.3, "keep", &["true"]);
         if has_sidecar {
-            self.maybe_annotate(0.8, "refresh-interval", &["10s"]);
+            self.maybe_annotate(0.8, "refresh-interval", &["30s"]);
         } else if has_secrets {
             self.maybe_annotate(0.2, "discard-token", &["true", "false"]);
         }

@@ -90,7 +90,10 @@ impl Installation {
 
     /// Follows the recipe for a leaked secret. The revocation is first, so that it misses each restarted pod.
     pub(super) async fn change_secrets(&self) -> Result<()> {
-        self.bed.vault()?.write("sys/leases/revoke-prefix/database/creds/app", &json!({"sync": true})).await?;
+        // Vault's default statements search the whole schema for each user, which is too slow for so many.
+        let role = json!({"revocation_statements": r#"DROP ROLE "{{name}}""#});
+        self.bed.vault()?.write("database/roles/app", &role).await?;
+        Shell::new(&self.bed, true)?.one("vault lease revoke -sync -prefix database/creds/app").await?;
         self.write_secret("second-password").await?;
         let annotation = "pod.boostport.com/vault-refresh=leak";
         match self.bed.kubectl(&["-n", NAMESPACE, "annotate", "pods", "--all", "--overwrite", annotation]).await {
