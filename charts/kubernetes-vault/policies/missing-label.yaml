@@ -36,6 +36,7 @@ variables:
       dyn(object).metadata.?annotations[?'pod.boostport.com/vault-unresolved-references'].orValue('') == 'ignore' ||
       !variables.pod.?spec.?containers.hasValue()
   # The message has no value of a variable, which may be a password. After a leak, a user may give all pods vault-refresh.
+  # `filter` comes first, because the API server runs it faster than `exists`.
   - name: cause
     expression: |-
       variables.labels.exists(key, key.contains('boostport.com/vault')) ? 'has a misspelt label'
@@ -46,7 +47,7 @@ variables:
         ? 'has annotations of kubernetes-vault'
       : variables.annotations[?'pod.boostport.com/vault-literal-env'].orValue('') != 'true' &&
           (variables.pod.spec.?initContainers.orValue([]) + variables.pod.spec.containers).exists(c,
-            has(c.env) && c.env.exists(e, has(e.value) && e.value.contains('vault:') &&
+            has(c.env) && c.env.filter(e, e.?value.orValue('').contains('vault:')).exists(e,
               e.value.matches(r'(^|(^|[^$])(\$\$)*\$\{)vault:[0-9]*[A-Za-z_][^\s#:]*/[^\s#]+#')))
         ? 'has a vault: reference in a variable'
       : ''
