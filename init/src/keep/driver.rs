@@ -225,11 +225,12 @@ impl Driver {
     /// A check sends no token, but Vault's address comes with one.
     fn check_certificates(&mut self, now: Time) {
         let Some(token) = self.machine.current() else { return };
-        let Some(mut secrets) = self.secrets.take() else { return };
-        while let Some(check) = secrets.revocations.start_next(now) {
-            secrets.check_certificate(check, self.request(token, REQUEST_MAX));
+        while let Some(check) = self.secrets.as_mut().and_then(|secrets| secrets.revocations.start_next(now)) {
+            let request = self.request(token, REQUEST_MAX);
+            if let Some(secrets) = &mut self.secrets {
+                secrets.check_certificate(check, request);
+            }
         }
-        self.secrets = Some(secrets);
     }
 
     fn log_summary(&mut self, now: Clocks) {

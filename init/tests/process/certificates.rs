@@ -59,7 +59,11 @@ sandboxed_test!(only_a_revocation_replaces_a_certificate, async {
     assert_eq!((rig.volumes.file("tls/tls.crt"), rig.volumes.file("tls/tls.key")), PAIRS[1]);
     let mode = |name| rig.volumes.path(name).metadata().unwrap().permissions().mode() & 0o777;
     assert_eq!(["tls/tls.key", "tls/tls.crt", "tls/ca.crt"].map(mode), [0o400, 0o444, 0o444]);
-    assert_eq!(keep.stop().await.log.matches("Cannot check whether").count(), 2);
+    let end = keep.stop().await;
+    assert_eq!(end.log.matches("Cannot check whether").count(), 2);
+    let mut is_failing: Vec<_> = end.out.lines().map(|summary| summary.contains("cannot ask Vault whether")).collect();
+    is_failing.dedup();
+    assert_eq!(is_failing, [false, true, false], "{}", end.out);
 });
 
 sandboxed_test!(refresh_finds_a_revoked_certificate_with_a_lease, async {

@@ -16,6 +16,8 @@ const REPEAT_INTERVAL: Duration = Duration::from_secs(300);
 /// While a container has an old variable, the sidecar looks for its restart this often.
 const RESTART_INTERVAL: Duration = Duration::from_secs(2);
 
+const UNCHECKED: &str = "the sidecar cannot ask Vault whether the certificate is revoked";
+
 #[derive(Default)]
 pub(crate) struct SummaryLog {
     last: Summary,
@@ -40,12 +42,13 @@ impl SummaryLog {
 fn sources(secrets: &SecretDriver, machine: &Machine, now: Clocks) -> Vec<Secret> {
     let unix_seconds = |time: Time| (time + now.wall).saturating_sub(now.boot).as_secs().cast_signed();
     let of_token = machine.current().is_none().then_some(Failure::NoToken);
+    let of_check = |id| secrets.revocations.is_unchecked(id).then_some(UNCHECKED);
     let histories = secrets.histories().all();
     let states = machine.secrets().states().zip(histories.iter()).enumerate();
     let sources = states.map(|(id, ((record, failure), history))| Secret {
         expires_seconds: record.valid_until.map(unix_seconds),
         replaced_expires_seconds: record.first_replaced.map(|(first, _)| unix_seconds(first.expires)),
-        failure: of_token.or(failure).map(|failure| words(failure).to_owned()),
+        failure: of_token.or(failure).map(words).or(of_check(id)).map(str::to_owned),
         ..history.describe(&secrets.volumes().plan, id)
     });
     sources.collect()

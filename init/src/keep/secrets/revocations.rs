@@ -19,6 +19,8 @@ struct Certificate {
     status_path: String,
     due: Time,
     is_checking: bool,
+    /// The last check has failed, so the certificate may be revoked.
+    is_unchecked: bool,
     /// The annotation vault-refresh has asked for a check that starts at this time or later.
     wanted: Option<Time>,
 }
@@ -37,7 +39,8 @@ impl Revocations {
 
     /// The files now have this certificate.
     pub(super) fn watch(&mut self, source: SourceId, status_path: String, now: Time) {
-        let certificate = Certificate { status_path, due: now + self.interval, is_checking: false, wanted: None };
+        let due = now + self.interval;
+        let certificate = Certificate { status_path, due, is_checking: false, is_unchecked: false, wanted: None };
         self.certificates.insert(source, certificate);
     }
 
@@ -54,6 +57,10 @@ impl Revocations {
 
     pub(crate) fn awaits_check(&self) -> bool {
         self.certificates.values().any(|certificate| certificate.wanted.is_some())
+    }
+
+    pub(crate) fn is_unchecked(&self, source: SourceId) -> bool {
+        self.certificates.get(&source).is_some_and(|certificate| certificate.is_unchecked)
     }
 
     pub(crate) fn wake_at(&self) -> Option<Time> {
@@ -79,6 +86,7 @@ impl Revocations {
         let checked = self.certificates.get_mut(&check.source).filter(|one| one.status_path == check.status_path);
         let Some(certificate) = checked else { return false };
         certificate.is_checking = false;
+        certificate.is_unchecked = is_revoked.is_err();
         match is_revoked {
             Ok(true) => _ = self.certificates.remove(&check.source),
             Ok(false) => _ = certificate.wanted.take_if(|wanted| *wanted <= check.started),

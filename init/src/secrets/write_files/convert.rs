@@ -70,7 +70,7 @@ fn starts_with_word(text: &str, word: &str) -> bool {
     text.strip_prefix(word).is_some_and(|rest| rest.starts_with([',', ';', ':', '@', '/']))
 }
 
-/// As they are written in a reference.
+/// The names are encoded as in a reference.
 fn key_names(values: &Values) -> String {
     let names: Vec<_> = values.keys.keys().map(|key| encode(key).to_string()).collect();
     if names.is_empty() { "it has none".to_owned() } else { shorten(&names.join(", ")) }
