@@ -2,28 +2,8 @@
 # Checks what docs/helm-charts.md says, on a real kubelet, with this machine's PostgreSQL and nginx. kind/readme sources
 # this, and has installed the controller.
 
-SERVERS_IMAGE=localhost/kubernetes-vault/debian-servers:test
-NGINX=/usr/sbin/nginx
 # It has what a URL and a shell would misread.
 DB_PASSWORD="it's p@ss/word \$(id)"
-
-# load_servers POSTGRES_DIRECTORY
-load_servers() {
-    local root=$work/servers program
-    for program in "$1"/bin/{initdb,postgres,psql} "$1"/lib/{dict_snowball,plpgsql}.so "$NGINX" /bin/{cat,sh}; do
-        install -D "$program" "$root$program"
-        copy_libraries "$program" "$root"
-    done
-    mkdir -p "$root"/{etc,run,var/lib/nginx}
-    cp --parents --recursive --dereference "/usr/share/postgresql/${1##*/}" /usr/share/zoneinfo/UTC "$root"
-    printf '%s\n' root:x:0:0::/:/bin/sh postgres:x:1001:1001::/:/bin/sh >"$root/etc/passwd"
-    echo root:x:0: >"$root/etc/group"
-    chmod -R a+rX "$root"
-    tar -C "$root" --owner=0 --group=0 -cf - . | docker import --change "ENV PATH=$1/bin:/usr/sbin:/bin" - "$SERVERS_IMAGE"
-    docker save --output "$work/servers.tar" "$SERVERS_IMAGE"
-    docker image rm "$SERVERS_IMAGE"
-    "$KIND_DIR/load" "$work/servers.tar"
-}
 
 # in_postgresql SCRIPT
 in_postgresql() {
@@ -56,20 +36,16 @@ check_nginx() {
 }
 
 check_charts() {
-    local initdb
-    initdb=$(compgen -G "/usr/lib/postgresql/*/bin/initdb" | tail -1) || true
-    if [[ -z $initdb || ! -x $NGINX ]]; then
+    if ! has_servers; then
         say "LEFT OUT: references in Secrets and ConfigMaps, which need the Debian packages postgresql and nginx"
         return
     fi
     {
-        load_servers "${initdb%/bin/initdb}"
+        load_servers
         sh "$IMAGES_DIR/kubernetes-vault/vault/add-application.sh" --apply shop charts
         vault kv put secret/shop/charts password="$DB_PASSWORD" token=first
         kubectl -n shop apply -f "$KIND_DIR/charts.yaml"
     } >>"$log" 2>&1
-    # shellcheck disable=SC2034 # For restarts.sh.
-    has_servers=1
     check_postgresql
     check_nginx
     await '`pod.boostport.com/vault-resolve: secret/db-postgresql`' kubectl -n shop describe pod unnamed

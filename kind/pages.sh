@@ -32,7 +32,7 @@ follow() {
     commands=$(bash "$REPOSITORY/scripts/blocks" "$REPOSITORY/$1" "$2")
     echo "$commands" >>"$log"
     # Variables stay set for the next section, as in the reader's shell.
-    printf '%s\n' "set -a" "source variables" "$commands" "export -p >variables" >"$work/section"
+    printf '%s\n' "set -a" "source variables" "trap 'export -p >variables' EXIT" "$commands" >"$work/section"
     (cd "$work" && touch variables && timeout "$SECTION_SECONDS" bash -euo pipefail section) 2>&1 </dev/null |
         tee "$work/output" >>"$log" || give_up "the commands of $1, '$2', fail"
     for promise in "${@:3}"; do
@@ -47,4 +47,27 @@ await() {
         ((SECONDS < deadline)) || { "${@:2}" >>"$log" 2>&1 || true; give_up "\`${*:2}\` does not print \"$1\""; }
         sleep 0.5
     done
+}
+
+# Takes the command from Vault's image. It must never reach the reader's own Vault, whose secrets the pages would delete.
+add_vault_command() {
+    local container
+    mkdir "$work/bin"
+    container=$(docker create --label "$CONTAINER_LABEL" "$VAULT_IMAGE")
+    docker cp --follow-link "$container:/bin/vault" "$work/bin/vault" >/dev/null
+    docker rm --volumes "$container" >/dev/null
+    PATH=$work/bin:$PATH
+    unset VAULT_ADDR VAULT_NAMESPACE VAULT_CAPATH VAULT_SKIP_VERIFY VAULT_AGENT_ADDR
+}
+
+# Runs the first tutorial, without its clean-up.
+follow_first_secret() {
+    follow docs/first-secret.md variable-and-file "variable: first, file: first"
+    await "variable: first, file: second" kubectl -n shop logs deployment/web -c web --tail=1
+    follow docs/first-secret.md token "Read secret/data/shop/api:"
+    follow docs/first-secret.md other-namespace
+    await "couldn't find key shop.web in ConfigMap default/kubernetes-vault-role-ids" kubectl describe pod guest
+    await "its role_id is missing" kubectl -n kubernetes-vault exec service/kubernetes-vault -- kubernetes-vault explain pod default/guest
+    follow docs/first-secret.md other-role-id
+    await AppRoleNotAllowed kubectl describe pod guest
 }

@@ -147,7 +147,7 @@ check_stateful_set_recovers() {
 # check_restarts approle|role
 check_restarts() {
     local label=pod.boostport.com/vault-$1 role=restarts.default
-    if [[ -z ${has_servers:-} ]]; then
+    if ! has_servers; then
         say "LEFT OUT: restart-containers, which needs the Debian packages postgresql and nginx"
         return
     fi
