@@ -13,8 +13,8 @@ use tokio_rustls::TlsConnector;
 use wire::proof::{CALL_PORT, PROTOCOL};
 use wire::report::{PATH, REPEAT_INTERVAL};
 
-/// A slow report must not delay the next ones.
-const PARALLEL: usize = 256;
+/// A slow report must not delay the next ones. This stays well below the 256 connections at which the controller closes one.
+const PARALLEL: usize = 128;
 
 /// Each sidecar reports as often as `keep`, on a new connection. Returns at the first refusal of a pod that still exists.
 pub(super) async fn report_forever(sidecars: &[(IpAddr, String)], query: &str) -> Result<()> {
@@ -45,6 +45,8 @@ async fn send(connector: &TlsConnector, ip: IpAddr, token: &str, query: &str) ->
         "POST {PATH}?{query} HTTP/1.1\r\nhost: a\r\nauthorization: Bearer {token}\r\nconnection: close\r\n\r\n"
     );
     stream.write_all(request.as_bytes()).await?;
+    // In a busy task, TLS may only buffer the request, and a read does not send it.
+    stream.flush().await?;
     let mut answer = Vec::with_capacity(1_024);
     stream.read_buf(&mut answer).await?;
     let is_gone = answer.starts_with(format!("HTTP/1.1 {}", CallError::Gone.status().0).as_bytes());
