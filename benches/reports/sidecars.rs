@@ -13,8 +13,8 @@ use tokio_rustls::TlsConnector;
 use wire::proof::{CALL_PORT, PROTOCOL};
 use wire::report::{PATH, REPEAT_INTERVAL};
 
-/// A slow report must not delay the next ones. This stays well below the 256 connections at which the controller closes one.
-const PARALLEL: usize = 128;
+/// A slow report must not delay the next ones.
+const PARALLEL: usize = 256;
 
 /// Each sidecar reports as often as `keep`, on a new connection. Returns at the first refusal of a pod that still exists.
 pub(super) async fn report_forever(sidecars: &[(IpAddr, String)], query: &str) -> Result<()> {
