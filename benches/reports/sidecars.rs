@@ -13,8 +13,9 @@ use tokio_rustls::TlsConnector;
 use wire::proof::{CALL_PORT, PROTOCOL};
 use wire::report::{PATH, REPEAT_INTERVAL};
 
-/// A slow report must not delay the next ones.
-const PARALLEL: usize = 256;
+/// A slow report must not delay the next ones. The controller closes a connection if it has more than 256, and it counts
+/// each for a moment after its answer.
+const PARALLEL: usize = 224;
 
 /// Each sidecar reports as often as `keep`, on a new connection. Returns at the first refusal of a pod that still exists.
 pub(super) async fn report_forever(sidecars: &[(IpAddr, String)], query: &str) -> Result<()> {
