@@ -24,6 +24,8 @@ const FIRST: &str = "941e476";
 pub(crate) const RELEASE_0_4: &str = "9571d57";
 pub(crate) const RELEASE_0_5: &str = "09f64f6";
 pub(crate) const RELEASE_0_6: &str = "2007c19";
+pub(crate) const RELEASE_0_7: &str = "928f4e1";
+const RELEASES: [&str; 5] = [FIRST, RELEASE_0_4, RELEASE_0_5, RELEASE_0_6, RELEASE_0_7];
 const KINDS: &str = "statefulset,deployment,service,configmap,serviceaccount,role,rolebinding,networkpolicy,\
                      poddisruptionbudget,clusterrole,clusterrolebinding,priorityclass";
 
@@ -86,7 +88,7 @@ pub(crate) fn ensure_rolled_back(before: &Objects, after: &Objects) -> Result<()
 }
 
 async fn chart(bed: &Testbed) -> Result<()> {
-    for commit in [FIRST, RELEASE_0_4, RELEASE_0_5, RELEASE_0_6] {
+    for commit in RELEASES {
         chart_of(bed, commit).await.context(commit)?;
     }
     bed.kubectl(&["delete", "namespace", "released", "--ignore-not-found", "--wait=false"]).await.map(drop)
@@ -115,7 +117,7 @@ async fn chart_of(bed: &Testbed, commit: &str) -> Result<()> {
 }
 
 async fn profiles(bed: &Testbed) -> Result<()> {
-    for commit in [FIRST, RELEASE_0_4, RELEASE_0_5, RELEASE_0_6] {
+    for commit in RELEASES {
         profiles_of(bed, commit).await.context(commit)?;
     }
     Ok(())

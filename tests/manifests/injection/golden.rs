@@ -15,7 +15,7 @@ use testbed::{Testbed, poll_until};
 
 use super::{Release, create_namespace, dry_run, with_release};
 use crate::helpers::{LIMIT, UPDATE};
-use crate::upgrade::{RELEASE_0_5, RELEASE_0_6, released_paths};
+use crate::upgrade::{RELEASE_0_5, RELEASE_0_6, RELEASE_0_7, released_paths};
 
 /// Both labels, with reports. The tag is fixed, so that a new version changes no result.
 const VALUES: &str = "--set=injection.image.tag=golden,calls.enabled=true,restarts.enabled=true,\
@@ -89,7 +89,7 @@ pub(super) fn agree_with_lint() -> Result<()> {
 /// The pods come from the commit of each release, so `make generate` cannot rewrite them.
 async fn released_pods_are_admitted(release: &Release<'_>) -> Result<()> {
     const PODS: &str = "tests/manifests/injection/golden/pods";
-    const RELEASES_WITH_GOLDEN_PODS: &[&str] = &[RELEASE_0_5, RELEASE_0_6];
+    const RELEASES_WITH_GOLDEN_PODS: &[&str] = &[RELEASE_0_5, RELEASE_0_6, RELEASE_0_7];
     for commit in RELEASES_WITH_GOLDEN_PODS {
         let Some(released) = released_paths(commit, &[PODS])? else { continue };
         for (name, pod) in read(&released.path().join(PODS))? {

@@ -7,7 +7,9 @@ use testbed::{Testbed, poll_until};
 use super::{PREFIX, Release, create_namespace, dry_run, pod, post, with_env};
 use crate::helpers::LIMIT;
 use crate::helpers::helm::done;
-use crate::upgrade::{RELEASE_0_4, RELEASE_0_5, RELEASE_0_6, ensure_rolled_back, ensure_upgraded, objects, released};
+use crate::upgrade::{
+    RELEASE_0_4, RELEASE_0_5, RELEASE_0_6, RELEASE_0_7, ensure_rolled_back, ensure_upgraded, objects, released,
+};
 
 const NAME: &str = "upgraded";
 const NAMESPACE: &str = "--namespace=upgraded";
@@ -19,7 +21,8 @@ const POLICIES: [&str; 2] = [
     "--selector=app.kubernetes.io/instance=upgraded",
 ];
 /// The commit of each release, and the tag of its images.
-const RELEASES: [(&str, &str); 3] = [(RELEASE_0_4, "0.1.0"), (RELEASE_0_5, "0.5.0"), (RELEASE_0_6, "0.6.0")];
+const RELEASES: [(&str, &str); 4] =
+    [(RELEASE_0_4, "0.1.0"), (RELEASE_0_5, "0.5.0"), (RELEASE_0_6, "0.6.0"), (RELEASE_0_7, "0.7.0")];
 
 pub(super) async fn policies(bed: &Testbed) -> Result<()> {
     for (commit, tag) in RELEASES {

@@ -75,6 +75,8 @@ pub(crate) const FROM_0_5: &[Part] =
     &[Part { name: "from-0-5", way: Way::Chart, secrets: Secrets::BothWays, first_pod: 9_000 }];
 pub(crate) const FROM_0_6: &[Part] =
     &[Part { name: "from-0-6", way: Way::Chart, secrets: Secrets::BothWays, first_pod: 57_500 }];
+pub(crate) const FROM_0_7: &[Part] =
+    &[Part { name: "from-0-7", way: Way::Chart, secrets: Secrets::BothWays, first_pod: 27_500 }];
 
 pub(crate) async fn run(cluster: &Arc<Cluster>, previous: &Path, parts: &[Part]) -> Result<()> {
     for part in parts {

@@ -28,12 +28,13 @@ use support::paths::repository;
 use testbed::runner::{Access, Marks, Pool, Runner};
 
 /// Each case of [`installations`], with the variable that names its released controller, and the version of that.
-const INSTALLATIONS: [(&str, &str, &str, &[installations::Part]); 5] = [
+const INSTALLATIONS: [(&str, &str, &str, &[installations::Part]); 6] = [
     ("installations", "KV_PREVIOUS_BIN", "0.2.0", installations::FROM_0_2),
     ("installations_with_secrets", "KV_LAST_BIN", "0.3.0", installations::FROM_0_3),
     ("installations_from_0_4", "KV_0_4_BIN", "0.4.0", installations::FROM_0_4),
     ("installations_from_0_5", "KV_0_5_BIN", "0.5.0", installations::FROM_0_5),
     ("installations_from_0_6", "KV_0_6_BIN", "0.6.0", installations::FROM_0_6),
+    ("installations_from_0_7", "KV_0_7_BIN", "0.7.0", installations::FROM_0_7),
 ];
 
 fn main() -> Result<ExitCode> {
