@@ -256,6 +256,17 @@ mod tests {
     }
 
     #[test]
+    fn case_keeps_each_of_its_marks() {
+        for command in ["--when=gate", "--when=newer", "--when=updates"] {
+            let mut runner = runner(&[command]);
+            runner.marked(Marks::NONE.gate().newer().updates()).add_without_servers("first", || Ok(()));
+            runner.marked(Marks::NONE.updates().newer().gate()).add_without_servers("second", || Ok(()));
+
+            assert_eq!(runner.trials.len(), 2, "{command}");
+        }
+    }
+
+    #[test]
     fn case_may_read_only_its_pages() {
         for (page, passes) in [("a.md", true), ("b.md", false)] {
             let mut runner = runner(&[]);

@@ -42,13 +42,22 @@ pub enum Body<N, F> {
 #[derive(Clone, Copy)]
 pub struct Marks {
     is_slow: bool,
-    also_with: Option<When>,
+    is_in_gate: bool,
+    is_repeated_on_newer: bool,
+    needs_releases: bool,
     is_alone: bool,
     pages: &'static [&'static str],
 }
 
 impl Marks {
-    pub const NONE: Self = Self { is_slow: false, also_with: None, is_alone: false, pages: &[] };
+    pub const NONE: Self = Self {
+        is_slow: false,
+        is_in_gate: false,
+        is_repeated_on_newer: false,
+        needs_releases: false,
+        is_alone: false,
+        pages: &[],
+    };
 
     /// It runs with `make test-slow`, and not with `make test`.
     pub const fn slow(self) -> Self {
@@ -57,17 +66,17 @@ impl Marks {
 
     /// It is slow, and `make ci` runs it too.
     pub const fn gate(self) -> Self {
-        Self { also_with: Some(When::Gate), ..self.slow() }
+        Self { is_in_gate: true, ..self.slow() }
     }
 
     /// `make test-newer` always repeats it.
     pub const fn newer(self) -> Self {
-        Self { also_with: Some(When::Newer), ..self }
+        Self { is_repeated_on_newer: true, ..self }
     }
 
     /// `make test-updates` runs it with the released programs.
     pub const fn updates(self) -> Self {
-        Self { also_with: Some(When::Updates), ..self }
+        Self { needs_releases: true, ..self }
     }
 
     /// It is slow, and has time limits that it would miss beside another cluster.
@@ -113,7 +122,9 @@ impl Selection {
             None => true,
             Some(When::Test) => !marks.is_slow,
             Some(When::Slow) => marks.is_slow,
-            other => marks.also_with == other,
+            Some(When::Gate) => marks.is_in_gate,
+            Some(When::Newer) => marks.is_repeated_on_newer,
+            Some(When::Updates) => marks.needs_releases,
         };
         is_due
             && self.alone.is_none_or(|alone| alone == marks.is_alone)
