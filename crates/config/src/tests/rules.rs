@@ -114,11 +114,23 @@ fn kubernetes_auth() {
         ("{role: a/b, tokenPath: /etc/hosts}", "role"),
         ("{role: r, mount: a/../b, tokenPath: /etc/hosts}", "mount"),
         ("{role: r, tokenPath: /nonexistent}", "tokenPath"),
-        // The default path does not exist outside of a pod.
-        ("{role: r}", "tokenPath"),
     ] {
         let yaml = with_login(&format!("kubernetesAuth: {flow}"));
         assert_eq!(problem_keys(&yaml), [format!("vault.kubernetesAuth.{key}")], "{flow}");
+    }
+}
+
+#[test]
+fn kubernetes_auth_reads_the_pods_token_by_default() {
+    const DEFAULT: &str = "/var/run/secrets/kubernetes.io/serviceaccount/token";
+    let yaml = with_login("kubernetesAuth: {role: r}");
+
+    // The tests may run in a pod, which has this file.
+    if std::fs::File::open(DEFAULT).is_ok() {
+        assert!(matches!(accept(&yaml).vault.login, Login::Kubernetes(auth) if auth.token_path == *DEFAULT));
+    } else {
+        assert_eq!(problem_keys(&yaml), ["vault.kubernetesAuth.tokenPath"]);
+        assert!(reject(&yaml).to_string().contains(DEFAULT));
     }
 }
 
