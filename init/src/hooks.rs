@@ -1,24 +1,37 @@
 //! The command `ready`, which the kubelet runs in the container of `keep`: as a readiness probe, and as a `preStop` hook.
 //!
 //! The hook is an option of `ready`, because an older image ignores options. With an unknown command it would log in again.
+//!
+//! | option | expired variables count |
+//! |---|---|
+//! | none | never |
+//! | `--variables` | always. An older image reads only the first option |
+//! | `--follow-controller` | while the controller cannot restart the pod. Until it has answered, the other option decides |
 
 use std::fs::File;
 use std::io;
 use std::path::Path;
 use std::process::ExitCode;
 
+use wire::report::Restartable;
+
 use crate::exit::Cause;
 use crate::files::state_files::TERMINATING;
 use crate::files::token_file;
 use crate::{config, keep, variables};
 
-pub(crate) fn ready(option: Option<&str>) -> ExitCode {
+const ADD_ON_CHANGE: &str = "Restart the pod, and add the annotation pod.boostport.com/vault-on-change.";
+
+const DELETE_POD: &str = "The controller cannot restart this pod, so delete it. A RestartBlocked Event or the log of \
+                          `keep` has the cause.";
+
+pub(crate) fn ready(options: &[String]) -> ExitCode {
     let directory = config::credentials_path(&variables::get);
-    if option == Some("--terminating") {
+    if has(options, "--terminating") {
         return announce_termination(&directory.join(TERMINATING));
     }
     let problem = match token_file::read(&directory) {
-        Ok(_) => keep::secret_problem(&directory, option == Some("--variables")),
+        Ok(_) => keep::secret_problem(&directory, variable_remedy(options, &directory)),
         Err(e) => {
             Some(format!("Cannot use {}: {e}. The log of `keep` says why.", directory.join(token_file::NAME).display()))
         }
@@ -26,6 +39,24 @@ pub(crate) fn ready(option: Option<&str>) -> ExitCode {
     let Some(problem) = problem else { return ExitCode::SUCCESS };
     println!("{problem}");
     ExitCode::from(Cause::NoToken.code())
+}
+
+fn has(options: &[String], name: &str) -> bool {
+    options.iter().any(|option| option == name)
+}
+
+/// Returns `None` if an expired variable does not make the pod unready.
+fn variable_remedy(options: &[String], directory: &Path) -> Option<&'static str> {
+    let by_default = has(options, "--variables");
+    if !has(options, "--follow-controller") {
+        return by_default.then_some(ADD_ON_CHANGE);
+    }
+
+    match keep::read_restartable(directory) {
+        Restartable::Yes => None,
+        Restartable::No => Some(DELETE_POD),
+        _ => by_default.then_some(DELETE_POD),
+    }
 }
 
 /// A sidecar gets SIGTERM only after the application has exited, but its hook runs as soon as the pod is deleted.

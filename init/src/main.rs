@@ -57,7 +57,7 @@ fn main() -> ExitCode {
             println!("{}", version());
             return ExitCode::SUCCESS;
         }
-        Some("ready") => return hooks::ready(std::env::args().nth(2).as_deref()),
+        Some("ready") => return hooks::ready(&std::env::args().skip(2).collect::<Vec<_>>()),
         // The Go version ignores its arguments.
         _ => {}
     }

@@ -16,6 +16,9 @@ pub const ACCEPTED: u16 = 204;
 /// A header of [`ACCEPTED`]: a restart will replace the pod, as far as the leader knows. Version 0.4.0 never sends it.
 pub const RESTART_HEADER: &str = "kubernetes-vault-restart";
 
+/// A header of [`ACCEPTED`], with a [`Restartable`] as its value. Version 0.7.0 never sends it.
+pub const RESTARTABLE_HEADER: &str = "kubernetes-vault-restartable";
+
 /// The answer of a controller that knows no reports.
 pub const NOT_SUPPORTED: u16 = 400;
 
@@ -23,6 +26,40 @@ pub const NOT_SUPPORTED: u16 = 400;
 pub const REPEAT_INTERVAL: Duration = Duration::from_secs(30);
 
 const EXPIRES_KEY: &str = "expires=";
+
+/// Whether the controller can restart a pod. The pod's readiness does not count, because it follows this answer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Restartable {
+    /// A restart can come, perhaps only once the pod is ready.
+    Yes,
+    /// No restart comes until a user changes the installation or the workload.
+    No,
+    /// The leader has not decided yet, so its last answer holds.
+    Unknown,
+}
+
+impl Restartable {
+    /// The value of [`RESTARTABLE_HEADER`]. Part of the protocol: never changes.
+    #[must_use]
+    pub const fn code(self) -> &'static str {
+        match self {
+            Self::Yes => "yes",
+            Self::No => "no",
+            Self::Unknown => "unknown",
+        }
+    }
+
+    /// The code of a later version is [`Restartable::Unknown`].
+    #[must_use]
+    pub fn parse(code: &[u8]) -> Self {
+        match code {
+            b"yes" => Self::Yes,
+            b"no" => Self::No,
+            _ => Self::Unknown,
+        }
+    }
+}
 
 /// Why `keep` cannot do its work.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

@@ -17,7 +17,7 @@ use tokio::time::{Instant, timeout};
 use tokio_rustls::TlsConnector;
 use wire::limits::ANSWER_BYTES_MAX;
 use wire::proof::{CALL_PATH, CALL_PORT, NOT_THE_LEADER, PROTOCOL};
-use wire::report::{self, Report};
+use wire::report::{self, Report, Restartable};
 use zeroize::Zeroizing;
 
 use super::identity_volume::IdentityVolume;
@@ -75,11 +75,23 @@ enum ReplicaError {
     },
 }
 
-/// Returns whether the leader says that a restart of the pod is under way.
-pub(crate) async fn report(identity: &IdentityVolume, report: &Report) -> Result<bool, LeaderError> {
+/// The leader's answer to a report.
+#[derive(Clone, Copy)]
+pub(crate) struct Accepted {
+    pub(crate) is_restart_under_way: bool,
+    /// A controller before 0.8.0 does not say.
+    pub(crate) restartable: Option<Restartable>,
+}
+
+pub(crate) async fn report(identity: &IdentityVolume, report: &Report) -> Result<Accepted, LeaderError> {
     let late = |_| LeaderError::Unreachable { causes: "no answer in time".to_owned(), remedy: CALL_REMEDY };
     let (response, _) = timeout(REPORT_MAX, send(identity, Purpose::Report(report))).await.map_err(late)??;
-    Ok(response.headers().contains_key(report::RESTART_HEADER))
+
+    let headers = response.headers();
+    Ok(Accepted {
+        is_restart_under_way: headers.contains_key(report::RESTART_HEADER),
+        restartable: headers.get(report::RESTARTABLE_HEADER).map(|code| Restartable::parse(code.as_bytes())),
+    })
 }
 
 /// Tries each replica. Returns the answer with which the leader accepts the request, and its address.

@@ -17,5 +17,6 @@ pub(crate) mod tests;
 mod token;
 
 pub(crate) use self::driver::run;
+pub(crate) use self::report::restartable::read_restartable;
 pub(crate) use self::secrets::state::{hand_over, log_versions, secret_problem};
 pub(crate) use self::token::requests::is_token_revoked;

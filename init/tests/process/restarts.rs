@@ -110,3 +110,32 @@ sandboxed_test!(pod_with_an_expired_variable_is_unready_until_its_container_rest
     rig.vault.wait_until(|| rig.reads("kv/data/a") > reads + 1).await;
     assert_eq!(keep.exec(&["ready", "--variables"]).await.code, Some(0));
 });
+
+sandboxed_test!(expired_variable_counts_while_no_restart_can_come, async {
+    const FOLLOW: &str = "--follow-controller";
+    const HEADER: &str = "204 No Content\r\nkubernetes-vault-restartable:";
+    let rig =
+        Rig::with(|path, n, value| if path == CREDS && n > 0 { credentials(n, 3600) } else { answer(path, n, value) })
+            .await;
+    let keep = rig.start(&[KV_FILE, USER, OFTEN, RESTART]).await;
+    rig.controller.report(ACCEPTED).await;
+    while keep.exec(&["ready", "--variables"]).await.code == Some(0) {}
+
+    // Each row has an answer, and the exit codes without and with --variables. The last answer is that of 0.7.0.
+    for (head, codes) in [
+        (format!("{HEADER} no"), [8, 8]),
+        (format!("{HEADER} unknown"), [8, 8]),
+        (format!("{HEADER} yes"), [0, 0]),
+        (ACCEPTED.to_owned(), [0, 8]),
+    ] {
+        // A changed report comes at once, and only after `keep` has handled the earlier answer.
+        rig.set(DELETED);
+        while !rig.controller.report(&head).await.contains("failure") {}
+        rig.set(0);
+        while rig.controller.report(&head).await.contains("failure") {}
+
+        assert_eq!(keep.exec(&["ready", FOLLOW]).await.code, Some(codes[0]), "{head}");
+        assert_eq!(keep.exec(&["ready", "--variables", FOLLOW]).await.code, Some(codes[1]), "{head}");
+        assert_eq!(keep.exec(&["ready"]).await.code, Some(0), "{head}");
+    }
+});

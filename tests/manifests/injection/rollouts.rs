@@ -17,6 +17,7 @@ pub(super) async fn stay_ready(bed: &Testbed) -> Result<()> {
             for (pod, is_checked) in [(&other, true), (&of_rollout, !is_restarted)] {
                 let stored = release.accepted(pod).await?.to_string();
                 ensure!(stored.contains("--variables") == is_checked, "{values}: {stored}");
+                ensure!(stored.contains("--follow-controller") == (*pod == of_rollout), "{values}: {stored}");
             }
             Ok(())
         })

@@ -128,10 +128,12 @@ impl CallListener {
         let received =
             async { self.reports.receive(&self.authenticate(token(request), from).await?, from, report).await };
         match in_time(received).await {
-            Ok(is_restart_under_way) => {
+            Ok(answer) => {
                 self.metrics.reported("accepted");
                 let mut response = response(report::ACCEPTED, "close", String::new());
-                if is_restart_under_way {
+                let restartable = HeaderValue::from_static(answer.restartable.code());
+                response.headers_mut().insert(report::RESTARTABLE_HEADER, restartable);
+                if answer.keeps_files {
                     response.headers_mut().insert(report::RESTART_HEADER, HeaderValue::from_static("under-way"));
                 }
                 response

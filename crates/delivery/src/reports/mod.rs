@@ -27,7 +27,7 @@ use domain::explain::Fact;
 use domain::ids::{PodRef, PodUid};
 use domain::pod::Pod;
 use domain::proof::ProvenPod;
-use domain::report::{self, Summary, Table};
+use domain::report::{self, Answer, Summary, Table};
 use domain::restart::{Obstacle, Origin, RestartLimits, Scheduler};
 use util::log_limit::LogLimit;
 
@@ -84,8 +84,8 @@ impl Reports {
         session.ports.metrics.often_restarted(0);
     }
 
-    /// Records a report from the address `from`. Returns whether the pod should keep its old files until its restart.
-    pub async fn receive(&self, caller: &ProvenPod, from: IpAddr, report: Report) -> Result<bool, CallError> {
+    /// Records a report from the address `from`.
+    pub async fn receive(&self, caller: &ProvenPod, from: IpAddr, report: Report) -> Result<Answer, CallError> {
         let session = self.0.lock().upgrade().ok_or(CallError::NotLeading)?;
         let start = session.pauses.lock().start_of_next(&caller.pod.uid, from);
         sleep_until(start.ok_or_else(|| CallError::Unavailable("the pod reports too often".into()))?).await;
@@ -105,7 +105,7 @@ impl Reports {
 }
 
 impl Session {
-    async fn receive(&self, caller: &ProvenPod, from: IpAddr, report: Report) -> Result<bool, CallError> {
+    async fn receive(&self, caller: &ProvenPod, from: IpAddr, report: Report) -> Result<Answer, CallError> {
         let now = self.ports.clock.now();
         let known = self.table.lock().known_pod(&caller.pod.uid, &report, now);
         let is_new = known.is_none();
@@ -115,11 +115,11 @@ impl Session {
         };
         let role = report::authorize(caller, from, &pod, &self.ports.rules.borrow(), now)?;
         let origin = if is_new && report.outdated { Some(self.read_origin(&caller.pod).await?) } else { None };
-        let is_under_way = self.table.lock().record(pod, role, origin, report, now)?;
+        let answer = self.table.lock().record(pod, role, origin, report, now)?;
         if is_new {
             self.changed.notify_one();
         }
-        Ok(is_under_way)
+        Ok(answer)
     }
 
     async fn read_pod(&self, pod: &PodRef) -> Result<Arc<Pod>, CallError> {

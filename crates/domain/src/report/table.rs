@@ -5,7 +5,7 @@ use std::ops::Bound;
 use std::sync::Arc;
 use std::time::Duration;
 
-use wire::report::{Failure, REPEAT_INTERVAL, Report};
+use wire::report::{Failure, REPEAT_INTERVAL, Report, Restartable};
 use wire::warning::Warning;
 
 use crate::announcement::{Announcement, refresh_problem, time_left};
@@ -44,6 +44,14 @@ pub struct Counts {
 
 /// By namespace and AppRole.
 pub type Summary = BTreeMap<(Arc<str>, Option<RoleName>), Counts>;
+
+/// The leader's answer to a report.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Answer {
+    /// The pod should keep its old files until its restart. A pod that is not ready may need the new ones to recover.
+    pub keeps_files: bool,
+    pub restartable: Restartable,
+}
 
 pub struct Table {
     entries: BTreeMap<PodUid, Entry>,
@@ -102,8 +110,7 @@ impl Table {
         (is_recent && (knows_origin || !report.outdated)).then(|| entry.pod.clone())
     }
 
-    /// `origin`: of an outdated pod that was read for this report. Returns whether the pod should keep its old files
-    /// until its restart. A pod that is not ready may need the new ones to recover.
+    /// `origin`: of an outdated pod that was read for this report.
     pub fn record(
         &mut self,
         pod: Arc<Pod>,
@@ -111,7 +118,7 @@ impl Table {
         origin: Option<Origin>,
         report: Report,
         now: Timestamp,
-    ) -> Result<bool, CallError> {
+    ) -> Result<Answer, CallError> {
         let uid = pod.reference.uid.clone();
         if self.entries.len() >= MAX_PODS && !self.entries.contains_key(&uid) {
             return Err(CallError::Unavailable(format!("{MAX_PODS} other pods report already").into()));
@@ -140,7 +147,9 @@ impl Table {
         entry.report.recovered = recovered;
         entry.reported_at = now;
         entry.first_time_left = report.replaced_expires_in.map(|left| entry.first_time_left.unwrap_or(left));
-        Ok(matches!(entry.request(), Some(Ok(request)) if request.is_ready) && entry.obstacle().is_none())
+
+        let is_ready = matches!(entry.request(), Some(Ok(request)) if request.is_ready);
+        Ok(Answer { keeps_files: is_ready && entry.obstacle().is_none(), restartable: entry.restartable() })
     }
 
     /// The pod was read again. `origin`: `None` if the pod is gone. Returns its request, if that still holds.
@@ -271,6 +280,18 @@ impl Entry {
 
     fn obstacle(&self) -> Option<&Obstacle> {
         if let Some(RestartState::Blocked(obstacle)) = &self.restart { Some(obstacle) } else { None }
+    }
+
+    fn restartable(&self) -> Restartable {
+        // The pod's own obstacle is known at once. That of its workload is known only after a round.
+        let own_obstacle = self.origin.as_ref().and_then(|(origin, _)| origin.owner.as_ref().err());
+
+        match (own_obstacle.or(self.obstacle()), &self.restart) {
+            (Some(obstacle), _) if obstacle.rules_restarts_out() => Restartable::No,
+            // A failed read says nothing about the workload, and one that is not read yet is due.
+            (Some(Obstacle::ApiServer(_)), _) | (_, None | Some(RestartState::Due)) => Restartable::Unknown,
+            _ => Restartable::Yes,
+        }
     }
 
     /// The warning about an expiry that nothing is about to prevent.

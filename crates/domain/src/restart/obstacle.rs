@@ -31,7 +31,9 @@ pub enum Obstacle {
     /// The admission policy cannot read the template that a Rollout's `workloadRef` names.
     WorkloadRef,
     RolloutPaused,
-    /// A Rollout has one replica, or routes requests to a single pod of one version.
+    /// A Rollout has one replica.
+    SingleReplica,
+    /// A Rollout routes requests to a single pod of one version.
     SinglePod,
     TooFewReady,
     RestartScheduled,
@@ -43,6 +45,25 @@ pub enum Obstacle {
 }
 
 impl Obstacle {
+    /// Whether it lasts until a user changes a setting, and holds whether the pod is ready or not.
+    ///
+    /// A pod with expired variables becomes unready then. So this must leave out each step of a rollout, which would
+    /// wait for that pod for ever.
+    pub fn rules_restarts_out(&self) -> bool {
+        matches!(
+            self,
+            Self::Disabled
+                | Self::NoOwner
+                | Self::UnknownOwner(_)
+                | Self::OwnerGone
+                | Self::NotRequested
+                | Self::Strategy(_)
+                | Self::RolloutsDisabled
+                | Self::WorkloadRef
+                | Self::SingleReplica
+        )
+    }
+
     pub fn problem(&self) -> Problem {
         let by_hand = || format!("replace the pod yourself, or {IN_PLACE}");
         match self {
@@ -97,9 +118,12 @@ impl Obstacle {
             Self::RolloutPaused => {
                 Problem::new("its Rollout has spec.paused", "resume it, or replace the pod yourself")
             }
+            Self::SingleReplica => Problem::new(
+                "a single pod serves its Rollout, and Argo Rollouts evicts a pod before it starts the next",
+                format!("run two replicas, {}", by_hand()),
+            ),
             Self::SinglePod => Problem::new(
-                "a single pod serves its Rollout or one version of a canary, and Argo Rollouts evicts a pod before it \
-                 starts the next",
+                "a single pod serves one version of its canary, and Argo Rollouts evicts a pod before it starts the next",
                 format!("run two pods of each version, finish the canary, {}", by_hand()),
             ),
             Self::TooFewReady => Problem::new(

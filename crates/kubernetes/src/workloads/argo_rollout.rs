@@ -14,8 +14,10 @@ pub(super) fn obstacle(rollout: &Value) -> Option<Obstacle> {
         Some(if spec["workloadRef"].is_object() { Obstacle::WorkloadRef } else { Obstacle::NotRequested })
     } else if spec["paused"] == true {
         Some(Obstacle::RolloutPaused)
+    } else if replicas(spec) == 1 {
+        Some(Obstacle::SingleReplica)
     } else {
-        (replicas(spec) == 1 || routes_to_single_pod(rollout)).then_some(Obstacle::SinglePod)
+        routes_to_single_pod(rollout).then_some(Obstacle::SinglePod)
     }
 }
 
@@ -77,7 +79,7 @@ mod tests {
         for (rollout, expected) in [
             (json!({"spec": basic}), Some(Obstacle::NotRequested)),
             (json!({"spec": {"workloadRef": {}}}), Some(Obstacle::WorkloadRef)),
-            (asking(&json!({}), &json!({})), Some(Obstacle::SinglePod)),
+            (asking(&json!({}), &json!({})), Some(Obstacle::SingleReplica)),
             (asking(&json!({"replicas": 2, "paused": true}), &json!({})), Some(Obstacle::RolloutPaused)),
             (asking(&basic, &canary(1)), None),
             (asking(&routed, &canary(1)), Some(Obstacle::SinglePod)),

@@ -212,13 +212,14 @@
           variables.objectMounts)
       }
   # Only a new pod gets new variables. A StatefulSet with OrderedReady and an Argo Rollout replace none while all are unready.
+  # So their probe follows the controller, and --variables is only for an older image or controller: see init/src/hooks.rs.
   - name: readinessOptions
     expression: |-
-      variables.onChange == 'restart' && (
-        variables.restartsRollouts && 'rollouts-pod-template-hash' in object.metadata.labels ||
-        object.metadata.?ownerReferences.orValue([]).exists(owner,
-          owner.?apiVersion.orValue('') == 'apps/v1' && owner.?kind.orValue('') == 'StatefulSet')
-      ) ? [] : ['--variables']
+      variables.onChange != 'restart' ? ['--variables']
+      : object.metadata.?ownerReferences.orValue([]).exists(owner,
+          owner.?apiVersion.orValue('') == 'apps/v1' && owner.?kind.orValue('') == 'StatefulSet') ? ['--follow-controller']
+      : !('rollouts-pod-template-hash' in object.metadata.labels) ? ['--variables']
+      : variables.restartsRollouts ? ['--follow-controller'] : ['--variables', '--follow-controller']
   - name: initContainers
     expression: |-
       (

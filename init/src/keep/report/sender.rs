@@ -8,30 +8,42 @@ use wire::proof::CALL_PORT;
 use wire::report::Report;
 
 use super::reporter::{ReportAnswer, Reporter};
+use super::restartable::RestartAnswers;
 use crate::clock::{Clocks, Time};
 use crate::context::Context;
 use crate::controller::identity_volume::IdentityVolume;
-use crate::controller::leader::{self, LeaderError};
+use crate::controller::leader::{self, Accepted, LeaderError};
 use crate::keep::health::Health;
 use crate::log;
 
 pub(crate) struct ReportSender {
     context: Arc<Context>,
     reporter: Reporter,
-    requests: JoinSet<(Report, Result<bool, LeaderError>)>,
+    requests: JoinSet<(Report, Result<Accepted, LeaderError>)>,
+    restart_answers: RestartAnswers,
     /// A failed report was logged, and none was accepted since.
     has_logged: bool,
 }
 
 impl ReportSender {
     pub(crate) fn new(context: Arc<Context>, seed: u64) -> Self {
-        Self { context, reporter: Reporter::new(seed), requests: JoinSet::new(), has_logged: false }
+        Self {
+            context,
+            reporter: Reporter::new(seed),
+            requests: JoinSet::new(),
+            restart_answers: RestartAnswers::default(),
+            has_logged: false,
+        }
     }
 
     pub(crate) fn step(&mut self, health: Health, warnings: Report, needs_rollout: bool, now: Time) {
         if self.context.identity_volume.is_none() {
             return;
         }
+        if !needs_rollout {
+            self.restart_answers.on_request_withdrawn();
+        }
+
         self.reporter.warnings = warnings;
         if let Some(report) = self.reporter.step(health, needs_rollout, now) {
             let context = Arc::clone(&self.context);
@@ -45,20 +57,29 @@ impl ReportSender {
 
     /// Waits for the end of a report, if one is under way. The answer may say whether a rollout replaces this pod.
     pub(crate) async fn next_answer(&mut self) -> Option<Result<Option<bool>, JoinError>> {
-        Some(self.requests.join_next().await?.map(|(report, result)| {
-            let is_rolling_out = match result {
-                // After a failure the leader knows of no restart, although a rollout may go on.
-                Ok(is_under_way) if report.failure.is_none() => Some(is_under_way),
-                Err(LeaderError::ReportsNotSupported) => Some(false),
-                _ => None,
-            };
-            let answer = self.log_result(result);
-            self.reporter.answered(answer, Clocks::read().boot);
-            is_rolling_out.filter(|_| report.outdated)
-        }))
+        let ended = self.requests.join_next().await?;
+        Some(ended.map(|(report, result)| self.on_answer(report, result)))
     }
 
-    fn log_result(&mut self, result: Result<bool, LeaderError>) -> ReportAnswer {
+    fn on_answer(&mut self, report: Report, result: Result<Accepted, LeaderError>) -> Option<bool> {
+        let now = Clocks::read().boot;
+        if report.outdated {
+            self.restart_answers.save(&result, &self.context.directory, now);
+        }
+
+        let is_rolling_out = match result {
+            // After a failure the leader knows of no restart, although a rollout may go on.
+            Ok(accepted) if report.failure.is_none() => Some(accepted.is_restart_under_way),
+            Err(LeaderError::ReportsNotSupported) => Some(false),
+            _ => None,
+        };
+
+        let answer = self.log_result(result);
+        self.reporter.answered(answer, now);
+        is_rolling_out.filter(|_| report.outdated)
+    }
+
+    fn log_result(&mut self, result: Result<Accepted, LeaderError>) -> ReportAnswer {
         let (answer, why) = match result {
             Ok(_) => {
                 log::debug("Reported to the controller.");

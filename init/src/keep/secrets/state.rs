@@ -174,8 +174,9 @@ pub(crate) fn log_versions(directory: &Path) {
     }
 }
 
-/// For `ready`: why the secrets cannot be used. `with_variables`: those that the containers have started with count too.
-pub(crate) fn secret_problem(directory: &Path, with_variables: bool) -> Option<String> {
+/// For `ready`: why the secrets cannot be used. With a `variable_remedy`, those that the containers have started with
+/// count too.
+pub(crate) fn secret_problem(directory: &Path, variable_remedy: Option<&str>) -> Option<String> {
     const SEE_LOG: &str = "The log of `keep` says why.";
     let now = Clocks::read();
     let state = match State::read(directory, now) {
@@ -187,12 +188,12 @@ pub(crate) fn secret_problem(directory: &Path, with_variables: bool) -> Option<S
         if record.valid_until.is_some_and(|until| until <= now.boot) {
             return Some(format!("The secret from {name} has expired or was revoked. {SEE_LOG}"));
         }
-        let (first, _) = record.first_replaced.filter(|_| with_variables && state.in_variables.contains(name))?;
-        (first.expires <= now.boot).then(|| {
-            format!(
-                "A variable has a secret from {name} that has expired or was revoked. Restart the pod, and add the \
-                 annotation pod.boostport.com/vault-on-change."
-            )
-        })
+
+        let remedy = variable_remedy?;
+        let (first, _) = record.first_replaced?;
+        if first.expires <= now.boot && state.in_variables.contains(name) {
+            return Some(format!("A variable has a secret from {name} that has expired or was revoked. {remedy}"));
+        }
+        None
     })
 }

@@ -38,7 +38,10 @@ async fn answer_says_whether_a_restart_is_under_way() {
         rig.api.with(0, |application| application.obstacle = obstacle);
         rig.run_for(10).await;
         let (pod, report) = rig.due_reports().remove(0);
-        assert_eq!(rig.reports.receive(&token_of(&pod), pod.ips[0], report).await, Ok(expected));
+        assert_eq!(
+            rig.reports.receive(&token_of(&pod), pod.ips[0], report).await.map(|answer| answer.keeps_files),
+            Ok(expected)
+        );
     }
 }
 
@@ -95,10 +98,16 @@ async fn each_warning_of_a_starting_pod_comes_once() {
 async fn only_a_ready_pod_keeps_its_old_files() {
     let rig = Rig::changed(Spec::HEALTHY).await;
     let (pod, report) = rig.due_reports().remove(0);
-    assert_eq!(rig.reports.receive(&token_of(&pod), pod.ips[0], report).await, Ok(true));
+    assert_eq!(
+        rig.reports.receive(&token_of(&pod), pod.ips[0], report).await.map(|answer| answer.keeps_files),
+        Ok(true)
+    );
     rig.env.advance(60).await;
     rig.api.with(0, |application| application.workload.pods[0].state = PodState::Unready);
-    assert_eq!(rig.reports.receive(&token_of(&pod), pod.ips[0], report).await, Ok(false));
+    assert_eq!(
+        rig.reports.receive(&token_of(&pod), pod.ips[0], report).await.map(|answer| answer.keeps_files),
+        Ok(false)
+    );
 }
 
 #[tokio::test(start_paused = true)]

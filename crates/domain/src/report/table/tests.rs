@@ -1,14 +1,21 @@
 use super::*;
 use crate::pod::Target;
+use crate::restart::Owner;
 use crate::test_support::mk_pod;
 
 const FAILING: &str = "failure=refused";
 
-fn record(table: &mut Table, name: &str, query: &str) -> Result<bool, CallError> {
+fn record(table: &mut Table, name: &str, query: &str) -> Result<Answer, CallError> {
     record_at(table, name, query, Obstacle::NoOwner, 0)
 }
 
-fn record_at(table: &mut Table, name: &str, query: &str, obstacle: Obstacle, seconds: u64) -> Result<bool, CallError> {
+fn record_at(
+    table: &mut Table,
+    name: &str,
+    query: &str,
+    obstacle: Obstacle,
+    seconds: u64,
+) -> Result<Answer, CallError> {
     let report = Report::parse(query).unwrap();
     let origin = Origin::blocked(obstacle);
     let pod = Arc::new(mk_pod("shop", name, name, Target::Missing));
@@ -48,6 +55,40 @@ fn unready_pod_counts_for_the_critical_alert() {
     record_at(table, "web", "outdated", Obstacle::Unready, 0).unwrap();
     assert_eq!(reasons(table, 0), ["RestartBlocked"]);
     assert_eq!(table.summary().into_values().next(), Some(Counts { outdated: 1, expiring: 1, failing: 0 }));
+}
+
+#[test]
+fn first_answer_says_that_restarts_are_off() {
+    for query in ["outdated", "outdated&failure=refused"] {
+        let answer = record_at(&mut Table::new(Timestamp(0)), "web", query, Obstacle::Disabled, 0).unwrap();
+        assert_eq!(answer.restartable, Restartable::No, "{query}");
+    }
+}
+
+#[test]
+fn only_a_setting_rules_a_restart_out() {
+    let owner = Owner { namespace: "shop".into(), kind: OwnerKind::StatefulSet, name: "web".into(), uid: "1".into() };
+    let origin = Origin { owner: Ok(owner), restarted_at: None, created: Timestamp(0), is_ready: false };
+    let pod = Arc::new(mk_pod("shop", "web", "web", Target::Missing));
+    let report = Report::parse("outdated").unwrap();
+
+    for (state, expected) in [
+        (RestartState::Blocked(Obstacle::Strategy("OnDelete".into())), Restartable::No),
+        (RestartState::Blocked(Obstacle::Unready), Restartable::Yes),
+        (RestartState::Blocked(Obstacle::TooFewReady), Restartable::Yes),
+        (RestartState::Blocked(Obstacle::Partition), Restartable::Yes),
+        (RestartState::Started, Restartable::Yes),
+        (RestartState::Blocked(Obstacle::ApiServer("no answer".into())), Restartable::Unknown),
+        (RestartState::Due, Restartable::Unknown),
+    ] {
+        let mut table = Table::new(Timestamp(0));
+        let first = table.record(pod.clone(), None, Some(origin.clone()), report, Timestamp(0)).unwrap();
+        assert_eq!(first.restartable, Restartable::Unknown);
+
+        table.set_restart_states(|_| state.clone());
+        let second = table.record(pod.clone(), None, None, report, Timestamp(0)).unwrap();
+        assert_eq!(second.restartable, expected, "{state:?}");
+    }
 }
 
 #[test]
