@@ -5,6 +5,7 @@
 
 mod argo_rollout;
 mod decode;
+mod fields;
 #[cfg(test)]
 mod tests;
 

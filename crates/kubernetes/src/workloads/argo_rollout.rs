@@ -4,7 +4,7 @@
 
 use serde_json::Value;
 
-use super::decode::{number, time};
+use super::fields::{number, time};
 use domain::restart::{ON_CHANGE_ANNOTATION, Obstacle, Status};
 
 pub(super) fn obstacle(rollout: &Value) -> Option<Obstacle> {

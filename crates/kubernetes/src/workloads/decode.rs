@@ -6,14 +6,10 @@ use std::time::Duration;
 use serde_json::Value;
 
 use super::argo_rollout;
-use crate::truncate;
-use domain::ids::Timestamp;
+use super::fields::{is_name, number, text, time};
 use domain::restart::{
     ON_CHANGE_ANNOTATION, Obstacle, Origin, Owner, OwnerKind, RESTARTED_AT_ANNOTATION, Status, Workload,
 };
-
-/// Of a name in Kubernetes. A pod's author can write longer text into an owner or an annotation.
-const MAX_TEXT_BYTES: usize = 253;
 
 pub(super) fn origin(namespace: &str, pod: &Value) -> Origin {
     let metadata = &pod["metadata"];
@@ -116,23 +112,6 @@ fn condition<'a>(object: &'a Value, name: &str) -> Option<&'a Value> {
     object["status"]["conditions"].as_array()?.iter().find(|condition| condition["type"] == name)
 }
 
-pub(super) fn number(value: &Value) -> u64 {
-    value.as_u64().unwrap_or(0)
-}
-
-pub(super) fn time(text: &str) -> Option<Timestamp> {
-    text.parse::<jiff::Timestamp>().ok()?.as_millisecond().try_into().ok().map(Timestamp)
-}
-
 fn restarted_at(metadata: &Value) -> Option<&str> {
     text(&metadata["annotations"][RESTARTED_AT_ANNOTATION])
-}
-
-fn text(value: &Value) -> Option<&str> {
-    value.as_str().map(|text| truncate(text, MAX_TEXT_BYTES))
-}
-
-fn is_name(text: &str) -> bool {
-    text.starts_with(|c: char| c.is_ascii_alphanumeric())
-        && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'.'))
 }
