@@ -5,6 +5,7 @@ mod containers;
 pub(crate) mod database;
 mod guard;
 mod leak;
+pub(crate) mod readiness;
 mod rollouts;
 mod states;
 mod verdicts;
@@ -24,6 +25,7 @@ testbed::cases! {
     // It has 35 s to replace three pods before their credentials expire.
     #[gate] #[alone] Cluster: rotation_fails_no_call_to_the_database = database::no_call_fails,
     #[slow] Cluster: rotation_restarts_each_kind_or_says_why_not = workloads::kinds,
+    #[slow] Cluster: rotation_makes_pods_unready_while_it_is_off = readiness::follows_restarts,
     #[slow] Cluster: rotation_restarts_containers_in_place = containers::recover,
     #[pages("docs/recovery.md")]
     #[slow] Cluster: rotation_replaces_a_leaked_secret_at_once = leak::recipe,
@@ -39,6 +41,7 @@ testbed::cases! {
 
 pub(crate) const NAMESPACE: &str = "rotation";
 pub(crate) const SECRET: &str = "secret/rotation/default";
+pub(crate) const STAY: [&str; 3] = ["sh", "-c", "trap exit TERM; sleep 3600 & wait"];
 
 /// Runs `case` with the recipe, restarts, both logins and the AppRole `rotation.default`.
 pub(crate) async fn with_installation(bed: &Testbed, case: impl AsyncFnOnce(&Shell) -> Result<()>) -> Result<()> {

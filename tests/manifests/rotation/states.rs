@@ -6,13 +6,12 @@ use support::pages::block;
 use support::postgres::Postgres;
 use testbed::Testbed;
 
-use super::{NAMESPACE, SECRET, apply, template, with_installation, workload};
+use super::{NAMESPACE, SECRET, STAY, apply, template, with_installation, workload};
 use crate::helpers::pages::wait_until_shown;
 use crate::helpers::shell::Shell;
 
 const PAGE: &str = "docs/find-old-secrets.md";
 
-pub(super) const STAY: [&str; 3] = ["sh", "-c", "trap exit TERM; sleep 3600 & wait"];
 pub(super) const AS_VIEWER: &str = "KUBECONFIG=viewer.json VAULT_TOKEN=$VIEWER";
 
 const ADD_VIEWER: &str = r#"kubectl -n rotation create serviceaccount viewer &&

@@ -15,8 +15,8 @@ use testbed::{Signal, Testbed, poll_until};
 use tokio::time::Instant;
 
 use super::leak::ALLOW_DATABASE;
-use super::states::{AS_VIEWER, STAY, add_viewer};
-use super::{NAMESPACE, SECRET, apply, list, template, with_installation};
+use super::states::{AS_VIEWER, add_viewer};
+use super::{NAMESPACE, SECRET, STAY, apply, list, template, with_installation};
 use crate::helpers::LIMIT;
 use crate::helpers::shell::Shell;
 

@@ -5,8 +5,7 @@ use serde_json::{Value, json};
 use support::postgres::Postgres;
 use testbed::Testbed;
 
-use super::states::STAY;
-use super::{NAMESPACE, SECRET, apply, template, wait_for_event, with_installation, workload};
+use super::{NAMESPACE, SECRET, STAY, apply, template, wait_for_event, with_installation, workload};
 
 pub(super) async fn events(bed: &Testbed) -> Result<()> {
     let postgres = Postgres::start().await?;
