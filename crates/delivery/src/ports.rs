@@ -219,7 +219,7 @@ pub struct Leadership {
 /// Tells a pod's author with a Kubernetes Event. Never blocks: announcements beyond its limit are dropped and
 /// counted.
 pub trait EventRecorder: Send + Sync {
-    /// With [`Announcement::Restarted`], `pod` may also name the workload.
+    /// With an announcement that has a workload, `pod` may also name the workload.
     fn announce(&self, pod: &PodRef, what: Announcement);
 }
 

@@ -73,6 +73,8 @@ pub enum Announcement {
     SecretOutlivesJob(Duration),
     /// With the time until the application's credentials expire, if they do.
     Restarted(Owner, Option<Duration>),
+    /// The restart of this Rollout may leave one version of its canary without a pod.
+    RestartMayDropRequests(Owner),
     RestartBlocked(Obstacle),
     HostNetwork,
     MirrorPod,
@@ -121,6 +123,7 @@ impl Announcement {
             Self::SecretExpiring(_) | Self::ReplacedSecretExpiring(_) => "SecretExpiring",
             Self::SecretNotRenewed(_) | Self::SecretOutlivesJob(_) => "SecretNotRenewed",
             Self::Restarted(..) => "WorkloadRestarted",
+            Self::RestartMayDropRequests(_) => "RestartMayDropRequests",
             Self::RestartBlocked(_) => "RestartBlocked",
             Self::HostNetwork => "HostNetworkPod",
             Self::MirrorPod => "MirrorPod",
@@ -177,6 +180,11 @@ impl Announcement {
             Self::SecretOutlivesJob(left) => format!("A secret of this pod expires {}. Nothing renews it, and nothing revokes its lease when the pod finishes. The sidecar does both: add the annotation pod.boostport.com/vault-keep: \"true\" (docs/sidecar.md).", time_left(*left)),
             Self::Restarted(workload, None) => format!("The controller has restarted the {workload}, because a secret has changed."),
             Self::Restarted(workload, Some(left)) => format!("The controller has restarted the {workload}, because its credentials expire {}.", time_left(*left)),
+            Self::RestartMayDropRequests(workload) => format!(
+                "The {workload} routes requests to a version with so few pods that Argo Rollouts may evict them all at \
+                 once for this restart. Set maxUnavailable: 1 in its canary strategy, or give it a PodDisruptionBudget \
+                 with maxUnavailable: 1 (docs/rotation.md)."
+            ),
             Self::RestartBlocked(obstacle) => format!("This pod has outdated secrets, and is not restarted: {}", sentences(&obstacle.problem())),
             Self::HostNetwork => {
                 "This pod uses hostNetwork: any process on the node can listen on port 50000 and get its secret_id, and two such pods on one node conflict.".into()

@@ -319,7 +319,9 @@ impl EventWriter {
 
     fn event(&self, name: String, pod: &PodRef, what: &Announcement, announced_at: Instant) -> Event {
         let (api_version, kind) = match what {
-            Announcement::Restarted(workload, _) if *workload.uid == *pod.uid.as_str() => {
+            Announcement::Restarted(workload, _) | Announcement::RestartMayDropRequests(workload)
+                if *workload.uid == *pod.uid.as_str() =>
+            {
                 (workload.kind.api_version(), workload.kind.as_str())
             }
             _ => ("v1", "Pod"),

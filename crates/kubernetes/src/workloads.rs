@@ -81,6 +81,19 @@ impl KubeWorkloads {
         Ok(has_more || origins.any(|origin| origin.is_ready && origin.owner.as_ref() == Ok(daemon_set)))
     }
 
+    /// The ReplicaSets of a Rollout with a canary or a preview. Argo Rollouts may not have created the new one yet.
+    async fn replica_sets(&self, rollout: &Owner, object: &Value) -> Result<Vec<Value>, Obstacle> {
+        let api = self.api(&Owner { kind: OwnerKind::ReplicaSet, ..rollout.clone() });
+        let mut found = Vec::new();
+
+        for name in argo_rollout::replica_sets(&rollout.name, object) {
+            if let Some(replica_set) = answered(api.get_opt(&name)).await.map_err(|error| obstacle(&error))? {
+                found.push(json!(replica_set));
+            }
+        }
+        Ok(found)
+    }
+
     async fn check_guard(&self, workload: &Owner) -> Result<(), Obstacle> {
         // The same field as in a restart, so that no other policy has a reason of its own to refuse it.
         // The schema of a Rollout needs a valid time, and our policies accept only UTC.
@@ -117,6 +130,12 @@ impl Workloads for KubeWorkloads {
         let object = self.get(owner).await?;
         let mut workload = decode::workload(owner, &object);
         let status = &mut workload.status;
+
+        if owner.kind == OwnerKind::Rollout {
+            let replica_sets = self.replica_sets(owner, &object).await?;
+            status.has_too_few_ready |= argo_rollout::has_too_few_ready(&object, &replica_sets);
+        }
+
         // A DaemonSet cannot replace its pod on a dead node. It has finished when all its available pods are new.
         let may_have_finished =
             status.is_current && status.old_pods > 0 && (1..=status.new_pods).contains(&status.available);

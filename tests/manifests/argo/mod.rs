@@ -1,6 +1,7 @@
 //! `make argo`: the real programs of Argo, from the directory in `KV_ARGO`. docs/contributing/building.md lists its files.
 
 mod cd;
+mod evictions;
 mod rollouts;
 mod workflows;
 
@@ -17,6 +18,10 @@ use crate::helpers::shell::Shell;
 testbed::cases! {
     Argo: argo_rollouts_fails_no_call_to_the_database = rollouts::no_call_fails,
     Argo: argo_rollouts_restarts_once_or_says_why_not = rollouts::in_each_state,
+    Argo: argo_rollouts_recover_once_restarts_are_on = rollouts::readiness,
+    Argo: argo_rollouts_unready_release_blocks_a_restart = evictions::unready_release,
+    Argo: argo_rollouts_pod_with_a_wrong_value_is_named = evictions::corrected_value,
+    Argo: argo_rollouts_small_version_gets_a_warning = evictions::small_version,
     #[pages("docs/argo-workflows.md")]
     Argo: argo_workflows_gives_only_the_step_its_secrets = workflows::steps,
     #[pages("docs/gitops.md", "docs/helm-charts.md")]

@@ -12,20 +12,20 @@ use crate::helpers::LIMIT;
 use crate::helpers::shell::Shell;
 use crate::rotation::cache::Cache;
 use crate::rotation::database::{Answers, SHORTEST_MAX_TTL, TTL, application, call_forever, kill_leader};
-use crate::rotation::{SECRET, apply, list, template, wait_for_event, with_installation, workload};
+use crate::rotation::{SECRET, apply, list, readiness, template, wait_for_event, with_installation, workload};
 
-const ENABLE: &str =
+pub(super) const ENABLE: &str =
     "helm upgrade kubernetes-vault $chart -n kubernetes-vault --reuse-values --wait --set restarts.rollouts=true";
-const GET: &str = "kubectl -n rotation get rollouts";
+pub(super) const GET: &str = "kubectl -n rotation get rollouts";
 
-fn rollout(template: &Value, replicas: usize, strategy: &Value) -> Value {
+pub(super) fn rollout(template: &Value, replicas: usize, strategy: &Value) -> Value {
     let mut object = workload("Rollout", template, json!({"replicas": replicas, "strategy": strategy}));
     object["apiVersion"] = json!("argoproj.io/v1alpha1");
     object
 }
 
 /// A new revision stops at this pause.
-fn canary() -> Value {
+pub(super) fn canary() -> Value {
     json!({"canary": {"steps": [{"setWeight": 50}, {"pause": {}}]}})
 }
 
@@ -74,6 +74,25 @@ async fn wait_for_restart(bed: &Testbed, cache: &Cache, restart_at: &mut Value) 
     })
     .await?;
     Ok(())
+}
+
+pub(super) async fn readiness(bed: &Testbed) -> Result<()> {
+    let postgres = Postgres::start().await?;
+    postgres.mount(bed.vault()?, "database", 3_600, 36_000).await?;
+
+    let result = with_installation(bed, async |shell| {
+        install(shell, "argo-rollouts", "argo-rollouts.yaml").await?;
+        apply(bed, &[rollout(&readiness::with_credentials("web"), 2, &canary())]).await?;
+        readiness::wait_for_ready_pods(bed, "web", 2).await?;
+
+        readiness::revoke(shell).await?;
+        readiness::wait_for_ready_pods(bed, "web", 0).await?;
+
+        shell.one(ENABLE).await?;
+        wait_for_event(bed, "web", "WorkloadRestarted", "Rollout web").await?;
+        shell.one("kubectl vault-secrets -n rotation --wait 110s").await.map(drop)
+    });
+    result.await.and(bed.vault()?.delete("sys/mounts/database").await)
 }
 
 pub(super) async fn in_each_state(bed: &Testbed) -> Result<()> {

@@ -193,7 +193,7 @@ impl Session {
     /// A report outlives its pod, and a pod that is gone needs no Event.
     async fn announce(&self, pod: PodRef, what: Announcement) {
         // The pod may have recovered since its last report.
-        if matches!(what, Announcement::RestartBlocked(Obstacle::Unready))
+        if matches!(&what, Announcement::RestartBlocked(obstacle) if obstacle.is_unready_pod())
             && let Ok(Ok(origin @ Origin { is_ready: true, .. })) = timeout(CONFIRM_MAX, self.read_origin(&pod)).await
         {
             self.table.lock().refresh(&pod.uid, Some(origin));

@@ -7,7 +7,7 @@ use crate::ports::Workloads;
 use domain::announcement::Announcement;
 use domain::ids::{PodRef, Term};
 use domain::report::Table;
-use domain::restart::{Obstacle, Owner, Request, Scheduler, Step};
+use domain::restart::{Obstacle, Owner, Request, Scheduler, Status, Step};
 use util::log_limit::LogLimit;
 
 pub(super) struct Restarter<'a> {
@@ -66,7 +66,7 @@ impl Restarter<'_> {
         match self.workloads.restart(&workload, now).await? {
             Some(restarted) => {
                 self.scheduler.lock().on_restarted(restarted, now);
-                self.announce(&request);
+                self.announce(&request, workload.status);
             }
             None => self.scheduler.lock().on_failed(&request.owner, None, now),
         }
@@ -74,7 +74,7 @@ impl Restarter<'_> {
     }
 
     /// Also on the workload, because the pod is about to be deleted.
-    fn announce(&self, request: &Request) {
+    fn announce(&self, request: &Request, status: Status) {
         let Request { pod, owner, .. } = request;
         tracing::info!(%pod, workload = %owner, "restarted a workload with outdated secrets");
         let left = request.expires.map(|expires| expires.since(self.ports.clock.now()));
@@ -82,6 +82,10 @@ impl Restarter<'_> {
             PodRef { namespace: owner.namespace.clone(), name: owner.name.clone(), uid: (*owner.uid).into() };
         for object in [pod, &workload] {
             self.ports.recorder.announce(object, Announcement::Restarted(owner.clone(), left));
+            // Only a warning, because a PodDisruptionBudget may already prevent it.
+            if status.may_evict_whole_version {
+                self.ports.recorder.announce(object, Announcement::RestartMayDropRequests(owner.clone()));
+            }
         }
         self.ports.metrics.restart_tried("restarted");
     }

@@ -161,7 +161,7 @@ impl Table {
         let entry = self.entries.get_mut(uid)?;
         let (known, _) = entry.origin.as_mut()?;
         if origin.is_ready {
-            entry.announced.obstacle.take_if(|obstacle| *obstacle == Obstacle::Unready);
+            entry.announced.obstacle.take_if(|obstacle| obstacle.is_unready_pod());
         }
         *known = origin;
         entry.request()?.ok()

@@ -13,6 +13,9 @@ const STUCK_AFTER: Duration = Duration::from_secs(600);
 /// An Argo Rollout does not show the progress of a restart, so each of its pods adds this time.
 const EVICTION_TIME: Duration = Duration::from_secs(60);
 
+/// An outdated pod of an Argo Rollout gets this time to become ready, because it may still be starting.
+const START_TIME: Duration = Duration::from_secs(30);
+
 /// A rollout that takes longer frees its place. Credentials with a TTL of an hour can wait for eight of them.
 const PLACE_MAX: Duration = Duration::from_secs(300);
 
@@ -192,6 +195,10 @@ impl Entry {
         let is_stuck = self.is_stuck(workload);
         if workload.is_argo_rollout() && workload.restart_time > Some(now.plus(MAX_CLOCK_DIFFERENCE)) {
             return RestartState::Blocked(Obstacle::RestartScheduled);
+        }
+        // Argo Rollouts then evicts no pod, not even the one that is not ready.
+        if workload.status.has_too_few_ready && !request.is_ready && request.since.plus(START_TIME) <= now {
+            return RestartState::Blocked(Obstacle::UnreadyInRollout);
         }
         if workload.is_argo_rollout() && is_stuck {
             return RestartState::Blocked(Obstacle::NotEvicted);

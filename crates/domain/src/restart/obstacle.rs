@@ -36,6 +36,8 @@ pub enum Obstacle {
     /// A Rollout routes requests to a single pod of one version.
     SinglePod,
     TooFewReady,
+    /// The same, and the pod itself is not ready.
+    UnreadyInRollout,
     RestartScheduled,
     NotEvicted,
     NoGuard,
@@ -62,6 +64,11 @@ impl Obstacle {
                 | Self::WorkloadRef
                 | Self::SingleReplica
         )
+    }
+
+    /// Whether the pod's own readiness is the cause.
+    pub fn is_unready_pod(&self) -> bool {
+        matches!(self, Self::Unready | Self::UnreadyInRollout)
     }
 
     pub fn problem(&self) -> Problem {
@@ -128,7 +135,12 @@ impl Obstacle {
             ),
             Self::TooFewReady => Problem::new(
                 "its Rollout has too few ready pods for Argo Rollouts to evict one",
-                "repair or delete the pods that are not ready",
+                "repair or delete the pods that are not ready, also those of a canary or preview, or abort that release",
+            ),
+            Self::UnreadyInRollout => Problem::new(
+                "it is not ready, and its Rollout has too few ready pods for Argo Rollouts to evict one",
+                "if an old secret is the cause, delete this pod: its replacement gets the latest secrets. Otherwise \
+                 repair its release, or abort it",
             ),
             Self::RestartScheduled => {
                 Problem::new("its Rollout has a spec.restartAt in the future", "wait until then, or remove that field")

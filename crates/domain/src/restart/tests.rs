@@ -188,3 +188,20 @@ fn rollout_restarts_once_for_the_pods_before_its_timestamp() {
         assert_eq!(scheduler.state(&pod, at(now)), state, "restarted at {restarted:?}, read at {now}");
     }
 }
+
+#[test]
+fn unready_pod_of_a_rollout_must_be_deleted() {
+    let mut pod = Request { created: at(101), since: at(200), is_ready: false, ..request("a", "web", None) };
+    pod.owner.kind = OwnerKind::Rollout;
+
+    for (has_too_few_ready, now, state) in [
+        (true, 229, RestartState::TooSoon),
+        (true, 230, RestartState::Blocked(Obstacle::UnreadyInRollout)),
+        (false, 230, RestartState::TooSoon),
+    ] {
+        let mut restarting = workload(&pod, Some(100), 1);
+        restarting.status.has_too_few_ready = has_too_few_ready;
+
+        assert_eq!(scheduler([restarting]).state(&pod, at(now)), state, "at {now}");
+    }
+}

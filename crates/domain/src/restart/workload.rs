@@ -136,6 +136,8 @@ pub struct Status {
     pub is_past_deadline: bool,
     /// Argo Rollouts would evict no pod now, or the last one that serves requests.
     pub has_too_few_ready: bool,
+    /// Argo Rollouts may evict all pods of one version together, while requests are routed to that version.
+    pub may_evict_whole_version: bool,
 }
 
 impl Status {

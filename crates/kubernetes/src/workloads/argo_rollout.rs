@@ -4,7 +4,7 @@
 
 use serde_json::Value;
 
-use super::fields::{number, time};
+use super::fields::{is_name, number, text, time};
 use domain::restart::{ON_CHANGE_ANNOTATION, Obstacle, Status};
 
 pub(super) fn obstacle(rollout: &Value) -> Option<Obstacle> {
@@ -17,7 +17,7 @@ pub(super) fn obstacle(rollout: &Value) -> Option<Obstacle> {
     } else if replicas(spec) == 1 {
         Some(Obstacle::SingleReplica)
     } else {
-        routes_to_single_pod(rollout).then_some(Obstacle::SinglePod)
+        routed_versions(rollout).contains(&1).then_some(Obstacle::SinglePod)
     }
 }
 
@@ -26,31 +26,69 @@ pub(super) fn status(rollout: &Value) -> Status {
     let status = &rollout["status"];
     let second = |value: &Value| Some(time(value.as_str()?)?.0 / 1_000);
     let is_restarting = second(&spec["restartAt"]) > second(&status["restartedAt"]);
-    let wanted = replicas(spec);
     let available = number(&status["availableReplicas"]);
+    let smaller_version = routed_versions(rollout).into_iter().filter(|pods| *pods > 0).min();
+
     Status {
         is_current: true,
-        wanted,
+        wanted: replicas(spec),
         // The status does not say how many are left.
         old_pods: is_restarting.into(),
         available,
         has_completed: true,
-        has_too_few_ready: available < 2 || wanted.saturating_sub(available) >= evictions_at_once(spec),
+        has_too_few_ready: available < 2 || !can_evict(spec, replicas(spec), available),
+        may_evict_whole_version: smaller_version.is_some_and(|pods| pods <= evictions_at_once(spec)),
         ..Status::default()
     }
+}
+
+/// The names of the stable ReplicaSet and of the canary or preview. The list is empty unless both exist.
+///
+/// The Rollout's status cannot replace them. It lacks the pods that a quota refuses, and with `blueGreen` it counts only
+/// the available pods of one version.
+pub(super) fn replica_sets(name: &str, rollout: &Value) -> Vec<String> {
+    let status = &rollout["status"];
+    let (Some(stable), Some(new)) = (text(&status["stableRS"]), text(&status["currentPodHash"])) else {
+        return Vec::new();
+    };
+
+    if stable == new || !is_name(stable) || !is_name(new) {
+        return Vec::new();
+    }
+    vec![format!("{name}-{stable}"), format!("{name}-{new}")]
+}
+
+/// Argo Rollouts counts the pods of all versions, so an unready canary or preview stops each eviction.
+pub(super) fn has_too_few_ready(rollout: &Value, replica_sets: &[Value]) -> bool {
+    let mut wanted = 0;
+    let mut available = 0;
+    for replica_set in replica_sets {
+        wanted += number(&replica_set["spec"]["replicas"]);
+        available += number(&replica_set["status"]["availableReplicas"]);
+    }
+
+    !can_evict(&rollout["spec"], wanted, available)
+}
+
+fn can_evict(spec: &Value, wanted: u64, available: u64) -> bool {
+    wanted.saturating_sub(available) < evictions_at_once(spec)
 }
 
 fn replicas(spec: &Value) -> u64 {
     spec["replicas"].as_u64().unwrap_or(1)
 }
 
-/// With `trafficRouting`, each version has its own Service, so the other pods cannot take its requests.
-fn routes_to_single_pod(rollout: &Value) -> bool {
+/// The numbers of canary pods and of stable pods, if the Rollout routes requests to each version. The pods of one
+/// version then cannot take the requests of the other.
+fn routed_versions(rollout: &Value) -> Vec<u64> {
     let status = &rollout["status"];
-    let canary = number(&status["updatedReplicas"]);
-    let stable = number(&status["replicas"]).saturating_sub(canary);
     let has_canary = status["stableRS"] != status["currentPodHash"];
-    rollout["spec"]["strategy"]["canary"]["trafficRouting"].is_object() && has_canary && (canary == 1 || stable == 1)
+    if !has_canary || !rollout["spec"]["strategy"]["canary"]["trafficRouting"].is_object() {
+        return Vec::new();
+    }
+
+    let canary = number(&status["updatedReplicas"]);
+    vec![canary, number(&status["replicas"]).saturating_sub(canary)]
 }
 
 /// This is `maxUnavailable`, which is 25% by default, but at least one.
@@ -102,6 +140,30 @@ mod tests {
             let is_enough = |pods: &u64| !status(&asking(&spec, &json!({"availableReplicas": pods}))).has_too_few_ready;
             assert_eq!((0..=8).find(is_enough), Some(least), "{strategy}");
         }
+    }
+
+    #[test]
+    fn small_routed_version_may_be_evicted_at_once() {
+        let routed = json!({"trafficRouting": {}});
+        for (canary, new_pods, expected) in [
+            (routed.clone(), 6, true),
+            (routed.clone(), 2, true),
+            (routed.clone(), 5, false),
+            (routed, 0, false),
+            (json!({"trafficRouting": {}, "maxUnavailable": 1}), 6, false),
+            (json!({}), 6, false),
+        ] {
+            let spec = json!({"replicas": 8, "strategy": {"canary": canary}});
+            let paused = json!({"replicas": 8, "updatedReplicas": new_pods, "stableRS": "a", "currentPodHash": "b"});
+
+            assert_eq!(status(&asking(&spec, &paused)).may_evict_whole_version, expected, "{spec}, {new_pods}");
+        }
+    }
+
+    #[test]
+    fn forged_hash_never_becomes_a_path() {
+        let rollout = json!({"status": {"stableRS": "a", "currentPodHash": "b/../../secrets"}});
+        assert!(replica_sets("web", &rollout).is_empty());
     }
 
     #[test]

@@ -100,7 +100,7 @@ fn status(kind: OwnerKind, object: &Value) -> Status {
         available: count("numberAvailable", "availableReplicas"),
         has_completed,
         is_past_deadline: progress.is_some_and(|progress| progress["reason"] == "ProgressDeadlineExceeded"),
-        has_too_few_ready: false,
+        ..Status::default()
     }
 }
 

@@ -74,6 +74,27 @@ async fn old_pod_on_a_dead_node_does_not_prolong_a_rollout() {
     }
 }
 
+#[tokio::test]
+async fn unready_preview_leaves_too_few_ready_pods() {
+    let rollout = Owner { kind: OwnerKind::Rollout, ..owner("Deployment") };
+    let blue_green = json!({"replicas": 2, "strategy": {"blueGreen": {}}});
+    let with_preview = json!({"replicas": 4, "availableReplicas": 2, "stableRS": "old", "currentPodHash": "new"});
+    let replica_set = |available: u64| {
+        Answer::Json(200, json!({"metadata": {}, "spec": {"replicas": 2}, "status": {"availableReplicas": available}}))
+    };
+
+    for (preview, expected) in
+        [(replica_set(0), true), (replica_set(2), false), (Answer::Json(404, status(404, "NotFound", "")), false)]
+    {
+        let api =
+            FakeApi::new([Answer::Json(200, workload(blue_green.clone(), &with_preview)), replica_set(2)], preview);
+        let read = KubeWorkloads::new(api.client(), RestartLimits::default()).read(&rollout).await.unwrap();
+
+        assert_eq!(read.status.has_too_few_ready, expected);
+        assert!(api.requests()[2].path.ends_with("/replicasets/web-new"), "{:?}", api.requests());
+    }
+}
+
 #[test]
 fn deployment_tells_of_its_deadline_and_its_operator() {
     let status = json!({"conditions": [{"type": "Progressing", "reason": "ProgressDeadlineExceeded"}]});

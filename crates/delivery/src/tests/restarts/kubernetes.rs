@@ -93,7 +93,7 @@ impl Workload {
             available: self.count(is_ready) as u64,
             has_completed: self.completed == self.template,
             is_past_deadline: false,
-            has_too_few_ready: false,
+            ..Status::default()
         }
     }
 
