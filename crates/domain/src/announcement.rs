@@ -6,6 +6,7 @@ use wire::report::Failure;
 use wire::warning::Warning;
 
 use super::ids::{AttemptId, RoleName};
+use super::label::{ACCOUNT_ROLE_LABEL, ROLE_LABEL};
 use super::limits::Limit;
 use super::pod::{Oversight, PodError};
 use super::problem::Problem;
@@ -50,8 +51,10 @@ pub enum Announcement {
     Reopened,
     /// On a pod whose init container has not started.
     CaConfigMapNotWritten(Problem),
-    /// The pod has the label, but was created without the admission policies.
+    /// The pod has the label `vault-approle`, but was created without its admission policies.
     NotInjected,
+    /// The same for the label `vault-role`.
+    LoginNotInjected,
     /// The pod reads a reference from a Secret or ConfigMap as text. With the init container's message.
     ReferenceNotResolved(String),
     Oversight(Oversight),
@@ -106,9 +109,9 @@ impl Announcement {
             Self::TokenUsedByAnother(_) => "WrappingTokenUsedByAnother",
             Self::Reopened => "SecretIdDeliveredAgain",
             Self::CaConfigMapNotWritten(_) => "CAConfigMapNotWritten",
-            Self::NotInjected | Self::Oversight(Oversight::NoLabel | Oversight::ReferenceWithoutLabel(_)) => {
-                "PodNotInjected"
-            }
+            Self::NotInjected
+            | Self::LoginNotInjected
+            | Self::Oversight(Oversight::NoLabel | Oversight::ReferenceWithoutLabel(_)) => "PodNotInjected",
             Self::FromPod(Warning::NotEncoded | Warning::KeptEscape, _) => "SecretNotEncoded",
             Self::FromPod(Warning::NullValue, _) => "SecretIsNull",
             Self::FromPod(Warning::KeyMismatch, _) => "CertificateKeyMismatch",
@@ -164,7 +167,8 @@ impl Announcement {
             ),
             Self::Reopened => "The init container accepted a secret_id but still runs. The controller delivers another one.".into(),
             Self::CaConfigMapNotWritten(cause) => format!("A pod that authenticates needs the controller's CA, but {} The controller tries again.", sentences(cause)),
-            Self::NotInjected => "This pod has the label pod.boostport.com/vault-approle or vault-role, but no admission policy has added the init container. It gets no secrets, and a vault: reference in a variable stays text. Run kubernetes-vault check --injection, and then create the pod again. If the application has stored that text as its password, change the password.".into(),
+            Self::NotInjected => not_injected(ROLE_LABEL, "injection.enabled"),
+            Self::LoginNotInjected => not_injected(ACCOUNT_ROLE_LABEL, "serviceAccountLogin.enabled"),
             Self::ReferenceNotResolved(warning) => format!("The init container warns: {warning}"),
             Self::Oversight(Oversight::NoLabel) => "This pod has annotations of kubernetes-vault, but not the label pod.boostport.com/vault-approle or vault-role. It gets no secrets, and each vault: reference stays text. Add the label to its pod template. If the application has stored that text as its password, change the password.".into(),
             Self::Oversight(Oversight::ReferenceWithoutLabel(container)) => format!("The container {container} has a vault: reference in a variable, but this pod lacks the label pod.boostport.com/vault-approle or vault-role. So the reference stays text. Add the label to its pod template. If the application has stored that text as its password, change the password. If another program resolves the reference, add the annotation pod.boostport.com/vault-unresolved-references: ignore."),
@@ -208,6 +212,16 @@ impl Announcement {
             Self::RoleRefused(role.clone(), cause)
         }
     }
+}
+
+/// The controller does not know the chart's values, so it cannot say that `value` is off.
+fn not_injected(label: &str, value: &str) -> String {
+    format!(
+        "This pod has the label {label}, but no admission policy has added the init container. It gets no secrets, and a \
+         vault: reference in a variable stays text. This label needs {value}=true in the chart. Run kubernetes-vault \
+         check --injection, and then create the pod again. If the application has stored that text as its password, \
+         change the password."
+    )
 }
 
 pub(super) fn refresh_problem(failure: Failure) -> Problem {

@@ -2,6 +2,8 @@
 //!
 //! The label is optional: a missing policy is a warning only if a pod needs it, and an error only with `--injection`.
 
+pub mod account_login;
+
 use super::explain::Label;
 use super::findings::{Finding, Group, Level};
 use super::label::{INSTALL_POLICIES, check_command};
@@ -117,7 +119,10 @@ impl Policies {
             DryRun::Accepted(_) | DryRun::Refused { .. } if self.lacks_api => return None,
             DryRun::Accepted(_) => {
                 let cause = format!("no mutating policy changes labelled pods in {namespace}");
-                let remedy = format!("to use the label, watch this namespace, and {INSTALL_POLICIES}");
+                let remedy = format!(
+                    "to use the label vault-approle, run a controller (controller.enabled) that watches this namespace, \
+                     and {INSTALL_POLICIES}"
+                );
                 self.missing(self.has_unchanged_pods(), cause, &remedy)
             }
             // A validating policy sees all namespaces, also those of an installation that uses no label.

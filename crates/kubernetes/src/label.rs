@@ -14,7 +14,7 @@ use super::access::{AccessError, answered, may};
 use super::pod_secrets::init_container;
 use super::unserved::{full_name, has_role_id, not_ended, visit_pods};
 use domain::explain::Label;
-use domain::label::{ERROR_ANNOTATION, ROLE_LABEL};
+use domain::label::{ACCOUNT_ROLE_LABEL, ERROR_ANNOTATION, ROLE_LABEL};
 use domain::label_check::{DryRun, DryRuns, LabelledPods};
 use domain::permissions::Permission;
 
@@ -25,7 +25,16 @@ const AUDIENCE_SCHEME: &str = "kubernetes-vault://";
 
 /// `None` if the pod does not have the label.
 pub(super) fn of(pod: &Pod) -> Option<Label> {
-    let role = pod.labels().get(ROLE_LABEL)?.clone();
+    read(pod, ROLE_LABEL)
+}
+
+/// Whether the pod has the label `vault-role`, and no init container of ours.
+pub(super) fn lacks_login_container(pod: &Pod) -> bool {
+    read(pod, ACCOUNT_ROLE_LABEL).is_some_and(|label| !label.has_init_container)
+}
+
+fn read(pod: &Pod, label: &str) -> Option<Label> {
+    let role = pod.labels().get(label)?.clone();
     let spec = pod.spec.as_ref()?;
     let sources = spec.volumes.iter().flatten().flat_map(|volume| &volume.projected).flat_map(|all| &all.sources);
     let tokens = sources.flatten().flat_map(|source| &source.service_account_token);
@@ -62,6 +71,24 @@ pub async fn pods(
     found
 }
 
+/// The names of the pods that have the label `vault-role`, and no init container of ours.
+pub async fn pods_without_login(
+    client: &kube::Client,
+    namespace: Option<&str>,
+    watched: impl Fn(&str) -> bool,
+) -> Vec<String> {
+    let mut found = Vec::new();
+    let visit = |pod: &Pod| {
+        if pod.metadata.namespace.as_deref().is_some_and(&watched) && lacks_login_container(pod) {
+            found.push(full_name(pod));
+        }
+    };
+
+    // With `--injection`, the user needs no permission to list pods.
+    let _ = timeout(LIST_LIMIT, visit_pods(client, namespace, not_ended().labels(ACCOUNT_ROLE_LABEL), visit)).await;
+    found
+}
+
 /// Whether the API server says that it serves no MutatingAdmissionPolicy. Every user may ask.
 pub async fn lacks_api(client: &kube::Client) -> bool {
     for version in ["admissionregistration.k8s.io/v1", "admissionregistration.k8s.io/v1beta1"] {
@@ -82,18 +109,23 @@ pub async fn dry_runs(client: &kube::Client, namespace: &str) -> DryRuns {
         return DryRuns::NotAllowed(namespace.to_owned());
     }
     let (valid, misspelt) = tokio::join!(
-        dry_run(client, namespace, json!({})),
-        dry_run(client, namespace, json!({"pod.boostport.com/vault-no-such-annotation": "true"})),
+        dry_run(client, namespace, ROLE_LABEL, json!({})),
+        dry_run(client, namespace, ROLE_LABEL, json!({"pod.boostport.com/vault-no-such-annotation": "true"})),
     );
     DryRuns::Done { namespace: namespace.to_owned(), valid, misspelt }
 }
 
-async fn dry_run(client: &kube::Client, namespace: &str, annotations: Value) -> DryRun {
+/// Creates a valid pod with the label `vault-role` as a dry run.
+pub async fn dry_run_of_login(client: &kube::Client, namespace: &str) -> DryRun {
+    dry_run(client, namespace, ACCOUNT_ROLE_LABEL, json!({})).await
+}
+
+async fn dry_run(client: &kube::Client, namespace: &str, label: &str, annotations: Value) -> DryRun {
     // The pod must pass the Pod Security Standard `restricted`, and a quota that requires resources.
     let resources = json!({"cpu": "10m", "memory": "16Mi"});
     let pod = json!({
         "metadata": {
-            "generateName": "kubernetes-vault-check-", "labels": {ROLE_LABEL: "check"}, "annotations": annotations,
+            "generateName": "kubernetes-vault-check-", "labels": {label: "check"}, "annotations": annotations,
         },
         "spec": {
             "securityContext": {"runAsNonRoot": true, "seccompProfile": {"type": "RuntimeDefault"}},
@@ -107,7 +139,7 @@ async fn dry_run(client: &kube::Client, namespace: &str, annotations: Value) -> 
     let pod: Pod = serde_json::from_value(pod).expect("the fields are those of a pod");
     let params = PostParams { dry_run: true, ..PostParams::default() };
     match answered(Api::<Pod>::namespaced(client.clone(), namespace).create(&params, &pod)).await {
-        Ok(pod) => DryRun::Accepted(of(&pod).unwrap_or_default()),
+        Ok(pod) => DryRun::Accepted(read(&pod, label).unwrap_or_default()),
         Err(error) => refusal(&error.to_string()).unwrap_or_else(|| DryRun::Failed(error.to_string())),
     }
 }

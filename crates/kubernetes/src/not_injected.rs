@@ -30,14 +30,16 @@ const PAUSE: Backoff = Backoff { initial: Duration::from_secs(4), max: Duration:
 /// More pods are only counted, so that their Events leave room for those of deliveries.
 const MAX_ANNOUNCED: usize = 500;
 
-const APPROLE: Login = Login { label: ROLE_LABEL, marker: CONTAINER_ANNOTATION };
-const SERVICE_ACCOUNT: Login = Login { label: ACCOUNT_ROLE_LABEL, marker: LOGIN_ANNOTATION };
+const APPROLE: Login = Login { label: ROLE_LABEL, marker: CONTAINER_ANNOTATION, event: &Announcement::NotInjected };
+const SERVICE_ACCOUNT: Login =
+    Login { label: ACCOUNT_ROLE_LABEL, marker: LOGIN_ANNOTATION, event: &Announcement::LoginNotInjected };
 
 #[derive(Clone, Copy)]
 struct Login {
     label: &'static str,
     /// The annotation that names the init container.
     marker: &'static str,
+    event: &'static Announcement,
 }
 
 #[derive(Clone)]
@@ -63,7 +65,7 @@ impl NotInjectedPods {
     async fn report_label(&self, login: Login, recorder: &dyn EventRecorder, set_count: impl Fn(usize)) {
         let log_limit: LogLimit = LogLimit::default();
         let announce = |pod: &PodRef| {
-            recorder.announce(pod, Announcement::NotInjected);
+            recorder.announce(pod, login.event.clone());
             if let Some(omitted) = log_limit.admit("pod") {
                 let command = check_command(&pod.namespace);
                 tracing::warn!(%pod, omitted, "a pod has the label, but no init container; run {command}");

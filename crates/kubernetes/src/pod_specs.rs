@@ -58,6 +58,7 @@ pub async fn read(client: &kube::Client, name: &PodName, config_map: &str, now: 
         keep: keep(&pod, now),
         mounts_ca: mounts(&pod, config_map),
         label: label::of(&pod),
+        lacks_login_container: label::lacks_login_container(&pod),
         unreplaced: pod_secrets::unreplaced(&pod),
         reads_secrets: pod_secrets::reads_secrets(&pod),
         init_message: pod_secrets::init_message(&pod),

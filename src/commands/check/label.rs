@@ -6,7 +6,7 @@ use crate::app::options;
 use config::Config;
 use domain::findings::Finding;
 use domain::kubelets;
-use domain::label_check::{DryRuns, LabelledPods, Policies};
+use domain::label_check::{DryRuns, LabelledPods, Policies, account_login};
 use kubernetes::client::{self, Client};
 use kubernetes::label;
 
@@ -16,8 +16,10 @@ pub(super) async fn alone(namespace: Option<&str>) -> Checked {
         Ok((kube, _)) => {
             let namespace = namespace.unwrap_or(kube.default_namespace());
             let (lacks_api, dry_runs) = tokio::join!(label::lacks_api(&kube), label::dry_runs(&kube, namespace));
-            let mut findings =
-                Policies { audience: None, lacks_api, dry_runs, pods: LabelledPods::default() }.findings();
+            let policies = Policies { audience: None, lacks_api, dry_runs, pods: LabelledPods::default() };
+
+            let mut findings = policies.findings();
+            findings.extend(check_account_login(&kube, &policies.dry_runs, Some(namespace), |_| true).await);
             findings.push(check_kubelets(&kube).await);
             findings
         }
@@ -42,5 +44,25 @@ pub(super) async fn check(kube: &Client, config: &Config, scope: Option<&str>, k
         Some(namespace) => label::dry_runs(kube, namespace).await,
         None => DryRuns::NoNamespace,
     };
-    Policies { audience: Some(audience), lacks_api, dry_runs, pods }.findings()
+    let policies = Policies { audience: Some(audience), lacks_api, dry_runs, pods };
+
+    let mut findings = policies.findings();
+    findings.extend(check_account_login(kube, &policies.dry_runs, scope, watched).await);
+    findings
+}
+
+/// The dry run is tried only where those for `vault-approle` were possible.
+async fn check_account_login(
+    kube: &Client,
+    dry_runs: &DryRuns,
+    scope: Option<&str>,
+    watched: impl Fn(&str) -> bool,
+) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    if let DryRuns::Done { namespace, .. } = dry_runs {
+        findings.extend(account_login::of_dry_run(namespace, &label::dry_run_of_login(kube, namespace).await));
+    }
+
+    findings.extend(account_login::of_pods(&label::pods_without_login(kube, scope, watched).await));
+    findings
 }

@@ -20,6 +20,7 @@ testbed::cases! {
     Shared: check_tries_both_policies,
     Shared: check_and_explain_name_pods_without_the_policy,
     Shared: the_controller_reports_pods_without_the_policy,
+    Shared: each_command_names_the_login_that_is_off,
     Shared: explain_names_what_a_changed_pod_waits_for,
     // `check --injection` of other cases would warn about its node.
     Exclusive: check_names_nodes_too_old_for_variables,
@@ -168,6 +169,28 @@ async fn the_controller_reports_pods_without_the_policy(suite: &Suite) -> Result
     counts(2.0).await?;
     suite.bed.kubectl(&["delete", "pods", "--all", "--force", "-n", &namespace]).await?;
     counts(0.0).await
+}
+
+async fn each_command_names_the_login_that_is_off(suite: &Suite) -> Result<()> {
+    const VALUE: &str = "serviceAccountLogin.enabled";
+    let (namespace, controller) = Controller::in_new_namespace(suite, "login-off").await?;
+    // The service account exists once a first pod could be created.
+    create(suite, &FakePod::plain(&namespace, "first")).await?;
+    create_pod(suite, &namespace, "web", json!({"labels": {"pod.boostport.com/vault-role": "web"}})).await?;
+    let name = format!("{namespace}/web");
+
+    let fake = FakePod::plain(&namespace, "web");
+    let pod = Pod { fake, role: String::new(), ip: suite.address(), id: String::new() };
+    let note = pod.event(suite, "PodNotInjected").await?;
+    ensure!(note.contains(VALUE), "{note}");
+
+    let checked = Checked::watching(suite, &namespace).await?.run().await?;
+    found(&checked, 0, "warning", &["vault-role", &name])?;
+    found(&checked, 0, "ok", &["the service account login is off", VALUE])?;
+
+    // Exit code 1: the namespace has no policy for vault-approle either.
+    check_alone(suite, &namespace, 1, &[VALUE, &name]).await?;
+    controller.run(&["explain", "pod", &name, "--output=json"]).await?.says(1, &["notInjected", VALUE])
 }
 
 async fn explain_names_what_a_changed_pod_waits_for(suite: &Suite) -> Result<()> {

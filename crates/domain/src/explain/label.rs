@@ -5,7 +5,7 @@
 use super::wording::one_line;
 use super::{Conclusion, ConfigError, Facts};
 use crate::announcement::sentence;
-use crate::label::{INSTALL_POLICIES, ROLE_LABEL, check_command};
+use crate::label::{ENABLE_ACCOUNT_LOGIN, INSTALL_POLICIES, ROLE_LABEL, check_command};
 use crate::pod::PodError;
 use crate::pod_name::PodName;
 use crate::requested_roles::named;
@@ -14,6 +14,8 @@ use crate::requested_roles::named;
 pub enum LabelCause {
     /// With the mutating policy's reason, if it has seen the pod.
     NotChanged(Option<String>),
+    /// The same for the label `vault-role`.
+    LoginNotAdded,
     ValueNotReplaced {
         variables: Vec<String>,
         has_label: bool,
@@ -38,6 +40,7 @@ pub(super) fn cause(facts: &Facts<'_>, general: &Conclusion) -> Option<LabelCaus
         {
             Some(LabelCause::NotChanged(label.error.as_deref().map(one_line)))
         }
+        (Conclusion::NotAnnotated, None) if spec.lacks_login_container => Some(LabelCause::LoginNotAdded),
         (Conclusion::NotAnnotated, None) => not_replaced(false),
         // Without the label, another tool may read such values with the pod's token.
         (Conclusion::Delivered(_), Some(_)) => not_replaced(true),
@@ -54,7 +57,7 @@ pub(super) fn cause(facts: &Facts<'_>, general: &Conclusion) -> Option<LabelCaus
 impl LabelCause {
     pub(super) fn kind(&self) -> &'static str {
         match self {
-            Self::NotChanged(_) => "notInjected",
+            Self::NotChanged(_) | Self::LoginNotAdded => "notInjected",
             Self::ValueNotReplaced { .. } => "valueNotReplaced",
             Self::RoleIdMissing { .. } => "roleIdMissing",
         }
@@ -62,7 +65,7 @@ impl LabelCause {
 
     pub(super) fn sentence(&self, name: &PodName) -> String {
         match self {
-            Self::NotChanged(None) => {
+            Self::NotChanged(None) | Self::LoginNotAdded => {
                 format!(
                     "{name} has the label, but gets no token, because no admission policy has added the init container."
                 )
@@ -91,6 +94,11 @@ impl LabelCause {
                     .to_owned(),
                 format!("Try the policy with your own kubeconfig: {}.", check_command(namespace)),
                 format!("If it is missing, {INSTALL_POLICIES}. Before Kubernetes 1.36, use the Kustomize component."),
+            ],
+            Self::LoginNotAdded => vec![
+                format!("If the service account login is off, {ENABLE_ACCOUNT_LOGIN}."),
+                format!("Try the policy with your own kubeconfig: {}.", check_command(namespace)),
+                "The policy changes only new pods, so create this one again.".to_owned(),
             ],
             Self::NotChanged(Some(error)) => {
                 vec![sentence(error), "Correct the pod or its template, and create the pod again.".to_owned()]

@@ -10,6 +10,8 @@ pub struct Spec {
     /// The pod cannot start without the ConfigMap with the controller's CAs.
     pub mounts_ca: bool,
     pub label: Option<Label>,
+    /// The pod has the label `vault-role`, and no policy has completed it.
+    pub lacks_login_container: bool,
     /// The variables that still have a `vault:` reference as their value, as `CONTAINER/VARIABLE`.
     pub unreplaced: Vec<String>,
     /// The init container has references to secrets.
