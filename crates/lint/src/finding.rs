@@ -19,6 +19,8 @@ const NAME_BYTES_MAX: usize = 500;
 pub(crate) enum Severity {
     Error,
     Advice,
+    /// It never changes the exit code, so a release that has passed with `--strict` still does.
+    Note,
 }
 
 #[derive(Clone, PartialEq, Eq, Hash, Serialize)]
@@ -51,6 +53,7 @@ pub(crate) struct Findings {
     pub(crate) objects: usize,
     pub(crate) errors: usize,
     pub(crate) advice: usize,
+    pub(crate) notes: usize,
     #[serde(rename = "findings")]
     pub(crate) list: Vec<Finding>,
     #[serde(skip)]
@@ -102,7 +105,12 @@ impl Findings {
         if self.listed.contains(&finding) {
             return;
         }
-        let count = if severity == Severity::Error { &mut self.errors } else { &mut self.advice };
+
+        let count = match severity {
+            Severity::Error => &mut self.errors,
+            Severity::Advice => &mut self.advice,
+            Severity::Note => &mut self.notes,
+        };
         *count += 1;
         if *count <= LISTED_MAX {
             self.listed.insert(finding.clone());
@@ -121,7 +129,7 @@ impl Findings {
 
     pub(crate) fn text(&self) -> String {
         let mut text = String::new();
-        for (severity, word) in [(Severity::Advice, "advice"), (Severity::Error, "error")] {
+        for (severity, word) in [(Severity::Note, "note"), (Severity::Advice, "advice"), (Severity::Error, "error")] {
             for Finding { code, location, message, remedy, .. } in
                 self.list.iter().filter(|one| one.severity == severity)
             {
@@ -133,11 +141,16 @@ impl Findings {
                 }
             }
         }
-        let omitted = self.errors + self.advice - self.list.len();
+        let omitted = self.errors + self.advice + self.notes - self.list.len();
         if omitted > 0 {
             text += &format!("{omitted} more are not listed.\n");
         }
-        text + &format!("Objects: {}. Errors: {}. Advice: {}.\n", self.objects, self.errors, self.advice)
+
+        text += &format!("Objects: {}. Errors: {}. Advice: {}.", self.objects, self.errors, self.advice);
+        if self.notes > 0 {
+            text += &format!(" Notes: {}.", self.notes);
+        }
+        text + "\n"
     }
 }
 

@@ -59,6 +59,10 @@ fn advice(code: &'static str, cause: impl Into<String>, remedy: impl Into<String
     Message { severity: Severity::Advice, ..error(code, cause, remedy) }
 }
 
+fn note(code: &'static str, cause: impl Into<String>, remedy: impl Into<String>) -> Message {
+    Message { severity: Severity::Note, ..error(code, cause, remedy) }
+}
+
 fn listed(names: &BTreeSet<String>) -> String {
     let first: Vec<&str> = names.iter().take(NAMES_MAX).map(String::as_str).collect();
     match names.len() - first.len() {
@@ -178,6 +182,31 @@ pub(crate) fn variable_of_injected_pod() -> Message {
 
 pub(crate) fn read_by_injected_pod(reader: &ObjectName) -> Message {
     error("injected-pod", format!("{reader} has its own init container, and reads this reference as text."), USE_LABEL)
+}
+
+// Labels and annotations without an effect.
+
+pub(crate) fn outside_of_template() -> Message {
+    note("no-effect", "This has no effect outside of the pod template.", "Move it to the metadata of the pod template.")
+}
+
+pub(crate) fn on_other_kind(kind: &str) -> Message {
+    let cause = format!("This has no effect on a {kind}, and no pod template of these manifests has it.");
+    note("no-effect", cause, "Move it to the metadata of the pod template.")
+}
+
+pub(crate) fn option_as_label() -> Message {
+    note("no-effect", "This has no effect as a label.", "Move it to the annotations of the pod template.")
+}
+
+pub(crate) fn without_prefix(name: &str) -> Message {
+    let remedy = format!("Give the pod template the annotation pod.boostport.com/{name}.");
+    note("no-effect", "This has no effect without its prefix.", remedy)
+}
+
+pub(crate) fn not_applied() -> Message {
+    let remedy = "Set it in the pod's own containers of kubernetes-vault. Or remove them, and use only the label.";
+    note("no-effect", "This has no effect, because the pod has its own init container.", remedy)
 }
 
 // Pods that the policies refuse.

@@ -98,9 +98,14 @@ impl<'a> Pod<'a> {
     }
 
     pub(crate) fn has_keep(&self) -> bool {
-        let has_sidecar = self.all_containers().any(|container| self.is_keep(container.node));
+        let has_sidecar = self.sidecar().is_some();
         let is_true = |name| self.option(name) == Some("true");
         is_true("keep") || is_true("readiness") || self.option("on-change").is_some() || has_sidecar
+    }
+
+    /// Returns our sidecar, if the pod was injected.
+    pub(crate) fn sidecar(&self) -> Option<&'a Node> {
+        self.all_containers().map(|container| container.node).find(|node| self.is_keep(node))
     }
 
     pub(crate) fn is_for_windows(&self) -> bool {

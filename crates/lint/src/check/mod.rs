@@ -5,6 +5,7 @@ mod derived;
 mod encodings;
 mod fields;
 mod keys;
+mod no_effect;
 mod other_readers;
 mod pod_objects;
 mod pod_variables;
@@ -146,6 +147,7 @@ impl<'a> Check<'a> {
     pub(crate) fn finish(self) -> Result<Report, InputError> {
         let Self { objects, values, allowed_unread, keys, mut results, for_policies, .. } = self;
         admission::check(objects, &for_policies, &mut results.findings);
+        no_effect::check(objects, &mut results.findings);
         keys.check_unread(allowed_unread, &mut results.findings);
         derived::check(objects, &keys, &values.settings, &mut results)?;
         results.check_values(&values.settings);

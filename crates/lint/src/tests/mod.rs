@@ -3,6 +3,7 @@
 mod findings;
 mod fix;
 mod input;
+mod no_effect;
 mod output;
 mod policies;
 mod readers;

@@ -1,0 +1,44 @@
+//! What only `lint` sees. The suite `manifests` compares its other notes with the warnings of the API server.
+
+use super::*;
+
+const ON_CHANGE: &str = "pod.boostport.com/vault-on-change";
+
+fn with_annotation(mut object: Value) -> Value {
+    object["metadata"]["annotations"][ON_CHANGE] = json!("restart");
+    object
+}
+
+#[test]
+fn note_changes_no_exit_code() {
+    let input = stream(&[with_annotation(labelled(with_variable(REFERENCE), &[]))]);
+
+    let output = run(&["--strict"], &input);
+    assert_eq!(output.code, 0);
+    assert!(output.out.starts_with("note[no-effect]") && output.out.ends_with("Advice: 0. Notes: 1.\n"));
+
+    let fixed = run(&["--strict", "--fix", "--approle=a"], &input);
+    assert_eq!((fixed.code, fixed.out.as_str()), (0, input.as_str()));
+}
+
+#[test]
+fn other_kinds_may_only_have_a_copy() {
+    let without = labelled(with_variable(REFERENCE), &[]);
+    let with = labelled(with_variable(REFERENCE), &[("on-change", "restart")]);
+
+    for kind in ["ConfigMap", "Namespace", "Secret", "Service", "ServiceAccount"] {
+        let object = with_annotation(json!({"apiVersion": "v1", "kind": kind, "metadata": {"name": "a"}}));
+
+        assert_eq!(codes(&[object.clone(), without.clone()]), ["no-effect"], "{kind}");
+        assert_eq!(codes(&[object.clone(), with.clone()]), NONE, "{kind}");
+        assert_eq!(codes(&[ignored(object), without.clone()]), NONE, "{kind}");
+    }
+}
+
+#[test]
+fn operator_may_pass_its_metadata_on() {
+    let mut cluster = with_annotation(labelled(with_variable(REFERENCE), &[]));
+    cluster["apiVersion"] = json!("db.example/v1");
+
+    assert_eq!(codes(&[cluster]), NONE);
+}
