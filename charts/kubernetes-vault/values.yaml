@@ -78,8 +78,8 @@ injection:
   # If an update removes the label from a workload that may still read references: `warn`, `refuse` or `ignore`.
   # `refuse` also stops a rollback to plain passwords, which looks the same. docs/helm-charts.md
   labelRemoval: warn
-  # If a pod has a vault: reference in a variable, and lacks the label: `warn`, or `ignore` while bank-vaults resolves
-  # such references. docs/annotations.md
+  # If a pod has a vault: reference in a variable and lacks the label, or has a label or annotation that has no effect:
+  # `warn`, or `ignore` while bank-vaults resolves such references. docs/annotations.md
   missingLabel: warn
   # The init container's image. The keys are those of `image`.
   image:

@@ -50,8 +50,9 @@ v1
 {{- end -}}
 {{- end }}
 
-{{/* A policy and its binding. From `root`, `kind`, `version`, `name`, `files`, `settings`, `overrides`, `binding` and
-`annotations`. The files together are the spec, and `overrides` replaces keys of it. */}}
+{{/* A policy and its binding. From `root`, `kind`, `version`, `name`, `files`, `settings`, `overrides`, `binding`,
+`moreBindings` by the ends of their names, and `annotations`. The files together are the spec, and `overrides` replaces keys
+of it. */}}
 {{- define "kubernetes-vault.policy" -}}
 {{- $apiVersion := printf "admissionregistration.k8s.io/%s" .version -}}
 {{- $name := printf "%s-%s-%s" .root.Release.Namespace .root.Values.fullnameOverride .name -}}
@@ -68,18 +69,22 @@ v1
 {{- range .files }}{{ $text = print $text ($.root.Files.Get .) }}{{ end -}}
 {{- $spec := mergeOverwrite (fromYaml $text) (.overrides | default dict) -}}
 {{- $_ := set $spec "variables" (concat $variables $spec.variables) -}}
-{{- range $kind, $spec := dict .kind $spec (print .kind "Binding") (merge (dict "policyName" $name) .binding) }}
+{{- $objects := list (dict "kind" .kind "name" $name "spec" $spec) -}}
+{{- range $end, $binding := merge (dict "" .binding) (.moreBindings | default dict) -}}
+{{- $objects = append $objects (dict "kind" (print $.kind "Binding") "name" (print $name $end) "spec" (merge (dict "policyName" $name) $binding)) -}}
+{{- end -}}
+{{- range $objects }}
 ---
 apiVersion: {{ $apiVersion }}
-kind: {{ $kind }}
+kind: {{ .kind }}
 metadata:
-  {{- include "kubernetes-vault.metadata" (dict "root" $.root "name" $name "namespace" "") | nindent 2 }}
+  {{- include "kubernetes-vault.metadata" (dict "root" $.root "name" .name "namespace" "") | nindent 2 }}
   {{- with $.annotations }}
   annotations:
     {{- toYaml . | nindent 4 }}
   {{- end }}
 spec:
-  {{- toYaml $spec | nindent 2 }}
+  {{- toYaml .spec | nindent 2 }}
 {{- end }}
 {{- end }}
 

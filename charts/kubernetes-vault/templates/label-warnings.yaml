@@ -25,4 +25,5 @@
   "files" (list "policies/missing-label.yaml")
   "binding" (dict "validationActions" (list "Warn"))
   "settings" dict) -}}
+{{- include "kubernetes-vault.noEffectPolicy" (dict "root" . "hasApproles" (or $values.enabled $validation)) -}}
 {{- end }}

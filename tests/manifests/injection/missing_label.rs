@@ -37,6 +37,7 @@ pub(super) fn rendering() -> Result<()> {
     ] {
         let all = json!(rendered("vault", &["--set=watchNamespace=shop", "--set", values])?).to_string();
         ensure!(all.contains("vault-kubernetes-vault-missing-label") == has_policy, "{values}");
+        ensure!(all.contains("vault-kubernetes-vault-no-effect") == has_policy, "{values}");
         ensure!(all.contains("ignoreMissingLabel: true") != has_events, "{values}");
     }
     Ok(())
@@ -78,7 +79,7 @@ fn objects() -> Vec<(Value, &'static str)> {
     all
 }
 
-async fn create(bed: &Testbed, namespace: &str, object: &Value) -> Result<String> {
+pub(super) async fn create(bed: &Testbed, namespace: &str, object: &Value) -> Result<String> {
     let [version, kind] = ["apiVersion", "kind"].map(|field| object[field].as_str().unwrap_or_default().to_lowercase());
     let api = if version == "v1" { "api" } else { "apis" };
     let request = http::Request::post(format!("/{api}/{version}/namespaces/{namespace}/{kind}s?dryRun=All"));

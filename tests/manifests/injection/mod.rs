@@ -9,6 +9,7 @@ mod golden;
 mod installations;
 mod label_removal;
 mod missing_label;
+mod no_effect;
 mod objects;
 mod other_policies;
 mod outside_text;
@@ -41,6 +42,9 @@ testbed::cases! {
     ApiServer: injection_completes_pods_with_vault_role = service_account::completed,
     ApiServer: injection_guards_the_label_of_a_workload = label_removal::guarded,
     ApiServer: injection_warns_of_a_missing_label = missing_label::warned,
+    #[pages("docs/annotations.md")]
+    #[newer] ApiServer: injection_warns_of_settings_without_effect = no_effect::warned,
+    ApiServer: injection_warns_of_a_login_that_is_off = no_effect::login_is_off,
     ApiServer: injection_leaves_outside_text_alone = outside_text::stays_text,
     ApiServer: injection_repairs_a_pod_that_velero_restores = restore::repaired,
     ApiServer: injection_keeps_the_pods_of_a_rollout_ready = rollouts::stay_ready,
