@@ -15,8 +15,9 @@ vault:
   # The PKI_MOUNT of vault/pki.sh. It replaces the mount `pki` in config.raft.tls and config.prometheus.tls.
   pkiMount: pki
 
-# Which pods may have which AppRoles: docs/bindings.md. Changes apply without a restart. A list, or a map by name:
-# Helm merges the maps of several values files, and `null` removes an entry. A map applies in the order of its names.
+# Which pods may have which AppRoles: docs/bindings.md. Changes apply without a restart. A map by name, which applies in
+# the order of its names: Helm merges the maps of several values files, and `null` removes an entry. A list also works,
+# but replaces the bindings of all earlier files.
 bindings: {}
 # What happens without any binding. true: all pods are refused. false: each pod that is served may have each AppRole in
 # the controller's Vault policy. Not set: like false, but an upgrade that removes the last binding fails.

@@ -5,6 +5,7 @@ use config::BindingFiles;
 use domain::binding::Rules;
 use domain::ids::RoleName;
 use serde_json::{Value, json};
+use support::pages::block;
 use testbed::Testbed;
 
 use crate::helpers::helm::{PRODUCTION, chart, done, helm_in, rendered, template};
@@ -14,6 +15,8 @@ testbed::cases! {
     NoServer: only_bindings_that_read_namespaces_get_the_right = namespace_rights,
     NoServer: required_bindings_refuse_all_pods_when_empty = required,
     NoServer: bindings_by_name_merge = merged,
+    #[pages("docs/bindings.md")]
+    NoServer: example_of_a_binding_keeps_the_other_teams = examples,
     NoServer: chart_and_controller_reject_the_same_bindings = same_verdict,
     ApiServer: an_upgrade_does_not_drop_bindings_unasked = last_binding,
     ApiServer: the_notes_warn_without_enforced_bindings = notes,
@@ -104,6 +107,23 @@ fn merged() -> Result<()> {
     let rules = rules(&[PRODUCTION, TEAMS, &format!("--values={}", file.path().display())])?;
     ensure!(allows(&rules, "team-shop", "shop") && allows(&rules, "team-a", "team-a.web"));
     ensure!(!allows(&rules, "team-a", "shop") && !allows(&rules, "team-a", "team-b.web"));
+    Ok(())
+}
+
+fn examples() -> Result<()> {
+    const PAGE: &str = "docs/bindings.md";
+    let file = tempfile::NamedTempFile::new()?;
+    let own = format!("--values={}", file.path().display());
+    let production = ["--values=values/recommended.yaml", "--set=injection.apiVersion=v1", &own];
+
+    for name in ["tenants", "values"] {
+        std::fs::write(&file, block(PAGE, name)?)?;
+        ensure!(allows(&rules(&production)?, "shop", "shop.web"), "the example {name} locks the other teams out");
+    }
+
+    let billing = RoleName::parse("billing")?;
+    ensure!(rules(&production)?.terms("billing", "web", &billing, &[]).is_some(), "the example has no effect");
+    ensure!(allows(&load(&block(PAGE, "file")?)?, "team-a", "team-a.web"));
     Ok(())
 }
 
