@@ -1,64 +1,77 @@
 //! The differences from the last release that are no break. A new release starts with an empty table.
 //!
+//! A row names one fact with both of its values, so it cannot cover another change of the same pod.
+//!
 //! Must never happen: a row that lets a working pod lose something.
 
-use super::generate::{SENTENCE, TOKEN_AT_HOME, Workload};
-use super::view::{ADMITTED, DIRECTORY, REVOKED_USER, VALID_USER};
-use super::{Difference, Stage};
+use super::difference::Difference;
+use super::profile::Profile;
+use super::stages::Stage;
+use super::view::{READY, REVOKED_USER, WARNINGS};
+use super::workload::Kind;
 
 #[derive(Debug)]
-pub(super) enum Kind {
+pub(super) enum Reason {
     Addition,
     CorrectedResult,
 }
 
 pub(super) struct Allowed {
-    pub(super) kind: Kind,
+    pub(super) reason: Reason,
     pub(super) what: &'static str,
-    pub(super) covers: fn(&Difference<'_>) -> bool,
+    /// With the default seed, each of these must show the difference.
+    pub(super) profiles: &'static [Profile],
+    fact: &'static str,
+    old: &'static str,
+    new: &'static str,
+    only_if: fn(&Difference<'_>) -> bool,
 }
 
 pub(super) const ALLOWED: &[Allowed] = &[
     Allowed {
-        kind: Kind::Addition,
-        what: "a pod with vault-literal-env is admitted",
-        covers: |one| is_newly_admitted(one) && one.workload.option("literal-env").is_some(),
+        reason: Reason::CorrectedResult,
+        what: "with restarts off, a StatefulSet with `restart` and vault-readiness is unready with a revoked variable",
+        profiles: &[Profile::Readme],
+        fact: READY,
+        old: "True",
+        new: "False",
+        only_if: waits_with_revoked_variable,
     },
     Allowed {
-        kind: Kind::CorrectedResult,
-        what: "a pod with a sentence that starts with `vault: ` is admitted",
-        covers: |one| is_newly_admitted(one) && one.workload.has_text(SENTENCE),
+        reason: Reason::CorrectedResult,
+        what: "with OnDelete, a StatefulSet with `restart` and vault-readiness is unready with a revoked variable",
+        profiles: &[Profile::Restarts],
+        fact: READY,
+        old: "True",
+        new: "False",
+        only_if: |one| one.workload.kind == Kind::OnDelete && waits_with_revoked_variable(one),
     },
     Allowed {
-        kind: Kind::CorrectedResult,
-        what: "a pod that mounts `subPath: token` gets the token in place of a directory",
-        covers: |one| {
-            let was_missing = one.old.as_ref().is_none_or(|old| old.ends_with(DIRECTORY));
-            let is_token = one.new.as_deref() == Some("644 <valid token>");
-            one.workload.has_text(TOKEN_AT_HOME) && was_missing && is_token
-        },
-    },
-    Allowed {
-        kind: Kind::CorrectedResult,
-        what: "a StatefulSet with `restart` and vault-readiness replaces its pods after a revocation",
-        covers: |one| is_restarted_stateful_set(one.workload) && one.stage == Stage::Changed && has_recovered(one),
+        reason: Reason::Addition,
+        what: "the API server warns of the label of a login that is off",
+        profiles: &[Profile::Readme, Profile::NoController],
+        fact: WARNINGS,
+        old: "0",
+        new: "1",
+        only_if: |one| one.workload.label().is_some() && !one.profile.logins().contains(&one.workload.login),
     },
 ];
 
-pub(super) fn is_restarted_stateful_set(workload: &Workload) -> bool {
-    workload.kind == "StatefulSet"
+impl Allowed {
+    pub(super) fn covers(&self, difference: &Difference<'_>) -> bool {
+        self.profiles.contains(&difference.profile)
+            && difference.is(self.fact, self.old, self.new)
+            && (self.only_if)(difference)
+    }
+}
+
+/// Whether the pod belongs to a StatefulSet that asks for restarts and readiness, and has a revoked user in a variable.
+pub(super) fn waits_with_revoked_variable(difference: &Difference<'_>) -> bool {
+    let workload = difference.workload;
+
+    difference.stage == Stage::Changed
+        && workload.kind.is_stateful_set()
         && workload.option("on-change") == Some("restart")
         && workload.option("readiness") == Some("true")
-}
-
-fn is_newly_admitted(difference: &Difference<'_>) -> bool {
-    difference.fact == ADMITTED && difference.new.as_deref() == Some("true")
-}
-
-fn has_recovered(difference: &Difference<'_>) -> bool {
-    let recovered =
-        |old: &String| old.replace(REVOKED_USER, VALID_USER).replace("first-", "second-").replace("False", "True");
-    // The StatefulSet may have deleted a pod, and then waited for the other one.
-    let is_back = difference.old.is_none() && difference.new.as_ref().is_some_and(|new| !new.contains(REVOKED_USER));
-    is_back || difference.old.as_ref().map(recovered) == difference.new
+        && difference.other_fact("app variable DATABASE_USER") == Some(REVOKED_USER)
 }

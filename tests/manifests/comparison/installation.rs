@@ -3,34 +3,37 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use anyhow::{Result, anyhow};
+use anyhow::{Result, ensure};
 use serde_json::{Value, json};
 use support::paths::repository;
 use support::postgres::Postgres;
 use support::programs::{self, CONTROLLER_IMAGE, controller_image};
 use testbed::{Image, Testbed, VaultOptions};
 
-use super::generate::{self, Workload};
+use super::profile::Profile;
+use super::workload::Workload;
+use super::{certificates, random};
 use crate::helpers::helm;
 use crate::helpers::shell::Shell;
-use crate::injection::{dry_run, post};
+use crate::injection::dry_run;
 
 pub(super) const NAMESPACE: &str = "shop";
+pub(super) const FIRST_PASSWORD: &str = "first-password";
+pub(super) const SECOND_PASSWORD: &str = "second-password";
 
 /// No lease expires during the test.
 const LEASE_SECONDS: u64 = 3600;
 
+/// The variables `chart` and `values` depend on the release and the profile.
 const INSTALL: &str = r#"sh "$chart/vault/install.sh" --apply --service-account-login &&
-    helm install kubernetes-vault "$chart" -n kubernetes-vault --create-namespace --values "$chart/cases/gitops.yaml" \
-      --set vault.addr="$VAULT_ADDR" --set-file vault.caCert="$VAULT_CACERT" \
-      --set replicaCount=1,injection.unresolvedReferences=warn \
-      --set restarts.enabled=true,restarts.interval=5s,restarts.inFlight=100 \
-      --set-json 'serviceAccountLogin={"enabled": true, "mount": "kubernetes-vault-jwt", "rolesHaveAudience": true,
-        "audience": "kubernetes-vault-applications"}' &&
-    kubectl create namespace shop &&
-    sh "$chart/vault/add-application.sh" --apply --read database/creds/app shop default &&
-    vault policy read shop.default | vault policy write kubernetes-vault-applications - &&
-    kubectl -n kubernetes-vault rollout status statefulset/kubernetes-vault"#;
+    helm install kubernetes-vault "$chart" -n kubernetes-vault --create-namespace --wait "${values[@]}" \
+      --set vault.addr="$VAULT_ADDR" --set-file vault.caCert="$VAULT_CACERT""#;
+
+const ADD_APPLICATION: &str = r#"kubectl create namespace shop &&
+    kubectl -n shop create configmap vault --from-literal=addr="$VAULT_ADDR" --from-file=ca="$VAULT_CACERT" &&
+    sh "$chart/vault/add-application.sh" --apply --read database/creds/app --read secret/shop/trust \
+      --issue pki/issue/web shop default &&
+    vault policy read shop.default | vault policy write kubernetes-vault-applications -"#;
 
 pub(super) struct Release {
     pub(super) controller: PathBuf,
@@ -55,12 +58,20 @@ impl Release {
 pub(super) struct Installation {
     pub(super) bed: Testbed,
     pub(super) database: Postgres,
-    /// This says for each workload whether the API server admits its pods.
-    pub(super) admitted: BTreeMap<String, bool>,
+    pub(super) admissions: BTreeMap<String, Admission>,
+    /// The serial numbers of the revoked certificates.
+    pub(super) revoked: Vec<String>,
+}
+
+/// The API server's answer for one workload.
+pub(super) struct Admission {
+    pub(super) admits_pods: bool,
+    /// Those of our policies for the workload itself, which `kubectl apply` would print.
+    pub(super) warnings: usize,
 }
 
 impl Installation {
-    pub(super) async fn start(release: &Release, workloads: &[Workload]) -> Result<Self> {
+    pub(super) async fn start(release: &Release, profile: Profile, workloads: &[Workload]) -> Result<Self> {
         let controller =
             controller_image(&release.controller).args(["--config=/kubernetes-vault/kubernetes-vault.yml"]);
         let builder = Testbed::builder()
@@ -72,29 +83,35 @@ impl Installation {
         let bed = Box::pin(builder.start()).await?;
         let database = Postgres::start().await?;
         database.mount(bed.vault()?, "database", LEASE_SECONDS, 2 * LEASE_SECONDS).await?;
-        Shell::new(&bed, true)?.one(&format!("chart='{}'\n{INSTALL}", release.chart.display())).await?;
-        let mut installation = Self { bed, database, admitted: BTreeMap::new() };
-        installation.write_secret("first-password").await?;
-        for object in generate::objects() {
+
+        let shell = Shell::new(&bed, true)?;
+        certificates::create_ca(&shell).await?;
+        shell.one(&format!("chart='{}'\nvalues=({})\n{INSTALL}", release.chart.display(), profile.values())).await?;
+        shell.one(ADD_APPLICATION).await?;
+
+        let mut installation = Self { bed, database, admissions: BTreeMap::new(), revoked: Vec::new() };
+        installation.write_secrets(FIRST_PASSWORD, 1).await?;
+        for object in random::objects() {
             installation.create(&object).await?;
         }
+
         for workload in workloads {
-            let is_admitted = dry_run(&installation.bed, NAMESPACE, &workload.pod).await?.is_ok();
-            if is_admitted {
-                installation.create(&workload.object()).await?;
-            }
-            installation.admitted.insert(workload.name.clone(), is_admitted);
+            let admits_pods = dry_run(&installation.bed, NAMESPACE, &workload.pod).await?.is_ok();
+            let warnings = if admits_pods { installation.create(&workload.object()).await? } else { 0 };
+            installation.admissions.insert(workload.name.clone(), Admission { admits_pods, warnings });
         }
         Ok(installation)
     }
 
-    /// Follows the recipe for a leaked secret. The revocation is first, so that it misses each restarted pod.
-    pub(super) async fn change_secrets(&self) -> Result<()> {
+    /// Follows the recipe for a leaked secret. The revocations are first, so that they miss each restarted pod.
+    pub(super) async fn change_secrets(&mut self) -> Result<()> {
         // Vault's default statements search the whole schema for each user, which is too slow for so many.
         let role = json!({"revocation_statements": r#"DROP ROLE "{{name}}""#});
         self.bed.vault()?.write("database/roles/app", &role).await?;
         Shell::new(&self.bed, true)?.one("vault lease revoke -sync -prefix database/creds/app").await?;
-        self.write_secret("second-password").await?;
+        self.revoked = certificates::revoke_all(self.bed.vault()?).await?;
+        self.write_secrets(SECOND_PASSWORD, 2).await?;
+
         let annotation = "pod.boostport.com/vault-refresh=leak";
         match self.bed.kubectl(&["-n", NAMESPACE, "annotate", "pods", "--all", "--overwrite", annotation]).await {
             // A rollout has already replaced a pod. kubectl continues with the others.
@@ -110,15 +127,27 @@ impl Installation {
         Ok(())
     }
 
-    async fn write_secret(&self, password: &str) -> Result<()> {
+    async fn write_secrets(&self, password: &str, roots: usize) -> Result<()> {
+        let vault = self.bed.vault()?;
+        vault.write("secret/data/shop/trust", &json!({"data": {"roots": certificates::trusted_roots(roots)}})).await?;
+
         let data = json!({"password": password, "awkward": "it's \"#1\" $é", "port": 5432, "nothing": null, "encoded": "aGk="});
-        self.bed.vault()?.write("secret/data/shop/default", &json!({"data": data})).await.map(drop)
+        vault.write("secret/data/shop/default", &json!({"data": data})).await.map(drop)
     }
 
-    async fn create(&self, object: &Value) -> Result<()> {
-        let api = if object["apiVersion"] == "apps/v1" { "apis/apps/v1" } else { "api/v1" };
+    /// Returns the number of warnings from our policies.
+    async fn create(&self, object: &Value) -> Result<usize> {
+        let version = object["apiVersion"].as_str().unwrap_or("v1");
+        let api = if version == "v1" { "api" } else { "apis" };
         let kind = object["kind"].as_str().unwrap_or_default().to_lowercase();
-        let created = post(&self.bed, &format!("/{api}/namespaces/{NAMESPACE}/{kind}s"), object).await?;
-        created.map(drop).map_err(|message| anyhow!("{object} is refused: {message}"))
+        let request = http::Request::post(format!("/{api}/{version}/namespaces/{NAMESPACE}/{kind}s"));
+        let request = request.header("content-type", "application/json").body(serde_json::to_vec(object)?.into())?;
+
+        let (head, body) = self.bed.client().send(request).await?.into_parts();
+        let body = body.collect_bytes().await?;
+        ensure!(head.status.is_success(), "{object} is refused: {}", String::from_utf8_lossy(&body));
+
+        let warnings = head.headers.get_all("warning").iter();
+        Ok(warnings.filter(|text| text.to_str().is_ok_and(|text| text.contains("kubernetes-vault-"))).count())
     }
 }

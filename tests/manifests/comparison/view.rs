@@ -5,17 +5,23 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::sync::LazyLock;
 
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, ensure};
 use regex::{Captures, Regex};
 use serde_json::{Value, json};
 
-use super::generate::{containers, items};
+use super::certificates;
 use super::installation::{Installation, NAMESPACE};
+use super::workload::{containers, items};
 
 pub(super) const ADMITTED: &str = "admitted";
-pub(super) const DIRECTORY: &str = "<directory>";
+pub(super) const WARNINGS: &str = "warnings of the API server";
+pub(super) const READY: &str = "ready";
 pub(super) const VALID_USER: &str = "<valid user>";
 pub(super) const REVOKED_USER: &str = "<revoked user>";
+
+/// A pod gets these Events only if the machine is slow at the wrong moment.
+const DEPEND_ON_TIMING: [&str; 5] =
+    ["InitContainerUnreachable", "PodAddressShared", "SecretIdDelayed", "SecretIdDeliveredAgain", "SecretIdRetrying"];
 
 /// A fact has a name such as `pod 0 app variable TEXT`, and a value.
 pub(super) type Facts = BTreeMap<String, String>;
@@ -31,19 +37,43 @@ fn pattern(text: &str) -> Regex {
 }
 
 pub(super) async fn of_all(installation: &Installation) -> Result<Views> {
-    let request = http::Request::get(format!("/api/v1/namespaces/{NAMESPACE}/pods")).body(Vec::new())?;
-    let pods: Value = installation.bed.client().request(request).await?;
+    let pods = list(installation, "pods").await?;
+    let events = list(installation, "events?fieldSelector=type=Warning,reportingComponent=kubernetes-vault").await?;
+
     let mut views = Views::new();
-    for (name, is_admitted) in &installation.admitted {
-        let mut facts = Facts::from([(ADMITTED.to_owned(), is_admitted.to_string())]);
+    for (name, admission) in &installation.admissions {
+        let mut facts = Facts::new();
+        facts.insert(ADMITTED.to_owned(), admission.admits_pods.to_string());
+        facts.insert(WARNINGS.to_owned(), admission.warnings.to_string());
+
         let own = items(&pods["items"]).filter(|pod| pod["metadata"]["labels"]["app"] == name.as_str());
         for (number, pod) in own.enumerate() {
-            facts.extend(prefixed(&format!("pod {number}"), of_pod(installation, pod)));
+            let mut of_pod = of_pod(installation, pod);
+            of_pod.extend(warning_events(pod, &events));
+            facts.extend(prefixed(&format!("pod {number}"), of_pod));
         }
         views.insert(name.clone(), facts);
     }
+
     name_random_values(installation, &mut views).await?;
     Ok(views)
+}
+
+async fn list(installation: &Installation, resource: &str) -> Result<Value> {
+    let request = http::Request::get(format!("/api/v1/namespaces/{NAMESPACE}/{resource}")).body(Vec::new())?;
+    Ok(installation.bed.client().request(request).await?)
+}
+
+/// The Events of a replaced pod do not count, because it may have ended before the controller wrote them.
+fn warning_events(pod: &Value, events: &Value) -> Facts {
+    let mut facts = Facts::new();
+    for event in items(&events["items"]) {
+        let reason = text(&event["reason"]);
+        if event["involvedObject"]["uid"] == pod["metadata"]["uid"] && !DEPEND_ON_TIMING.contains(&reason) {
+            facts.insert(format!("Event {reason}"), "written".to_owned());
+        }
+    }
+    facts
 }
 
 fn prefixed(prefix: &str, facts: Facts) -> impl Iterator<Item = (String, String)> {
@@ -58,7 +88,7 @@ fn of_pod(installation: &Installation, pod: &Value) -> Facts {
     let ready = items(&pod["status"]["conditions"]).find(|condition| condition["type"] == "Ready");
     let mut facts = Facts::new();
     facts.insert("phase".to_owned(), text(&pod["status"]["phase"]).to_owned());
-    facts.insert("ready".to_owned(), ready.map_or("", |condition| text(&condition["status"])).to_owned());
+    facts.insert(READY.to_owned(), ready.map_or("", |condition| text(&condition["status"])).to_owned());
     for container in containers(pod) {
         let name = text(&container["name"]);
         if name.starts_with("vault-") {
@@ -80,7 +110,7 @@ fn of_container(installation: &Installation, pod: &Value, container: &Value) -> 
     let Ok(pid) = node.pid(NAMESPACE, pod, name) else {
         return Some(variables(&node.logs(NAMESPACE, pod, name).ok()?));
     };
-    let mut facts = variables(&fs::read_to_string(format!("/proc/{pid}/environ")).ok()?);
+    let mut facts = variables(&as_text(fs::read(format!("/proc/{pid}/environ")).ok()?));
     for mount in items(&container["volumeMounts"]).filter(|mount| !text(&mount["name"]).starts_with("kube-api-")) {
         let path = text(&mount["mountPath"]);
         facts.insert(format!("may write {path}"), (mount["readOnly"] != true).to_string());
@@ -101,7 +131,7 @@ fn add_files(root: &str, path: &str, facts: &mut Facts) {
     let local = format!("{root}{path}");
     let describe = || -> std::io::Result<String> {
         let metadata = fs::metadata(&local)?;
-        let content = if metadata.is_dir() { DIRECTORY.to_owned() } else { fs::read_to_string(&local)? };
+        let content = if metadata.is_dir() { "<directory>".to_owned() } else { as_text(fs::read(&local)?) };
         Ok(format!("{:o} {content}", metadata.permissions().mode() & 0o7777))
     };
     facts.insert(format!("file {path}"), describe().unwrap_or_else(|error| error.to_string()));
@@ -109,6 +139,17 @@ fn add_files(root: &str, path: &str, facts: &mut Facts) {
         let name = entry.file_name().to_string_lossy().into_owned();
         if !name.starts_with('.') {
             add_files(root, &format!("{path}/{name}"), facts);
+        }
+    }
+}
+
+/// Each keystore has other salts, so its entries count. Any other binary content counts byte by byte.
+fn as_text(content: Vec<u8>) -> String {
+    match String::from_utf8(content) {
+        Ok(text) => text,
+        Err(error) => {
+            let content = error.into_bytes();
+            certificates::entries_of_store(&content).unwrap_or_else(|| content.escape_ascii().to_string())
         }
     }
 }
@@ -134,5 +175,14 @@ async fn name_random_values(installation: &Installation, views: &mut Views) -> R
         let named = USER.replace_all(&named, user);
         *value = ID.replace_all(&named, "<id>").into_owned();
     }
+
+    for facts in views.values_mut() {
+        certificates::name_pem_blocks(facts, &installation.revoked);
+    }
+    Ok(())
+}
+
+pub(super) fn binary_files_differ() -> Result<()> {
+    ensure!(as_text(vec![0xff, 1]) != as_text(vec![0xff, 2]));
     Ok(())
 }

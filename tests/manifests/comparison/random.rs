@@ -5,16 +5,28 @@ use rand::seq::IndexedRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
 use serde_json::{Value, json};
 
-use crate::injection::PREFIX;
+use super::profile::{Login, Profile};
+use super::workload::{Kind, PASSWORD, RELOAD, STAY, USER, Workload, items, push};
 
-/// A StatefulSet's pod starts slowly, so the other pod can become unready during a rollout.
-pub(super) const STARTUP_SECONDS: u64 = 20;
-pub(super) const SENTENCE: &str = "vault: raise the TTL (#412)";
-pub(super) const TOKEN_AT_HOME: &str = "/home/app/.vault-token";
+/// With the fixed ones, two cores then run all comparisons within 20 minutes.
+const COUNT: usize = 30;
 
-const STAY: &str = "trap exit TERM; sleep 3600 & wait";
-const PASSWORD: &str = "vault:secret/shop/default#password";
-const USER: &str = "vault:database/creds/app#username";
+/// `fixed.rs` has each kind with each reaction, so most of these are pods, which cost the least time.
+const KINDS: [Kind; 10] = [
+    Kind::OrderedReady,
+    Kind::Pod,
+    Kind::Deployment,
+    Kind::Pod,
+    Kind::Pod,
+    Kind::Job,
+    Kind::Pod,
+    Kind::Deployment,
+    Kind::Pod,
+    Kind::Pod,
+];
+
+const SENTENCE: &str = "vault: raise the TTL (#412)";
+const TOKEN_AT_HOME: &str = "/home/app/.vault-token";
 
 const REFERENCES: [&str; 6] = [
     PASSWORD,
@@ -53,49 +65,6 @@ const OPTIONS: [(&str, &[&str]); 7] = [
     ("unresolved-references", &["refuse", "warn", "ignore"]),
 ];
 
-pub(super) struct Workload {
-    pub(super) name: String,
-    pub(super) kind: &'static str,
-    pub(super) pod: Value,
-    is_parallel: bool,
-}
-
-impl Workload {
-    pub(super) fn option(&self, name: &str) -> Option<&str> {
-        self.pod["metadata"]["annotations"][format!("{PREFIX}{name}")].as_str()
-    }
-
-    pub(super) fn has_text(&self, text: &str) -> bool {
-        self.pod.to_string().contains(text)
-    }
-
-    pub(super) fn has_writable_credentials(&self) -> bool {
-        let mut mounts = containers(&self.pod).flat_map(|container| items(&container["volumeMounts"]));
-        mounts.any(|mount| mount["name"] == "vault-credentials" && mount["readOnly"] != true)
-    }
-
-    pub(super) fn object(&self) -> Value {
-        if self.kind == "Pod" {
-            return self.pod.clone();
-        }
-        let template = json!({"metadata": self.pod["metadata"], "spec": self.pod["spec"]});
-        let mut spec = json!({"selector": {"matchLabels": {"app": self.name}}, "template": template});
-        if self.kind == "StatefulSet" {
-            spec["replicas"] = json!(2);
-            spec["podManagementPolicy"] = json!(if self.is_parallel { "Parallel" } else { "OrderedReady" });
-        }
-        json!({"apiVersion": "apps/v1", "kind": self.kind, "metadata": {"name": self.name}, "spec": spec})
-    }
-}
-
-pub(super) fn items(list: &Value) -> impl Iterator<Item = &Value> {
-    list.as_array().into_iter().flatten()
-}
-
-pub(super) fn containers(pod: &Value) -> impl Iterator<Item = &Value> {
-    items(&pod["spec"]["initContainers"]).chain(items(&pod["spec"]["containers"]))
-}
-
 /// The pods read these Secrets and ConfigMaps.
 pub(super) fn objects() -> [Value; 3] {
     let configuration = "password: ${vault:secret/shop/default#password}\n\
@@ -108,9 +77,10 @@ pub(super) fn objects() -> [Value; 3] {
     ]
 }
 
-pub(super) fn workloads(seed: u64, count: usize) -> Vec<Workload> {
-    let mut rng = StdRng::seed_from_u64(seed);
-    (0..count).map(|number| Generator::new(&mut rng, number).generate()).collect()
+/// Each profile gets other workloads from the same seed.
+pub(super) fn workloads(profile: Profile, seed: u64) -> Vec<Workload> {
+    let mut rng = StdRng::seed_from_u64(seed.wrapping_mul(10).wrapping_add(profile as u64));
+    (0..COUNT).map(|number| Generator::new(&mut rng, profile, number).generate(number)).collect()
 }
 
 struct Generator<'a> {
@@ -119,25 +89,21 @@ struct Generator<'a> {
 }
 
 impl<'a> Generator<'a> {
-    fn new(rng: &'a mut StdRng, number: usize) -> Self {
-        let name = format!("w{number}");
-        let spec = json!({"terminationGracePeriodSeconds": 5, "initContainers": [], "containers": [], "volumes": []});
-        let metadata = json!({"name": name, "labels": {"app": name}});
-        let pod = json!({"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec});
-        let kind = match number % 8 {
-            0 => "StatefulSet",
-            1 | 2 => "Deployment",
-            _ => "Pod",
-        };
-        let is_parallel = rng.random_bool(0.25);
-        Self { rng, workload: Workload { name, kind, pod, is_parallel } }
+    fn new(rng: &'a mut StdRng, profile: Profile, number: usize) -> Self {
+        // The first workloads have each login, also one that is off.
+        let logins = if number < 4 { &[Login::AppRole, Login::ServiceAccount] } else { profile.logins() };
+        let login = logins[number % logins.len()];
+
+        Self { rng, workload: Workload::new(format!("random-{number}"), KINDS[number % KINDS.len()], login) }
     }
 
-    fn generate(mut self) -> Workload {
+    fn generate(mut self, number: usize) -> Workload {
         let has_secrets = self.chance(0.7);
         self.add_label();
-        for (name, values) in OPTIONS {
-            self.maybe_annotate(0.04, name, values);
+
+        // In turn, because chance would leave some out.
+        if let Some((name, values)) = OPTIONS.get(number % (2 * OPTIONS.len())) {
+            self.maybe_annotate(1.0, name, values);
         }
         if has_secrets {
             self.add_secret_annotations();
@@ -150,10 +116,11 @@ impl<'a> Generator<'a> {
     }
 
     fn add_label(&mut self) {
-        let (label, role) = self.pick(&[("approle", "shop.default"), ("role", "applications")]);
-        let value = if self.maybe_annotate(0.1, label, &[role]) { "see-annotation" } else { role };
-        if self.chance(0.98) {
-            self.workload.pod["metadata"]["labels"][format!("{PREFIX}{label}")] = json!(value);
+        let login = self.workload.login;
+        let has_long_name = self.maybe_annotate(0.1, login.label(), &[login.role()]);
+
+        if self.chance(0.96) {
+            self.workload.set_label(if has_long_name { "see-annotation" } else { login.role() });
         }
     }
 
@@ -170,10 +137,11 @@ impl<'a> Generator<'a> {
 
     fn add_token_options(&mut self, has_secrets: bool) {
         let reactions: &[&str] = match self.workload.kind {
-            "Pod" => &["restart", "restart-containers", "restart-containers", "http://127.0.0.1:9090/-/reload"],
+            Kind::Pod => &["restart", "restart-containers", "restart-containers", RELOAD],
+            Kind::Job => &["restart", RELOAD],
             _ => &["restart", "restart", "restart", "restart-containers"],
         };
-        let share = if self.workload.kind == "Pod" { 0.2 } else { 0.7 };
+        let share = if self.workload.kind == Kind::Pod { 0.2 } else { 0.5 };
         let reacts = has_secrets && self.maybe_annotate(share, "on-change", reactions);
         let has_readiness = self.maybe_annotate(if reacts { share } else { 0.15 }, "readiness", &["true"]);
         let has_sidecar = reacts || has_readiness || self.maybe_annotate(0.3, "keep", &["true"]);
@@ -195,10 +163,6 @@ impl<'a> Generator<'a> {
         if self.workload.option("resolve").is_some() || self.chance(0.1) {
             self.add_objects(&mut app);
         }
-        if self.workload.kind == "StatefulSet" {
-            app["readinessProbe"] =
-                json!({"exec": {"command": ["true"]}, "initialDelaySeconds": STARTUP_SECONDS, "timeoutSeconds": 10});
-        }
         if self.chance(0.25) {
             // The log is the only record of what a finished container has seen.
             let script = "env -0; cat /vault/secrets/password 2>/dev/null >/work/password; true";
@@ -216,7 +180,7 @@ impl<'a> Generator<'a> {
             self.mount(&mut writer, json!({"name": "vault-credentials", "mountPath": "/written"}));
             push(&mut self.workload.pod["spec"]["initContainers"], writer);
         }
-        push(&mut self.workload.pod["spec"]["containers"], app);
+        self.workload.add_application(app);
         if self.chance(0.25) {
             let mut proxy = self.container("proxy", STAY, false);
             let list = self.pick(&["containers", "initContainers"]);
@@ -291,7 +255,8 @@ impl<'a> Generator<'a> {
     fn maybe_annotate(&mut self, share: f64, name: &str, values: &[&str]) -> bool {
         let is_chosen = self.chance(share);
         if is_chosen {
-            self.workload.pod["metadata"]["annotations"][format!("{PREFIX}{name}")] = json!(self.pick(values));
+            let value = self.pick(values);
+            self.workload.annotate(name, value);
         }
         is_chosen
     }
@@ -303,8 +268,4 @@ impl<'a> Generator<'a> {
     fn pick<T: Copy>(&mut self, choices: &[T]) -> T {
         *choices.choose(self.rng).expect("each list has choices")
     }
-}
-
-fn push(list: &mut Value, item: Value) {
-    list.as_array_mut().expect("each list is created empty").push(item);
 }
