@@ -1,4 +1,4 @@
-//! The time that both admission policies add to the creation of a pod.
+//! The time that the admission policies add to the creation of a pod.
 //!
 //! Pods with and without the label take turns, because the machine's speed changes within minutes.
 
@@ -15,6 +15,7 @@ use tokio::process::Command;
 use crate::helpers::report::{Report, Target, quantile};
 use crate::helpers::rig::Rig;
 use crate::helpers::sizes::Sizes;
+use crate::missing_label::{NO_EFFECT, install_warnings};
 
 const NAMESPACE: &str = "label";
 pub(crate) const LIMIT: Duration = Duration::from_secs(60);
@@ -28,6 +29,7 @@ pub(crate) async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Re
     Box::pin(crate::missing_label::measure(rig, sizes, report)).await?;
     report.say("admission policies for the label");
     fake_pods::create_namespace(&rig.client, NAMESPACE).await?;
+    install_warnings(rig, NAMESPACE, &[NO_EFFECT]).await?;
     install_policies(rig).await?;
     let pods: Api<Pod> = Api::namespaced(rig.client.clone(), NAMESPACE);
     let label = json!({"pod.boostport.com/vault-approle": "label.web"});

@@ -1,6 +1,6 @@
-//! The time that the warning for a missing label adds to the creation of a pod that is not ours.
+//! The time that the chart's warnings add to the creation of a pod that is not ours.
 //!
-//! The policy is bound to one of two namespaces. They take turns, because the machine's speed changes within minutes.
+//! The policies are bound to one of two namespaces. They take turns, because the machine's speed changes within minutes.
 
 use std::time::Instant;
 
@@ -18,13 +18,14 @@ use crate::label::{LIMIT, PAUSE};
 
 const CHECKED: &str = "with-warning";
 const UNCHECKED: &str = "without-warning";
+pub(crate) const NO_EFFECT: &str = "-no-effect";
 
 pub(crate) async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Result<()> {
     report.say("the warning for a missing label");
     for namespace in [CHECKED, UNCHECKED] {
         fake_pods::create_namespace(&rig.client, namespace).await?;
     }
-    install_policy(rig).await?;
+    install_warnings(rig, CHECKED, &["-missing-label", NO_EFFECT]).await?;
     let forgotten = pod(1, "vault:secret/a#k");
     poll_until("the warning", LIMIT, async || Ok(is_warned(rig, CHECKED, &forgotten).await?.then_some(()))).await?;
     ensure!(!is_warned(rig, UNCHECKED, &forgotten).await?, "the policy must see only one namespace");
@@ -46,17 +47,21 @@ pub(crate) async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Re
     Ok(())
 }
 
-async fn install_policy(rig: &Rig) -> Result<()> {
+/// Installs the chart's policies whose names have one of these parts, and binds them to one namespace.
+pub(crate) async fn install_warnings(rig: &Rig, namespace: &str, parts: &[&str]) -> Result<()> {
     let mut helm = Command::new(testbed::helm()?);
     helm.arg("template").arg(repository().join("charts/kubernetes-vault")).env("HOME", rig.bed.directory());
+    helm.args(["--namespace", namespace]);
     let output = helm.arg("--set=watchNamespace=~.*,injection.validation.enabled=true").output().await?;
     ensure!(output.status.success(), "helm: {}", String::from_utf8_lossy(&output.stderr));
     let mut objects = documents(&String::from_utf8(output.stdout)?)?;
-    objects.retain(|object| object["metadata"]["name"].as_str().is_some_and(|name| name.ends_with("-missing-label")));
+
+    objects.retain(|object| parts.iter().any(|part| object["metadata"]["name"].to_string().contains(part)));
     for binding in objects.iter_mut().filter(|object| object["kind"] == "ValidatingAdmissionPolicyBinding") {
         binding["spec"]["matchResources"]["namespaceSelector"]["matchLabels"] =
-            json!({"kubernetes.io/metadata.name": CHECKED});
+            json!({"kubernetes.io/metadata.name": namespace});
     }
+
     let path = rig.bed.directory().join("missing-label.json");
     std::fs::write(&path, json!({"apiVersion": "v1", "kind": "List", "items": objects}).to_string())?;
     rig.bed.kubectl(&["create", "-f", &path.display().to_string()]).await.map(drop)
