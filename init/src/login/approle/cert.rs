@@ -61,7 +61,8 @@ pub(crate) fn create(timeout: SignedDuration) -> Result<Arc<SingleCertAndKey>, E
 }
 
 fn certified_key(timeout: SignedDuration) -> Result<CertifiedKey, ExitError> {
-    let key = KeyPair::generate().map_err(|e| failed("key", &e))?;
+    // The signer below needs this curve, and the default of rcgen has changed between its versions.
+    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).map_err(|e| failed("key", &e))?;
     let der = PrivateKeyDer::from(PrivatePkcs8KeyDer::from(key.serialize_der()));
     let signer = ring::sign::any_ecdsa_type(&der).map_err(|e| failed("key", &e))?;
     let key = EcdsaKey { pair: key, signer: &*signer };
