@@ -113,7 +113,8 @@ fn acceptor(controller_cas: Option<&str>) -> Result<TlsAcceptor> {
     let verifier = match controller_cas {
         Some(pem) => {
             let cas = tls::pem::certificates(pem.as_bytes()).map_err(anyhow::Error::msg)?;
-            WebPkiClientVerifier::builder(tls::x509::roots(cas)?.into()).build()?
+            WebPkiClientVerifier::builder_with_provider(tls::x509::roots(cas)?.into(), testbed::tls_provider().into())
+                .build()?
         }
         None => WebPkiClientVerifier::no_client_auth(),
     };

@@ -132,6 +132,7 @@ fn proofs() {
 #[test]
 fn connection_to_vault() {
     assert!(NoProxy::parse(".svc").covers("vault.svc", 8200) && !NoProxy::default().covers("vault.svc", 8200));
+    #[expect(deprecated, reason = "ring has no post-quantum algorithms, but it is our one provider: see deny.toml")]
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let vault = rcgen::generate_simple_self_signed(["vault".to_owned()]).unwrap().cert;
     let name = ServerName::try_from("vault").unwrap();

@@ -110,7 +110,7 @@ async fn invalid_requests_do_not_stop_the_listener() {
 pub(super) fn mk_config() -> Arc<ServerConfig> {
     let made = rcgen::generate_simple_self_signed(vec!["localhost".to_owned()]).unwrap();
     let key = PrivateKeyDer::try_from(made.signing_key.serialize_der()).unwrap();
-    let config = ServerConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
+    let config = ServerConfig::builder_with_provider(Arc::new(tls::crypto::provider()))
         .with_safe_default_protocol_versions()
         .unwrap()
         .with_no_client_auth()
@@ -120,7 +120,7 @@ pub(super) fn mk_config() -> Arc<ServerConfig> {
 }
 
 async fn connect_tls(address: SocketAddr) -> tokio_rustls::client::TlsStream<TcpStream> {
-    let config = ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
+    let config = ClientConfig::builder_with_provider(Arc::new(tls::crypto::provider()))
         .with_safe_default_protocol_versions()
         .unwrap()
         .dangerous()

@@ -43,7 +43,8 @@ async fn running(suite: &Suite, namespace: &str, name: &str) -> Result<Pod> {
 async fn call_once(from: IpAddr, to: IpAddr, token: &str) -> Result<String> {
     let socket = TcpSocket::new_v4()?;
     socket.bind((from, 0).into())?;
-    let config = rustls::ClientConfig::builder()
+    let config = rustls::ClientConfig::builder_with_provider(testbed::tls_provider().into())
+        .with_safe_default_protocol_versions()?
         .dangerous()
         .with_custom_certificate_verifier(Arc::new(AnyCertificate::default()));
     let connector = TlsConnector::from(Arc::new(config.with_no_client_auth()));

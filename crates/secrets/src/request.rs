@@ -64,3 +64,8 @@ where
 fn failed(error: &(dyn Error + 'static)) -> RequestError {
     if error.is::<LengthLimitError>() { RequestError::TooLarge } else { RequestError::Connection(with_causes(error)) }
 }
+
+#[expect(deprecated, reason = "ring has no post-quantum algorithms, but it is our one provider: see deny.toml")]
+pub(crate) fn tls_provider() -> rustls::crypto::CryptoProvider {
+    rustls::crypto::ring::default_provider()
+}

@@ -11,9 +11,14 @@ use rustls::{CipherSuite, DigitallySignedStruct, Error, SignatureScheme};
 /// has CPU instructions only for SHA-256; SHA-384 took 2 % of the time of a burst of deliveries. All other suites
 /// remain available.
 pub fn provider() -> CryptoProvider {
-    let mut provider = ring::default_provider();
+    let mut provider = provider_of_ring();
     provider.cipher_suites.sort_by_key(|suite| suite.suite() != CipherSuite::TLS13_AES_128_GCM_SHA256);
     provider
+}
+
+#[expect(deprecated, reason = "ring has no post-quantum algorithms, but it is our one provider: see deny.toml")]
+fn provider_of_ring() -> CryptoProvider {
+    ring::default_provider()
 }
 
 /// Accepts any certificate, but checks that the server has its key, so a recorded handshake fails. For servers that
@@ -68,7 +73,7 @@ mod tests {
 
     #[test]
     fn all_suites_remain_and_the_fastest_comes_first() {
-        let (suites, ring_suites) = (provider().cipher_suites, ring::default_provider().cipher_suites);
+        let (suites, ring_suites) = (provider().cipher_suites, provider_of_ring().cipher_suites);
         assert_eq!(suites[0].suite(), CipherSuite::TLS13_AES_128_GCM_SHA256);
         assert_eq!(suites.len(), ring_suites.len());
         assert!(ring_suites.iter().all(|suite| suites.contains(suite)));

@@ -13,7 +13,6 @@ use std::sync::Arc;
 
 use crate::crypto::AnyCertificate;
 use rustls::ClientConfig;
-use rustls::crypto::ring::default_provider;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use secrecy::SecretString;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream, duplex};
@@ -90,7 +89,7 @@ fn accepting_client(
     own: Option<(Vec<CertificateDer<'static>>, PrivateKeyDer<'static>)>,
     versions: &[&'static rustls::SupportedProtocolVersion],
 ) -> ClientConfig {
-    let builder = ClientConfig::builder_with_provider(Arc::new(default_provider()))
+    let builder = ClientConfig::builder_with_provider(Arc::new(crate::crypto::provider()))
         .with_protocol_versions(versions)
         .unwrap()
         .dangerous()

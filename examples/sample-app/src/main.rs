@@ -13,7 +13,6 @@ mod vault;
 use std::process::ExitCode;
 
 use anyhow::{Context as _, Result};
-use rustls::crypto::ring;
 use tokio::signal::unix::{SignalKind, signal};
 
 use crate::credentials::{CA_BUNDLE, Credentials};
@@ -24,7 +23,7 @@ use crate::vault::Vault;
 
 fn main() -> ExitCode {
     // Fails only if a provider is already installed, and ring is the only one here.
-    let _ = ring::default_provider().install_default();
+    let _ = vault::tls_provider().install_default();
     match block_on(run()) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {

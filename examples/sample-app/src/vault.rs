@@ -10,7 +10,6 @@ use reqwest::StatusCode;
 use reqwest::header::HeaderValue;
 use reqwest::redirect::Policy;
 use rustify::errors::ClientError as HttpError;
-use rustls::crypto::ring;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::{ClientConfig, RootCertStore};
@@ -183,10 +182,15 @@ fn tls(bundle: Option<&[u8]>) -> Result<ClientConfig> {
             ensure!(added > 0, "there is no usable certificate in the CA bundle");
         }
     }
-    let builder = ClientConfig::builder_with_provider(ring::default_provider().into())
+    let builder = ClientConfig::builder_with_provider(tls_provider().into())
         .with_safe_default_protocol_versions()
         .context("TLS cannot be set up")?;
     Ok(builder.with_root_certificates(roots).with_no_client_auth())
+}
+
+#[expect(deprecated, reason = "ring has no post-quantum algorithms, but it is our one provider: see deny.toml")]
+pub(crate) fn tls_provider() -> rustls::crypto::CryptoProvider {
+    rustls::crypto::ring::default_provider()
 }
 
 #[cfg(test)]

@@ -26,6 +26,7 @@ pub(crate) enum TrustError {
 /// The TLS provider of this program, without loading of private keys.
 ///
 /// Only this module calls `ring::default_provider`, so that the linker can remove RSA signing.
+#[expect(deprecated, reason = "ring has no post-quantum algorithms, but it is our one provider: see deny.toml")]
 pub(crate) fn provider() -> CryptoProvider {
     CryptoProvider { key_provider: &NoKeys, ..ring::default_provider() }
 }

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use rustls::crypto::ring::default_provider;
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::{ClientConfig, ServerConfig};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
@@ -18,7 +17,8 @@ const GET_PROOF: &str = "GET /proof HTTP/1.1\r\nconnection: close\r\n\r\n";
 
 /// Everything that the init container answers to `request`.
 async fn ask(address: &str, certificate: Option<CertifiedKey>, request: &str) -> String {
-    let builder = ClientConfig::builder_with_provider(default_provider().into()).with_safe_default_protocol_versions();
+    let builder = ClientConfig::builder_with_provider(crate::support::harness::tls_provider().into())
+        .with_safe_default_protocol_versions();
     let builder = builder.unwrap().dangerous().with_custom_certificate_verifier(Arc::new(NoVerification));
     let config = match certificate {
         Some(certificate) => builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(certificate))),
@@ -116,8 +116,8 @@ sandboxed_test!(a_call_shows_the_token_to_the_controller_only, async {
     let called = async |certificate: CertifiedKey| {
         let listener = TcpListener::bind("127.0.0.1:45680").await.unwrap();
         let init = Init::start(&[variable(&volume), ("CALL_AFTER", "1h")]);
-        let builder =
-            ServerConfig::builder_with_provider(default_provider().into()).with_safe_default_protocol_versions();
+        let builder = ServerConfig::builder_with_provider(crate::support::harness::tls_provider().into())
+            .with_safe_default_protocol_versions();
         let config =
             builder.unwrap().with_no_client_auth().with_cert_resolver(Arc::new(SingleCertAndKey::from(certificate)));
         let mut request = Vec::with_capacity(4096);

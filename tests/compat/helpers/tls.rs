@@ -18,7 +18,7 @@ pub(crate) const BOTH: Versions = rustls::DEFAULT_VERSIONS;
 pub(crate) const TLS12: Versions = &[&rustls::version::TLS12];
 
 pub(crate) async fn connect(to: SocketAddr, versions: Versions) -> Result<TlsStream<TcpStream>> {
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = Arc::new(testbed::tls_provider());
     let config = ClientConfig::builder_with_provider(provider).with_protocol_versions(versions)?;
     let config =
         config.dangerous().with_custom_certificate_verifier(Arc::new(AnyCertificate::default())).with_no_client_auth();
@@ -67,7 +67,7 @@ impl TlsProxy {
 }
 
 fn server(cert: CertificateDer<'static>, key: PrivateKeyDer<'static>, versions: Versions) -> Result<ServerConfig> {
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = Arc::new(testbed::tls_provider());
     let config = ServerConfig::builder_with_provider(provider).with_protocol_versions(versions)?;
     Ok(config.with_no_client_auth().with_single_cert(vec![cert], key)?)
 }

@@ -126,7 +126,10 @@ async fn serving_from(suite: &Suite, years: std::ops::Range<i32>) -> Result<(Fau
     leaf.not_after = date_time_ymd(years.end, 1, 1);
     let leaf = leaf.signed_by(&key, &ca)?.der().clone();
     let key = PrivateKeyDer::try_from(key.serialize_der()).map_err(anyhow::Error::msg)?;
-    let tls = rustls::ServerConfig::builder().with_no_client_auth().with_single_cert(vec![leaf], key)?;
+    let tls = rustls::ServerConfig::builder_with_provider(testbed::tls_provider().into())
+        .with_safe_default_protocol_versions()?
+        .with_no_client_auth()
+        .with_single_cert(vec![leaf], key)?;
     Ok((FaultProxy::start_tls(suite, ip, tls).await?, trusting(suite, &ca.pem())?))
 }
 

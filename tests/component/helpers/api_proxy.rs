@@ -45,7 +45,10 @@ impl ApiProxy {
         let plane = suite.bed.control_plane();
         let mut roots = rustls::RootCertStore::empty();
         roots.add(CertificateDer::from_pem_slice(plane.ca().as_bytes())?)?;
-        let tls = rustls::ClientConfig::builder().with_root_certificates(roots).with_no_client_auth();
+        let tls = rustls::ClientConfig::builder_with_provider(testbed::tls_provider().into())
+            .with_safe_default_protocol_versions()?
+            .with_root_certificates(roots)
+            .with_no_client_auth();
         let port = plane.url().rsplit(':').next().context("no port")?.parse()?;
         let listener = TcpListener::bind(SocketAddr::new(suite.address(), 6443)).await?;
         let address = listener.local_addr()?;

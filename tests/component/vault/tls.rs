@@ -92,7 +92,10 @@ async fn pki_mount(suite: &Suite) -> Result<(String, FaultProxy)> {
     let text = |key: &str| issued["data"][key].as_str().with_context(|| format!("no {key}")).map(str::as_bytes);
     let certificate = CertificateDer::from_pem_slice(text("certificate")?)?;
     let key = PrivateKeyDer::from_pem_slice(text("private_key")?)?;
-    let tls = rustls::ServerConfig::builder().with_no_client_auth().with_single_cert(vec![certificate], key)?;
+    let tls = rustls::ServerConfig::builder_with_provider(testbed::tls_provider().into())
+        .with_safe_default_protocol_versions()?
+        .with_no_client_auth()
+        .with_single_cert(vec![certificate], key)?;
     Ok((mount, FaultProxy::start_tls(suite, ip, tls).await?))
 }
 

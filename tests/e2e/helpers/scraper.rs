@@ -152,7 +152,7 @@ pub(crate) async fn scrape(ip: IpAddr, ca: &str, own: Option<&Pair>) -> Result<(
     for certificate in CertificateDer::pem_slice_iter(ca.as_bytes()) {
         roots.add(certificate?)?;
     }
-    let builder = ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
+    let builder = ClientConfig::builder_with_provider(Arc::new(testbed::tls_provider()))
         .with_safe_default_protocol_versions()?
         .with_root_certificates(roots);
     let config = match own {

@@ -7,7 +7,6 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, ensure};
 use rcgen::{CertificateParams, KeyPair, SanType};
 use rustls::ClientConfig;
-use rustls::crypto::ring::default_provider;
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use secrecy::SecretString;
 use support::certificates::new_ca;
@@ -57,7 +56,7 @@ impl UnauthorizedPeers {
                 (KeyPair::generate()?, CertificateParams::default(), self.valid.clone());
             params.subject_alt_names.push(name);
             let chain = vec![params.signed_by(&key, &ca)?.into()];
-            let certified = CertifiedKey::from_der(chain, key.into(), &default_provider())?;
+            let certified = CertifiedKey::from_der(chain, key.into(), &testbed::tls_provider())?;
             config.client_auth_cert_resolver = Arc::new(SingleCertAndKey::from(certified));
             self.others.push((shows, config));
         }
@@ -124,7 +123,7 @@ fn trusting_any(mut config: ClientConfig) -> ClientConfig {
 
 fn without_certificate(like: &ClientConfig) -> Result<ClientConfig> {
     let builder =
-        ClientConfig::builder_with_provider(Arc::new(default_provider())).with_safe_default_protocol_versions()?;
+        ClientConfig::builder_with_provider(Arc::new(testbed::tls_provider())).with_safe_default_protocol_versions()?;
     let mut config =
         builder.dangerous().with_custom_certificate_verifier(Arc::new(AnyCertificate::default())).with_no_client_auth();
     config.alpn_protocols.clone_from(&like.alpn_protocols);

@@ -9,9 +9,8 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
 use parking_lot::Mutex;
-use rcgen::{CertificateParams, KeyPair};
+use rcgen::CertificateParams;
 use rustls::ServerConfig;
-use rustls::crypto::ring;
 use rustls::pki_types::PrivateKeyDer;
 use rustls::server::danger::ClientCertVerifier;
 use rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
@@ -179,10 +178,10 @@ async fn serve(
 
 /// The TLS server of an init container. With `shows_token`, it offers the protocol in which a pod authenticates.
 pub fn acceptor(clients: Arc<dyn ClientCertVerifier>, shows_token: bool) -> Result<TlsAcceptor> {
-    let key = KeyPair::generate()?;
+    let key = testbed::new_key()?;
     let certificate = CertificateParams::new(vec!["init".to_owned()])?.self_signed(&key)?;
     let key = PrivateKeyDer::try_from(key.serialize_der()).map_err(anyhow::Error::msg)?;
-    let mut config = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()))
+    let mut config = ServerConfig::builder_with_provider(Arc::new(testbed::tls_provider()))
         .with_safe_default_protocol_versions()?
         .with_client_cert_verifier(clients)
         .with_single_cert(vec![certificate.der().clone()], key)?;

@@ -39,6 +39,7 @@ pub use control_plane::{ControlPlane, ControlPlaneOptions, Request};
 pub use disk::Disk;
 pub use known_secrets::KnownSecrets;
 pub use network::{Direction, PodNetwork};
+pub use pki::{new_key, tls_provider};
 pub use process::poll_until;
 pub use rustix::process::Signal;
 pub use sandbox::{ROOT, enter, find_running, host_pid, is_inside, join_command};

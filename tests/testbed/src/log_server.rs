@@ -28,7 +28,11 @@ pub async fn start(client: &Client, node: &str, ip: Ipv4Addr, logs: Logs) -> Res
     // By default, the API server does not verify a kubelet.
     let pair = rcgen::generate_simple_self_signed([node.to_owned()])?;
     let key = PrivateKeyDer::Pkcs8(pair.signing_key.serialize_der().into());
-    let config = rustls::ServerConfig::builder().with_no_client_auth().with_single_cert(vec![pair.cert.into()], key)?;
+    let builder = rustls::ServerConfig::builder_with_provider(crate::tls_provider().into());
+    let config = builder
+        .with_safe_default_protocol_versions()?
+        .with_no_client_auth()
+        .with_single_cert(vec![pair.cert.into()], key)?;
     let tls = TlsAcceptor::from(Arc::new(config));
     Ok(tokio::spawn(async move {
         while let Ok((stream, _)) = listener.accept().await {

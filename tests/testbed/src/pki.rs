@@ -22,7 +22,7 @@ impl Authority {
         parameters.distinguished_name.push(DnType::CommonName, name);
         parameters.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         parameters.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
-        let issuer = CertifiedIssuer::self_signed(parameters, KeyPair::generate()?)
+        let issuer = CertifiedIssuer::self_signed(parameters, new_key()?)
             .with_context(|| format!("cannot create the CA {name}"))?;
         Ok(Self(issuer))
     }
@@ -57,7 +57,7 @@ impl Authority {
         parameters.key_usages = vec![KeyUsagePurpose::DigitalSignature];
         parameters.extended_key_usages = vec![purpose];
         parameters.use_authority_key_identifier_extension = true;
-        let key = KeyPair::generate()?;
+        let key = new_key()?;
         let certificate = parameters.signed_by(&key, &self.0).context("cannot sign a certificate")?;
         Ok(Pair { certificate: certificate.pem(), key: key.serialize_pem() })
     }
@@ -65,6 +65,16 @@ impl Authority {
 
 /// A key pair as PEM: private and public key.
 pub(crate) fn signing_key() -> Result<(String, String)> {
-    let key = KeyPair::generate()?;
+    let key = new_key()?;
     Ok((key.serialize_pem(), key.public_key_pem()))
+}
+
+#[expect(deprecated, reason = "ring has no post-quantum algorithms, but it is our one provider: see deny.toml")]
+pub fn tls_provider() -> rustls::crypto::CryptoProvider {
+    rustls::crypto::ring::default_provider()
+}
+
+/// The default curve of rcgen differs between its versions. Tokens must be signed with ES256, and benchmarks must compare.
+pub fn new_key() -> Result<KeyPair> {
+    Ok(KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?)
 }

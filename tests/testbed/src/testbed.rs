@@ -132,7 +132,7 @@ impl Builder {
             return Err(self.errors.remove(0));
         }
         // Fails if the program has already chosen a provider.
-        let _ = rustls::crypto::ring::default_provider().install_default();
+        let _ = crate::tls_provider().install_default();
         let servers = sandbox::servers()?;
         let (number, directory) = sandbox::claim_directory()?;
         let ip = network::server_ip(number);

@@ -49,7 +49,7 @@ fn server(versions: &[&'static SupportedProtocolVersion], clients: Option<Certif
     let key = rcgen::KeyPair::generate().unwrap();
     let certificate = rcgen::CertificateParams::new(vec!["127.0.0.1".into()]).unwrap().self_signed(&key).unwrap();
     let key = PrivateKeyDer::try_from(key.serialize_der()).unwrap();
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = Arc::new(::tls::crypto::provider());
     let verifier = clients.map_or_else(WebPkiClientVerifier::no_client_auth, |ca| {
         let mut roots = rustls::RootCertStore::empty();
         roots.add(ca).unwrap();

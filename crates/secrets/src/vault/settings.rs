@@ -113,7 +113,7 @@ impl Settings<'_> {
             }
             return Ok(builder.tls_danger_accept_invalid_certs(skips).build()?);
         }
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = Arc::new(crate::request::tls_provider());
         let verifier = match cas {
             [] => Verifier::with_public_roots(Arc::clone(&provider))?,
             pem => Verifier::with_roots(certificates(pem)?, Arc::clone(&provider))?,

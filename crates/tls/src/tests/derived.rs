@@ -102,7 +102,7 @@ fn derived_certificates_ignore_the_clock() {
     let ca = DerivedCa::new(&secret(TOKEN), &scope()).unwrap();
     let mut roots = RootCertStore::empty();
     roots.add(ca.certificate().unwrap()).unwrap();
-    let provider = Arc::new(default_provider());
+    let provider = Arc::new(crate::crypto::provider());
     let verifier =
         crate::verify::PeerVerifier::new(scope(), crate::verify::Naming::UriOrService, roots, &provider).unwrap();
     let chain = [ca.issue(&scope()).unwrap().certificate];

@@ -138,7 +138,7 @@ async fn certificate_of_another_service_is_rejected() {
 /// Connects to a server that accepts any client, with the certificate in `paths`.
 async fn connect_to_accepting_server(client: &ClusterIdentity, paths: &PeerFiles) -> (Outcome, Outcome) {
     let read = peer_files::read(paths).unwrap();
-    let mut config = rustls::ServerConfig::builder_with_provider(Arc::new(default_provider()))
+    let mut config = rustls::ServerConfig::builder_with_provider(Arc::new(crate::crypto::provider()))
         .with_protocol_versions(&[&TLS13])
         .unwrap()
         .with_no_client_auth()

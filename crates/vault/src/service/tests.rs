@@ -305,7 +305,7 @@ async fn ca_of_a_pki_mount_is_fetched_and_pinned() {
     let params = rcgen::CertificateParams::new(vec!["127.0.0.1".into()]).unwrap();
     let certificate = params.self_signed(&key).unwrap();
     let chain = vec![certificate.der().clone()];
-    let config = rustls::ServerConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
+    let config = rustls::ServerConfig::builder_with_provider(Arc::new(tls::crypto::provider()))
         .with_safe_default_protocol_versions()
         .unwrap()
         .with_no_client_auth()

@@ -70,6 +70,7 @@ impl<'a> Identity<'a> {
     }
 
     /// rustls cannot check some valid keys, such as those of P-521. They pass.
+    #[expect(deprecated, reason = "ring has no post-quantum algorithms, but it is our one provider: see deny.toml")]
     fn has_other_key(&self) -> bool {
         let provider = rustls::crypto::ring::default_provider();
         let checked = CertifiedKey::from_der(vec![self.chain.leaf.der.clone()], self.key.clone_key(), &provider);

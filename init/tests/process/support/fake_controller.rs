@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use rustls::ServerConfig;
-use rustls::crypto::ring::default_provider;
 use rustls::sign::SingleCertAndKey;
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
@@ -24,8 +23,8 @@ impl FakeController {
     pub(crate) async fn start() -> Self {
         std::fs::write("/etc/hosts", "127.0.0.3 kv.system.svc\n").unwrap();
         let ca = Ca::new();
-        let builder =
-            ServerConfig::builder_with_provider(default_provider().into()).with_safe_default_protocol_versions();
+        let builder = ServerConfig::builder_with_provider(crate::support::harness::tls_provider().into())
+            .with_safe_default_protocol_versions();
         let certificate = Arc::new(SingleCertAndKey::from(ca.issue(Some(URI))));
         let config = builder.unwrap().with_no_client_auth().with_cert_resolver(certificate);
         let listener = TcpListener::bind("127.0.0.3:45680").await.unwrap();

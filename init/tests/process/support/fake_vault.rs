@@ -305,7 +305,7 @@ fn tls() -> (TlsAcceptor, String) {
     let names = vec!["127.0.0.1".to_owned(), "vault.test".to_owned()];
     let certificate = rcgen::CertificateParams::new(names).unwrap().signed_by(&key, &issuer).unwrap();
     let key = PrivateKeyDer::from(PrivatePkcs8KeyDer::from(key.serialize_der()));
-    let config = ServerConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
+    let config = ServerConfig::builder_with_provider(Arc::new(crate::support::harness::tls_provider()))
         .with_safe_default_protocol_versions()
         .unwrap()
         .with_no_client_auth()

@@ -104,7 +104,7 @@ impl Cluster {
     /// `Place::Kind`, any cluster that `kind/up` did not make is refused.
     pub async fn attach(place: Place) -> Result<Self> {
         // It fails if there is a provider already.
-        let _ = rustls::crypto::ring::default_provider().install_default();
+        let _ = testbed::tls_provider().install_default();
         let nodes = if place == Place::Kind { Some(Nodes::of_ours()?) } else { None };
         let variable = |name: &str| std::env::var(name).with_context(|| format!("{name} is not set"));
         let address = variable("VAULT_ADDR")?;
