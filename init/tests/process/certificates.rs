@@ -4,6 +4,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::sync::LazyLock;
 
+use rcgen::{CertificateParams, DnType, Issuer, KeyPair};
 use serde_json::json;
 
 use crate::support::fake_vault::{Answer, FakeVault, denied, errors};
@@ -109,4 +110,32 @@ sandboxed_test!(wrong_reference_to_a_certificate_names_the_right_one, async {
         let volumes = SecretVolumes::new();
         volumes.assert_failed(&volumes.deliver(&vault, line).await, 10, words);
     }
+});
+
+/// Describes a certificate that is valid until the start of this year.
+fn until(year: i32, name: &str) -> CertificateParams {
+    let mut params = CertificateParams::default();
+    params.distinguished_name.push(DnType::CommonName, name);
+    params.not_after = rcgen::date_time_ymd(year, 1, 1);
+    params
+}
+
+sandboxed_test!(keystore_and_ca_file_skip_an_expired_issuer, async {
+    let [root_key, ca_key, key] = [(); 3].map(|()| KeyPair::generate().unwrap());
+    let root = Issuer::new(until(4000, "root"), root_key);
+    let [expired, renewed] = [2020, 4000].map(|year| until(year, "ca").signed_by(&ca_key, &root).unwrap());
+    let leaf = until(3000, "web").signed_by(&key, &Issuer::new(until(4000, "ca"), ca_key)).unwrap();
+
+    let chain = [expired.pem(), renewed.pem()];
+    let body = json!({"data": {"certificate": leaf.pem(), "private_key": key.serialize_pem(), "ca_chain": chain}});
+    let secret = move || Answer::Json(200, body.to_string());
+    let vault = FakeVault::start(move |path, _| if path == "old/a" { secret() } else { engines(path) }).await;
+
+    let volumes = SecretVolumes::new();
+    volumes.deliver(&vault, "tls/=old/a format=tls\na.p12=old/a format=pkcs12").await;
+
+    let store = std::fs::read(volumes.path("a.p12")).unwrap();
+    let store = p12_keystore::Pkcs12Archive::from_pkcs12(&store, "changeit").unwrap();
+    assert!(store.certs[1].cert.as_der() == &renewed.der()[..], "the keystore has the expired issuer");
+    assert_eq!(volumes.file("tls/ca.crt"), renewed.pem());
 });

@@ -4,6 +4,7 @@ use std::collections::HashSet;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use jiff::Timestamp;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
 use x509_parser::extensions::ParsedExtension;
@@ -25,6 +26,9 @@ pub(super) struct Certificate {
     issuer: Vec<u8>,
     key_id: Option<Vec<u8>>,
     issuer_key_id: Option<Vec<u8>>,
+    /// Both are Unix times, and the certificate is valid in both seconds.
+    not_before: i64,
+    not_after: i64,
 }
 
 impl Certificate {
@@ -67,6 +71,8 @@ impl Certificate {
             issuer: parsed.issuer().as_raw().to_vec(),
             key_id,
             issuer_key_id,
+            not_before: parsed.validity().not_before.timestamp(),
+            not_after: parsed.validity().not_after.timestamp(),
             der,
         })
     }
@@ -80,19 +86,37 @@ impl Certificate {
     fn is_root(&self) -> bool {
         self.is_issued_by(self)
     }
+
+    fn is_valid_at(&self, now: Timestamp) -> bool {
+        (self.not_before..=self.not_after).contains(&now.as_second())
+    }
+
+    /// Whether the same CA has signed the same name and key again, for longer.
+    fn is_renewal_of(&self, other: &Self) -> bool {
+        self.subject == other.subject
+            && self.public_key == other.public_key
+            && self.key_id == other.key_id
+            && self.issuer == other.issuer
+            && self.issuer_key_id == other.issuer_key_id
+            && self.not_after > other.not_after
+    }
 }
 
 pub(super) struct Chain {
     pub(super) leaf: Certificate,
     /// They are in Vault's order. With a cross-signed CA, they form several paths.
     issuers: Vec<Certificate>,
+    /// The time at which the issuers of a path must be valid.
+    now: Timestamp,
 }
 
 impl Chain {
-    pub(super) fn new(certificates: Vec<Certificate>) -> Result<Self, CertificateError> {
+    pub(super) fn new(certificates: Vec<Certificate>, now: Timestamp) -> Result<Self, CertificateError> {
         let mut seen = HashSet::new();
         let mut distinct = certificates.into_iter().filter(|certificate| seen.insert(certificate.der.clone()));
-        Ok(Self { leaf: distinct.next().ok_or(CertificateError::NoCertificate)?, issuers: distinct.collect() })
+        let leaf = distinct.next().ok_or(CertificateError::NoCertificate)?;
+
+        Ok(Self { leaf, issuers: distinct.collect(), now })
     }
 
     /// A server sends these, so that a client finds a path to whichever root it trusts.
@@ -108,16 +132,73 @@ impl Chain {
 
     /// Java accepts a chain only if each certificate is followed by its issuer.
     pub(super) fn one_path(&self) -> Vec<&Certificate> {
-        let mut unused: Vec<&Certificate> = self.issuers.iter().collect();
+        let mut path = self.first_path(self.issuers.iter().collect());
+        if !path[1..].iter().all(|issuer| issuer.is_valid_at(self.now)) {
+            path = self.valid_path().unwrap_or_else(|| self.best_invalid_path());
+        }
+
+        // The keystore of an issued certificate is written once, so its issuers must last as long.
+        for issuer in &mut path[1..] {
+            if issuer.not_after < self.leaf.not_after {
+                *issuer = self.latest_renewal(issuer);
+            }
+        }
+
+        path
+    }
+
+    /// Takes the first issuer that fits at each step.
+    fn first_path<'a>(&'a self, mut unused: Vec<&'a Certificate>) -> Vec<&'a Certificate> {
         let mut last = &self.leaf;
         let mut path = vec![last];
+
         while !last.is_root()
             && let Some(index) = unused.iter().position(|issuer| last.is_issued_by(issuer))
         {
             last = unused.remove(index);
             path.push(last);
         }
+
         path
+    }
+
+    /// Returns the first path in Vault's order that has only valid issuers. It tries each issuer once.
+    fn valid_path(&self) -> Option<Vec<&Certificate>> {
+        let mut untried: Vec<_> = self.issuers.iter().filter(|issuer| issuer.is_valid_at(self.now)).collect();
+        let mut path = vec![&self.leaf];
+
+        while let Some(last) = path.last() {
+            // Vault may lack the root, and then the path ends with the highest intermediate.
+            if last.is_root() || !self.issuers.iter().any(|issuer| last.is_issued_by(issuer)) {
+                return Some(path);
+            }
+
+            match untried.iter().position(|issuer| last.is_issued_by(issuer)) {
+                Some(index) => path.push(untried.remove(index)),
+                None => _ = path.pop(),
+            }
+        }
+
+        None
+    }
+
+    /// Prefers a valid issuer at each step, because a peer may trust one below those that have expired.
+    fn best_invalid_path(&self) -> Vec<&Certificate> {
+        let (valid, invalid): (Vec<_>, Vec<_>) = self.issuers.iter().partition(|issuer| issuer.is_valid_at(self.now));
+
+        self.first_path([valid, invalid].concat())
+    }
+
+    fn latest_renewal<'a>(&'a self, issuer: &'a Certificate) -> &'a Certificate {
+        let mut latest = issuer;
+
+        for other in &self.issuers {
+            if other.is_valid_at(self.now) && other.is_renewal_of(latest) {
+                latest = other;
+            }
+        }
+
+        latest
     }
 }
 

@@ -5,6 +5,7 @@ pub(super) mod pkcs12;
 #[cfg(test)]
 mod tests;
 
+use jiff::Timestamp;
 use references::certificate::{CERTIFICATE, PRIVATE_KEY};
 use rustls::InconsistentKeys;
 use rustls::pki_types::PrivateKeyDer;
@@ -53,7 +54,7 @@ pub(crate) struct Identity<'a> {
 }
 
 impl<'a> Identity<'a> {
-    pub(super) fn of(values: &'a Values) -> Result<Self, CertificateError> {
+    pub(super) fn of(values: &'a Values, now: Timestamp) -> Result<Self, CertificateError> {
         let needed = |name| values.keys.get(name).ok_or(CertificateError::MissingKey(name));
         let mut certificates = Certificate::parse_all(needed(CERTIFICATE)?.as_bytes())?;
         let key_pem = needed(PRIVATE_KEY)?;
@@ -65,7 +66,7 @@ impl<'a> Identity<'a> {
         }
         let key = PrivateKeyDer::from_pem_slice(chain::normalized(key_pem).as_bytes());
         let key = Zeroizing::new(key.map_err(|_| CertificateError::InvalidKey)?);
-        let identity = Self { chain: Chain::new(certificates)?, key, key_pem };
+        let identity = Self { chain: Chain::new(certificates, now)?, key, key_pem };
         if identity.has_other_key() { Err(CertificateError::OtherKey) } else { Ok(identity) }
     }
 

@@ -1,8 +1,13 @@
+use std::ops::Range;
+
 use p12_keystore::Pkcs12Archive;
 use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair};
 use serde_json::{Value, json};
 
 use super::*;
+
+/// The start of the year 2030.
+const NOW: Timestamp = Timestamp::constant(1_893_456_000, 0);
 
 struct Party {
     params: CertificateParams,
@@ -20,6 +25,14 @@ impl Party {
 
     fn signed_by(&self, issuer: &Self) -> String {
         self.params.signed_by(&self.key, &Issuer::from_params(&issuer.params, &issuer.key)).unwrap().pem()
+    }
+
+    fn signed_for(&self, issuer: &Self, years: Range<i32>) -> String {
+        let mut params = self.params.clone();
+        params.not_before = rcgen::date_time_ymd(years.start, 1, 1);
+        params.not_after = rcgen::date_time_ymd(years.end, 1, 1);
+
+        params.signed_by(&self.key, &Issuer::from_params(&issuer.params, &issuer.key)).unwrap().pem()
     }
 }
 
@@ -49,10 +62,61 @@ fn cross_signed_ca_gives_both_paths_to_pem_and_one_to_java() {
     let chain = [&by_old, &by_new, &new_root, &old_root];
     let values =
         values(&json!({"certificate": leaf, "private_key": key.trim(), "ca_chain": chain, "issuing_ca": by_old}));
-    let identity = Identity::of(&values).unwrap();
+    let identity = Identity::of(&values, NOW).unwrap();
     assert_eq!(texts(&identity), [format!("{leaf}{by_old}{by_new}"), key, format!("{new_root}{old_root}")]);
     let store = pkcs12::keystore(&identity).unwrap();
     assert_eq!(pkcs12::certificates_in(&store), der(&[&leaf, &by_old, &old_root]));
+}
+
+/// Checks which issuers the keystore takes from Vault's `chain`, for a certificate of `ca` that lasts until 2032.
+#[track_caller]
+fn assert_path(ca: &Party, chain: &[&str], expected: &[&str]) {
+    let web = Party::new("web");
+    let leaf = web.signed_for(ca, 2029..2032);
+    let values = values(&json!({"certificate": leaf, "private_key": web.key.serialize_pem(), "ca_chain": chain}));
+
+    let store = pkcs12::keystore(&Identity::of(&values, NOW).unwrap()).unwrap();
+    assert!(pkcs12::certificates_in(&store) == der(&[&[leaf.as_str()], expected].concat()), "it has another path");
+}
+
+#[test]
+fn keystore_takes_the_renewed_intermediate() {
+    let [root, ca] = ["root", "intermediate"].map(Party::new);
+    let top = root.signed_by(&root);
+    let renewed = ca.signed_for(&root, 2029..2040);
+
+    // It has expired, is not valid yet, or expires before the certificate.
+    for years in [2020..2025, 2035..2050, 2020..2031] {
+        let other = ca.signed_for(&root, years);
+        assert_path(&ca, &[&other, &renewed, &top], &[&renewed, &top]);
+        assert_path(&ca, &[&other, &renewed], &[&renewed]);
+    }
+}
+
+#[test]
+fn keystore_keeps_a_first_path_that_is_valid() {
+    let [old, new, ca] = ["old", "new", "intermediate"].map(Party::new);
+    let [old_root, new_root] = [old.signed_by(&old), new.signed_by(&new)];
+
+    let [first, longer] = [2020..2033, 2029..2040].map(|years| ca.signed_for(&old, years));
+    assert_path(&ca, &[&first, &longer, &old_root], &[&first, &old_root]);
+
+    // A peer may not trust the new root yet.
+    let [by_old, by_new] = [ca.signed_for(&old, 2020..2031), ca.signed_by(&new)];
+    assert_path(&ca, &[&by_old, &by_new, &old_root, &new_root], &[&by_old, &old_root]);
+}
+
+#[test]
+fn keystore_leaves_a_path_that_has_expired_higher_up() {
+    let [old, new, ca] = ["old", "new", "intermediate"].map(Party::new);
+    let [by_old, by_new, new_root] = [ca.signed_by(&old), ca.signed_by(&new), new.signed_by(&new)];
+    let old_root = old.signed_for(&old, 2020..2025);
+    assert_path(&ca, &[&by_old, &old_root, &by_new, &new_root], &[&by_new, &new_root]);
+
+    // Without a valid path, the pod still gets a keystore.
+    let expired = ca.signed_for(&old, 2020..2025);
+    assert_path(&ca, &[&expired, &by_old, &old_root], &[&by_old, &old_root]);
+    assert_path(&ca, &[&expired, &old_root], &[&expired, &old_root]);
 }
 
 #[test]
@@ -62,12 +126,12 @@ fn chain_without_a_root_keeps_its_intermediate() {
     let issuer = ca.signed_by(&root);
     let key = web.key.serialize_pem();
     let bundle = values(&json!({"certificate": format!("{key}{leaf}{issuer}"), "private_key": key}));
-    let identity = Identity::of(&bundle).unwrap();
+    let identity = Identity::of(&bundle, NOW).unwrap();
     assert_eq!(pkcs12::certificates_in(&pkcs12::keystore(&identity).unwrap()), der(&[&leaf, &issuer]));
     assert_eq!(texts(&identity), [format!("{leaf}{issuer}"), key.clone(), issuer]);
 
     let alone = values(&json!({"certificate": leaf, "private_key": key, "ca_chain": null}));
-    assert_eq!(texts(&Identity::of(&alone).unwrap()), [leaf, key]);
+    assert_eq!(texts(&Identity::of(&alone, NOW).unwrap()), [leaf, key]);
 }
 
 #[test]
@@ -80,7 +144,7 @@ fn secret_must_be_a_certificate_with_its_key() {
         (json!({"certificate": root(), "private_key": "a"}), CertificateError::InvalidKey),
         (json!({"certificate": root(), "private_key": key}), CertificateError::OtherKey),
     ] {
-        assert_eq!(Identity::of(&values(&secret)).err(), Some(error));
+        assert_eq!(Identity::of(&values(&secret), NOW).err(), Some(error));
     }
 }
 

@@ -4,6 +4,7 @@ use references::encoding::properties;
 use references::line::Format;
 use zeroize::Zeroizing;
 
+use crate::clock;
 use crate::secrets::certificates::{CertificateError, Identity, pkcs12};
 use crate::secrets::read_vault::values::{COUNTDOWN, Values};
 
@@ -36,8 +37,8 @@ pub(super) fn write(format: Format, values: &Values) -> Result<Files, FormatErro
             .map(|(key, value)| Ok(format!("export {}", assignment(key, value)?)))
             .collect::<Result<_, FormatError>>()?,
         Format::Properties => pairs.map(|(key, value)| properties(key) + "=" + &properties(value) + "\n").collect(),
-        Format::Tls => return Ok(Identity::of(values)?.tls_files()),
-        Format::Pkcs12 => return Ok(vec![("", pkcs12::keystore(&Identity::of(values)?)?)]),
+        Format::Tls => return Ok(Identity::of(values, clock::now())?.tls_files()),
+        Format::Pkcs12 => return Ok(vec![("", pkcs12::keystore(&Identity::of(values, clock::now())?)?)]),
     };
     Ok(vec![("", text.into_bytes().into())])
 }
