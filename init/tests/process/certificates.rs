@@ -139,3 +139,15 @@ sandboxed_test!(keystore_and_ca_file_skip_an_expired_issuer, async {
     assert!(store.certs[1].cert.as_der() == &renewed.der()[..], "the keystore has the expired issuer");
     assert_eq!(volumes.file("tls/ca.crt"), renewed.pem());
 });
+
+sandboxed_test!(block_in_a_format_of_openssl_is_named, async {
+    for label in ["TRUSTED CERTIFICATE", "X509 CERTIFICATE"] {
+        let roots = PAIRS[0].0.clone() + &PAIRS[1].0.replace("CERTIFICATE", label);
+        let secret = move || Answer::Json(200, json!({"data": {"roots": roots}}).to_string());
+        let vault = FakeVault::start(move |path, _| if path == "old/a" { secret() } else { engines(path) }).await;
+
+        let volumes = SecretVolumes::new();
+        let end = volumes.deliver(&vault, "a.p12=old/a#roots encode=pkcs12").await;
+        volumes.assert_failed(&end, 10, &format!("the value has a block BEGIN {label}"));
+    }
+});

@@ -18,6 +18,9 @@ pub(super) const CERTIFICATES_MAX: usize = 1_000;
 /// A line of PEM has 64 characters.
 const LINE_BYTES: usize = 48;
 
+/// OpenSSL reads these blocks too. The first may forbid uses of its certificate, which our files could not express.
+const OTHER_LABELS: [&str; 2] = ["TRUSTED CERTIFICATE", "X509 CERTIFICATE"];
+
 pub(super) struct Certificate {
     pub(super) der: CertificateDer<'static>,
     /// This is the SubjectPublicKeyInfo.
@@ -47,7 +50,8 @@ impl Certificate {
         }
         // The parser skips a block with a damaged first line, and a truststore would then lack a root without a word.
         if text.matches("CERTIFICATE-----").count() > 2 * all.len() {
-            return Err(CertificateError::Damaged);
+            let label = OTHER_LABELS.into_iter().find(|label| text.contains(&format!("-----BEGIN {label}-----")));
+            return Err(label.map_or(CertificateError::Damaged, CertificateError::OtherLabel));
         }
         if all.is_empty() { Err(CertificateError::NoCertificate) } else { Ok(all) }
     }

@@ -36,6 +36,11 @@ pub(crate) enum CertificateError {
     NoCertificate,
     #[error("a certificate in the value is damaged. Check each with `openssl x509`, and store them again")]
     Damaged,
+    #[error(
+        "the value has a block BEGIN {0}, which is a format of OpenSSL. Convert each such block to BEGIN CERTIFICATE \
+         with `openssl x509 -in FILE`, and store them again"
+    )]
+    OtherLabel(&'static str),
     #[error("the value has more than {CERTIFICATES_MAX} certificates. Use fewer")]
     TooMany,
     #[error("private_key is not an unencrypted key in PEM. Convert it with `openssl pkey`, and store it again")]
