@@ -117,6 +117,7 @@ pub struct Report {
     rolled_back: bool,
     null_value: bool,
     kept_escape: bool,
+    certificate_expired: bool,
 }
 
 impl Report {
@@ -138,6 +139,7 @@ impl Report {
             Warning::NotEncoded => self.not_encoded,
             Warning::NullValue => self.null_value,
             Warning::KeptEscape => self.kept_escape,
+            Warning::CertificateExpired => self.certificate_expired,
             _ => false,
         }
     }
@@ -148,6 +150,7 @@ impl Report {
             Warning::NotEncoded => self.not_encoded = true,
             Warning::NullValue => self.null_value = true,
             Warning::KeptEscape => self.kept_escape = true,
+            Warning::CertificateExpired => self.certificate_expired = true,
             _ => {}
         }
     }
@@ -166,6 +169,7 @@ impl Report {
             self.rolled_back.then(|| "rolled-back".to_owned()),
             self.null_value.then(|| "null-value".to_owned()),
             self.kept_escape.then(|| "kept-escape".to_owned()),
+            self.certificate_expired.then(|| "certificate-expired".to_owned()),
         ];
         parts.into_iter().flatten().collect::<Vec<_>>().join("&")
     }
@@ -183,6 +187,7 @@ impl Report {
                 ("rolled-back", "") => report.rolled_back = true,
                 ("null-value", "") => report.null_value = true,
                 ("kept-escape", "") => report.kept_escape = true,
+                ("certificate-expired", "") => report.certificate_expired = true,
                 ("failure", code) => report.failure = Some(Failure::ALL.into_iter().find(|one| one.code() == code)?),
                 ("expires-in", seconds) => report.expires_in = Some(seconds.parse().ok()?),
                 ("replaced-expires-in", seconds) => report.replaced_expires_in = Some(seconds.parse().ok()?),
@@ -212,7 +217,7 @@ mod tests {
     #[test]
     fn report_is_parsed_from_its_query() {
         let full = "outdated&failure=no-token&expires-in=0&replaced-expires-in=4294967295&recovered&edit-refused&not-encoded\
-             &rolled-back&null-value&kept-escape";
+             &rolled-back&null-value&kept-escape&certificate-expired";
         assert_eq!(Report::parse(full).unwrap().query(), full);
         for failure in Failure::ALL {
             let report = Report { failure: Some(failure), ..Report::default() };

@@ -24,6 +24,8 @@ pub enum Warning {
     KeyMismatch,
     /// Argo Workflows has copied a step with a reference into a variable, which it writes to the node's disk.
     InArgoTemplate,
+    /// A stored certificate has expired. Version 0.7.0 ignores this warning.
+    CertificateExpired,
 }
 
 impl Warning {
@@ -39,6 +41,7 @@ impl Warning {
         Self::KeptEscape,
         Self::KeyMismatch,
         Self::InArgoTemplate,
+        Self::CertificateExpired,
     ];
 
     /// Part of the protocol: never changes.
@@ -54,6 +57,7 @@ impl Warning {
             Self::KeptEscape => "kept-escape=",
             Self::KeyMismatch => "key-mismatch=",
             Self::InArgoTemplate => "in-argo-template=",
+            Self::CertificateExpired => "certificate-expired=",
         }
     }
 
@@ -110,6 +114,10 @@ impl Warning {
             Self::InArgoTemplate => format!(
                 "A secret is in {place}, which Argo Workflows writes to the node's disk. Add the annotation \
                  pod.boostport.com/vault-literal-env: \"true\", and name the secret in vault-secret-env."
+            ),
+            Self::CertificateExpired => format!(
+                "The certificate in {place} has expired, so a peer that verifies it refuses the connection. Write a \
+                 new one to Vault, or let the PKI engine issue it."
             ),
         }
     }

@@ -115,6 +115,7 @@ impl Announcement {
             Self::FromPod(Warning::NotEncoded | Warning::KeptEscape, _) => "SecretNotEncoded",
             Self::FromPod(Warning::NullValue, _) => "SecretIsNull",
             Self::FromPod(Warning::KeyMismatch, _) => "CertificateKeyMismatch",
+            Self::FromPod(Warning::CertificateExpired, _) => "CertificateExpired",
             Self::FromPod(Warning::InArgoTemplate, _) => "SecretInArgoTemplate",
             Self::FromPod(Warning::NoTokenFile, _) => "TokenFileNotWritten",
             Self::FromPod(Warning::PathConflict, _) => "SecretsPathConflict",

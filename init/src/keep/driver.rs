@@ -164,7 +164,7 @@ impl Driver {
                 }
                 Some(ended) = self.requests.join_next() => return ended.map_err(|_| ExitError::panicked())?,
                 Some(ended) = async { self.secrets.as_mut()?.next_event().await } => {
-                    let Finished { event, observation, is_rolled_back, null_references } =
+                    let Finished { event, observation, is_rolled_back, null_references, expired_certificates } =
                         ended.map_err(|_| ExitError::panicked())?;
                     for reference in null_references {
                         self.warnings.add(Warning::NullValue, &reference, self.last_step);
@@ -174,6 +174,7 @@ impl Driver {
                     }
                     if let SecretEvent::Read(source, Outcome::Delivered(_)) = event {
                         self.container_starts.on_written(source);
+                        self.warnings.check_certificates(source, expired_certificates, self.last_step);
                     }
                     if let SecretEvent::Read(..) = event {
                         self.on_read(observation);

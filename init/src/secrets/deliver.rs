@@ -20,7 +20,7 @@ use super::read_vault::reader::{Fetched, Reader};
 use super::read_vault::{Mount, ReadError};
 use super::revoke::revoke;
 use super::write_files::{Volumes, entry_errors};
-use super::wrong_values::{key_mismatch, null_references};
+use super::wrong_values::{expired_certificates, key_mismatch, null_references};
 use crate::clock::{Clocks, FOREVER};
 use crate::context::Context;
 use crate::exit::{self, Cause, ExitError};
@@ -251,6 +251,12 @@ fn log_warnings(volumes: &Volumes, answers: &[Fetched]) -> Vec<String> {
     let nulls = answers.iter().flat_map(|answer| null_references(&volumes.plan, answer.source, &answer.values));
     all.extend(nulls.map(|reference| (Warning::NullValue, reference)));
     all.extend(key_mismatch(&volumes.plan).map(|difference| (Warning::KeyMismatch, difference)));
+
+    for answer in answers {
+        let expired = expired_certificates(&volumes.plan, answer.source, &answer.values, clock::now());
+        all.extend(expired.into_iter().map(|reference| (Warning::CertificateExpired, reference)));
+    }
+
     for (warning, place) in &all {
         log::warning(&warning.text(place));
     }

@@ -2,12 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use references::certificate::Issued;
+use jiff::Timestamp;
+use references::certificate::{CERTIFICATE, Issued};
 use references::encode;
 use references::encoding::{Encoding, is_fragile};
 use references::line::{Format, Target};
 use wire::warning::Warning;
 
+use super::certificates::has_expired;
 use super::plan::template::Template;
 use super::plan::{Entry, Plan};
 use super::read_vault::values::Values;
@@ -22,6 +24,26 @@ pub(crate) fn null_references(plan: &Plan, source: usize, values: &Values) -> BT
             None => keys.extend(&values.null_keys),
         }
     }
+    keys.into_iter().map(|key| format!("{}#{}", plan.sources[source], encode(key))).collect()
+}
+
+/// Returns `PATH#KEY` for each key of this source that gives the application an expired certificate.
+pub(crate) fn expired_certificates(plan: &Plan, source: usize, values: &Values, now: Timestamp) -> BTreeSet<String> {
+    // Vault has just issued this one, and `keep` replaces it in time.
+    if values.status_path.is_some() {
+        return BTreeSet::new();
+    }
+
+    let mut keys = BTreeSet::new();
+    for entry in plan.entries.iter().filter(|entry| entry.source == source) {
+        match &entry.key {
+            Some(key) => _ = keys.insert(key.as_str()),
+            None if entry.options.takes_certificate() => _ = keys.insert(CERTIFICATE),
+            None => keys.extend(values.keys.keys().map(String::as_str)),
+        }
+    }
+
+    keys.retain(|key| values.get(key).is_some_and(|value| has_expired(&value, now)));
     keys.into_iter().map(|key| format!("{}#{}", plan.sources[source], encode(key))).collect()
 }
 

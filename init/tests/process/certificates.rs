@@ -9,7 +9,7 @@ use serde_json::json;
 
 use crate::support::fake_vault::{Answer, FakeVault, denied, errors};
 use crate::support::harness::sandboxed_test;
-use crate::support::rig::{OFTEN, Rig, answer};
+use crate::support::rig::{ACCEPTED, OFTEN, Rig, answer};
 use crate::support::secrets::{SecretVolumes, engines};
 
 const ISSUE: &str = "pki/issue/app";
@@ -150,4 +150,45 @@ sandboxed_test!(block_in_a_format_of_openssl_is_named, async {
         let end = volumes.deliver(&vault, "a.p12=old/a#roots encode=pkcs12").await;
         volumes.assert_failed(&end, 10, &format!("the value has a block BEGIN {label}"));
     }
+});
+
+/// The KV secret `old/a` has a certificate that is valid until the start of this year.
+fn stored(path: &str, n: usize, year: usize) -> Answer {
+    if path != "old/a" {
+        return answer(path, n, year);
+    }
+
+    let key = KeyPair::generate().unwrap();
+    let certificate = until(year.try_into().unwrap(), "web").self_signed(&key).unwrap();
+    let data = json!({"certificate": certificate.pem(), "private_key": key.serialize_pem(), "other": "CANARY"});
+    Answer::Json(200, json!({"data": data}).to_string())
+}
+
+sandboxed_test!(expired_certificate_from_kv_gets_a_warning, async {
+    let rig = Rig::with(stored).await;
+
+    for (year, line, is_warned) in [
+        (2020, "a/=old/a format=tls", true),
+        (2020, "a=old/a format=pkcs12", true),
+        (2020, "a=old/a#certificate", true),
+        (2020, "a=old/a#certificate encode=pkcs12", true),
+        (2020, "a/=old/a", true),
+        (2020, "a=old/a#other", false),
+        (4000, "a/=old/a format=tls", false),
+    ] {
+        rig.set(year);
+        let end = rig.pod.init(&SecretVolumes::new().variables(&[("SECRET_FILES", line)])).end().await;
+
+        assert_eq!(end.code, Some(0), "{}", end.log);
+        assert_eq!(end.message == "certificate-expired=old/a#certificate", is_warned, "{line}: {}", end.message);
+    }
+});
+
+sandboxed_test!(keep_warns_once_of_an_expired_certificate, async {
+    let rig = Rig::with(|path, n, _| stored(path, n, if n == 0 { 4000 } else { 2020 })).await;
+    let keep = rig.start(&[("SECRET_FILES", "a/=old/a format=tls"), OFTEN]).await;
+    assert_eq!(rig.controller.report(ACCEPTED).await, "certificate-expired");
+
+    rig.vault.wait_until(|| rig.reads("old/a") > 3).await;
+    assert_eq!(keep.stop().await.log.matches("old/a#certificate has expired").count(), 1);
 });

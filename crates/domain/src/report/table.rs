@@ -335,7 +335,8 @@ impl Entry {
             |warning: &Warning| self.report.has_warning(*warning) && !self.announced.warnings.contains(warning);
         if let Some(warning) = Warning::ALL.iter().copied().find(is_new) {
             self.announced.warnings.push(warning);
-            let place = if warning == Warning::NullValue { "a key" } else { "a file" };
+            let is_in_key = matches!(warning, Warning::NullValue | Warning::CertificateExpired);
+            let place = if is_in_key { "a key" } else { "a file" };
             return Some(Announcement::FromPod(warning, format!("{place}, which the log of keep names,")));
         }
         if self.announced.expiry {

@@ -1,11 +1,13 @@
 //! The warnings about new values. They need an Event, but must not stop a restart.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use wire::report::Report;
 use wire::warning::Warning;
 
 use crate::clock::Time;
+use crate::keep::secrets::schedule::SourceId;
 use crate::log;
 use crate::secrets::write_files::Volumes;
 
@@ -15,6 +17,8 @@ const WARN_FOR: Duration = Duration::from_secs(60);
 pub(crate) struct ValueWarnings {
     /// The init container or `keep` has already warned of these.
     in_texts: Vec<(Warning, String)>,
+    /// `keep` has already warned of these references.
+    expired_certificates: BTreeMap<SourceId, BTreeSet<String>>,
     /// Each kind is here at most once.
     reported_until: Vec<(Warning, Time)>,
     rolled_back_until: Time,
@@ -24,6 +28,7 @@ impl ValueWarnings {
     pub(crate) fn new(volumes: Option<&Volumes>) -> Self {
         Self {
             in_texts: volumes.map(Volumes::text_warnings).unwrap_or_default(),
+            expired_certificates: BTreeMap::new(),
             reported_until: Vec::new(),
             rolled_back_until: Time::ZERO,
         }
@@ -36,6 +41,18 @@ impl ValueWarnings {
             self.add(*warning, place, now);
         }
         self.in_texts = current;
+    }
+
+    /// A certificate expires without a change of its secret, so each read counts.
+    pub(crate) fn check_certificates(&mut self, source: SourceId, expired: BTreeSet<String>, now: Time) {
+        let earlier = self.expired_certificates.remove(&source).unwrap_or_default();
+        for reference in expired.difference(&earlier) {
+            self.add(Warning::CertificateExpired, reference, now);
+        }
+
+        if !expired.is_empty() {
+            self.expired_certificates.insert(source, expired);
+        }
     }
 
     pub(crate) fn add(&mut self, warning: Warning, place: &str, now: Time) {

@@ -30,11 +30,18 @@ pub(crate) struct Finished {
     pub(crate) is_rolled_back: bool,
     /// The secret has changed, and these references are `null`.
     pub(crate) null_references: BTreeSet<String>,
+    pub(crate) expired_certificates: BTreeSet<String>,
 }
 
 impl Finished {
     fn with(event: SecretEvent) -> Self {
-        Self { event, observation: None, is_rolled_back: false, null_references: BTreeSet::new() }
+        Self {
+            event,
+            observation: None,
+            is_rolled_back: false,
+            null_references: BTreeSet::new(),
+            expired_certificates: BTreeSet::new(),
+        }
     }
 }
 
@@ -106,14 +113,23 @@ impl SecretDriver {
     /// `None`: no request is under way.
     pub(crate) async fn next_event(&mut self) -> Option<Result<Finished, JoinError>> {
         Some(self.requests.join_next().await?.map(|completed| match completed {
-            Completed::Read { source, lifetime, version, status_path, is_written, observation, null_references } => {
+            Completed::Read {
+                source,
+                lifetime,
+                version,
+                status_path,
+                is_written,
+                observation,
+                null_references,
+                expired_certificates,
+            } => {
                 if let Some(path) = status_path.filter(|_| is_written) {
                     self.revocations.watch(source, path, Clocks::read().boot);
                 }
                 let outcome = if is_written { Outcome::Delivered } else { Outcome::Unwritable };
                 let event = SecretEvent::Read(source, outcome(self.leases.register(lifetime)));
                 let is_rolled_back = version.is_some_and(|version| self.record_version(source, version));
-                Finished { event, observation, is_rolled_back, null_references }
+                Finished { event, observation, is_rolled_back, null_references, expired_certificates }
             }
             Completed::Certificate(check, answer) => {
                 let is_revoked = self.revocations.on_answer(&check, answer, Clocks::read().boot);

@@ -12,15 +12,15 @@ use crate::exit::ExitError;
 use crate::keep::on_change::application::Observation;
 use crate::keep::token::Answer;
 use crate::keep::token::requests::{TokenRequest, classify};
-use crate::log;
 use crate::secrets::history;
 use crate::secrets::plan::{Plan, Usage};
 use crate::secrets::read_vault::lifetime::Lifetime;
 use crate::secrets::read_vault::values::Values;
 use crate::secrets::read_vault::{self, Mounts};
 use crate::secrets::write_files::Volumes;
-use crate::secrets::wrong_values::null_references;
+use crate::secrets::wrong_values::{expired_certificates, null_references};
 use crate::vault::VaultError;
+use crate::{clock, log};
 
 /// Vault's errors for a lease that no longer exists, in new and old versions.
 const LEASE_IS_UNKNOWN: [&str; 3] = ["lease not found", "lease expired", "invalid lease"];
@@ -45,6 +45,7 @@ pub(super) enum Completed {
         is_written: bool,
         observation: Option<Observation>,
         null_references: BTreeSet<String>,
+        expired_certificates: BTreeSet<String>,
     },
     Certificate(Check, Result<bool, Answer>),
     Other(SecretEvent),
@@ -81,6 +82,7 @@ impl Shared {
             log::error(&format!("{} The last files stay.", failure.what));
         }
         Ok(Completed::Read {
+            expired_certificates: expired_certificates(&self.plan, id, &values, clock::now()),
             source: id,
             lifetime,
             version: values.version,

@@ -32,6 +32,7 @@ pub(super) struct Certificate {
     /// Both are Unix times, and the certificate is valid in both seconds.
     not_before: i64,
     not_after: i64,
+    pub(super) is_ca: bool,
 }
 
 impl Certificate {
@@ -77,6 +78,7 @@ impl Certificate {
             issuer_key_id,
             not_before: parsed.validity().not_before.timestamp(),
             not_after: parsed.validity().not_after.timestamp(),
+            is_ca: parsed.is_ca(),
             der,
         })
     }
@@ -89,6 +91,10 @@ impl Certificate {
 
     fn is_root(&self) -> bool {
         self.is_issued_by(self)
+    }
+
+    pub(super) fn has_expired(&self, now: Timestamp) -> bool {
+        self.not_after < now.as_second()
     }
 
     fn is_valid_at(&self, now: Timestamp) -> bool {

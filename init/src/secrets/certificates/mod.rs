@@ -51,6 +51,17 @@ pub(crate) enum CertificateError {
     NotEncodable,
 }
 
+/// Whether `value` is PEM whose certificate has expired. A bundle of CAs works while one of them is valid.
+pub(super) fn has_expired(value: &str, now: Timestamp) -> bool {
+    // The parser would copy each password.
+    if !value.contains("-----BEGIN CERTIFICATE-----") {
+        return false;
+    }
+
+    let Ok(all) = Certificate::parse_all(value.as_bytes()) else { return false };
+    if all[0].is_ca { all.iter().all(|ca| ca.has_expired(now)) } else { all[0].has_expired(now) }
+}
+
 /// A certificate with its issuers and its private key.
 pub(crate) struct Identity<'a> {
     chain: Chain,

@@ -177,3 +177,22 @@ fn truststore_never_lacks_a_root_silently() {
     assert_eq!(pkcs12::truststore(b"").err(), Some(CertificateError::NoCertificate));
     assert_eq!(pkcs12::truststore(good.repeat(CERTIFICATES_MAX + 1).as_bytes()).err(), Some(CertificateError::TooMany));
 }
+
+#[test]
+fn bundle_has_expired_only_with_its_last_ca() {
+    let root = Party::new("root");
+    let mut web = Party::new("web");
+    web.params.is_ca = IsCa::NoCa;
+
+    let [old_root, new_root] = [2020..2025, 2020..2040].map(|years| root.signed_for(&root, years));
+    let [old_leaf, new_leaf] = [2020..2025, 2020..2040].map(|years| web.signed_for(&root, years));
+
+    for (first, second, expected) in [
+        (&old_leaf, &new_root, true),
+        (&new_leaf, &old_root, false),
+        (&old_root, &new_root, false),
+        (&old_root, &old_root, true),
+    ] {
+        assert_eq!(has_expired(&format!("{first}{second}"), NOW), expected);
+    }
+}
