@@ -83,3 +83,24 @@ sandboxed_test!(key_with_dots_follows_objects, async {
         volumes.assert_failed(&volumes.deliver(&vault, &format!("a=old/a#{key}")).await, 10, "after the dot");
     }
 });
+
+sandboxed_test!(error_names_the_variable_around_a_reference, async {
+    let vault = FakeVault::start(|path, _| if path == "kv/data/a" { kv("CANARY's") } else { engines(path) }).await;
+    let quote = "from kv/a#k: the value contains a single quote, which the kubelet cannot read. If it is a part of a \
+                 URL, add encode=url after the key.";
+
+    for (reference, expected) in [
+        ("kv/a#k # in URL", format!("Cannot write a part of the variable app/URL {quote}")),
+        ("kv/a#typo # in URL", "a part of the variable app/URL from kv/a#typo: the secret has no such key".to_owned()),
+        ("kv/a#k", format!("the variable that has $(VAULT_REFERENCE_0_1) in the container app {quote}")),
+    ] {
+        let volumes = SecretVolumes::new();
+        let line = format!("app/VAULT_REFERENCE_0_1={reference}");
+        let end = volumes.pushed(&vault, &[("SECRET_ENV", &line)]).await.end().await;
+        volumes.assert_failed(&end, 10, &expected);
+    }
+
+    let invalid = ("SECRET_ENV", "app/VAULT_REFERENCE_0_1=kv/a#k encode=uri # in URL");
+    let message = Rig::new().await.pod.init(&[invalid]).end().await.message;
+    assert!(message.contains("in a part of the variable app/URL (kv/a#k encode=uri): the encoding is"), "{message}");
+});

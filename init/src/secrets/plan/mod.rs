@@ -4,6 +4,7 @@
 
 mod check;
 pub(crate) mod edit;
+mod enclosing_variable;
 mod objects;
 mod readers;
 pub(super) mod snapshot;
@@ -11,7 +12,7 @@ pub(crate) mod template;
 #[cfg(test)]
 pub(super) mod tests;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -60,6 +61,8 @@ pub(crate) struct Plan {
     /// REVOKE_UNUSED_TOKEN: no container sees the token, so it is revoked unless it owns a lease.
     pub(super) revokes_unused_token: bool,
     pub(super) entries: Vec<Entry>,
+    /// Messages use these words for the targets that the policy has named. The key is an index into the entries.
+    descriptions: BTreeMap<usize, String>,
     /// `None` without SECRET_RESOLVE.
     pub(crate) resolved: Option<Resolved>,
     pub(super) files_path: PathBuf,
@@ -107,6 +110,7 @@ impl Plan {
             discard_token: flag(get, "DISCARD_TOKEN", false)?,
             revokes_unused_token: flag(get, "REVOKE_UNUSED_TOKEN", false)?,
             entries: Vec::new(),
+            descriptions: BTreeMap::new(),
             resolved: None,
             files_path: path("SECRETS_PATH", SECRETS_PATH),
             env_path: path("SECRET_ENV_PATH", SECRET_ENV_PATH),
@@ -117,10 +121,9 @@ impl Plan {
             // A file from a Windows editor may start with a byte order mark.
             let lines = text.trim_start_matches('\u{feff}').lines().flat_map(|line| line.split('\r'));
             for (index, line) in lines.enumerate() {
-                let added = Line::parse(line, target, get).and_then(|line| line.map(|line| plan.add(line)).transpose());
-                let Err(why) = added else { continue };
-                let quoted = line[..line.floor_char_boundary(QUOTED_BYTES_MAX)].trim();
-                errors.push(format!("Invalid {variable}, line {} ({quoted}): {why}.", index + 1));
+                let Err(why) = plan.add_line(line, target, get) else { continue };
+
+                errors.push(invalid_line(variable, index + 1, line, &why));
                 if matches!(why, LineError::TooMany) || errors.len() >= REFERENCES_MAX {
                     break;
                 }
@@ -130,6 +133,25 @@ impl Plan {
             return Ok(plan);
         }
         Err(invalid(format!("{} {STATEFUL_SET_ADVICE}", exit::join_errors(&errors))))
+    }
+
+    fn add_line(&mut self, text: &str, target: TargetParser, get: Get<'_>) -> Result<(), LineError> {
+        let Some(line) = Line::parse(text, target, get)? else { return Ok(()) };
+        let is_variable = !line.target.is_file();
+        let index = self.add(line)?;
+
+        if is_variable && let Some(description) = enclosing_variable::describe(text) {
+            self.descriptions.insert(index, description);
+        }
+
+        Ok(())
+    }
+
+    /// Says where the value of an entry goes, in the user's names.
+    pub(super) fn describe_target(&self, entry: &Entry) -> String {
+        let described = self.descriptions.iter().find(|(index, _)| self.entries[**index] == *entry);
+
+        described.map_or_else(|| entry.target.to_string(), |(_, description)| description.clone())
     }
 
     /// Whether a container gets a file, and not only variables.
@@ -221,7 +243,7 @@ impl Plan {
                 return Ok(index);
             }
             if other.target.overlaps(&entry.target) {
-                return Err(LineError::Conflict(other.target.to_string()));
+                return Err(LineError::Conflict(self.describe_target(other)));
             }
         }
         if self.entries.len() == REFERENCES_MAX {
@@ -233,6 +255,21 @@ impl Plan {
         }
         Ok(self.entries.len() - 1)
     }
+}
+
+fn invalid_line(variable: &str, number: usize, line: &str, why: &LineError) -> String {
+    if variable == "SECRET_ENV"
+        && let Some(description) = enclosing_variable::describe(line)
+    {
+        let reference = quoted(enclosing_variable::reference(line));
+        return format!("Invalid reference in {description} ({reference}): {why}.");
+    }
+
+    format!("Invalid {variable}, line {number} ({}): {why}.", quoted(line))
+}
+
+fn quoted(text: &str) -> &str {
+    text[..text.floor_char_boundary(QUOTED_BYTES_MAX)].trim()
 }
 
 impl Entry {

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use references::encode;
+use references::encoding::Encoding;
 use references::line::{Format, MODE, Target};
 
 use super::convert::{Content, comparable, contents};
@@ -74,7 +75,7 @@ pub(crate) fn entry_errors(plan: &Plan, answers: &[(usize, &Values)]) -> Vec<Str
 
 fn entry_error(plan: &Plan, entry: &Entry, why: &str) -> String {
     let key = entry.key.as_ref().map(|key| format!("#{}", encode(key))).unwrap_or_default();
-    format!("Cannot write {} from {}{key}: {why}.", entry.target, plan.sources[entry.source])
+    format!("Cannot write {} from {}{key}: {why}.", plan.describe_target(entry), plan.sources[entry.source])
 }
 
 /// Whether the files have the whole secret, with an older countdown.
@@ -217,8 +218,8 @@ impl Output {
     }
 
     fn define(&mut self, container: &str, name: &str, value: &[u8]) -> Result<(), String> {
-        let definition = env_file::definition(name, value)
-            .map_err(|why| format!("the value {why}. Change the value, or use a file (SECRET_FILES)"))?;
+        let definition =
+            env_file::definition(name, value).map_err(|why| format!("the value {why}. {}", remedy(name, value)))?;
         self.count(definition.len() - value.len())?;
         self.definitions.entry(env_file::file_name(container)).or_default().push(definition);
         Ok(())
@@ -227,6 +228,18 @@ impl Output {
     fn count(&mut self, bytes: usize) -> Result<(), String> {
         self.bytes = within_limit(self.bytes, bytes)?;
         Ok(())
+    }
+}
+
+/// For a value that no variable can hold.
+fn remedy(name: &str, value: &[u8]) -> &'static str {
+    let encoded = Encoding::Url.apply(value);
+
+    if encoded.is_ok_and(|encoded| env_file::definition(name, &encoded).is_ok()) {
+        "If it is a part of a URL, add encode=url after the key. Otherwise change the value, or use a file \
+         (SECRET_FILES)"
+    } else {
+        "Change the value, or use a file (SECRET_FILES)"
     }
 }
 
