@@ -164,22 +164,8 @@ impl Driver {
                 }
                 Some(ended) = self.requests.join_next() => return ended.map_err(|_| ExitError::panicked())?,
                 Some(ended) = async { self.secrets.as_mut()?.next_event().await } => {
-                    let Finished { event, observation, is_rolled_back, null_references, expired_certificates } =
-                        ended.map_err(|_| ExitError::panicked())?;
-                    for reference in null_references {
-                        self.warnings.add(Warning::NullValue, &reference, self.last_step);
-                    }
-                    if is_rolled_back {
-                        self.warnings.on_rollback(self.last_step);
-                    }
-                    if let SecretEvent::Read(source, Outcome::Delivered(_)) = event {
-                        self.container_starts.on_written(source);
-                        self.warnings.check_certificates(source, expired_certificates, self.last_step);
-                    }
-                    if let SecretEvent::Read(..) = event {
-                        self.on_read(observation);
-                    }
-                    return Ok(Event::Secret(event));
+                    let finished = ended.map_err(|_| ExitError::panicked())?;
+                    return Ok(self.on_finished(finished));
                 }
                 Some(ended) = self.reports.next_answer() => {
                     if let Some(is_rolling_out) = ended.map_err(|_| ExitError::panicked())? {
@@ -195,6 +181,29 @@ impl Driver {
         }
     }
 
+    fn on_finished(&mut self, finished: Finished) -> Event {
+        for reference in &finished.null_references {
+            self.warnings.add(Warning::NullValue, reference, self.last_step);
+        }
+        if finished.is_rolled_back {
+            self.warnings.on_rollback(self.last_step);
+        }
+
+        if let SecretEvent::Read(source, outcome) = finished.event {
+            if let Outcome::Delivered(_) = outcome {
+                self.container_starts.on_written(source);
+                self.warnings.check_certificates(source, finished.expired_certificates, self.last_step);
+            }
+
+            self.on_read(finished.observation);
+            if !finished.is_unchanged && !matches!(outcome, Outcome::Failed(_)) {
+                self.check_encodings();
+            }
+        }
+
+        Event::Secret(finished.event)
+    }
+
     fn handle(&mut self, event: Event) -> End {
         let now = Clocks::read();
         for event in self.tokens.new_token(now.boot).map(Event::NewToken).into_iter().chain([event]) {
@@ -207,6 +216,7 @@ impl Driver {
             && self.edits.step(volumes, now.boot)
         {
             self.on_read(None);
+            self.check_encodings();
         }
         // The reads above have started with the hold. A later time keeps them from counting for a restart.
         let now = Clocks::read();
@@ -258,6 +268,11 @@ impl Driver {
     fn on_read(&mut self, observation: Option<Observation>) {
         let Some(volumes) = self.secrets.as_ref().map(SecretDriver::volumes) else { return };
         self.changes.application.on_read(observation, Some(volumes));
+    }
+
+    /// This reads all volumes.
+    fn check_encodings(&mut self) {
+        let Some(volumes) = self.secrets.as_ref().map(SecretDriver::volumes) else { return };
         self.warnings.check_encodings(volumes, self.last_step);
     }
 

@@ -27,6 +27,7 @@ mod pushes;
 mod refresh;
 mod restarts;
 mod restarts_in_place;
+mod rounds;
 mod secret_failures;
 mod secrets;
 mod service_account;

@@ -9,6 +9,7 @@ use tokio::task::{JoinError, JoinSet};
 use super::histories::Histories;
 use super::requests::{Completed, Shared};
 use super::revocations::{Check, Revocations};
+use super::round::Round;
 use super::schedule::{CALL_INTERVAL, LeaseId, Outcome, SecretEvent, SecretNotice, SourceId, SourceRecord, TTL_MIN};
 use super::state::{LeaseIds, State};
 use crate::clock::Clocks;
@@ -27,6 +28,8 @@ use crate::secrets::write_files::Volumes;
 pub(crate) struct Finished {
     pub(crate) event: SecretEvent,
     pub(crate) observation: Option<Observation>,
+    /// The files of the source already had its values, and no other file was touched.
+    pub(crate) is_unchanged: bool,
     pub(crate) is_rolled_back: bool,
     /// The secret has changed, and these references are `null`.
     pub(crate) null_references: BTreeSet<String>,
@@ -38,6 +41,7 @@ impl Finished {
         Self {
             event,
             observation: None,
+            is_unchanged: false,
             is_rolled_back: false,
             null_references: BTreeSet::new(),
             expired_certificates: BTreeSet::new(),
@@ -95,7 +99,8 @@ impl SecretDriver {
                 revocations.watch(id, path.clone(), now.boot);
             }
         }
-        let shared = Arc::new(Shared { mounts: mounts.collect(), plan, volumes, histories });
+        let round = Round::new(plan.sources.len());
+        let shared = Arc::new(Shared { mounts: mounts.collect(), plan, volumes, histories, round });
         Ok((
             Self { shared, leases: state.leases, versions: state.versions, revocations, requests: JoinSet::new() },
             records,
@@ -119,6 +124,7 @@ impl SecretDriver {
                 version,
                 status_path,
                 is_written,
+                is_unchanged,
                 observation,
                 null_references,
                 expired_certificates,
@@ -129,7 +135,7 @@ impl SecretDriver {
                 let outcome = if is_written { Outcome::Delivered } else { Outcome::Unwritable };
                 let event = SecretEvent::Read(source, outcome(self.leases.register(lifetime)));
                 let is_rolled_back = version.is_some_and(|version| self.record_version(source, version));
-                Finished { event, observation, is_rolled_back, null_references, expired_certificates }
+                Finished { event, observation, is_unchanged, is_rolled_back, null_references, expired_certificates }
             }
             Completed::Certificate(check, answer) => {
                 let is_revoked = self.revocations.on_answer(&check, answer, Clocks::read().boot);

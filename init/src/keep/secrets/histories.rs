@@ -7,7 +7,7 @@ use references::summary::Origin;
 
 use crate::clock;
 use crate::exit::ExitError;
-use crate::secrets::history::History;
+use crate::secrets::history::{Digests, History};
 use crate::secrets::write_files::Volumes;
 
 pub(crate) struct Histories(Mutex<Vec<History>>);
@@ -38,9 +38,8 @@ impl Histories {
         has_unread
     }
 
-    pub(super) fn on_written(&self, volumes: &Volumes, source: usize, origin: Origin) -> Result<(), ExitError> {
-        let now = clock::now().as_millisecond();
-        self.all()[source].record(origin, volumes.digests_of(source)?, now);
-        Ok(())
+    /// The volumes now have the values of `origin`.
+    pub(super) fn record(&self, source: usize, origin: Origin, digests: Digests) {
+        self.all()[source].record(origin, digests, clock::now().as_millisecond());
     }
 }

@@ -7,5 +7,6 @@ mod histories;
 pub(super) mod refresh;
 mod requests;
 mod revocations;
+mod round;
 pub(super) mod schedule;
 pub(super) mod state;

@@ -7,6 +7,7 @@ use references::summary::{Origin, Version};
 
 use super::histories::Histories;
 use super::revocations::Check;
+use super::round::Round;
 use super::schedule::{SecretEvent, SourceId};
 use crate::exit::ExitError;
 use crate::keep::on_change::application::Observation;
@@ -17,7 +18,7 @@ use crate::secrets::plan::{Plan, Usage};
 use crate::secrets::read_vault::lifetime::Lifetime;
 use crate::secrets::read_vault::values::Values;
 use crate::secrets::read_vault::{self, Mounts};
-use crate::secrets::write_files::Volumes;
+use crate::secrets::write_files::{Unchanged, Volumes};
 use crate::secrets::wrong_values::{expired_certificates, null_references};
 use crate::vault::VaultError;
 use crate::{clock, log};
@@ -30,6 +31,7 @@ pub(super) struct Shared {
     pub(super) plan: Arc<Plan>,
     pub(super) volumes: Volumes,
     pub(super) histories: Histories,
+    pub(super) round: Round,
     /// For each source. Those that expire have their own, so that they never wait for a lookup that hangs.
     pub(super) mounts: Vec<Arc<Mounts>>,
 }
@@ -43,6 +45,7 @@ pub(super) enum Completed {
         version: Option<Version>,
         status_path: Option<String>,
         is_written: bool,
+        is_unchanged: bool,
         observation: Option<Observation>,
         null_references: BTreeSet<String>,
         expired_certificates: BTreeSet<String>,
@@ -71,12 +74,16 @@ impl Shared {
         let needs_restart =
             request.context.restarts_on_change() && !(expires && self.plan.usages[id] == Usage::Finished);
         let may_hold_back = holds_back && lifetime == Lifetime::Static && self.plan.is_in_file(id);
-        let null_references = self.new_null_references(id, &values);
         let origin = history::origin(&values, &lifetime);
-        let written = if needs_restart {
-            self.observe_and_write(id, &values, origin, expires, may_hold_back).map(Some)
-        } else {
-            self.write(id, &values, origin).map(|()| None)
+
+        let unchanged = if self.round.add_read(id) { self.volumes.unchanged(id, &values) } else { None };
+        let is_unchanged = unchanged.is_some();
+        let null_references = if is_unchanged { BTreeSet::new() } else { self.new_null_references(id, &values) };
+
+        let written = match unchanged {
+            Some(unchanged) => Ok(self.record_unchanged(id, unchanged, origin, expires, needs_restart)),
+            None if needs_restart => self.observe_and_write(id, &values, origin, expires, may_hold_back).map(Some),
+            None => self.write(id, &values, origin).map(|()| None),
         };
         if let Err(failure) = &written {
             log::error(&format!("{} The last files stay.", failure.what));
@@ -88,6 +95,7 @@ impl Shared {
             version: values.version,
             status_path: values.status_path,
             is_written: written.is_ok(),
+            is_unchanged,
             observation: written.ok().flatten(),
             null_references,
         })
@@ -100,6 +108,30 @@ impl Shared {
         if !references.is_empty() && is_new() { references } else { BTreeSet::new() }
     }
 
+    fn record_unchanged(
+        &self,
+        id: SourceId,
+        unchanged: Unchanged,
+        origin: Origin,
+        expires: bool,
+        needs_restart: bool,
+    ) -> Option<Observation> {
+        let Unchanged { comparison, digests } = unchanged;
+        // A new version may have the same values.
+        self.histories.record(id, origin, digests);
+
+        if !needs_restart {
+            return None;
+        }
+
+        let has_container_started = self.has_container_started(id);
+        Some(Observation { source: id, comparison, expires, has_container_started, is_held_back: false })
+    }
+
+    fn has_container_started(&self, id: SourceId) -> bool {
+        self.plan.variable_readers[id].iter().any(|name| self.volumes.has_started_with_current_variables(name))
+    }
+
     fn observe_and_write(
         &self,
         id: SourceId,
@@ -109,8 +141,7 @@ impl Shared {
         may_hold_back: bool,
     ) -> Result<Observation, ExitError> {
         let comparison = self.volumes.compare(id, values)?;
-        let has_container_started =
-            self.plan.variable_readers[id].iter().any(|name| self.volumes.has_started_with_current_variables(name));
+        let has_container_started = self.has_container_started(id);
         let is_held_back = may_hold_back && comparison.new != comparison.current;
         if is_held_back {
             self.histories.all()[id].is_held_back = true;
@@ -127,7 +158,11 @@ impl Shared {
             let version = values.version.map(|version| format!(" to version {}", version.number)).unwrap_or_default();
             log::debug(&format!("Updated the files of {}{version}.", self.plan.sources[id]));
         }
-        self.histories.on_written(&self.volumes, id, origin)
+
+        self.round.start_with(id);
+        self.histories.record(id, origin, self.volumes.digests_of(id)?);
+
+        Ok(())
     }
 
     pub(super) async fn renew(&self, id: SourceId, lease_id: &str, request: &TokenRequest) -> Answer {

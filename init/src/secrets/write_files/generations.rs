@@ -13,7 +13,8 @@ use std::io;
 use std::path::Path;
 
 use rustix::fd::{AsFd as _, BorrowedFd};
-use rustix::fs::{Mode, fstat};
+use rustix::fs::{AtFlags, Mode, fstat, readlinkat, statat};
+use rustix::io::Errno;
 use zeroize::Zeroizing;
 
 use super::links::{DATA, Links, TEMPORARY, is_same_file};
@@ -36,6 +37,29 @@ impl<'a> Generations<'a> {
             left -= content.len();
             tree.insert(path, File { mode: 0, content });
         }
+        Ok(tree)
+    }
+
+    /// The current files with these names, and those below them. A name that does not exist is left out.
+    pub(super) fn read_some(self, names: &BTreeSet<String>) -> io::Result<Tree> {
+        let mut tree = Tree::new();
+        let Some(generation) = self.current()? else { return Ok(tree) };
+
+        let mut paths = Vec::new();
+        for name in names {
+            match nofollow::walk(self.0, format!("{generation}/{name}"), &mut paths) {
+                Err(e) if e.kind() == io::ErrorKind::NotFound => {}
+                result => result?,
+            }
+        }
+
+        let mut left = TOTAL_BYTES_MAX;
+        for path in paths {
+            let content = nofollow::read(self.0, &path, left)?;
+            left -= content.len();
+            tree.insert(path[generation.len() + 1..].to_owned(), File { mode: 0, content });
+        }
+
         Ok(tree)
     }
 
@@ -153,7 +177,18 @@ impl<'a> Generations<'a> {
     }
 
     pub(super) fn current(self) -> io::Result<Option<String>> {
-        Ok(self.all()?.into_iter().find(|generation| self.top().points_to(DATA, generation)))
+        // The link is read, because a list of the volume would grow with its files.
+        let Ok(target) = readlinkat(self.0, DATA, Vec::new()) else { return Ok(None) };
+        let name = target.to_string_lossy().into_owned();
+        if !name.starts_with(GENERATION) || name.contains('/') {
+            return Ok(None);
+        }
+
+        match statat(self.0, &name, AtFlags::SYMLINK_NOFOLLOW) {
+            Ok(_) => Ok(Some(name)),
+            Err(Errno::NOENT | Errno::NAMETOOLONG) => Ok(None),
+            Err(e) => Err(e.into()),
+        }
     }
 
     fn paths(self, generation: &str) -> io::Result<BTreeSet<String>> {

@@ -12,4 +12,4 @@ mod volumes;
 
 pub(crate) use self::generations::read_current_file;
 pub(crate) use self::render::entry_errors;
-pub(crate) use self::volumes::{Comparison, Digest, Volumes};
+pub(crate) use self::volumes::{Comparison, Digest, Unchanged, Volumes};

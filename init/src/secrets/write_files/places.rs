@@ -11,15 +11,18 @@ use super::convert::comparable;
 use super::render::{Trees, current_templates};
 use crate::secrets::history::Digests;
 use crate::secrets::plan::snapshot::Destination;
+use crate::secrets::plan::template::Resolved;
 use crate::secrets::plan::{Entry, Plan};
 
+/// Returns the digests of each source that has a place.
+///
 /// ring's SHA-256 would leave a block of the value on the stack. If another build hashes differently, the pod is `unknown`.
-pub(super) fn digests(plan: &Plan, trees: &Trees, only: Option<usize>) -> Vec<Digests> {
+pub(super) fn digests(plan: &Plan, trees: &Trees, only: Option<usize>) -> BTreeMap<usize, Digests> {
     let is_wanted = |entry: &&Entry| only.is_none_or(|source| source == entry.source);
-    let mut hashes: Vec<BTreeMap<Place, DefaultHasher>> = vec![BTreeMap::new(); plan.sources.len()];
+    let mut hashes: BTreeMap<(usize, Place), DefaultHasher> = BTreeMap::new();
     let mut add = |entry: &Entry, place: Place, content: &[u8]| {
         let value = comparable(entry, content);
-        let hash = hashes[entry.source].entry(place).or_default();
+        let hash = hashes.entry((entry.source, place)).or_default();
         hash.write(&value);
         // This also pushes the last bytes of the value out of the hasher.
         hash.write_usize(value.len());
@@ -37,18 +40,27 @@ pub(super) fn digests(plan: &Plan, trees: &Trees, only: Option<usize>) -> Vec<Di
     }
     if let Some(resolved) = &plan.resolved {
         for template in current_templates(resolved, &trees.edits(resolved).unwrap_or_default()) {
-            let place = match &template.destination {
-                Destination::File { volume, path, .. } => file(&resolved.volumes[*volume], path),
-                Destination::Variable { container, key } => variable(container, key),
-            };
             for entry in template.parts().filter_map(|part| plan.entries.get(part)).filter(is_wanted) {
                 for (_, value) in trees.parts(entry).unwrap_or_default() {
-                    add(entry, place.clone(), value);
+                    add(entry, of_text(resolved, &template.destination), value);
                 }
             }
         }
     }
-    hashes.into_iter().map(|places| places.into_iter().map(|(place, hash)| (place, hash.finish())).collect()).collect()
+
+    let mut digests: BTreeMap<usize, Digests> = BTreeMap::new();
+    for ((source, place), hash) in hashes {
+        digests.entry(source).or_default().insert(place, hash.finish());
+    }
+
+    digests
+}
+
+fn of_text(resolved: &Resolved, destination: &Destination) -> Place {
+    match destination {
+        Destination::File { volume, path, .. } => file(&resolved.volumes[*volume], path),
+        Destination::Variable { container, key } => variable(container, key),
+    }
 }
 
 fn file(directory: &Path, path: &str) -> Place {

@@ -64,6 +64,27 @@ pub(crate) fn render(plan: &Plan, answers: &[(usize, &Values)], current: &Trees)
     Ok(output.trees)
 }
 
+/// Whether [`render`] would leave the content of this entry as it is.
+pub(super) fn is_rendered(entry: &Entry, values: &Values, current: &Trees) -> bool {
+    if only_counted_down(entry, values, current) {
+        return true;
+    }
+
+    let (Some(old), Ok(mut new)) = (current.parts(entry), contents(entry, values)) else { return false };
+    if old.len() != new.len() {
+        return false;
+    }
+
+    new.sort_by_key(|(key, _)| *key);
+    for ((old_key, old), (new_key, new)) in old.iter().zip(&new) {
+        if old_key != new_key || comparable(entry, old) != comparable(entry, new) {
+            return false;
+        }
+    }
+
+    true
+}
+
 /// The message for each entry that does not fit its secret, such as one with a wrong key.
 pub(crate) fn entry_errors(plan: &Plan, answers: &[(usize, &Values)]) -> Vec<String> {
     let error = |entry: &Entry| {
@@ -117,8 +138,8 @@ impl Trees {
         match &entry.target {
             Target::File(name) => Some(vec![("", self.files.get(name)?.content.as_slice())]),
             Target::Directory(name) => {
-                let inside =
-                    self.files.iter().filter_map(|(path, file)| Some((path.strip_prefix(name)?, &**file.content)));
+                let from_name = self.files.range(name.clone()..);
+                let inside = from_name.map_while(|(path, file)| Some((path.strip_prefix(name)?, &**file.content)));
                 Some(inside.collect::<Parts<'_>>()).filter(|parts| !parts.is_empty())
             }
             Target::Variable { container, name } => {
@@ -253,7 +274,7 @@ pub(super) fn edit_name(volume: usize) -> String {
     format!("edit-{volume}.json")
 }
 
-fn part_name(number: usize) -> String {
+pub(super) fn part_name(number: usize) -> String {
     format!("part-{number}")
 }
 

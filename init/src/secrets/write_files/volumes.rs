@@ -1,10 +1,12 @@
 //! The volumes for files, for variables and for copies of objects. If new values cannot be written to all, all keep their
 //! files.
 
+use std::collections::BTreeSet;
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
+use references::line::Target;
 use ring::digest::{Context, SHA256, SHA256_OUTPUT_LEN};
 use rustix::fs::{StatVfsMountFlags, fstatvfs};
 use wire::warning::Warning;
@@ -14,7 +16,7 @@ use super::convert::comparable;
 use super::env_file;
 use super::generations::Generations;
 use super::places;
-use super::render::{Trees, current_templates, edit_name, render};
+use super::render::{Trees, current_templates, edit_name, is_rendered, part_name, render};
 use crate::exit::{Cause, ExitError};
 use crate::files::directory::Directory;
 use crate::log;
@@ -43,6 +45,12 @@ pub(crate) struct Comparison {
     /// In the files.
     pub(crate) current: Digest,
     pub(crate) new: Digest,
+}
+
+/// Describes a source whose files already have the values that Vault has sent.
+pub(crate) struct Unchanged {
+    pub(crate) comparison: Comparison,
+    pub(crate) digests: Digests,
 }
 
 struct Update<'a> {
@@ -138,11 +146,34 @@ impl Volumes {
 
     /// Returns those of each source.
     pub(crate) fn digests(&self) -> Result<Vec<Digests>, ExitError> {
-        Ok(places::digests(&self.plan, &self.read()?, None))
+        let mut digests = places::digests(&self.plan, &self.read()?, None);
+
+        Ok((0..self.plan.sources.len()).map(|source| digests.remove(&source).unwrap_or_default()).collect())
     }
 
     pub(crate) fn digests_of(&self, source: usize) -> Result<Digests, ExitError> {
-        Ok(places::digests(&self.plan, &self.read()?, Some(source)).swap_remove(source))
+        Ok(self.digests_in(&self.read_source(source)?, source))
+    }
+
+    fn digests_in(&self, trees: &Trees, source: usize) -> Digests {
+        places::digests(&self.plan, trees, Some(source)).remove(&source).unwrap_or_default()
+    }
+
+    /// Reads only the files of this source. Returns `None` if one of them differs, or cannot be read.
+    pub(crate) fn unchanged(&self, source: usize, values: &Values) -> Option<Unchanged> {
+        let current = self.read_source(source).ok()?;
+        if !self.entries_of(source).all(|entry| is_rendered(entry, values, &current)) {
+            return None;
+        }
+
+        let digest = self.digest(source, &current);
+        let comparison = Comparison { current: digest, new: digest };
+
+        Some(Unchanged { comparison, digests: self.digests_in(&current, source) })
+    }
+
+    fn entries_of(&self, source: usize) -> impl Iterator<Item = &Entry> {
+        self.plan.entries.iter().filter(move |entry| entry.source == source)
     }
 
     /// Writes nothing.
@@ -154,7 +185,7 @@ impl Volumes {
 
     fn digest(&self, source: usize, trees: &Trees) -> Digest {
         let mut hash = Context::new(&SHA256);
-        for entry in self.plan.entries.iter().filter(|entry| entry.source == source) {
+        for entry in self.entries_of(source) {
             for (key, value) in trees.parts(entry).unwrap_or_default() {
                 for bytes in [key.as_bytes(), &comparable(entry, value)] {
                     hash.update(&bytes.len().to_le_bytes());
@@ -197,6 +228,30 @@ impl Volumes {
         Ok(Trees { files: read(&self.files)?, env: read(&self.env)?, copies: copies.collect::<Result<_, _>>()? })
     }
 
+    /// Reads the files with the values of one source. The copies are left out, because they only repeat those values.
+    fn read_source(&self, source: usize) -> Result<Trees, ExitError> {
+        let mut files = BTreeSet::new();
+        let mut env = BTreeSet::new();
+
+        for entry in self.entries_of(source) {
+            match &entry.target {
+                Target::File(name) | Target::Directory(name) => _ = files.insert(name.trim_end_matches('/').to_owned()),
+                Target::Variable { container, .. } => _ = env.insert(env_file::file_name(container)),
+                Target::Part { number, .. } => {
+                    env.insert(part_name(*number));
+                    // An edit may have moved the value to another text.
+                    env.extend((0..self.copies.len()).map(edit_name));
+                }
+            }
+        }
+
+        Ok(Trees {
+            files: read_some(self.files.as_ref(), &files)?,
+            env: read_some(self.env.as_ref(), &env)?,
+            copies: Vec::new(),
+        })
+    }
+
     fn directories(&self) -> impl Iterator<Item = &Directory> {
         self.files.iter().chain(&self.env).chain(&self.copies)
     }
@@ -212,6 +267,13 @@ impl Volumes {
     fn for_each<'a>(&'a self, step: fn(Generations<'a>) -> io::Result<()>) -> Result<(), ExitError> {
         let results: Vec<_> = self.directories().map(|directory| apply(directory, step)).collect();
         results.into_iter().collect()
+    }
+}
+
+fn read_some(directory: Option<&Directory>, names: &BTreeSet<String>) -> Result<Tree, ExitError> {
+    match directory {
+        Some(directory) if !names.is_empty() => apply(directory, |generations| generations.read_some(names)),
+        _ => Ok(Tree::new()),
     }
 }
 

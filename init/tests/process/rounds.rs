@@ -1,0 +1,104 @@
+//! The work of `keep` in a round of reads, and the repair of damaged files. `make bench` measures the CPU time.
+
+use std::mem::MaybeUninit;
+use std::path::Path;
+
+use rustix::fd::OwnedFd;
+use rustix::fs::inotify::{self, CreateFlags, WatchFlags};
+
+use crate::objects::Objects;
+use crate::support::harness::sandboxed_test;
+use crate::support::rig::{OFTEN, RESTART, Rig};
+
+const PATHS: usize = 20;
+const ROUNDS: usize = 3;
+
+/// Counts what happens to the files of a directory.
+struct Watch(OwnedFd);
+
+impl Watch {
+    /// The kernel joins two equal events in a row, so `events` must have one that comes in between.
+    fn new(directory: &Path, events: WatchFlags) -> Self {
+        let watch = inotify::init(CreateFlags::NONBLOCK | CreateFlags::CLOEXEC).unwrap();
+        inotify::add_watch(&watch, directory, events).unwrap();
+        Self(watch)
+    }
+
+    fn count(self, name: &str) -> usize {
+        let mut buffer = [MaybeUninit::uninit(); 4096];
+        let mut events = inotify::Reader::new(&self.0, &mut buffer);
+
+        let mut count = 0;
+        while let Ok(event) = events.next() {
+            if event.file_name().is_some_and(|file| file.to_bytes() == name.as_bytes()) {
+                count += 1;
+            }
+        }
+
+        count
+    }
+}
+
+fn lines() -> String {
+    (0..PATHS).map(|number| format!("a{number}=old/a{number}#k\n")).collect()
+}
+
+async fn wait_for_rounds(rig: &Rig) {
+    rig.vault.wait_until(|| (0..PATHS).all(|number| rig.reads(&format!("old/a{number}")) > ROUNDS)).await;
+}
+
+/// A busy machine may need so long that some paths get more reads than others.
+fn rounds(rig: &Rig) -> usize {
+    (0..PATHS).map(|number| rig.reads(&format!("old/a{number}"))).max().unwrap()
+}
+
+sandboxed_test!(round_reads_each_file_only_a_few_times, async {
+    let lines = lines();
+
+    for on_change in [("ON_CHANGE", ""), RESTART] {
+        let env = [("SECRET_FILES", lines.as_str()), OFTEN, on_change];
+        let rig = Rig::new().await;
+        let keep = rig.start(&env).await;
+        let watch = Watch::new(&rig.volumes.path("..data"), WatchFlags::OPEN | WatchFlags::CLOSE_NOWRITE);
+
+        wait_for_rounds(&rig).await;
+        keep.kill().await;
+
+        // Each read of the file has two events. The start of `keep` and a comparison for a restart add a few reads.
+        let reads = watch.count("a0") / 2;
+        assert!(reads <= 4 * rounds(&rig) + 3, "{reads} reads of one file in {} rounds", rounds(&rig));
+    }
+});
+
+sandboxed_test!(damaged_files_are_repaired, async {
+    let files = lines() + "all/=old/a1";
+    let objects = Objects::new("${vault:kv/b?version=1#k}");
+    let env = [("SECRET_FILES", files.as_str()), ("SECRET_ENV", "app/B=old/a2#k"), ("SECRET_RESOLVE", "secret/a")];
+    let env = [objects.variables(&env), vec![OFTEN]].concat();
+    let rig = Rig::new().await;
+    let mut keep = rig.start(&env).await;
+
+    let variables = rig.variables();
+    let damages = [
+        (rig.volumes.path("..data/a7"), "damaged".to_owned()),
+        (rig.volumes.path("..data/all/k"), "damaged".to_owned()),
+        (rig.volumes.path("..data/all/foreign"), "damaged".to_owned()),
+        (rig.volumes.path("..data/foreign"), "damaged".to_owned()),
+        (rig.volumes.env.path().join("..data/app.env"), variables.replace("CANARY-old", "damaged")),
+        // No read of `keep` has a value of this text.
+        (objects.path("copy/v/..data/config"), "damaged".to_owned()),
+    ];
+
+    // Until its first read, `keep` may still be repairing the volumes, or following an edit.
+    rig.vault.wait_until(|| rig.reads("old/a0") > 1).await;
+
+    for (path, damage) in damages {
+        let original = std::fs::read_to_string(&path).ok();
+        let new = rig.volumes.path("new");
+        std::fs::write(&new, damage).unwrap();
+        std::fs::rename(new, &path).unwrap();
+
+        keep.wait_for_log("Updated the files").await;
+        assert_eq!(std::fs::read_to_string(&path).ok(), original, "{}", path.display());
+    }
+});
