@@ -33,7 +33,6 @@ use crate::context::Context;
 use crate::exit::{Cause, ExitError};
 use crate::files::{restart_mark, token_file};
 use crate::login::Login;
-use crate::secrets::history::History;
 use crate::{entropy, log};
 
 /// Timers stand still while the node is suspended, so the clocks are read this often. So is the annotation vault-refresh.
@@ -95,7 +94,7 @@ pub(crate) async fn run(context: Arc<Context>, login: Login, mut sigterm: Signal
     {
         machine.release_unused();
         if let Some(secrets) = &secrets {
-            secrets.histories().all().iter_mut().for_each(History::forget_earlier_values);
+            secrets.histories().forget_earlier_values();
         }
     }
     let volumes = secrets.as_ref().map(SecretDriver::volumes);
@@ -140,7 +139,7 @@ impl Driver {
             self.reports.wake_at(self.last_step),
             self.edits.wake_at(),
             self.container_starts.wake_at,
-            self.summary_log.wake_at,
+            self.summary_log.wake_at(),
             self.machine.current().and(self.secrets.as_ref()).and_then(|secrets| secrets.revocations.wake_at()),
         ];
         let of_others = of_others.into_iter().flatten().filter(|_| !*self.stop.borrow());

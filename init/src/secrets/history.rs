@@ -23,7 +23,7 @@ const ABSENT: u64 = 0;
 /// Each place of one source has a digest of the values that it takes from that source.
 pub(crate) type Digests = BTreeMap<Place, u64>;
 
-#[derive(Clone, Default, Serialize, Deserialize)]
+#[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct History {
     origin: Origin,
     places: Vec<(Place, Vec<Value>)>,
@@ -31,7 +31,7 @@ pub(crate) struct History {
     pub(crate) is_held_back: bool,
 }
 
-#[derive(Clone, Default, Serialize, Deserialize)]
+#[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
 struct Value {
     /// It is `None` if the value is unknown.
     digest: Option<u64>,

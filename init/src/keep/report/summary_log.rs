@@ -21,37 +21,99 @@ const UNCHECKED: &str = "the sidecar cannot ask Vault whether the certificate is
 #[derive(Default)]
 pub(crate) struct SummaryLog {
     last: Summary,
+    line: String,
+    /// `last` describes this revision of the histories. It is `None` before the first summary.
+    revision: Option<u64>,
     repeat_at: Time,
-    pub(crate) wake_at: Option<Time>,
+    /// When to look for the restart of a container that has an old variable.
+    look_at: Option<Time>,
+}
+
+/// What the schedule adds to the history of a source.
+#[derive(PartialEq)]
+struct Status<'a> {
+    expires_seconds: Option<i64>,
+    replaced_expires_seconds: Option<i64>,
+    failure: Option<&'a str>,
 }
 
 impl SummaryLog {
-    /// `summary` has what concerns the whole pod, and gets its sources here.
-    pub(crate) fn step(&mut self, mut summary: Summary, secrets: &SecretDriver, machine: &Machine, now: Clocks) {
-        let awaits_restart = secrets.histories().note_reads(secrets.volumes());
-        summary.sources = sources(secrets, machine, now);
-        if summary != self.last || self.repeat_at <= now.boot || log::lines_since_summary() > TAIL_LINES / 2 {
-            log::summary(&summary.line());
+    /// `of_pod` has what concerns the whole pod, and no sources.
+    pub(crate) fn step(&mut self, of_pod: Summary, secrets: &SecretDriver, machine: &Machine, now: Clocks) {
+        let histories = secrets.histories();
+        if self.revision != Some(histories.revision()) || self.look_at.is_some_and(|at| at <= now.boot) {
+            let awaits_restart = histories.note_reads(secrets.volumes());
+            self.look_at = awaits_restart.then_some(now.boot + RESTART_INTERVAL);
+        }
+
+        // Most steps change nothing, and must not describe all sources again.
+        let mut has_changed = false;
+        if !self.is_current(&of_pod, secrets, machine, now) {
+            let summary = Summary { sources: sources(secrets, machine, now), ..of_pod };
+            has_changed = summary != self.last;
+            self.line = summary.line();
             self.last = summary;
+            self.revision = Some(histories.revision());
+        }
+
+        if has_changed || self.repeat_at <= now.boot || log::lines_since_summary() > TAIL_LINES / 2 {
+            log::summary(&self.line);
             self.repeat_at = now.boot + REPEAT_INTERVAL;
         }
-        self.wake_at = Some(if awaits_restart { now.boot + RESTART_INTERVAL } else { self.repeat_at });
+    }
+
+    pub(crate) fn wake_at(&self) -> Option<Time> {
+        self.revision.map(|_| self.look_at.unwrap_or(self.repeat_at))
+    }
+
+    fn is_current(&self, of_pod: &Summary, secrets: &SecretDriver, machine: &Machine, now: Clocks) -> bool {
+        self.revision == Some(secrets.histories().revision())
+            && *of_pod == Summary { sources: Vec::new(), ..self.last }
+            && statuses(secrets, machine, now).eq(self.last.sources.iter().map(Status::of))
+    }
+}
+
+impl<'a> Status<'a> {
+    fn of(secret: &'a Secret) -> Self {
+        Self {
+            expires_seconds: secret.expires_seconds,
+            replaced_expires_seconds: secret.replaced_expires_seconds,
+            failure: secret.failure.as_deref(),
+        }
     }
 }
 
 fn sources(secrets: &SecretDriver, machine: &Machine, now: Clocks) -> Vec<Secret> {
-    let unix_seconds = |time: Time| (time + now.wall).saturating_sub(now.boot).as_secs().cast_signed();
+    let mut sources = Vec::new();
+
+    for (id, status) in statuses(secrets, machine, now).enumerate() {
+        sources.push(Secret {
+            expires_seconds: status.expires_seconds,
+            replaced_expires_seconds: status.replaced_expires_seconds,
+            failure: status.failure.map(str::to_owned),
+            ..secrets.histories().describe(&secrets.volumes().plan, id)
+        });
+    }
+
+    sources
+}
+
+fn statuses<'a>(secrets: &'a SecretDriver, machine: &'a Machine, now: Clocks) -> impl Iterator<Item = Status<'a>> {
     let of_token = machine.current().is_none().then_some(Failure::NoToken);
-    let of_check = |id| secrets.revocations.is_unchecked(id).then_some(UNCHECKED);
-    let histories = secrets.histories().all();
-    let states = machine.secrets().states().zip(histories.iter()).enumerate();
-    let sources = states.map(|(id, ((record, failure), history))| Secret {
-        expires_seconds: record.valid_until.map(unix_seconds),
-        replaced_expires_seconds: record.first_replaced.map(|(first, _)| unix_seconds(first.expires)),
-        failure: of_token.or(failure).map(words).or(of_check(id)).map(str::to_owned),
-        ..history.describe(&secrets.volumes().plan, id)
-    });
-    sources.collect()
+
+    machine.secrets().states().enumerate().map(move |(id, (record, failure))| {
+        let of_check = secrets.revocations.is_unchecked(id).then_some(UNCHECKED);
+
+        Status {
+            expires_seconds: record.valid_until.map(|time| unix_seconds(time, now)),
+            replaced_expires_seconds: record.first_replaced.map(|(first, _)| unix_seconds(first.expires, now)),
+            failure: of_token.or(failure).map(words).or(of_check),
+        }
+    })
+}
+
+fn unix_seconds(time: Time, now: Clocks) -> i64 {
+    (time + now.wall).saturating_sub(now.boot).as_secs().cast_signed()
 }
 
 fn words(failure: Failure) -> &'static str {

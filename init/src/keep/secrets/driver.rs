@@ -220,7 +220,7 @@ impl SecretDriver {
             leases: self.leases.clone(),
             mounts: Vec::new(),
             versions: self.versions.clone(),
-            histories: plan.sources.iter().map(ToString::to_string).zip(self.histories().all().clone()).collect(),
+            histories: plan.sources.iter().map(ToString::to_string).zip(self.histories().all()).collect(),
         };
         if let Err(failure) = state.write(&context.directory, now) {
             log::error(&format!("{} `ready` does not learn of renewals, and may fail.", failure.what));

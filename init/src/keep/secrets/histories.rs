@@ -3,26 +3,44 @@
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use references::summary::Origin;
+use references::summary::{Origin, Secret};
 
 use crate::clock;
 use crate::exit::ExitError;
 use crate::secrets::history::{Digests, History};
+use crate::secrets::plan::Plan;
 use crate::secrets::write_files::Volumes;
 
-pub(crate) struct Histories(Mutex<Vec<History>>);
+pub(crate) struct Histories(Mutex<Inner>);
+
+struct Inner {
+    /// In the order of the plan's sources.
+    all: Vec<History>,
+    revision: u64,
+}
 
 impl Histories {
     pub(super) fn resume(mut saved: BTreeMap<String, History>, volumes: &Volumes) -> Result<Self, ExitError> {
         let digests = volumes.digests()?;
         let now = clock::now().as_millisecond();
         let names = volumes.plan.sources.iter().map(ToString::to_string).zip(digests);
-        Ok(Self(Mutex::new(names.map(|(name, digests)| History::resume(saved.remove(&name), digests, now)).collect())))
+        let all = names.map(|(name, digests)| History::resume(saved.remove(&name), digests, now)).collect();
+
+        Ok(Self(Mutex::new(Inner { all, revision: 0 })))
+    }
+
+    /// It grows with each change, so the summary and the state file need not compare all histories after each read.
+    pub(crate) fn revision(&self) -> u64 {
+        self.lock().revision
     }
 
     /// They are in the order of the plan's sources.
-    pub(crate) fn all(&self) -> MutexGuard<'_, Vec<History>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    pub(super) fn all(&self) -> Vec<History> {
+        self.lock().all.clone()
+    }
+
+    pub(crate) fn describe(&self, plan: &Plan, source: usize) -> Secret {
+        self.lock().all[source].describe(plan, source)
     }
 
     /// This must run before each write, which resets the access times. Returns whether a changed variable is unread.
@@ -31,15 +49,49 @@ impl Histories {
         let mut was_read = |container: &str| {
             *known.entry(container.to_owned()).or_insert_with(|| volumes.has_started_with_current_variables(container))
         };
+
+        let mut inner = self.lock();
         let mut has_unread = false;
-        for history in self.all().iter_mut() {
+        for history in &mut inner.all {
             has_unread |= history.note_reads(&mut was_read);
         }
+
+        // A history asks only about a variable that was unread so far.
+        if known.into_values().any(|was_read| was_read) {
+            inner.revision += 1;
+        }
+
         has_unread
     }
 
     /// The volumes now have the values of `origin`.
     pub(super) fn record(&self, source: usize, origin: Origin, digests: Digests) {
-        self.all()[source].record(origin, digests, clock::now().as_millisecond());
+        self.change(source, |history| history.record(origin, digests, clock::now().as_millisecond()));
+    }
+
+    pub(super) fn hold_back(&self, source: usize) {
+        self.change(source, |history| history.is_held_back = true);
+    }
+
+    /// All containers have restarted with the current values.
+    pub(crate) fn forget_earlier_values(&self) {
+        let mut inner = self.lock();
+
+        inner.all.iter_mut().for_each(History::forget_earlier_values);
+        inner.revision += 1;
+    }
+
+    fn change(&self, source: usize, change: impl FnOnce(&mut History)) {
+        let mut inner = self.lock();
+        let before = inner.all[source].clone();
+
+        change(&mut inner.all[source]);
+        if inner.all[source] != before {
+            inner.revision += 1;
+        }
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Inner> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

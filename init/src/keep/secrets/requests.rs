@@ -144,7 +144,7 @@ impl Shared {
         let has_container_started = self.has_container_started(id);
         let is_held_back = may_hold_back && comparison.new != comparison.current;
         if is_held_back {
-            self.histories.all()[id].is_held_back = true;
+            self.histories.hold_back(id);
             log::debug(&format!("The new values of {} wait for the restart.", self.plan.sources[id]));
         } else {
             self.write(id, values, origin)?;
