@@ -208,6 +208,10 @@ impl Driver {
         for event in self.tokens.new_token(now.boot).map(Event::NewToken).into_iter().chain([event]) {
             self.step_machine(event, now)?;
         }
+        if self.secrets.as_ref().is_some_and(SecretDriver::needs_save) {
+            self.save_secrets(now);
+        }
+
         if *self.stop.borrow() {
             return End::Continue(());
         }
@@ -222,7 +226,11 @@ impl Driver {
         self.last_step = now.boot;
         match self.step_application(now) {
             Ok(events) => events.into_iter().try_for_each(|event| self.step_machine(event, now))?,
-            Err(exit) => return End::Break(Err(exit)),
+            Err(exit) => {
+                // Otherwise the next start would repeat the reads of this round.
+                self.save_secrets(now);
+                return End::Break(Err(exit));
+            }
         }
         let health = self.changes.health(&self.machine, now.boot);
         let warnings = self.warnings.current(self.edits.has_refused_one(), now.boot);
@@ -230,6 +238,12 @@ impl Driver {
         self.check_certificates(now.boot);
         self.log_summary(now);
         End::Continue(())
+    }
+
+    fn save_secrets(&mut self, now: Clocks) {
+        if let Some(secrets) = &mut self.secrets {
+            secrets.save(self.machine.secrets().records().to_vec(), &self.context, &self.tokens, now);
+        }
     }
 
     /// A check sends no token, but Vault's address comes with one.
@@ -252,7 +266,7 @@ impl Driver {
             refresh: self.refresh.started_for.filter(|_| has_checked),
             ..Summary::default()
         };
-        self.summary_log.step(summary, secrets, &self.machine, now);
+        self.summary_log.step(&summary, secrets, &self.machine, now);
     }
 
     fn step_application(&mut self, now: Clocks) -> Result<Vec<Event>, ExitError> {

@@ -70,6 +70,21 @@ sandboxed_test!(round_reads_each_file_only_a_few_times, async {
     }
 });
 
+sandboxed_test!(round_saves_the_state_once, async {
+    let lines = lines();
+    let env = [("SECRET_FILES", lines.as_str()), OFTEN];
+    let rig = Rig::new().await;
+    let credentials = rig.init(tempfile::tempdir().unwrap(), &env).await;
+    let watch = Watch::new(credentials.path(), WatchFlags::MOVED_FROM | WatchFlags::MOVED_TO);
+
+    let keep = rig.keep(credentials, &env);
+    wait_for_rounds(&rig).await;
+    keep.kill().await;
+
+    let saves = watch.count(".keep-secrets");
+    assert!((1..=rounds(&rig) + 1).contains(&saves), "{saves} saves in {} rounds", rounds(&rig));
+});
+
 sandboxed_test!(damaged_files_are_repaired, async {
     let files = lines() + "all/=old/a1";
     let objects = Objects::new("${vault:kv/b?version=1#k}");

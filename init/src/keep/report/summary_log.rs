@@ -8,6 +8,7 @@ use wire::report::Failure;
 use crate::clock::{Clocks, Time};
 use crate::keep::decisions::Machine;
 use crate::keep::secrets::driver::SecretDriver;
+use crate::keep::secrets::schedule::SourceId;
 use crate::log;
 
 /// The kubelet may rotate the log at any time, and then serves only the new file.
@@ -24,6 +25,9 @@ pub(crate) struct SummaryLog {
     line: String,
     /// `last` describes this revision of the histories. It is `None` before the first summary.
     revision: Option<u64>,
+    /// These sources were active at the last step, so `last` may have an expiry or a failure for them.
+    active: Vec<SourceId>,
+    had_token: bool,
     repeat_at: Time,
     /// When to look for the restart of a container that has an old variable.
     look_at: Option<Time>,
@@ -39,7 +43,7 @@ struct Status<'a> {
 
 impl SummaryLog {
     /// `of_pod` has what concerns the whole pod, and no sources.
-    pub(crate) fn step(&mut self, of_pod: Summary, secrets: &SecretDriver, machine: &Machine, now: Clocks) {
+    pub(crate) fn step(&mut self, of_pod: &Summary, secrets: &SecretDriver, machine: &Machine, now: Clocks) {
         let histories = secrets.histories();
         if self.revision != Some(histories.revision()) || self.look_at.is_some_and(|at| at <= now.boot) {
             let awaits_restart = histories.note_reads(secrets.volumes());
@@ -48,13 +52,15 @@ impl SummaryLog {
 
         // Most steps change nothing, and must not describe all sources again.
         let mut has_changed = false;
-        if !self.is_current(&of_pod, secrets, machine, now) {
-            let summary = Summary { sources: sources(secrets, machine, now), ..of_pod };
+        if !self.is_current(of_pod, secrets, machine, now) {
+            let summary = Summary { sources: sources(secrets, machine, now), ..*of_pod };
             has_changed = summary != self.last;
             self.line = summary.line();
             self.last = summary;
             self.revision = Some(histories.revision());
+            self.had_token = machine.current().is_some();
         }
+        self.active = machine.secrets().active_sources().collect();
 
         if has_changed || self.repeat_at <= now.boot || log::lines_since_summary() > TAIL_LINES / 2 {
             log::summary(&self.line);
@@ -67,9 +73,12 @@ impl SummaryLog {
     }
 
     fn is_current(&self, of_pod: &Summary, secrets: &SecretDriver, machine: &Machine, now: Clocks) -> bool {
+        let mut may_differ = self.active.iter().copied().chain(machine.secrets().active_sources());
+
         self.revision == Some(secrets.histories().revision())
+            && self.had_token == machine.current().is_some()
             && *of_pod == Summary { sources: Vec::new(), ..self.last }
-            && statuses(secrets, machine, now).eq(self.last.sources.iter().map(Status::of))
+            && may_differ.all(|id| status(id, secrets, machine, now) == Status::of(&self.last.sources[id]))
     }
 }
 
@@ -86,7 +95,8 @@ impl<'a> Status<'a> {
 fn sources(secrets: &SecretDriver, machine: &Machine, now: Clocks) -> Vec<Secret> {
     let mut sources = Vec::new();
 
-    for (id, status) in statuses(secrets, machine, now).enumerate() {
+    for id in 0..machine.secrets().records().len() {
+        let status = status(id, secrets, machine, now);
         sources.push(Secret {
             expires_seconds: status.expires_seconds,
             replaced_expires_seconds: status.replaced_expires_seconds,
@@ -98,18 +108,16 @@ fn sources(secrets: &SecretDriver, machine: &Machine, now: Clocks) -> Vec<Secret
     sources
 }
 
-fn statuses<'a>(secrets: &'a SecretDriver, machine: &'a Machine, now: Clocks) -> impl Iterator<Item = Status<'a>> {
+fn status(id: SourceId, secrets: &SecretDriver, machine: &Machine, now: Clocks) -> Status<'static> {
+    let record = &machine.secrets().records()[id];
     let of_token = machine.current().is_none().then_some(Failure::NoToken);
+    let of_check = secrets.revocations.is_unchecked(id).then_some(UNCHECKED);
 
-    machine.secrets().states().enumerate().map(move |(id, (record, failure))| {
-        let of_check = secrets.revocations.is_unchecked(id).then_some(UNCHECKED);
-
-        Status {
-            expires_seconds: record.valid_until.map(|time| unix_seconds(time, now)),
-            replaced_expires_seconds: record.first_replaced.map(|(first, _)| unix_seconds(first.expires, now)),
-            failure: of_token.or(failure).map(words).or(of_check),
-        }
-    })
+    Status {
+        expires_seconds: record.valid_until.map(|time| unix_seconds(time, now)),
+        replaced_expires_seconds: record.first_replaced.map(|(first, _)| unix_seconds(first.expires, now)),
+        failure: of_token.or(machine.secrets().failure(id)).map(words).or(of_check),
+    }
 }
 
 fn unix_seconds(time: Time, now: Clocks) -> i64 {

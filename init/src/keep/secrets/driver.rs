@@ -53,6 +53,8 @@ pub(crate) struct SecretDriver {
     shared: Arc<Shared>,
     leases: LeaseIds,
     versions: BTreeMap<String, Version>,
+    /// The state file has this revision of the histories. It is `None` if the file lacks one of the `versions`.
+    saved_revision: Option<u64>,
     pub(crate) revocations: Revocations,
     requests: JoinSet<Completed>,
 }
@@ -102,7 +104,14 @@ impl SecretDriver {
         let round = Round::new(plan.sources.len());
         let shared = Arc::new(Shared { mounts: mounts.collect(), plan, volumes, histories, round });
         Ok((
-            Self { shared, leases: state.leases, versions: state.versions, revocations, requests: JoinSet::new() },
+            Self {
+                shared,
+                leases: state.leases,
+                versions: state.versions,
+                saved_revision: Some(0),
+                revocations,
+                requests: JoinSet::new(),
+            },
             records,
         ))
     }
@@ -149,6 +158,10 @@ impl SecretDriver {
     fn record_version(&mut self, source: SourceId, version: Version) -> bool {
         let source = &self.shared.plan.sources[source];
         let last = self.versions.insert(source.to_string(), version);
+        if last != Some(version) {
+            self.saved_revision = None;
+        }
+
         let Some(last) = last.filter(|last| version::is_older(version, *last)) else { return false };
         log::warning(&format!(
             "Vault has gone back from version {} of {source} to the older version {}, as after a restored snapshot. The pod \
@@ -202,8 +215,15 @@ impl SecretDriver {
         self.leases.get(lease).expect("the machine uses only leases that it has not dropped").to_owned()
     }
 
+    /// Whether a history or a version has changed. The machine does not know those.
+    pub(crate) fn needs_save(&self) -> bool {
+        self.saved_revision != Some(self.histories().revision())
+    }
+
     pub(crate) fn save(&mut self, records: Vec<SourceRecord>, context: &Context, tokens: &TokenStore, now: Clocks) {
+        self.saved_revision = Some(self.histories().revision());
         self.leases.retain(&records);
+
         let mut owners: Vec<_> =
             records.iter().flat_map(SourceRecord::leases).filter_map(|lease| lease.owner).collect();
         owners.sort_unstable();

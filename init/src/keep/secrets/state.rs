@@ -2,7 +2,7 @@
 //!
 //! It has leases, their tokens, times and digests, but no values. Times are in Unix time, because they outlive the process.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::Path;
 use std::time::Duration;
@@ -71,7 +71,9 @@ impl LeaseIds {
 
     /// Forgets all leases that are not in `records`.
     pub(crate) fn retain(&mut self, records: &[SourceRecord]) {
-        self.ids.retain(|(id, _)| records.iter().flat_map(SourceRecord::leases).any(|lease| lease.id == *id));
+        let held: BTreeSet<u32> = records.iter().flat_map(SourceRecord::leases).map(|lease| lease.id.0).collect();
+
+        self.ids.retain(|(id, _)| held.contains(&id.0));
     }
 
     /// Keeps the `lease_id`, and returns what the machine may know.

@@ -139,7 +139,10 @@ fn slow_reads_starve_no_source() {
         let done = Event::Secret(SecretEvent::Read(started[index], Outcome::Delivered(Lifetime::Static)));
         started.extend(reads(&machine.step(done, secs(400 * (index as u64 + 1)))));
     }
-    assert_eq!(started, [0, 1, 2, 3, 4, 5, 6, 7, 8, 0]);
+
+    assert_eq!(started[..9], [0, 1, 2, 3, 4, 5, 6, 7, 8]);
+    // The first four have started together, so their jitter decides.
+    assert!(started[9] < 4, "{started:?}");
 }
 
 #[test]

@@ -4,6 +4,7 @@
 //! A lease and its token are renewed when only the reserve is left. If one of them cannot be extended, the credentials
 //! are replaced then. So an outage of half of the TTL, at any moment, leaves a sixth for a call and a read.
 
+mod queue;
 mod secret_lease;
 mod source_record;
 mod source_schedule;
@@ -12,6 +13,7 @@ use std::time::Duration;
 
 use wire::report::Failure;
 
+use self::queue::Queue;
 pub(crate) use self::secret_lease::{CHECK_AGAIN_AFTER, LeaseId};
 pub(crate) use self::source_record::SourceRecord;
 pub(crate) use self::source_schedule::Outcome;
@@ -90,7 +92,11 @@ fn has_use(id: TokenId, tokens: Tokens, actions: &[SecretAction]) -> bool {
 
 pub(crate) struct Schedule {
     sources: Vec<SourceSchedule>,
-    saved: Vec<SourceRecord>,
+    queue: Queue,
+    /// The sources as of the last step.
+    records: Vec<SourceRecord>,
+    /// The reads that were postponed since the last [`SecretAction::Save`].
+    unsaved_reads: usize,
     refresh_interval: Duration,
     /// For the leases in the files: the refresh interval, with this pod's jitter.
     check_interval: Duration,
@@ -118,7 +124,9 @@ impl Schedule {
         let check_interval = jitter.apply(refresh_interval);
         Self {
             sources,
-            saved,
+            queue: Queue::new(saved.len()),
+            records: saved,
+            unsaved_reads: 0,
             refresh_interval,
             check_interval,
             can_call,
@@ -133,9 +141,24 @@ impl Schedule {
         self.sources.is_empty()
     }
 
+    /// An idle source has no lease, no expiry and no failure, and no read is under way.
+    fn active(&self) -> impl Iterator<Item = (SourceId, &SourceSchedule)> {
+        self.queue.active().map(|id| (id, &self.sources[id]))
+    }
+
+    /// Nothing happens to another source before it happens to one of these.
+    fn upcoming(&self) -> impl Iterator<Item = &SourceSchedule> {
+        self.queue.active().chain(self.queue.next_idle()).map(|id| &self.sources[id])
+    }
+
+    fn all_mut(&mut self) -> impl Iterator<Item = &mut SourceSchedule> {
+        self.queue.activate_all();
+        self.sources.iter_mut()
+    }
+
     /// Whether a lease would end with this token.
     pub(crate) fn depends_on(&self, token: TokenId) -> bool {
-        let mut leases = self.sources.iter().flat_map(SourceSchedule::leases);
+        let mut leases = self.active().flat_map(|(_, source)| source.leases());
         leases.any(|lease| lease.owner == Some(token))
     }
 
@@ -161,6 +184,7 @@ impl Schedule {
             }
             SecretEvent::CertificateChecked { source, is_revoked } => {
                 if is_revoked {
+                    self.queue.activate_all();
                     self.sources[source].on_revoked(now);
                 }
                 return false;
@@ -179,16 +203,16 @@ impl Schedule {
 
     pub(crate) fn retry_after_call(&mut self, now: Time) {
         self.called = Some(now);
-        self.sources.iter_mut().for_each(SourceSchedule::retry_after_call);
+        self.all_mut().for_each(SourceSchedule::retry_after_call);
     }
 
     pub(crate) fn clock_jumped(&mut self, now: Time) {
-        self.sources.iter_mut().for_each(|source| source.clock_jumped(now));
+        self.all_mut().for_each(|source| source.clock_jumped(now));
     }
 
     /// Each reason to call the controller: from when it applies, and the expiry that the call must prevent.
     pub(crate) fn needs(&self, tokens: Tokens) -> impl Iterator<Item = (Time, Option<Time>)> {
-        self.sources.iter().filter_map(move |source| source.needs_call(tokens))
+        self.upcoming().filter_map(move |source| source.needs_call(tokens))
     }
 
     /// Each secret that does not expire has been read since this time, with or without success.
@@ -197,41 +221,54 @@ impl Schedule {
     }
 
     pub(crate) fn read_again(&mut self, since: Time) {
-        self.wanted_read = self.wanted_read.max(since);
+        if self.wanted_read < since {
+            self.wanted_read = since;
+            self.queue.activate_all();
+        }
     }
 
     pub(crate) fn refresh(&mut self, now: Time) {
         self.read_again(now);
-        self.sources.iter_mut().for_each(|source| source.refresh(now));
+        self.all_mut().for_each(|source| source.refresh(now));
     }
 
     /// The sources that do not expire, and whose last read has failed.
     pub(crate) fn failed_reads(&self) -> impl Iterator<Item = (SourceId, Failure)> {
-        let sources = self.sources.iter().enumerate().filter(|(_, source)| !source.expires());
+        let sources = self.active().filter(|(_, source)| !source.expires());
         sources.filter_map(|(id, source)| Some((id, source.failure?)))
     }
 
     /// The sources of which the application may hold earlier credentials.
     pub(crate) fn replaced(&self) -> Vec<SourceId> {
-        (0..self.sources.len()).filter(|id| self.sources[*id].first_replaced.is_some()).collect()
+        self.queue.active().filter(|id| self.sources[*id].first_replaced.is_some()).collect()
     }
 
-    /// Returns each source as of the last step, and why it cannot be read or renewed.
-    pub(crate) fn states(&self) -> impl Iterator<Item = (&SourceRecord, Option<Failure>)> {
-        self.saved.iter().zip(self.sources.iter().map(SourceSchedule::any_failure))
+    /// Returns each source as of the last step.
+    pub(crate) fn records(&self) -> &[SourceRecord] {
+        &self.records
+    }
+
+    /// Why the source cannot be read or renewed.
+    pub(crate) fn failure(&self, source: SourceId) -> Option<Failure> {
+        self.sources[source].any_failure()
+    }
+
+    /// No other source has a failure or an expiry.
+    pub(crate) fn active_sources(&self) -> impl Iterator<Item = SourceId> {
+        self.queue.active()
     }
 
     /// Whether Vault has not yet answered a check that the annotation vault-refresh has asked for.
     pub(crate) fn awaits_check(&self) -> bool {
-        self.sources.iter().filter_map(|source| source.current.as_ref()).any(|lease| lease.wanted_check.is_some())
+        self.active().filter_map(|(_, source)| source.current.as_ref()).any(|lease| lease.wanted_check.is_some())
     }
 
     pub(crate) fn is_replacing(&self) -> bool {
-        self.sources.iter().any(SourceSchedule::is_replacing)
+        self.active().any(|(_, source)| source.is_replacing())
     }
 
     pub(crate) fn expiries(&self, tokens: Tokens) -> impl Iterator<Item = Expiry> {
-        self.sources.iter().filter_map(move |source| source.health(tokens, Usage::Updated).expiry)
+        self.active().filter_map(move |(_, source)| source.health(tokens, Usage::Updated).expiry)
     }
 
     /// Gives up the leases that are not in the files. Returns each with its owner.
@@ -248,7 +285,7 @@ impl Schedule {
     }
 
     pub(crate) fn health(&self, tokens: Tokens, usages: &[Usage]) -> Health {
-        let sources = self.sources.iter().zip(usages);
+        let sources = self.active().filter_map(|(id, source)| Some((source, usages.get(id)?)));
         sources.map(|(source, usage)| source.health(tokens, *usage)).fold(Health::default(), Health::merge)
     }
 
@@ -261,13 +298,16 @@ impl Schedule {
             let checks = source.leases().filter_map(|lease| Some(lease.next_check(interval(lease.id))?.0));
             renewals.chain(checks).chain(read).chain(source.next_expiry(tokens)).min()
         };
-        self.sources.iter().filter_map(of_source).min()
+        self.upcoming().filter_map(of_source).min()
     }
 
     /// `is_stopping`: only the state is saved, so that `ready` and the next start know of revoked tokens.
     pub(crate) fn step(&mut self, tokens: Tokens, is_stopping: bool, now: Time) -> Vec<SecretAction> {
+        self.queue.activate_due(now, READS_MAX.saturating_sub(self.reads()));
+        let active: Vec<SourceId> = self.queue.active().collect();
+
         let mut actions = Vec::new();
-        for id in 0..self.sources.len() {
+        for &id in &active {
             let has_expired = self.sources[id].settle(tokens, now);
             if is_stopping {
                 continue;
@@ -289,6 +329,7 @@ impl Schedule {
                 }
             }
         }
+
         if let Some(token) = tokens.current.filter(|_| !is_stopping) {
             for id in self.reads_to_start(tokens, now) {
                 if has_use(token, tokens, &actions) {
@@ -296,17 +337,49 @@ impl Schedule {
                 }
             }
         }
-        let records: Vec<_> = self.sources.iter().map(|source| source.record(tokens)).collect();
-        if records != self.saved {
-            self.saved.clone_from(&records);
+
+        if self.update_records(&active, tokens, is_stopping) {
             // Before a read, which may replace the files.
-            actions.insert(0, SecretAction::Save(records));
+            actions.insert(0, SecretAction::Save(self.records.clone()));
         }
+
+        for id in active {
+            if let Some(until) = self.sources[id].idle_until() {
+                self.queue.make_idle(id, until);
+            }
+        }
+
         actions
     }
 
+    /// Returns whether the records must be saved now. The file has all sources, so new times of reads are saved only
+    /// once in a round.
+    fn update_records(&mut self, active: &[SourceId], tokens: Tokens, is_stopping: bool) -> bool {
+        let mut must_save = false;
+
+        for &id in active {
+            let source = &self.sources[id];
+            let record = source.record(tokens);
+
+            if record.only_postpones(&self.records[id]) {
+                self.unsaved_reads += 1;
+                must_save |= self.unsaved_reads >= self.sources.len();
+            } else {
+                must_save |= record != self.records[id];
+            }
+            self.records[id] = record;
+        }
+
+        must_save |= is_stopping && self.unsaved_reads > 0;
+        if must_save {
+            self.unsaved_reads = 0;
+        }
+
+        must_save
+    }
+
     fn reads_to_start(&self, tokens: Tokens, now: Time) -> Vec<SourceId> {
-        let due = (0..self.sources.len()).filter(|id| self.sources[*id].next_read(tokens, now) == Some(now));
+        let due = self.queue.active().filter(|id| self.sources[*id].next_read(tokens, now) == Some(now));
         let (urgent, mut others): (Vec<_>, Vec<_>) = due.partition(|id| self.sources[*id].expires());
         // If the reads take longer than the interval, each source must still get its turn.
         others.sort_by_key(|id| self.sources[*id].last_read());
@@ -315,7 +388,7 @@ impl Schedule {
     }
 
     fn reads(&self) -> usize {
-        self.sources.iter().filter(|source| source.is_reading() && !source.expires()).count()
+        self.active().filter(|(_, source)| source.is_reading() && !source.expires()).count()
     }
 
     /// Why an outage of half of the TTL may interrupt this pod.

@@ -52,6 +52,13 @@ impl SourceRecord {
         self.replaced.iter_mut().chain(&mut self.current)
     }
 
+    /// Whether only the next read has moved, to a later time. With the earlier record, a restart only reads too soon.
+    pub(super) fn only_postpones(&self, earlier: &Self) -> bool {
+        self.valid_until.is_none()
+            && earlier.read_at.is_some_and(|at| Some(at) < self.read_at)
+            && *earlier == Self { read_at: earlier.read_at, ..self.clone() }
+    }
+
     /// After a read that `token` started at `asked`. `interval` includes the jitter.
     pub(crate) fn new(lifetime: Lifetime<LeaseId>, asked: Time, token: TokenId, interval: Duration) -> Self {
         let mut record = Self { read_at: None, ..Self::UNKNOWN };

@@ -93,6 +93,17 @@ impl SourceSchedule {
         }
     }
 
+    /// Returns the time of the next read, if nothing else can happen to this source.
+    pub(super) fn idle_until(&self) -> Option<Time> {
+        let has_credentials = self.expires() || !self.replaced.is_empty() || self.first_replaced.is_some();
+        if has_credentials || self.failure.is_some() || self.retry.is_failing() {
+            return None;
+        }
+
+        let earliest = self.retry.earliest(None)?.max(self.paused_until);
+        Some(self.read_at.map_or(Time::MAX, |at| at.max(earliest)))
+    }
+
     pub(super) fn is_reading(&self) -> bool {
         self.retry.is_running()
     }
