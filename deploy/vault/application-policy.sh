@@ -106,7 +106,7 @@ lock_policy() {
   created=$(run kubectl -n "$app_namespace" create configmap "$lock" -o name)
   [ -n "$created" ] || stop "another run is changing $approle. Run this again after it. If none is running: \
 kubectl -n $app_namespace delete configmap $lock"
-  trap 'kubectl -n "$app_namespace" delete configmap "$lock" > /dev/null' EXIT
+  trap 'kubectl -n "$app_namespace" delete configmap "$lock" --ignore-not-found > /dev/null' EXIT
   trap 'exit 130' HUP INT TERM
 }
 

@@ -16,7 +16,8 @@ left_alone() {
 
 # run COMMAND...: runs vault or kubectl, and exits with the cause and a remedy if it fails. It prints nothing
 # if Vault has nothing at a path, or if an object exists that -cas=0 or `kubectl create` must not overwrite. In $(...)
-# it only exits the subshell, so assign the output: then `set -e` exits the script.
+# it only exits the subshell, so assign the output: then `set -e` exits the script. With $may_be_gone, see if_present.
+may_be_gone=
 run() {
   { error=$("$@" 2>&1 >&3) && status=0 || status=$?; } 3>&1
   if [ "$status" = 0 ]; then
@@ -27,8 +28,14 @@ run() {
   cause=$(echo "$error" | sed 's/^[[:space:]*]*//; s/^Error .*"http[^"]*": //; s/[.?]$//; /^$/d' | tail -n 1)
   case "$1: $error" in
     kubectl:*"already exists"*) return 0 ;;
+    kubectl:*"(NotFound)"* | kubectl:*'" not found'* | kubectl:*"is being terminated"*)
+      [ -z "$may_be_gone" ] || { is_gone=yes && return 0; } ;;
+  esac
+  case "$1: $error" in
     kubectl:*) stop "\`$*\` failed: $cause. Check the cluster in your kubeconfig, and your permissions there." ;;
     *"No value found"* | *"check-and-set parameter did not match"* | *"invalid accessor"*) return 0 ;;
+    # The token has expired between the lookup of its accessor and its own.
+    *lookup-accessor*"bad token"*) return 0 ;;
     *"Vault is sealed"*) stop "Vault at $VAULT_ADDR is sealed. Unseal it: $vault operator unseal" ;;
     *x509:* | *"CA File"* | *"CA cert"*)
       stop "Vault's certificate is not trusted ($cause). Set ${prefix}_CACERT to a file with the CA that signed it." ;;
@@ -50,6 +57,14 @@ change() {
     *" -") printf "Would run: %s <<'EOF'\n%s\nEOF\n" "$(quoted "$@")" "$(sed 's/^./    &/')" >&2 ;;
     *) printf 'Would run: %s\n' "$(quoted "$@")" >&2 ;;
   esac
+}
+
+# if_present run|change kubectl...: sets $is_gone, and goes on, if the object or its namespace is gone or terminating.
+if_present() {
+  is_gone=
+  may_be_gone=yes
+  "$@"
+  may_be_gone=
 }
 
 # quoted WORD...: prints the words so that a shell reads the same ones.

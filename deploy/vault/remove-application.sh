@@ -53,8 +53,6 @@ run "$vault" list auth/token/accessors > /dev/null
 # These come first, because they lock the application out at once.
 [ -z "$role" ] || change "$vault" delete "$role_path"
 [ -z "$policy" ] || change "$vault" policy delete "$policy_name"
-[ -z "$published" ] ||
-  change kubectl -n "$1" patch configmap "$configmap" --type=merge -p "{\"data\": {\"$approle\": null}}"
 
 # A token would get the permissions of the next policy with its name. Vault cannot list the tokens of one AppRole.
 accessors=$(run "$vault" list auth/token/accessors)
@@ -68,6 +66,10 @@ for accessor in $accessors; do
     revoked=$((revoked + 1))
   esac
 done
+
+# This comes last, so that no error of the cluster leaves a token valid. The namespace may have been deleted meanwhile.
+[ -z "$published" ] ||
+  if_present change kubectl -n "$1" patch configmap "$configmap" --type=merge -p "{\"data\": {\"$approle\": null}}"
 
 if [ -z "$role$policy" ] && [ "$revoked" = 0 ]; then
   printf '\nVault has nothing of %s in auth/%s.\n' "$approle" "$installation"

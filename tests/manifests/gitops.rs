@@ -5,6 +5,7 @@ mod keys;
 mod lifecycle;
 mod login;
 pub(crate) mod terraform;
+mod vanishing;
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;
@@ -36,6 +37,8 @@ testbed::cases! {
     Cluster: gitops_scripts_stop_before_they_change_vault = applications::refused,
     #[pages(PAGE, INSTALLATION)]
     #[slow] Cluster: gitops_application_is_restored_and_removed = lifecycle::restored_and_removed,
+    #[pages(PAGE, INSTALLATION)]
+    #[slow] Cluster: gitops_scripts_go_on_if_an_object_vanishes = vanishing::scripts_go_on,
     #[pages(PAGE, INSTALLATION)]
     #[slow] Cluster: gitops_scripts_are_ready_only_if_checked = lifecycle::checked,
     #[pages(PAGE, INSTALLATION)]

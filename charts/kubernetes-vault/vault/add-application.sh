@@ -88,6 +88,7 @@ else
 fi
 
 publish_role_id "$app_namespace"
+[ -z "$gone" ] || stop "$approle is not ready, because $gone. Run this again, or run remove-application.sh."
 [ -z "$unmounted" ] || printf '\n%s\n' "$unmounted"
 [ -z "$role" ] || cat <<EOF
 

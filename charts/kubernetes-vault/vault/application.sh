@@ -61,19 +61,31 @@ has_namespace() {
   [ -n "$found" ]
 }
 
-# publish_role_id NAMESPACE: writes the role_id of $approle into the ConfigMap.
+# publish_role_id NAMESPACE: writes the role_id of $approle into the ConfigMap. Sets $gone to the cause if something was
+# deleted meanwhile.
 publish_role_id() {
+  gone=
   if [ -n "$dry_run" ]; then
     echo "Would write its role_id into the ConfigMap $1/$configmap, as $approle" >&2
     return
   fi
   # Vault generates a random role_id, but an existing AppRole may have another one.
   role_id=$(run "$vault" read -field=role_id "$role_path/role-id")
-  case $role_id in '' | "$approle" | "${approle#*.}" | *[!A-Za-z0-9_.-]*)
+  if [ -z "$role_id" ]; then
+    gone="its AppRole was deleted"
+    return
+  fi
+  case $role_id in "$approle" | "${approle#*.}" | *[!A-Za-z0-9_.-]*)
     stop "the role_id of $approle is its name, or has unusual characters. Set a random one, and run this again: \
 $vault write $role_path/role-id role_id=\$(uuidgen)"
   esac
   # The API server merges one key atomically, so other keys stay, also if another run writes at the same time.
-  run kubectl -n "$1" create configmap "$configmap"
-  run kubectl -n "$1" patch configmap "$configmap" --type=merge -p "{\"data\": {\"$approle\": \"$role_id\"}}"
+  if_present run kubectl -n "$1" create configmap "$configmap"
+  if [ -n "$is_gone" ]; then
+    gone="its namespace was deleted"
+    return
+  fi
+  if_present run kubectl -n "$1" patch configmap "$configmap" --type=merge \
+    -p "{\"data\": {\"$approle\": \"$role_id\"}}"
+  [ -z "$is_gone" ] || gone="the ConfigMap $1/$configmap was deleted"
 }

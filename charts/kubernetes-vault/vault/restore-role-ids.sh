@@ -51,14 +51,21 @@ roles=$(run "$vault" list "auth/$installation/role")
 roles=$(echo "$roles" | grep -x "${only:-[a-z0-9-]*}\.[a-z0-9-]*") ||
   stop "auth/$installation has no application${only:+ of the namespace $only}. Add one with add-application.sh."
 
+has_skipped=
 for name in $roles; do
   app_namespace=${name%.*}
   name_application "$app_namespace" "${name#*.}"
   if echo "$namespaces" | grep -qxF "namespace/$app_namespace"; then
     publish_role_id "$app_namespace" > /dev/null
-    [ -n "$dry_run" ] || echo "Restored $approle"
+    if [ -n "$gone" ]; then
+      echo "Skipped $approle, because $gone. Run this again if it comes back."
+      has_skipped=yes
+    elif [ -z "$dry_run" ]; then
+      echo "Restored $approle"
+    fi
   else
     echo "Skipped $approle, because its namespace does not exist. Run this again when it does."
   fi
 done
+[ -z "$only" ] || [ -z "$has_skipped" ] || stop "not all role_ids of the namespace $only are restored."
 [ -n "$apply" ] || printf '\nNothing was changed. To write the role_ids, run this again with --apply.\n'

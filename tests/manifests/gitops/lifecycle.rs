@@ -7,12 +7,12 @@ use testbed::Testbed;
 
 use super::{ADD, INSTALL, fails, shell};
 
-const REMOVE: &str = "sh deploy/vault/remove-application.sh";
-const RESTORE: &str = "sh deploy/vault/restore-role-ids.sh";
+pub(super) const REMOVE: &str = "sh deploy/vault/remove-application.sh";
+pub(super) const RESTORE: &str = "sh deploy/vault/restore-role-ids.sh";
 const ROLE_IDS: &str = "kubectl -n team-a get configmap kubernetes-vault-role-ids -o jsonpath='{.data}'";
 
 /// Returns the token that a pod of this AppRole has.
-async fn log_in(bed: &Testbed, mount: &str, role: &str) -> Result<String> {
+pub(super) async fn log_in(bed: &Testbed, mount: &str, role: &str) -> Result<String> {
     let vault = bed.vault()?;
     let role_id = vault.read(&format!("auth/{mount}/role/{role}/role-id")).await?;
     let secret_id = vault.write(&format!("auth/{mount}/role/{role}/secret-id"), &json!({})).await?;
@@ -21,7 +21,7 @@ async fn log_in(bed: &Testbed, mount: &str, role: &str) -> Result<String> {
     Ok(login["auth"]["client_token"].as_str().context("no token")?.to_owned())
 }
 
-async fn is_valid(bed: &Testbed, token: &str) -> Result<bool> {
+pub(super) async fn is_valid(bed: &Testbed, token: &str) -> Result<bool> {
     Ok(bed.vault()?.call(Method::GET, "auth/token/lookup-self", Some(token), None).await.is_ok())
 }
 
