@@ -3,6 +3,7 @@
 //! The two take turns, because the machine's speed changes within minutes. Our time includes the controller's push.
 
 pub(crate) mod logins;
+mod refresh;
 mod runs;
 
 use anyhow::{Result, ensure};
@@ -47,6 +48,7 @@ pub(crate) async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Re
 
     measure_texts(&mut runs, sizes, report).await?;
     measure_keystore(&mut runs, sizes, report).await?;
+    Box::pin(refresh::measure(&mut runs, report)).await?;
 
     let (requests, for_token) = audited(rig, Box::pin(runs.init_container(COMPARED))).await?;
     report.row("secrets_vault_requests", requests as f64, "", Target::AtMost(REQUESTS as f64), "-");

@@ -21,6 +21,8 @@ const COMMON_NAME: &str = "common_name=shop.example";
 /// The numbers of KV secrets, each at a path of its own.
 pub(super) const FEW: usize = 10;
 pub(super) const MANY: usize = 100;
+/// A pod may have 256 references.
+pub(super) const MOST: usize = 250;
 /// Each line has a reference.
 pub(super) const LINE_BYTES: usize = 64;
 /// Between two checks of a process's files and memory.
@@ -49,7 +51,7 @@ pub(super) const NOTHING: Wanted = Wanted { kv: 0, certificate: false, keystore:
 pub(super) struct Run {
     pub(super) until_files_ms: f64,
     pub(super) peak_mib: f64,
-    directory: PathBuf,
+    pub(super) directory: PathBuf,
 }
 
 pub(super) struct Runs<'a> {
@@ -74,7 +76,7 @@ fn add_text(command: &mut Command, directory: &Path, bytes: usize) -> Result<()>
 
 pub(super) async fn set_up_vault(rig: &Rig) -> Result<()> {
     let vault = rig.bed.vault()?;
-    for n in 0..MANY {
+    for n in 0..MOST {
         vault.write_secret(&format!("{SECTION}/{n}"), &json!({"password": format!("{n:032}")})).await?;
     }
     // Vault's search for an RSA key takes a random time, which would hide that of the clients.
@@ -115,7 +117,7 @@ impl Runs<'_> {
         self.rig.bed.directory().join(format!("{SECTION}-{}", self.count))
     }
 
-    fn our_command(&self, wanted: Wanted, directory: &Path) -> Command {
+    pub(super) fn our_command(&self, wanted: Wanted, directory: &Path) -> Command {
         let lines: String = wanted.files().map(|(name, reference, _)| format!("{name}={reference}\n")).collect();
         let mut command = Command::new(&self.rig.init);
         command.env_clear().env("VAULT_ROLE_ID", &self.role_id).env("CREDENTIALS_PATH", directory);
