@@ -17,6 +17,7 @@ use crate::helpers::shell::Shell;
 use crate::manual::with_shell;
 
 testbed::cases! {
+    #[pages(PAGE)]
     Java: certificates_are_read_by_keytool_and_openssl = stores::of_each_key_type,
     #[pages("README.md", "docs/rotation.md", PAGE)]
     Java: certificates_rotate_without_a_failed_connection = follow_the_page,

@@ -2,8 +2,10 @@
 
 use anyhow::{Result, ensure};
 use serde_json::json;
+use support::pages::block;
 use testbed::Testbed;
 
+use super::PAGE;
 use crate::helpers::shell::Shell;
 use crate::rotation::{NAMESPACE, apply, template, with_installation};
 
@@ -59,9 +61,26 @@ pub(super) async fn of_each_key_type(bed: &Testbed) -> Result<()> {
             [listed.matches("trustedCertEntry").count(), printed.matches("BEGIN CERT").count()] == [4, 4],
             "{listed}"
         );
-        Ok(())
+
+        keep_public_roots(shell).await
     })
     .await
+}
+
+/// The store of the guide must have Java's own roots, and the four certificates of `trust.p12`.
+async fn keep_public_roots(shell: &Shell) -> Result<()> {
+    let commands = block(PAGE, "java-public-roots")?;
+    let commands = commands.replace("/vault/secrets/truststore.p12", "trust.p12").replace("/tmp/", "");
+    shell.one(&format!("(JAVA_HOME=$KV_JAVA PATH=$KV_JAVA/bin:$PATH\n{commands}\n)")).await?;
+
+    let mut counts = Vec::new();
+    for store in ["-cacerts", "-keystore truststore.p12"] {
+        let listed = shell.one(&format!("$KV_JAVA/bin/keytool -list {store} -storepass changeit")).await?;
+        counts.push(listed.matches("trustedCertEntry").count());
+    }
+
+    ensure!(counts[0] > 0 && counts[1] == counts[0] + 4, "{counts:?}");
+    Ok(())
 }
 
 async fn read_files(shell: &Shell, name: &str) -> Result<()> {
