@@ -285,7 +285,7 @@ sandboxed_test!(state_of_released_versions_is_taken_over, async {
     const TOKENS: [&str; 2] = [CLIENT_TOKEN, "hvs.CANARY-second"];
     const TTL: u32 = 3_000_000_000;
     let files = "user=db/creds/app#username\nkv=old/a#k\npassword=db/static-creds/app#password";
-    for version in ["0.3.0", "0.4.0", "0.5.0", "0.6.0"] {
+    for version in ["0.3.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0"] {
         let (pod, _) = Pod::start(&[("SECRET_FILES", files)], |path, _| match path {
             RENEW => Some(lease(TTL)),
             RENEW_LEASE => Some(renewed(TTL)),
