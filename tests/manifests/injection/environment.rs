@@ -40,7 +40,7 @@ pub(super) async fn inside_values(release: &Release<'_>) -> Result<()> {
         {"name": "URL", "value": url}, {"name": "USER", "value": "app"},
     ]);
     ensure!(stored["spec"]["containers"][0]["env"] == expected, "{stored}");
-    let lines = format!("app/{first}=secret/a#k encode=url\napp/{second}=secret/b#k");
+    let lines = format!("app/{first}=secret/a#k encode=url # in URL\napp/{second}=secret/b#k # in URL");
     ensure!(init_variable(&stored, "SECRET_ENV")["value"] == lines, "{stored}");
 
     let spec = json!({"containers": [{"name": "app", "image": "a", "env": [from_secret("URL", "db")]}]});

@@ -104,10 +104,12 @@
     expression: |-
       variables.candidates.transformList(i, candidates, candidates.exists(e, e.kind == 'escaped'),
         candidates.map(e, e.kind == 'escaped', variables.containers[i].name + '/' + e.name).join('\n')).join('\n')
-  # "$" is percent-encoded, because the kubelet replaces "$$" in a value.
+  # "$" is percent-encoded, because the kubelet replaces "$$" in a value. The init container's errors name the variable
+  # of the comment.
   - name: secretEnv
     expression: |-
       variables.allReferences.transformList(i, references, size(references) > 0,
-        references.map(e, variables.containers[i].name + '/' + e.name + '=' + e.value.substring(size('vault:')))
+        references.map(e, variables.containers[i].name + '/' + e.name + '=' + e.value.substring(size('vault:')) +
+            (has(e.variable) ? ' # in ' + e.variable : ''))
           .join('\n')
       ).join('\n').replace('$', '%24')

@@ -76,7 +76,7 @@ spec:
         app/USER=secret/shop/db#user
         worker/USER=secret/shop/db#user
         worker/PASSWORD=secret/shop/worker#password
-        worker/VAULT_REFERENCE_1_1=secret/shop/queue#user
+        worker/VAULT_REFERENCE_1_1=secret/shop/queue#user # in URL
     - name: REVOKE_UNUSED_TOKEN
       value: 'true'
     image: localhost/kubernetes-vault/init:golden

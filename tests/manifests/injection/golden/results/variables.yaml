@@ -53,7 +53,7 @@ spec:
     - name: SECRET_ENV
       value: |-
         app/WHOLE=secret/shop/db?version=3#password decode=base64
-        app/VAULT_REFERENCE_1_1=secret/shop/db#password encode=url
+        app/VAULT_REFERENCE_1_1=secret/shop/db#password encode=url # in INSIDE
     - name: REVOKE_UNUSED_TOKEN
       value: 'true'
     image: localhost/kubernetes-vault/init:golden
