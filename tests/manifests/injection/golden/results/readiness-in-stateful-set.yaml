@@ -99,6 +99,7 @@ spec:
         command:
         - /kubernetes-vault-init
         - ready
+        - --follow-controller
       failureThreshold: 3
       periodSeconds: 5
       successThreshold: 1
