@@ -13,6 +13,7 @@ use super::certificates::has_expired;
 use super::plan::template::Template;
 use super::plan::{Entry, Plan};
 use super::read_vault::values::Values;
+use super::write_files::decode;
 
 /// Returns `PATH#KEY` for each key of this source that reaches the application as the text `null`.
 pub(crate) fn null_references(plan: &Plan, source: usize, values: &Values) -> BTreeSet<String> {
@@ -34,17 +35,32 @@ pub(crate) fn expired_certificates(plan: &Plan, source: usize, values: &Values, 
         return BTreeSet::new();
     }
 
-    let mut keys = BTreeSet::new();
+    let mut expired = BTreeSet::new();
     for entry in plan.entries.iter().filter(|entry| entry.source == source) {
-        match &entry.key {
-            Some(key) => _ = keys.insert(key.as_str()),
-            None if entry.options.takes_certificate() => _ = keys.insert(CERTIFICATE),
-            None => keys.extend(values.keys.keys().map(String::as_str)),
+        let keys = match &entry.key {
+            Some(key) => vec![key.as_str()],
+            None if entry.options.takes_certificate() => vec![CERTIFICATE],
+            None => values.keys.keys().map(String::as_str).collect(),
+        };
+
+        for key in keys {
+            if is_expired_certificate(entry, key, values, now) {
+                expired.insert(format!("{}#{}", plan.sources[source], encode(key)));
+            }
         }
     }
 
-    keys.retain(|key| values.get(key).is_some_and(|value| has_expired(&value, now)));
-    keys.into_iter().map(|key| format!("{}#{}", plan.sources[source], encode(key))).collect()
+    expired
+}
+
+fn is_expired_certificate(entry: &Entry, key: &str, values: &Values, now: Timestamp) -> bool {
+    let Some(value) = values.get(key) else { return false };
+    if !entry.options.is_base64 {
+        return has_expired(&value, now);
+    }
+
+    let Ok(decoded) = decode(key, value.as_bytes()) else { return false };
+    str::from_utf8(&decoded).is_ok_and(|text| has_expired(text, now))
 }
 
 /// Says how the references differ, if the pod gets a private key that does not fit its certificate.

@@ -4,6 +4,8 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::sync::LazyLock;
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use rcgen::{CertificateParams, DnType, Issuer, KeyPair};
 use serde_json::json;
 
@@ -160,7 +162,8 @@ fn stored(path: &str, n: usize, year: usize) -> Answer {
 
     let key = KeyPair::generate().unwrap();
     let certificate = until(year.try_into().unwrap(), "web").self_signed(&key).unwrap();
-    let data = json!({"certificate": certificate.pem(), "private_key": key.serialize_pem(), "other": "CANARY"});
+    let mut data = json!({"certificate": certificate.pem(), "private_key": key.serialize_pem(), "other": "CANARY"});
+    data["encoded"] = json!(STANDARD.encode(certificate.pem()));
     Answer::Json(200, json!({"data": data}).to_string())
 }
 
@@ -182,6 +185,11 @@ sandboxed_test!(expired_certificate_from_kv_gets_a_warning, async {
         assert_eq!(end.code, Some(0), "{}", end.log);
         assert_eq!(end.message == "certificate-expired=old/a#certificate", is_warned, "{line}: {}", end.message);
     }
+
+    rig.set(2020);
+    let line = ("SECRET_FILES", "a=old/a#encoded decode=base64");
+    let end = rig.pod.init(&SecretVolumes::new().variables(&[line])).end().await;
+    assert_eq!(end.message, "certificate-expired=old/a#encoded");
 });
 
 sandboxed_test!(keep_warns_once_of_an_expired_certificate, async {

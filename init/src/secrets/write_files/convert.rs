@@ -99,7 +99,7 @@ fn convert(entry: &Entry, key: &str, value: &[u8]) -> Result<Content, String> {
 }
 
 /// Skips white space, because `base64` breaks its lines. The decoder's error would quote a byte of the value.
-fn decode(key: &str, value: &[u8]) -> Result<Content, String> {
+pub(crate) fn decode(key: &str, value: &[u8]) -> Result<Content, String> {
     let digits: Content = value.iter().copied().filter(|byte| !byte.is_ascii_whitespace()).collect::<Vec<_>>().into();
     BASE64.decode(digits.as_slice()).map(Zeroizing::new).map_err(|_| {
         let of_key = if key.is_empty() { String::new() } else { format!(" of the key {key}") };

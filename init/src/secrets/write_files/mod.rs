@@ -10,6 +10,7 @@ mod places;
 pub(super) mod render;
 mod volumes;
 
+pub(crate) use self::convert::decode;
 pub(crate) use self::generations::read_current_file;
 pub(crate) use self::render::entry_errors;
 pub(crate) use self::volumes::{Comparison, Digest, Unchanged, Volumes};
