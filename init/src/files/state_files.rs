@@ -9,7 +9,7 @@
 //! | [`KNOWN_VERSION`] | `keep`. The init container removes it | `keep` |
 //! | [`RESTART_MARK`] | `keep`, a restart in place | both |
 //! | [`LAST_RESTART`] | `keep` | `keep` |
-//! | [`RESTARTABLE`] | `keep` | `ready` |
+//! | [`RESTARTABLE`] | `keep` | `keep`, `ready` |
 //! | [`TERMINATING`] | the `preStop` hook. `keep` removes it | `keep` |
 //!
 //! Must never happen: a read that follows a link or waits for a pipe. Another container may have replaced any of them.
@@ -35,7 +35,7 @@ pub(crate) const RESTART_MARK: &str = ".keep-restart";
 /// This file has the Unix time of the last exit for a restart, in seconds.
 pub(crate) const LAST_RESTART: &str = ".keep-last-restart";
 
-/// This file says whether the controller can restart the pod: `yes` or `no`.
+/// This file says whether the controller can restart the pod: `yes`, `no` or `unknown`.
 pub(crate) const RESTARTABLE: &str = ".keep-restartable";
 
 /// This empty file says that the pod is being deleted.

@@ -50,7 +50,7 @@ impl Obstacle {
     /// Whether it lasts until a user changes a setting, and holds whether the pod is ready or not.
     ///
     /// A pod with expired variables becomes unready then. So this must leave out each step of a rollout, which would
-    /// wait for that pod for ever.
+    /// wait for that pod for ever. A template without the annotation is such a step, because the pod still has it.
     pub fn rules_restarts_out(&self) -> bool {
         matches!(
             self,
@@ -58,7 +58,6 @@ impl Obstacle {
                 | Self::NoOwner
                 | Self::UnknownOwner(_)
                 | Self::OwnerGone
-                | Self::NotRequested
                 | Self::Strategy(_)
                 | Self::RolloutsDisabled
                 | Self::WorkloadRef

@@ -67,10 +67,11 @@ pub(super) fn old_pods_selector(daemon_set: &Value) -> Option<String> {
 
 fn obstacle(spec: &Value) -> Option<Obstacle> {
     let strategy = text(&spec["strategy"]["type"]).or(text(&spec["updateStrategy"]["type"]));
-    if spec["template"]["metadata"]["annotations"][ON_CHANGE_ANNOTATION] != "restart" {
-        Some(Obstacle::NotRequested)
-    } else if let Some(other) = strategy.filter(|name| *name != "RollingUpdate") {
+    // The strategy comes first, because only it rules restarts out.
+    if let Some(other) = strategy.filter(|name| *name != "RollingUpdate") {
         Some(Obstacle::Strategy(other.into()))
+    } else if spec["template"]["metadata"]["annotations"][ON_CHANGE_ANNOTATION] != "restart" {
+        Some(Obstacle::NotRequested)
     } else if spec["paused"] == true {
         Some(Obstacle::Paused)
     } else {

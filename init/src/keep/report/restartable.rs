@@ -6,7 +6,7 @@
 use std::path::Path;
 use std::time::Duration;
 
-use wire::report::Restartable;
+use wire::report::{Report, Restartable};
 
 use crate::clock::Time;
 use crate::controller::leader::{Accepted, LeaderError};
@@ -14,49 +14,58 @@ use crate::files::directory::{Directory, read_file};
 use crate::files::state_files::RESTARTABLE;
 use crate::log;
 
-/// If all reports fail for this long, no restart can come. An election or an upgrade of the controller is shorter.
+/// No restart comes while the reports fail, or while they tell of a failure. This time lets an election, an upgrade of
+/// the controller or a new login pass without an effect.
 const FAILURES_MAX: Duration = Duration::from_secs(60);
 
 /// The file has one short word.
 const BYTES_MAX: usize = 16;
 
 /// Follows the answers to the pod's requests for a restart.
-#[derive(Default)]
 pub(super) struct RestartAnswers {
+    /// The controller's last decision. It holds again when a failure has ended.
+    decided: Restartable,
     failing_since: Option<Time>,
 }
 
 impl RestartAnswers {
+    /// `decided` is what an earlier start of `keep` has saved.
+    pub(super) fn new(decided: Restartable) -> Self {
+        Self { decided, failing_since: None }
+    }
+
     /// An earlier failure must not count for the next request.
     pub(super) fn on_request_withdrawn(&mut self) {
         self.failing_since = None;
     }
 
-    pub(super) fn save(&mut self, result: &Result<Accepted, LeaderError>, directory: &Directory, now: Time) {
-        let saved = match self.conclude(result, now) {
-            Some(Restartable::Unknown) => return,
-            Some(answer) => directory.write_private(RESTARTABLE, answer.code().as_bytes()),
-            None => directory.remove(RESTARTABLE),
-        };
-
-        if let Err(failure) = saved {
-            log::error(&format!("{} `ready` does not learn whether a restart can come.", failure.what));
-        }
-    }
-
-    /// Returns `None` for a controller that does not say. The probe then works as it did with that version.
-    fn conclude(&mut self, result: &Result<Accepted, LeaderError>, now: Time) -> Option<Restartable> {
+    pub(super) fn conclude(
+        &mut self,
+        report: Report,
+        result: &Result<Accepted, LeaderError>,
+        now: Time,
+    ) -> Restartable {
         match result {
-            Ok(accepted) => {
-                self.failing_since = None;
-                accepted.restartable
-            }
-            Err(LeaderError::ReportsNotSupported) => Some(Restartable::No),
-            Err(LeaderError::Unreachable { .. } | LeaderError::Refused { .. }) => {
-                let since = *self.failing_since.get_or_insert(now);
-                Some(if since + FAILURES_MAX <= now { Restartable::No } else { Restartable::Unknown })
-            }
+            Ok(Accepted { restartable: Some(Restartable::Unknown), .. }) => {}
+            // With a controller that does not say, the probe works as it did with that version.
+            Ok(accepted) => self.decided = accepted.restartable.unwrap_or(Restartable::Unknown),
+            Err(LeaderError::ReportsNotSupported) => self.decided = Restartable::No,
+            Err(LeaderError::Unreachable { .. } | LeaderError::Refused { .. }) => {}
         }
+
+        if result.is_ok() && report.failure.is_none() {
+            self.failing_since = None;
+            return self.decided;
+        }
+
+        let since = *self.failing_since.get_or_insert(now);
+        if since + FAILURES_MAX <= now { Restartable::No } else { self.decided }
+    }
+}
+
+pub(super) fn save(restartable: Restartable, directory: &Directory) {
+    if let Err(failure) = directory.write_private(RESTARTABLE, restartable.code().as_bytes()) {
+        log::error(&format!("{} `ready` does not learn whether a restart can come.", failure.what));
     }
 }
 
@@ -70,32 +79,50 @@ pub(crate) fn read_restartable(directory: &Path) -> Restartable {
 
 #[cfg(test)]
 mod tests {
+    use Restartable::{No, Unknown, Yes};
+
     use super::*;
 
-    fn fail(answers: &mut RestartAnswers, second: u64) -> Option<Restartable> {
+    const HEALTHY: &str = "outdated";
+    const FAILING: &str = "outdated&failure=refused";
+
+    fn unreachable(answers: &mut RestartAnswers, second: u64) -> Restartable {
         let error = LeaderError::Unreachable { causes: String::new(), remedy: "" };
-        answers.conclude(&Err(error), Duration::from_secs(second))
+        answers.conclude(Report::parse(HEALTHY).unwrap(), &Err(error), Duration::from_secs(second))
+    }
+
+    fn accepted(answers: &mut RestartAnswers, query: &str, answer: Restartable, second: u64) -> Restartable {
+        let accepted = Accepted { is_restart_under_way: false, restartable: Some(answer) };
+        answers.conclude(Report::parse(query).unwrap(), &Ok(accepted), Duration::from_secs(second))
     }
 
     #[test]
-    fn no_restart_comes_after_a_minute_of_failures() {
-        let answers = &mut RestartAnswers::default();
+    fn no_restart_comes_without_a_controller() {
+        let answers = &mut RestartAnswers::new(Unknown);
 
-        assert_eq!(fail(answers, 100), Some(Restartable::Unknown));
-        assert_eq!(fail(answers, 159), Some(Restartable::Unknown));
-        assert_eq!(fail(answers, 160), Some(Restartable::No));
+        assert_eq!(unreachable(answers, 100), Unknown);
+        assert_eq!(unreachable(answers, 159), Unknown);
+        assert_eq!(unreachable(answers, 160), No);
+    }
+
+    #[test]
+    fn no_restart_comes_until_a_failure_ends() {
+        let answers = &mut RestartAnswers::new(Yes);
+
+        assert_eq!(accepted(answers, FAILING, Unknown, 100), Yes);
+        assert_eq!(accepted(answers, FAILING, Unknown, 160), No);
+        assert_eq!(accepted(answers, HEALTHY, Unknown, 161), Yes);
     }
 
     #[test]
     fn earlier_failures_do_not_count() {
-        let answers = &mut RestartAnswers::default();
-        let accepted = Accepted { is_restart_under_way: false, restartable: Some(Restartable::Yes) };
+        let answers = &mut RestartAnswers::new(Unknown);
 
-        fail(answers, 0);
-        answers.conclude(&Ok(accepted), Duration::from_secs(1));
-        assert_eq!(fail(answers, 100), Some(Restartable::Unknown));
+        unreachable(answers, 0);
+        accepted(answers, HEALTHY, Yes, 1);
+        assert_eq!(unreachable(answers, 100), Yes);
 
         answers.on_request_withdrawn();
-        assert_eq!(fail(answers, 200), Some(Restartable::Unknown));
+        assert_eq!(unreachable(answers, 200), Yes);
     }
 }

@@ -8,7 +8,7 @@ use wire::proof::CALL_PORT;
 use wire::report::Report;
 
 use super::reporter::{ReportAnswer, Reporter};
-use super::restartable::RestartAnswers;
+use super::restartable::{self, RestartAnswers, read_restartable};
 use crate::clock::{Clocks, Time};
 use crate::context::Context;
 use crate::controller::identity_volume::IdentityVolume;
@@ -27,13 +27,8 @@ pub(crate) struct ReportSender {
 
 impl ReportSender {
     pub(crate) fn new(context: Arc<Context>, seed: u64) -> Self {
-        Self {
-            context,
-            reporter: Reporter::new(seed),
-            requests: JoinSet::new(),
-            restart_answers: RestartAnswers::default(),
-            has_logged: false,
-        }
+        let restart_answers = RestartAnswers::new(read_restartable(&context.config.credentials_path));
+        Self { context, reporter: Reporter::new(seed), requests: JoinSet::new(), restart_answers, has_logged: false }
     }
 
     pub(crate) fn step(&mut self, health: Health, warnings: Report, needs_rollout: bool, now: Time) {
@@ -64,7 +59,7 @@ impl ReportSender {
     fn on_answer(&mut self, report: Report, result: Result<Accepted, LeaderError>) -> Option<bool> {
         let now = Clocks::read().boot;
         if report.outdated {
-            self.restart_answers.save(&result, &self.context.directory, now);
+            restartable::save(self.restart_answers.conclude(report, &result, now), &self.context.directory);
         }
 
         let is_rolling_out = match result {

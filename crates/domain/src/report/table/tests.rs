@@ -77,6 +77,7 @@ fn only_a_setting_rules_a_restart_out() {
         (RestartState::Blocked(Obstacle::Unready), Restartable::Yes),
         (RestartState::Blocked(Obstacle::TooFewReady), Restartable::Yes),
         (RestartState::Blocked(Obstacle::Partition), Restartable::Yes),
+        (RestartState::Blocked(Obstacle::NotRequested), Restartable::Yes),
         (RestartState::Started, Restartable::Yes),
         (RestartState::Blocked(Obstacle::ApiServer("no answer".into())), Restartable::Unknown),
         (RestartState::Due, Restartable::Unknown),
