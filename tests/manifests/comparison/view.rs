@@ -66,10 +66,15 @@ async fn list(installation: &Installation, resource: &str) -> Result<Value> {
 
 /// The Events of a replaced pod do not count, because it may have ended before the controller wrote them.
 fn warning_events(pod: &Value, events: &Value) -> Facts {
+    // A restart in place may come before the sidecar's report of the expiry, or after it.
+    let restarts_in_place = pod["metadata"]["annotations"]["pod.boostport.com/vault-on-change"] == "restart-containers";
+
     let mut facts = Facts::new();
     for event in items(&events["items"]) {
         let reason = text(&event["reason"]);
-        if event["involvedObject"]["uid"] == pod["metadata"]["uid"] && !DEPEND_ON_TIMING.contains(&reason) {
+        let depends_on_timing = DEPEND_ON_TIMING.contains(&reason) || restarts_in_place && reason == "SecretExpiring";
+
+        if event["involvedObject"]["uid"] == pod["metadata"]["uid"] && !depends_on_timing {
             facts.insert(format!("Event {reason}"), "written".to_owned());
         }
     }
