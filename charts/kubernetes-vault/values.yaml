@@ -82,6 +82,9 @@ injection:
   # If a pod has a vault: reference in a variable and lacks the label, or has a label or annotation that has no effect:
   # `warn`, or `ignore` while bank-vaults resolves such references. docs/annotations.md
   missingLabel: warn
+  # The labels that another installation serves in the same namespaces, such as [vault-role]. A workload with such a
+  # label then gets no warning that its login is off.
+  loginsOfOthers: []
   # The init container's image. The keys are those of `image`.
   image:
     repository: localhost/kubernetes-vault/init

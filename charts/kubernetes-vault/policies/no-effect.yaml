@@ -41,9 +41,10 @@ variables:
   - name: annotations
     expression: variables.pod.?metadata.?annotations.orValue({})
   # The metadata that a user may take for that of the pods.
+  - name: ofJobs
+    expression: "variables.isPod ? [] : [dyn(dyn(object).spec.?jobTemplate.?metadata.orValue({}))]"
   - name: outside
-    expression: |-
-      variables.isPod ? [] : [dyn(object).metadata, dyn(dyn(object).spec.?jobTemplate.?metadata.orValue({}))]
+    expression: "variables.isPod ? [] : [dyn(object).metadata] + variables.ofJobs"
   # A Rollout with workloadRef has no containers, so a copy of its template's annotation cannot be recognised.
   - name: isExempt
     expression: |-
@@ -61,17 +62,18 @@ variables:
         .or(variables.annotations[?'pod.boostport.com/vault-login-container']).orValue(''))
   - name: isOurs
     expression: variables.marker != '' || variables.logins.exists(key, key in variables.labels)
-  # A template does not show whether another installation will complete its pods, so the chart looks for one.
+  # A template does not show whether another installation will complete its pods, so the user states it. Helm could look
+  # for that installation only with a permission that an installer may lack.
   - name: unservedLogins
     expression: |-
       variables.marker != '' ? [] : variables.loginsOff.filter(name, 'pod.boostport.com/' + name in variables.labels &&
         (variables.isPod || !(name in variables.loginsOfOthers)))
-  # A copy of the template's entry does no harm. The policy for a missing label has the labels of other pods.
+  # A copy of the template's entry does no harm. The policy for a missing label has a workload's own label.
   - name: misplaced
     expression: |-
       (variables.outside.map(metadata, metadata.?annotations.orValue({})).map(own, own.filter(key,
         key.startsWith('pod.boostport.com/') && variables.annotations[?key].orValue(dyn(false)) != own[key]).join(', ')) +
-      (!variables.isOurs ? [] : variables.outside.map(metadata, metadata.?labels.orValue({}).filter(key,
+      ((variables.isOurs ? variables.outside : variables.ofJobs).map(metadata, metadata.?labels.orValue({}).filter(key,
         key.startsWith('pod.boostport.com/') && !(key in variables.labels) && !(key in variables.annotations)).join(', ')))
       ).filter(keys, keys != '')
   - name: asLabels
@@ -81,10 +83,12 @@ variables:
   # In the workloads of others, a short name may belong to another tool.
   - name: withoutPrefix
     expression: |-
-      (variables.isOurs ? variables.options : ['vault-on-change', 'vault-resolve', 'vault-secret-env', 'vault-secret-files'])
+      (['vault-approle'] +
+        (variables.isOurs ? variables.options : ['vault-on-change', 'vault-resolve', 'vault-secret-env', 'vault-secret-files']))
         .filter(name, (name in variables.annotations || name in variables.labels ||
           variables.outside.exists(metadata, name in metadata.?annotations.orValue({}))) &&
-          !('pod.boostport.com/' + name in variables.annotations))
+          !('pod.boostport.com/' + name in variables.annotations) &&
+          !(name in variables.labels && 'pod.boostport.com/' + name in variables.labels))
   - name: sidecars
     expression: |-
       (variables.pod.spec.?initContainers.orValue([]) + variables.pod.spec.containers).filter(c,
@@ -117,7 +121,7 @@ validations:
       'off. A pod gets no secrets, and a reference becomes its password. ' + (variables.unservedLogins[0] == 'vault-role'
         ? 'Set serviceAccountLogin.enabled=true in the chart, or use the label vault-approle'
         : 'Set controller.enabled=true and injection.enabled=true in the chart, or use the label vault-role') +
-      '. See docs/annotations.md'
+      (variables.isPod ? '' : '. If another installation serves it, add it to injection.loginsOfOthers') + '. See docs/annotations.md'
   - expression: "!variables.isNew || size(variables.misplaced) == 0"
     messageExpression: |-
       variables.subject + ' has ' + variables.misplaced.join(', ') + ' outside of its pod template, where that has no ' +
@@ -128,9 +132,9 @@ validations:
       'vault-approle and vault-role are labels, so move it to the annotations. See docs/annotations.md'
   - expression: "!variables.isNew || size(variables.withoutPrefix) == 0"
     messageExpression: |-
-      variables.subject + ' has ' + variables.withoutPrefix.join(', ') + ' without its prefix, so that has no effect. Give ' +
-      'the ' + (variables.isPod ? 'pod' : 'pod template') + ' the annotation pod.boostport.com/' +
-      string(variables.withoutPrefix[0]) + '. See docs/annotations.md'
+      variables.subject + ' has ' + variables.withoutPrefix.join(', ') + ' without its prefix, so that has no effect. Write ' +
+      'pod.boostport.com/' + string(variables.withoutPrefix[0]) + ' in the metadata of the ' +
+      (variables.isPod ? 'pod' : 'pod template') + '. See docs/annotations.md'
   - expression: "!variables.isNew || size(variables.notApplied) == 0"
     messageExpression: |-
       variables.subject + ' has its own init container, so ' + variables.notApplied.join(', ') + ' has no effect. Set ' +

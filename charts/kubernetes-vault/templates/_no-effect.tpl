@@ -24,29 +24,5 @@
   "files" (list $file)
   "binding" (dict "validationActions" (list "Warn") "matchResources" $workloads)
   "moreBindings" $bindings
-  "settings" (dict
-    "loginsOff" $off
-    "loginsOfOthers" (include "kubernetes-vault.loginsOfOthers" (dict "root" .root "labels" $off) | fromJsonArray))) -}}
-{{- end }}
-
-{{/* Those of `labels` for which another installation has a mutating policy, as JSON. Without a cluster, Helm finds none. */}}
-{{- define "kubernetes-vault.loginsOfOthers" -}}
-{{- $own := printf "%s-%s" .root.Release.Namespace .root.Values.fullnameOverride -}}
-{{- $policies := list -}}
-{{- range list "admissionregistration.k8s.io/v1beta1" "admissionregistration.k8s.io/v1" -}}
-{{- if and $.labels ($.root.Capabilities.APIVersions.Has (print . "/MutatingAdmissionPolicy")) -}}
-{{- $policies = (lookup . "MutatingAdmissionPolicy" "" "").items | default list -}}
-{{- end -}}
-{{- end -}}
-
-{{- $found := list -}}
-{{- range $policies -}}
-{{- if not (has .metadata.name (list (print $own "-injection") (print $own "-role-injection"))) -}}
-{{- range dig "spec" "matchConstraints" "objectSelector" "matchExpressions" list . -}}
-{{- $label := trimPrefix "pod.boostport.com/" .key -}}
-{{- if and (eq .operator "Exists") (ne $label .key) (has $label $.labels) }}{{ $found = append $found $label }}{{ end -}}
-{{- end -}}
-{{- end -}}
-{{- end -}}
-{{- $found | uniq | sortAlpha | toJson -}}
+  "settings" (dict "loginsOff" $off "loginsOfOthers" ((.root.Values.injection).loginsOfOthers | default list))) -}}
 {{- end }}

@@ -200,7 +200,7 @@ pub(crate) fn option_as_label() -> Message {
 }
 
 pub(crate) fn without_prefix(name: &str) -> Message {
-    let remedy = format!("Give the pod template the annotation pod.boostport.com/{name}.");
+    let remedy = format!("Write pod.boostport.com/{name} in the metadata of the pod template.");
     note("no-effect", "This has no effect without its prefix.", remedy)
 }
 

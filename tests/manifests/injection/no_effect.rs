@@ -64,10 +64,11 @@ pub(super) async fn login_is_off(bed: &Testbed) -> Result<()> {
         // The second installation watches the same namespace, and has only the other login.
         let second = Release { bed, name: "second", namespace: namespace.clone() };
         let install = ["install", "second", ".", "--create-namespace", "-n=second", "--set=watchNamespace=first-apps"];
-        done(bed, &[&install[..], &NO_CONTROLLER].concat()).await?;
+        done(bed, &[&install[..], &NO_CONTROLLER, &["--set=injection.loginsOfOthers={vault-approle}"]].concat())
+            .await?;
         let result = async {
             wait_for(bed, namespace, &role, PASSED).await?;
-            Release::apply(bed, "first", &[]).await?;
+            Release::apply(bed, "first", &["--set=injection.loginsOfOthers={vault-role}"]).await?;
             for object in [&workload("Deployment", &role), &approle, &workload("Deployment", &approle)] {
                 wait_for(bed, namespace, object, PASSED).await?;
             }
@@ -146,6 +147,8 @@ fn on_workloads() -> Vec<(Value, &'static str)> {
 
     let mut cron_job = workload("CronJob", &plain);
     cron_job["spec"]["jobTemplate"]["metadata"] = json!({"annotations": {ON_CHANGE: "restart"}});
+    let mut label_on_jobs = workload("CronJob", &unlabelled(&pod(&[], json!({}))));
+    label_on_jobs["spec"]["jobTemplate"]["metadata"] = json!({"labels": {ROLE_LABEL: "shop.db"}});
     let mut ignoring = on_workload("annotations", ON_CHANGE, "restart", &plain);
     ignoring["metadata"]["annotations"][&ignore] = json!("ignore");
 
@@ -158,6 +161,7 @@ fn on_workloads() -> Vec<(Value, &'static str)> {
         (on_workload("labels", ON_CHANGE, "restart", &plain), OUTSIDE),
         (on_workload("labels", ACCOUNT_ROLE_LABEL, "web", &plain), OUTSIDE),
         (cron_job, OUTSIDE),
+        (label_on_jobs, OUTSIDE),
         (on_workload("annotations", ON_CHANGE, "restart", &with_secret(&[RESTART])), PASSED),
         (on_workload("annotations", ON_CHANGE, "restart", &with_secret(&[IGNORE])), PASSED),
         (on_workload("labels", ROLE_LABEL, "any", &plain), PASSED),
@@ -178,6 +182,10 @@ fn without_prefix() -> Vec<(Value, &'static str)> {
         (with("labels", "vault-on-change", with_secret(&[])), NO_PREFIX),
         (on_workload("annotations", "vault-on-change", "restart", &with_secret(&[])), NO_PREFIX),
         (workload("Deployment", &with("annotations", "vault-secret-files", other.clone())), NO_PREFIX),
+        (workload("Deployment", &with("labels", "vault-approle", other.clone())), NO_PREFIX),
+        (workload("Deployment", &with("annotations", "vault-approle", with_secret(&[]))), NO_PREFIX),
+        (workload("Deployment", &with("labels", "vault-approle", with_secret(&[]))), PASSED),
+        (workload("Deployment", &with("labels", "vault-role", other.clone())), PASSED),
         (workload("Deployment", &with("annotations", "vault-credentials", other)), PASSED),
         (with("annotations", "vault-on-change", with_secret(&[RESTART])), PASSED),
     ];

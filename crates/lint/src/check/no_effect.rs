@@ -154,8 +154,10 @@ fn lacks_prefix(pod: &Pod<'_>, key: &str) -> bool {
     let Some(name) = key.strip_prefix("vault-") else { return false };
     let is_ours = pod.has_label() || pod.init_container.is_some();
     let names: &[&str] = if is_ours { &OPTIONS } else { &DISTINCT_OPTIONS };
+    let is_copy_of_label = has_key(pod, "labels", key) && has_key(pod, "labels", &format!("{PREFIX}{name}"));
 
-    names.contains(&name) && pod.option(name).is_none()
+    // Other tools have a label `vault-role`.
+    (names.contains(&name) || name == "approle") && pod.option(name).is_none() && !is_copy_of_label
 }
 
 fn has_key(pod: &Pod<'_>, field: &str, key: &str) -> bool {
