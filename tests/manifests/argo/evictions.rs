@@ -86,7 +86,7 @@ pub(super) async fn corrected_value(bed: &Testbed) -> Result<()> {
         wait_for_phases(shell, "Healthy").await?;
 
         shell.one(&format!("vault kv put {SECRET} colour=wrong")).await?;
-        wait_for(shell, "kubectl vault-secrets -n rotation -l app=web | xargs", "1/2 current").await?;
+        wait_for(shell, "kubectl -n rotation get pods | tr -s ' '", "1/2 Running").await?;
         shell.one(&format!("vault kv put {SECRET} colour=green")).await?;
         is_blocked_in_time(bed, "web", "delete this pod").await?;
 
