@@ -54,10 +54,12 @@ async fn round_ms(runs: &mut Runs<'_>, paths: usize) -> Result<f64> {
     let pid = keep.id().context("keep has exited")?;
 
     tokio::time::sleep(WARM_UP).await;
-    let (cpu_before, reads_before) = (cpu_ms(pid)?, requests(&log)?);
+    let cpu_before = cpu_ms(pid)?;
+    let reads_before = requests(&log)?;
 
     tokio::time::sleep(WINDOW).await;
-    let (cpu, reads) = (cpu_ms(pid)? - cpu_before, requests(&log)? - reads_before);
+    let cpu = cpu_ms(pid)? - cpu_before;
+    let reads = requests(&log)? - reads_before;
     keep.kill().await?;
 
     ensure!(reads >= paths, "keep has read only {reads} of {paths} paths");
