@@ -6,7 +6,7 @@
 use std::path::Path;
 use std::time::Duration;
 
-use wire::report::{Report, Restartable};
+use wire::report::Restartable;
 
 use crate::clock::Time;
 use crate::controller::leader::{Accepted, LeaderError};
@@ -14,8 +14,7 @@ use crate::files::directory::{Directory, read_file};
 use crate::files::state_files::RESTARTABLE;
 use crate::log;
 
-/// No restart comes while the reports fail, or while they tell of a failure. This time lets an election, an upgrade of
-/// the controller or a new login pass without an effect.
+/// If all reports fail for this long, no restart can come. An election or an upgrade of the controller is shorter.
 const FAILURES_MAX: Duration = Duration::from_secs(60);
 
 /// The file has one short word.
@@ -39,12 +38,7 @@ impl RestartAnswers {
         self.failing_since = None;
     }
 
-    pub(super) fn conclude(
-        &mut self,
-        report: Report,
-        result: &Result<Accepted, LeaderError>,
-        now: Time,
-    ) -> Restartable {
+    pub(super) fn conclude(&mut self, result: &Result<Accepted, LeaderError>, now: Time) -> Restartable {
         match result {
             Ok(Accepted { restartable: Some(Restartable::Unknown), .. }) => {}
             // With a controller that does not say, the probe works as it did with that version.
@@ -53,7 +47,9 @@ impl RestartAnswers {
             Err(LeaderError::Unreachable { .. } | LeaderError::Refused { .. }) => {}
         }
 
-        if result.is_ok() && report.failure.is_none() {
+        // A failure in the report does not count. It may be a deleted secret, and unready pods would block the rollout
+        // that corrects the reference.
+        if result.is_ok() {
             self.failing_since = None;
             return self.decided;
         }
@@ -83,17 +79,14 @@ mod tests {
 
     use super::*;
 
-    const HEALTHY: &str = "outdated";
-    const FAILING: &str = "outdated&failure=refused";
-
     fn unreachable(answers: &mut RestartAnswers, second: u64) -> Restartable {
         let error = LeaderError::Unreachable { causes: String::new(), remedy: "" };
-        answers.conclude(Report::parse(HEALTHY).unwrap(), &Err(error), Duration::from_secs(second))
+        answers.conclude(&Err(error), Duration::from_secs(second))
     }
 
-    fn accepted(answers: &mut RestartAnswers, query: &str, answer: Restartable, second: u64) -> Restartable {
+    fn accepted(answers: &mut RestartAnswers, answer: Restartable, second: u64) -> Restartable {
         let accepted = Accepted { is_restart_under_way: false, restartable: Some(answer) };
-        answers.conclude(Report::parse(query).unwrap(), &Ok(accepted), Duration::from_secs(second))
+        answers.conclude(&Ok(accepted), Duration::from_secs(second))
     }
 
     #[test]
@@ -106,12 +99,12 @@ mod tests {
     }
 
     #[test]
-    fn no_restart_comes_until_a_failure_ends() {
+    fn last_decision_holds_while_there_is_no_new_one() {
         let answers = &mut RestartAnswers::new(Yes);
 
-        assert_eq!(accepted(answers, FAILING, Unknown, 100), Yes);
-        assert_eq!(accepted(answers, FAILING, Unknown, 160), No);
-        assert_eq!(accepted(answers, HEALTHY, Unknown, 161), Yes);
+        assert_eq!(accepted(answers, Unknown, 100), Yes);
+        assert_eq!(accepted(answers, Unknown, 160), Yes);
+        assert_eq!(accepted(answers, No, 161), No);
     }
 
     #[test]
@@ -119,7 +112,7 @@ mod tests {
         let answers = &mut RestartAnswers::new(Unknown);
 
         unreachable(answers, 0);
-        accepted(answers, HEALTHY, Yes, 1);
+        accepted(answers, Yes, 1);
         assert_eq!(unreachable(answers, 100), Yes);
 
         answers.on_request_withdrawn();

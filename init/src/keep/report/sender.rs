@@ -59,7 +59,7 @@ impl ReportSender {
     fn on_answer(&mut self, report: Report, result: Result<Accepted, LeaderError>) -> Option<bool> {
         let now = Clocks::read().boot;
         if report.outdated {
-            restartable::save(self.restart_answers.conclude(report, &result, now), &self.context.directory);
+            restartable::save(self.restart_answers.conclude(&result, now), &self.context.directory);
         }
 
         let is_rolling_out = match result {
