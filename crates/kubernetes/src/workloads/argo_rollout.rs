@@ -12,10 +12,10 @@ pub(super) fn obstacle(rollout: &Value) -> Option<Obstacle> {
     let asks = |object: &Value| object["metadata"]["annotations"][ON_CHANGE_ANNOTATION] == "restart";
     if !asks(&spec["template"]) && !asks(rollout) {
         Some(if spec["workloadRef"].is_object() { Obstacle::WorkloadRef } else { Obstacle::NotRequested })
-    } else if spec["paused"] == true {
-        Some(Obstacle::RolloutPaused)
     } else if replicas(spec) == 1 {
         Some(Obstacle::SingleReplica)
+    } else if spec["paused"] == true {
+        Some(Obstacle::RolloutPaused)
     } else {
         routed_versions(rollout).contains(&1).then_some(Obstacle::SinglePod)
     }
@@ -119,6 +119,7 @@ mod tests {
             (json!({"spec": {"workloadRef": {}}}), Some(Obstacle::WorkloadRef)),
             (asking(&json!({}), &json!({})), Some(Obstacle::SingleReplica)),
             (asking(&json!({"replicas": 2, "paused": true}), &json!({})), Some(Obstacle::RolloutPaused)),
+            (asking(&json!({"replicas": 1, "paused": true}), &json!({})), Some(Obstacle::SingleReplica)),
             (asking(&basic, &canary(1)), None),
             (asking(&routed, &canary(1)), Some(Obstacle::SinglePod)),
             (asking(&routed, &canary(2)), None),
