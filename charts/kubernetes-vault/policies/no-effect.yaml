@@ -132,9 +132,10 @@ validations:
       'vault-approle and vault-role are labels, so move it to the annotations. See docs/annotations.md'
   - expression: "!variables.isNew || size(variables.withoutPrefix) == 0"
     messageExpression: |-
-      variables.subject + ' has ' + variables.withoutPrefix.join(', ') + ' without its prefix, so that has no effect. Write ' +
-      'pod.boostport.com/' + string(variables.withoutPrefix[0]) + ' in the metadata of the ' +
-      (variables.isPod ? 'pod' : 'pod template') + '. See docs/annotations.md'
+      variables.subject + ' has ' + variables.withoutPrefix.join(', ') + ' without its prefix, so that has no effect. Give ' +
+      (variables.isPod ? 'the pod' : 'the pod template') +
+      (variables.withoutPrefix[0] == 'vault-approle' ? ' the label ' : ' the annotation ') +
+      'pod.boostport.com/' + string(variables.withoutPrefix[0]) + '. See docs/annotations.md'
   - expression: "!variables.isNew || size(variables.notApplied) == 0"
     messageExpression: |-
       variables.subject + ' has its own init container, so ' + variables.notApplied.join(', ') + ' has no effect. Set ' +

@@ -200,7 +200,8 @@ pub(crate) fn option_as_label() -> Message {
 }
 
 pub(crate) fn without_prefix(name: &str) -> Message {
-    let remedy = format!("Write pod.boostport.com/{name} in the metadata of the pod template.");
+    let field = if name == "vault-approle" { "label" } else { "annotation" };
+    let remedy = format!("Give the pod template the {field} pod.boostport.com/{name}.");
     note("no-effect", "This has no effect without its prefix.", remedy)
 }
 

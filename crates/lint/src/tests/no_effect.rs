@@ -42,3 +42,14 @@ fn operator_may_pass_its_metadata_on() {
 
     assert_eq!(codes(&[cluster]), NONE);
 }
+
+#[test]
+fn remedy_for_a_missing_prefix_names_the_field() {
+    for (name, field) in [("vault-on-change", "annotation"), ("vault-approle", "label")] {
+        let mut object = labelled(with_variable(REFERENCE), &[]);
+        object["metadata"]["annotations"][name] = json!("a");
+
+        let output = run(&["-o=json"], &stream(&[object]));
+        assert!(output.out.contains(&format!("the {field} pod.boostport.com/{name}")), "{}", *output.out);
+    }
+}
