@@ -5,6 +5,7 @@
 //! Must never happen: a row that lets a working pod lose something.
 
 use super::difference::Difference;
+use super::installation::LOGIN_IS_OFF;
 use super::profile::Profile;
 use super::stages::Stage;
 use super::view::{READY, REVOKED_USER, WARNINGS};
@@ -51,8 +52,8 @@ pub(super) const ALLOWED: &[Allowed] = &[
         what: "the API server warns of the label of a login that is off",
         profiles: &[Profile::Readme, Profile::NoController],
         fact: WARNINGS,
-        old: "0",
-        new: "1",
+        old: "",
+        new: LOGIN_IS_OFF,
         only_if: |one| one.workload.label().is_some() && !one.profile.logins().contains(&one.workload.login),
     },
 ];

@@ -18,6 +18,9 @@ use crate::helpers::shell::Shell;
 use crate::injection::dry_run;
 
 pub(super) const NAMESPACE: &str = "shop";
+/// These words stand for their whole warning, which has the name of the workload.
+pub(super) const LOGIN_IS_OFF: &str = "that login is off";
+
 pub(super) const FIRST_PASSWORD: &str = "first-password";
 pub(super) const SECOND_PASSWORD: &str = "second-password";
 
@@ -67,7 +70,7 @@ pub(super) struct Installation {
 pub(super) struct Admission {
     pub(super) admits_pods: bool,
     /// Those of our policies for the workload itself, which `kubectl apply` would print.
-    pub(super) warnings: usize,
+    pub(super) warnings: String,
 }
 
 impl Installation {
@@ -97,7 +100,7 @@ impl Installation {
 
         for workload in workloads {
             let admits_pods = dry_run(&installation.bed, NAMESPACE, &workload.pod).await?.is_ok();
-            let warnings = if admits_pods { installation.create(&workload.object()).await? } else { 0 };
+            let warnings = if admits_pods { installation.create(&workload.object()).await? } else { String::new() };
             installation.admissions.insert(workload.name.clone(), Admission { admits_pods, warnings });
         }
         Ok(installation)
@@ -135,8 +138,8 @@ impl Installation {
         vault.write("secret/data/shop/default", &json!({"data": data})).await.map(drop)
     }
 
-    /// Returns the number of warnings from our policies.
-    async fn create(&self, object: &Value) -> Result<usize> {
+    /// Returns the warnings of our policies, sorted and with one on each line.
+    async fn create(&self, object: &Value) -> Result<String> {
         let version = object["apiVersion"].as_str().unwrap_or("v1");
         let api = if version == "v1" { "api" } else { "apis" };
         let kind = object["kind"].as_str().unwrap_or_default().to_lowercase();
@@ -147,7 +150,17 @@ impl Installation {
         let body = body.collect_bytes().await?;
         ensure!(head.status.is_success(), "{object} is refused: {}", String::from_utf8_lossy(&body));
 
-        let warnings = head.headers.get_all("warning").iter();
-        Ok(warnings.filter(|text| text.to_str().is_ok_and(|text| text.contains("kubernetes-vault-"))).count())
+        let mut warnings = Vec::new();
+        for header in head.headers.get_all("warning") {
+            let text = header.to_str()?;
+            if text.contains(LOGIN_IS_OFF) {
+                warnings.push(LOGIN_IS_OFF);
+            } else if text.contains("kubernetes-vault-") {
+                warnings.push(text);
+            }
+        }
+
+        warnings.sort_unstable();
+        Ok(warnings.join("\n"))
     }
 }

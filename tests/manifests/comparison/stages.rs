@@ -10,7 +10,7 @@ use tokio::time::{Instant, sleep};
 use super::certificates::{CERTIFICATE, REVOKED_CERTIFICATE};
 use super::installation::{FIRST_PASSWORD, Installation, Release, SECOND_PASSWORD};
 use super::profile::Profile;
-use super::view::{self, ADMITTED, Facts, REVOKED_USER, VALID_USER, Views};
+use super::view::{self, Facts, REVOKED_USER, VALID_USER, Views};
 use super::workload::{STARTUP_SECONDS, Workload};
 
 /// Pods that still change after this time are in a loop.
@@ -18,6 +18,9 @@ const SETTLE_LIMIT: Duration = Duration::from_secs(360);
 
 /// A view lists all pods, and must leave the CPU to them.
 const VIEW_INTERVAL: Duration = Duration::from_secs(5);
+
+/// The issuers in a keystore are never revoked, so this names its own certificate.
+const VALID_KEYSTORE: &str = "<certificate CN=keystore";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Stage {
@@ -54,6 +57,7 @@ impl Stage {
             Self::Changed => vec![
                 ("label-deployment-none", "app variable DATABASE_USER", REVOKED_USER),
                 ("label-deployment-files", "app file /vault/secrets/password", SECOND_PASSWORD),
+                ("label-deployment-files", "app file /vault/secrets/user", VALID_USER),
                 ("own-pod-files", "app file /vault/secrets/password", SECOND_PASSWORD),
                 ("label-deployment-inplace", "app variable PASSWORD", SECOND_PASSWORD),
             ],
@@ -71,6 +75,7 @@ impl Stage {
             let newest_root = if self == Self::Started { "first.example" } else { "second.example" };
             all.push(("certificates-deployment-none", "app file /vault/secrets/keystore.p12", state));
             all.push(("certificates-deployment-files", "app file /vault/secrets/trust.p12", newest_root));
+            all.push(("certificates-deployment-files", "app file /vault/secrets/keystore.p12", VALID_KEYSTORE));
         }
         all
     }
@@ -132,7 +137,8 @@ fn missing_effects(stage: Stage, profile: Profile, workloads: &[Workload], views
 
     for workload in workloads.iter().filter(|workload| workload.is_valid) {
         let facts = &views[&workload.name];
-        if facts[ADMITTED] == "true" && !works(facts) {
+        let lacks_controller = workload.option("on-change") == Some("restart") && !profile.has_controller();
+        if !lacks_controller && !works(facts) {
             missing.push(format!("{} does not run: {facts:?}", workload.name));
         }
     }

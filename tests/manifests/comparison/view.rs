@@ -44,7 +44,7 @@ pub(super) async fn of_all(installation: &Installation) -> Result<Views> {
     for (name, admission) in &installation.admissions {
         let mut facts = Facts::new();
         facts.insert(ADMITTED.to_owned(), admission.admits_pods.to_string());
-        facts.insert(WARNINGS.to_owned(), admission.warnings.to_string());
+        facts.insert(WARNINGS.to_owned(), admission.warnings.clone());
 
         let own = items(&pods["items"]).filter(|pod| pod["metadata"]["labels"]["app"] == name.as_str());
         for (number, pod) in own.enumerate() {
