@@ -2,21 +2,20 @@
 
 use std::cell::OnceCell;
 use std::collections::BTreeMap;
-use std::ffi::OsStr;
 use std::time::Duration;
 
 use futures::{StreamExt as _, stream};
+use kube::Client;
 use kube::client::Body;
-use kube::config::{KubeConfigOptions, Kubeconfig, KubeconfigError};
-use kube::{Client, Config};
 use references::encode;
 use references::summary::TAIL_LINES;
 use serde::Deserialize;
 use serde_json::Value;
 use verdicts::{Pod, PodObject};
 
-use crate::error::{Cause, Error};
+use crate::error::Error;
 use crate::flags::Flags;
+use crate::kubeconfig;
 use crate::request::{self, Reply, RequestError};
 
 /// One page is in memory at a time, with about 10 kB for each pod.
@@ -47,17 +46,15 @@ struct Page {
 
 impl Cluster {
     pub(crate) async fn connect(flags: &Flags, namespace: Option<&str>) -> Result<Self, Error> {
-        let mut config = configuration(flags).await.map_err(Error::Kubeconfig)?;
-        // kube's own retries would count as the time of one try.
-        config.default_retry = false;
-        let namespace = namespace.unwrap_or(&config.default_namespace);
+        let client = kubeconfig::client(&flags.kubeconfig).await?;
+        let namespace = namespace.unwrap_or(client.default_namespace());
         if namespace.is_empty() || !namespace.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-') {
             return Err(Error::Namespace(namespace.to_owned()));
         }
         let scope = if flags.all_namespaces { String::new() } else { format!("namespaces/{namespace}/") };
         let labels = encode(flags.selector.as_deref().unwrap_or_default());
         let list = format!("/api/v1/{scope}pods?fieldSelector={}&labelSelector={labels}", encode(NOT_FINISHED));
-        Ok(Self { client: Client::try_from(config).map_err(|error| Error::Kubeconfig(error.into()))?, list })
+        Ok(Self { client, list })
     }
 
     /// Returns the pods that have to do with us. A pod that is being deleted still has its secrets, so it counts.
@@ -127,27 +124,9 @@ impl Cluster {
 
     async fn get(&self, path: &str, limit: Duration) -> Result<Reply, RequestError> {
         let request = || http::Request::get(path).body(Body::empty()).map_err(kube::Error::HttpError);
-        request::send(limit, async || self.client.send(request()?).await).await
+        let start = async || self.client.send(request()?).await;
+        request::send(limit, async || start().await.map_err(kubeconfig::safe_error)).await
     }
-}
-
-async fn configuration(flags: &Flags) -> Result<Config, Cause> {
-    let options = KubeConfigOptions { context: flags.context.clone(), ..KubeConfigOptions::default() };
-    let list = std::env::var_os("KUBECONFIG").filter(|list| !list.is_empty());
-    let kubeconfig = match (&flags.kubeconfig, list) {
-        (Some(path), _) => Kubeconfig::read_from(path)?,
-        (None, Some(list)) => merged(&list)?,
-        (None, None) if flags.context.is_some() => Kubeconfig::read()?,
-        // Only this may lead to a pod's own cluster.
-        (None, None) => return Ok(Config::infer().await?),
-    };
-    Ok(Config::from_custom_kubeconfig(kubeconfig, &options).await?)
-}
-
-/// kubectl skips a file of the list that does not exist, and kube would fail.
-fn merged(list: &OsStr) -> Result<Kubeconfig, KubeconfigError> {
-    let mut files = std::env::split_paths(list).filter(|path| path.try_exists().unwrap_or(true));
-    files.try_fold(Kubeconfig::default(), |all, path| all.merge(Kubeconfig::read_from(path)?))
 }
 
 fn refusal(reply: &Reply) -> String {

@@ -5,6 +5,8 @@ use std::time::Duration;
 
 use clap::ValueEnum;
 
+use crate::kubeconfig::KubeconfigFlags;
+
 pub const AFTER_HELP: &str = "\
 It finds Vault as the commands vault and bao do. Your token needs only the
 permission read on MOUNT/subkeys/PATH.
@@ -30,12 +32,8 @@ pub struct Flags {
     /// Look only at the pods with these labels, such as app=web.
     #[arg(short = 'l', long, value_name = "SELECTOR")]
     pub(crate) selector: Option<String>,
-    /// The context of the kubeconfig.
-    #[arg(long, value_name = "NAME")]
-    pub(crate) context: Option<String>,
-    /// The kubeconfig [default: KUBECONFIG, or ~/.kube/config].
-    #[arg(long, value_name = "FILE")]
-    pub(crate) kubeconfig: Option<PathBuf>,
+    #[command(flatten)]
+    pub(crate) kubeconfig: KubeconfigFlags,
     /// Print a row for each pod.
     #[arg(long)]
     pub(crate) pods: bool,

@@ -3,6 +3,7 @@
 //! | module | job |
 //! |---|---|
 //! | `flags.rs`, `command.rs` | the command line, the rounds of `--wait`, and the exit code |
+//! | `kubeconfig/` | finds the cluster and the user's credentials |
 //! | `cluster.rs` | lists the pods, and reads the sidecars' logs |
 //! | `vault/` | finds Vault and the user's token, and asks for versions and keys |
 //! | `request.rs` | the limits and retries of each request |
@@ -14,6 +15,7 @@ mod cluster;
 mod command;
 mod error;
 mod flags;
+mod kubeconfig;
 mod output;
 mod request;
 mod vault;

@@ -73,12 +73,3 @@ async fn silent_nodes_cost_one_time_limit() {
         assert_eq!(pod.verdicts(None, &Answers::default(), 0)[0].state, expected);
     }
 }
-
-#[test]
-fn missing_file_in_kubeconfig_is_skipped() {
-    let directory = tempfile::tempdir().unwrap();
-    let [missing, present] = ["a", "b"].map(|name| directory.path().join(name));
-    std::fs::write(&present, "current-context: shop").unwrap();
-    let list = std::env::join_paths([missing, present]).unwrap();
-    assert_eq!(merged(&list).unwrap().current_context.as_deref(), Some("shop"));
-}

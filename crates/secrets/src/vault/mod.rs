@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use futures::{StreamExt as _, stream};
-use http::{HeaderMap, HeaderValue};
+use http::HeaderMap;
 use references::key::DEPTH_MAX;
 use references::summary::Version;
 use references::{Source, encode};
@@ -19,7 +19,6 @@ use serde_json::Value;
 use verdicts::{Answer, Answers, Content};
 
 pub(crate) use self::settings::Settings;
-use crate::error::{Cause, Error};
 use crate::request;
 
 /// Vault answers within milliseconds. If it does not, this time passes once.
@@ -51,31 +50,6 @@ struct Round<'a> {
 }
 
 impl Vault {
-    /// Returns `None` if the user has no token, and no agent that adds one.
-    pub(crate) async fn find(settings: &Settings<'_>) -> Result<Option<Self>, Error> {
-        let token = settings.token().await?;
-        if token.is_empty() && settings.get("AGENT_ADDR").is_none() {
-            return Ok(None);
-        }
-        let address = settings.address();
-        if !reqwest::Url::parse(&address).is_ok_and(|url| ["http", "https"].contains(&url.scheme())) {
-            return Err(Error::VaultSetting("VAULT_ADDR", "it must be a URL with https:// or http://".into()));
-        }
-        let namespace = settings.get("NAMESPACE").unwrap_or_default();
-        let mut headers = HeaderMap::new();
-        for (header, value) in
-            [("x-vault-request", &b"true"[..]), ("x-vault-token", &token), ("x-vault-namespace", namespace.as_bytes())]
-        {
-            let invalid = |error| Error::VaultSetting("the token or VAULT_NAMESPACE", Cause::from(error));
-            let mut value = HeaderValue::from_bytes(value).map_err(invalid)?;
-            value.set_sensitive(true);
-            if !value.is_empty() {
-                headers.insert(header, value);
-            }
-        }
-        Ok(Some(Self { client: settings.client()?, address, namespace, headers }))
-    }
-
     pub(crate) async fn ask(&self, sources: impl Iterator<Item = Source>) -> Answers {
         let round = &Round { vault: self, outage: OnceCell::new() };
         let sources: BTreeMap<String, Source> = sources.map(|source| (source.to_string(), source)).collect();

@@ -5,12 +5,14 @@ use std::process::Stdio;
 use std::sync::Arc;
 use std::time::Duration;
 
+use http::{HeaderMap, HeaderValue};
 use reqwest::ClientBuilder;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{PrivateKeyDer, ServerName};
 use wire::verifier::{Verifier, certificates};
 use zeroize::Zeroizing;
 
+use super::Vault;
 use crate::error::{Cause, Error};
 
 const DEFAULT_ADDRESS: &str = "https://127.0.0.1:8200";
@@ -21,6 +23,33 @@ const HELPER_LIMIT: Duration = Duration::from_secs(60);
 pub(crate) struct Settings<'a> {
     pub(crate) variable: &'a dyn Fn(&str) -> Option<String>,
     pub(crate) home: PathBuf,
+}
+
+impl Vault {
+    /// Returns `None` if the user has no token, and no agent that adds one.
+    pub(crate) async fn find(settings: &Settings<'_>) -> Result<Option<Self>, Error> {
+        let token = settings.token().await?;
+        if token.is_empty() && settings.get("AGENT_ADDR").is_none() {
+            return Ok(None);
+        }
+        let address = settings.address();
+        if !reqwest::Url::parse(&address).is_ok_and(|url| ["http", "https"].contains(&url.scheme())) {
+            return Err(Error::VaultSetting("VAULT_ADDR", "it must be a URL with https:// or http://".into()));
+        }
+        let namespace = settings.get("NAMESPACE").unwrap_or_default();
+        let mut headers = HeaderMap::new();
+        for (header, value) in
+            [("x-vault-request", &b"true"[..]), ("x-vault-token", &token), ("x-vault-namespace", namespace.as_bytes())]
+        {
+            let invalid = |error| Error::VaultSetting("the token or VAULT_NAMESPACE", Cause::from(error));
+            let mut value = HeaderValue::from_bytes(value).map_err(invalid)?;
+            value.set_sensitive(true);
+            if !value.is_empty() {
+                headers.insert(header, value);
+            }
+        }
+        Ok(Some(Self { client: settings.client()?, address, namespace, headers }))
+    }
 }
 
 impl Settings<'_> {
@@ -138,3 +167,6 @@ async fn run_helper(helper: &str) -> std::io::Result<Zeroizing<Vec<u8>>> {
     let token = Zeroizing::new(output.stdout);
     if output.status.success() { Ok(token) } else { Err(std::io::Error::other(format!("{helper}: {}", output.status))) }
 }
+
+#[cfg(test)]
+mod tests;
