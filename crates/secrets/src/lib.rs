@@ -6,6 +6,7 @@
 //! | `kubeconfig/` | finds the cluster and the user's credentials |
 //! | `cluster.rs` | lists the pods, and reads the sidecars' logs |
 //! | `vault/` | finds Vault and the user's token, and asks for versions and keys |
+//! | `proxy.rs` | chooses the proxy for both |
 //! | `request.rs` | the limits and retries of each request |
 //! | `output.rs` | the table, the remedies and the JSON |
 //!
@@ -17,6 +18,7 @@ mod error;
 mod flags;
 mod kubeconfig;
 mod output;
+mod proxy;
 mod request;
 mod vault;
 

@@ -9,11 +9,13 @@ use http::{HeaderMap, HeaderValue};
 use reqwest::ClientBuilder;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{PrivateKeyDer, ServerName};
+use url::Url;
 use wire::verifier::{Verifier, certificates};
 use zeroize::Zeroizing;
 
 use super::Vault;
 use crate::error::{Cause, Error};
+use crate::proxy::{InvalidProxy, Proxy, parse_url};
 
 const DEFAULT_ADDRESS: &str = "https://127.0.0.1:8200";
 
@@ -33,9 +35,9 @@ impl Vault {
             return Ok(None);
         }
         let address = settings.address();
-        if !reqwest::Url::parse(&address).is_ok_and(|url| ["http", "https"].contains(&url.scheme())) {
+        let Some(url) = parse_url(&address).filter(|url| ["http", "https"].contains(&url.scheme())) else {
             return Err(Error::VaultSetting("VAULT_ADDR", "it must be a URL with https:// or http://".into()));
-        }
+        };
         let namespace = settings.get("NAMESPACE").unwrap_or_default();
         let mut headers = HeaderMap::new();
         for (header, value) in
@@ -48,7 +50,7 @@ impl Vault {
                 headers.insert(header, value);
             }
         }
-        Ok(Some(Self { client: settings.client()?, address, namespace, headers }))
+        Ok(Some(Self { client: settings.client(&url)?, address, namespace, headers }))
     }
 }
 
@@ -99,13 +101,27 @@ impl Settings<'_> {
         })
     }
 
-    pub(super) fn client(&self) -> Result<reqwest::Client, Error> {
-        // A redirect could take the token to another server.
-        let mut builder = reqwest::Client::builder().redirect(reqwest::redirect::Policy::none());
-        if let Some(proxy) = self.get("PROXY_ADDR").or_else(|| self.get("HTTP_PROXY")) {
-            let invalid = |error: reqwest::Error| Error::VaultSetting("VAULT_PROXY_ADDR", error.into());
-            builder = builder.proxy(reqwest::Proxy::all(proxy).map_err(invalid)?);
+    fn proxy(&self, vault: &Url) -> Result<Option<Proxy>, InvalidProxy> {
+        // The user has named this proxy for Vault, so it also applies to loopback.
+        if let Some(text) = self.get("PROXY_ADDR").or_else(|| self.get("HTTP_PROXY")) {
+            return Proxy::parse("VAULT_PROXY_ADDR", &Zeroizing::new(text)).map(Some);
         }
+
+        // vault ignores ALL_PROXY, but 0.7.0 has used it. It stays where the proxy cannot read the token.
+        let names: &[_] = if vault.scheme() == "https" { &["HTTPS_PROXY", "ALL_PROXY"] } else { &["HTTP_PROXY"] };
+        Proxy::of_environment(names, vault, self.variable)
+    }
+
+    fn client(&self, vault: &Url) -> Result<reqwest::Client, Error> {
+        // A redirect could take the token to another server, and so could reqwest's own choice of a proxy.
+        let mut builder = reqwest::Client::builder().redirect(reqwest::redirect::Policy::none()).no_proxy();
+
+        if let Some(proxy) = self.proxy(vault).map_err(|error| Error::VaultSetting("the proxy", error.into()))? {
+            let proxy = reqwest::Proxy::all(proxy.url)
+                .map_err(|error| Error::VaultSetting("the proxy", error.without_url().into()))?;
+            builder = builder.proxy(proxy);
+        }
+
         let mut identity = Zeroizing::new(Vec::new());
         for path in ["CLIENT_CERT", "CLIENT_KEY"].into_iter().filter_map(|name| self.get(name)) {
             identity.extend(read(Path::new(&path))?.iter().chain(b"\n"));
