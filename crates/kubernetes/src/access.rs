@@ -11,7 +11,6 @@ use k8s_openapi::api::core::v1::ObjectReference;
 use k8s_openapi::api::events::v1::Event;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::MicroTime;
 use kube::api::{ObjectMeta, PostParams};
-use kube::config::KubeConfigOptions;
 use kube::{Api, Config};
 use secrecy::{ExposeSecret, SecretString};
 use tokio::time::timeout;
@@ -102,7 +101,7 @@ pub async fn may(client: &kube::Client, permission: &Permission) -> Result<bool,
 pub async fn try_own_token(client: &kube::Client, source: ConfigSource) -> Option<Result<VerifiedBy, Problem>> {
     let credentials = match source {
         ConfigSource::InCluster => Config::incluster().ok()?.auth_info,
-        ConfigSource::Kubeconfig => Config::from_kubeconfig(&KubeConfigOptions::default()).await.ok()?.auth_info,
+        ConfigSource::Kubeconfig => kubeconfig::load(None, None).ok()?.config.auth_info,
     };
     let from_file = || std::fs::read_to_string(credentials.token_file?).ok().map(SecretString::from);
     let token = credentials.token.or_else(from_file)?;

@@ -14,8 +14,8 @@ use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::{TokioExecutor, TokioTimer};
 pub use kube::Client;
 use kube::Config;
-use kube::client::{Body, ClientBuilder, ConfigExt};
-use kube::config::{InClusterError, KubeConfigOptions, KubeconfigError};
+use kube::client::{AuthError, Body, ClientBuilder, ConfigExt};
+use kube::config::InClusterError;
 use tower::BoxError;
 use tower::util::MapErrLayer;
 
@@ -48,16 +48,16 @@ const NO_CONFIG: [&str; 2] = [
 #[derive(Debug, thiserror::Error)]
 pub enum ClientError {
     #[error("{}; {}", KUBECONFIG[0], KUBECONFIG[1])]
-    Kubeconfig(#[source] KubeconfigError),
+    Kubeconfig(#[source] kubeconfig::Error),
     #[error("{}; {}", NO_CONFIG[0], NO_CONFIG[1])]
-    NoConfig(#[source] KubeconfigError),
+    NoConfig(#[source] kubeconfig::Error),
     #[error(
         "not inside a Kubernetes cluster: run as a pod whose service account token is mounted \
          (automountServiceAccountToken), or set KUBECONFIG for development"
     )]
     NotInCluster(#[source] InClusterError),
     #[error("the API server's CA or the credentials cannot be used")]
-    Credentials(#[source] kube::Error),
+    Credentials(#[source] kubeconfig::Error),
 }
 
 impl ClientError {
@@ -78,7 +78,7 @@ impl ClientError {
 pub async fn connect() -> Result<kube::Client, ClientError> {
     // kube's own inference would also use ~/.kube/config, which may name the wrong cluster.
     let mut config = if std::env::var_os("KUBECONFIG").is_some_and(|path| !path.is_empty()) {
-        Config::from_kubeconfig(&KubeConfigOptions::default()).await.map_err(ClientError::Kubeconfig)?
+        kubeconfig::load(None, None).map_err(ClientError::Kubeconfig)?.config
     } else {
         Config::incluster().map_err(ClientError::NotInCluster)?
     };
@@ -94,7 +94,7 @@ pub async fn connect_from_anywhere() -> Result<(kube::Client, ConfigSource), Cli
         let at = if is_set("KUBECONFIG") { ConfigSource::Kubeconfig } else { ConfigSource::InCluster };
         return Ok((connect().await?, at));
     }
-    let mut config = Config::from_kubeconfig(&KubeConfigOptions::default()).await.map_err(ClientError::NoConfig)?;
+    let mut config = kubeconfig::load(None, None).map_err(ClientError::NoConfig)?.config;
     config.headers.push((USER_AGENT, HeaderValue::from_static(AGENT)));
     Ok((build(&config).map_err(ClientError::Credentials)?, ConfigSource::Kubeconfig))
 }
@@ -107,7 +107,7 @@ pub enum ConfigSource {
     Kubeconfig,
 }
 
-fn build(config: &Config) -> Result<kube::Client, kube::Error> {
+fn build(config: &Config) -> Result<kube::Client, kubeconfig::Error> {
     let mut tcp = HttpConnector::new();
     tcp.enforce_http(false);
     tcp.set_nodelay(true);
@@ -126,9 +126,21 @@ fn build(config: &Config) -> Result<kube::Client, kube::Error> {
         .with_layer(&config.extra_headers_layer()?);
     // The innermost layer, so that each request has the current credentials.
     Ok(match config.auth_layer()? {
-        Some(credentials) => stack.with_layer(&credentials).with_layer(&config.base_uri_layer()).build(),
+        Some(credentials) => stack
+            .with_layer(&credentials)
+            .with_layer(&MapErrLayer::new(without_credentials))
+            .with_layer(&config.base_uri_layer())
+            .build(),
         None => stack.with_layer(&config.base_uri_layer()).build(),
     })
+}
+
+/// A login plugin runs again when its token expires, so the error of any request could quote its output.
+fn without_credentials(error: BoxError) -> BoxError {
+    match error.downcast::<AuthError>() {
+        Ok(error) => kubeconfig::Error::from(*error).into(),
+        Err(error) => error,
+    }
 }
 
 #[cfg(test)]

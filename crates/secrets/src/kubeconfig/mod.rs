@@ -1,15 +1,14 @@
 //! Finds the cluster and the user's credentials, as kubectl does.
 
-#[cfg(test)]
-mod tests;
-
-use std::ffi::OsStr;
 use std::path::PathBuf;
 
-use kube::config::{KubeConfigOptions, Kubeconfig, KubeconfigError};
 use kube::{Client, Config};
+use kubeconfig::Context;
+use secrecy::ExposeSecret as _;
+use url::Url;
 
 use crate::error::{Cause, Error};
+use crate::proxy::Proxy;
 
 #[derive(clap::Args, Clone, PartialEq, Eq, Debug)]
 pub(crate) struct KubeconfigFlags {
@@ -22,32 +21,47 @@ pub(crate) struct KubeconfigFlags {
 }
 
 pub(crate) async fn client(flags: &KubeconfigFlags) -> Result<Client, Error> {
-    let mut config = configuration(flags).await.map_err(Error::Kubeconfig)?;
-    // kube's own retries would count as the time of one try.
-    config.default_retry = false;
-    Client::try_from(config).map_err(|error| Error::Kubeconfig(error.into()))
+    connect(flags).await.map_err(Error::Kubeconfig)
 }
 
 /// Each error of the client passes through here before it is printed.
-pub(crate) fn safe_error(error: kube::Error) -> impl std::error::Error + Send + Sync + 'static {
-    error
+pub(crate) fn safe_error(error: kube::Error) -> kubeconfig::Error {
+    error.into()
 }
 
-async fn configuration(flags: &KubeconfigFlags) -> Result<Config, Cause> {
-    let options = KubeConfigOptions { context: flags.context.clone(), ..KubeConfigOptions::default() };
-    let list = std::env::var_os("KUBECONFIG").filter(|list| !list.is_empty());
-    let kubeconfig = match (&flags.kubeconfig, list) {
-        (Some(path), _) => Kubeconfig::read_from(path)?,
-        (None, Some(list)) => merged(&list)?,
-        (None, None) if flags.context.is_some() => Kubeconfig::read()?,
-        // Only this may lead to a pod's own cluster.
-        (None, None) => return Ok(Config::infer().await?),
-    };
-    Ok(Config::from_custom_kubeconfig(kubeconfig, &options).await?)
+async fn connect(flags: &KubeconfigFlags) -> Result<Client, Cause> {
+    let (mut config, proxy) = find(flags)?;
+    config.proxy_url = proxy.map(|proxy| proxy.url.as_str().parse()).transpose()?;
+    // kube's own retries would count as the time of one try.
+    config.default_retry = false;
+    Ok(Client::try_from(config).map_err(safe_error)?)
 }
 
-/// kubectl skips a file of the list that does not exist, and kube would fail.
-fn merged(list: &OsStr) -> Result<Kubeconfig, KubeconfigError> {
-    let mut files = std::env::split_paths(list).filter(|path| path.try_exists().unwrap_or(true));
-    files.try_fold(Kubeconfig::default(), |all, path| all.merge(Kubeconfig::read_from(path)?))
+fn find(flags: &KubeconfigFlags) -> Result<(Config, Option<Proxy>), Cause> {
+    let has_list = std::env::var_os("KUBECONFIG").is_some_and(|list| !list.is_empty());
+    let has_named_cluster = has_list || flags.kubeconfig.is_some() || flags.context.is_some();
+
+    match kubeconfig::load(flags.kubeconfig.as_deref(), flags.context.as_deref()) {
+        Ok(context) => {
+            let proxy = proxy(&context)?;
+            Ok((context.config, proxy))
+        }
+        // A typo in a name must not lead to the pod's own cluster.
+        Err(error) if has_named_cluster => Err(error.into()),
+        Err(_) if std::env::var_os("KUBERNETES_SERVICE_HOST").is_some() => Ok((Config::incluster()?, None)),
+        Err(error) => Err(error.into()),
+    }
+}
+
+fn proxy(context: &Context) -> Result<Option<Proxy>, Cause> {
+    if let Some(text) = &context.proxy_url {
+        return Ok(Some(Proxy::parse("proxy-url", text.expose_secret())?));
+    }
+
+    // Without TLS, a proxy could read the token.
+    let server = Url::parse(&context.config.cluster_url.to_string())?;
+    if server.scheme() != "https" {
+        return Ok(None);
+    }
+    Ok(Proxy::of_environment(&["HTTPS_PROXY"], &server, &|name| std::env::var(name).ok())?)
 }

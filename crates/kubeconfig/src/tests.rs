@@ -1,4 +1,4 @@
-use super::*;
+use crate::files::merged;
 
 #[test]
 fn missing_file_in_kubeconfig_is_skipped() {
