@@ -38,14 +38,21 @@ struct SecretId {
 impl Vault {
     /// A client for the Vault at `address`. Only `bundle` verifies Vault, or the public roots if there is none.
     pub(crate) fn new(address: &str, namespace: Option<&str>, bundle: Option<&[u8]>) -> Result<Self> {
+        let url = Url::parse(address).with_context(|| format!("{address} is not a URL"))?;
+
         // `VaultClient::new` would also trust the system's roots, and follow redirects.
-        let http = reqwest::Client::builder()
+        let mut http = reqwest::Client::builder()
             .tls_backend_preconfigured(tls(bundle)?)
             .redirect(Policy::none())
-            .timeout(REQUEST_LIMIT)
-            .build()
-            .context("cannot set up the HTTP client")?;
-        let url = Url::parse(address).with_context(|| format!("{address} is not a URL"))?;
+            .timeout(REQUEST_LIMIT);
+
+        // reqwest would send the token for an agent on loopback to HTTP_PROXY.
+        let host = url.host_str().unwrap_or_default().trim_matches(['[', ']']);
+        if host == "localhost" || host.parse::<std::net::IpAddr>().is_ok_and(|ip| ip.is_loopback()) {
+            http = http.no_proxy();
+        }
+
+        let http = http.build().context("cannot set up the HTTP client")?;
         let settings = VaultClientSettingsBuilder::default().address(&url).token("").build()?;
         let middle = EndpointMiddleware {
             token: String::new(),
