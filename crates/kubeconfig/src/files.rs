@@ -47,5 +47,12 @@ fn read(path: &Path, setting: &str) -> Result<Kubeconfig, Error> {
 
     // kubectl writes an empty string for "none", which must not hide the context of a later file.
     kubeconfig.current_context.take_if(|name| name.is_empty());
+
+    // kube has turned an empty path into the directory of the kubeconfig.
+    for user in kubeconfig.auth_infos.iter_mut().filter_map(|user| user.auth_info.as_mut()) {
+        for field in [&mut user.token_file, &mut user.client_certificate, &mut user.client_key] {
+            field.take_if(|file| Some(Path::new(file)) == path.parent());
+        }
+    }
     Ok(kubeconfig)
 }
