@@ -6,7 +6,7 @@
 //! | `kubeconfig/` | finds the cluster and the user's credentials |
 //! | `cluster.rs` | lists the pods, and reads the sidecars' logs |
 //! | `vault/` | finds Vault and the user's token, and asks for versions and keys |
-//! | `proxy.rs` | chooses the proxy for both |
+//! | `proxy.rs`, `tls.rs`, `user_info.rs`, `program.rs` | what both clients need to connect and to log in |
 //! | `request.rs` | the limits and retries of each request |
 //! | `output.rs` | the table, the remedies and the JSON |
 //!
@@ -18,8 +18,11 @@ mod error;
 mod flags;
 mod kubeconfig;
 mod output;
+mod program;
 mod proxy;
 mod request;
+mod tls;
+mod user_info;
 mod vault;
 
 pub use self::command::run;

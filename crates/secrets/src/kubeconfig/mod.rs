@@ -1,7 +1,12 @@
 //! Finds the cluster and the user's credentials, as kubectl does.
 
+mod credentials;
+mod plugin;
+mod transport;
+
 use std::path::PathBuf;
 
+use kube::config::AuthInfo;
 use kube::{Client, Config};
 use kubeconfig::Context;
 use secrecy::ExposeSecret as _;
@@ -18,6 +23,15 @@ pub(crate) struct KubeconfigFlags {
     /// The kubeconfig [default: KUBECONFIG, or ~/.kube/config].
     #[arg(long, value_name = "FILE")]
     pub(crate) kubeconfig: Option<PathBuf>,
+    /// Impersonate this user or service account in the cluster.
+    #[arg(long = "as", value_name = "USER")]
+    as_user: Option<String>,
+    /// Impersonate this group too. Can be repeated.
+    #[arg(long, value_name = "GROUP")]
+    as_group: Vec<String>,
+    /// Impersonate this UID too.
+    #[arg(long, value_name = "UID")]
+    as_uid: Option<String>,
 }
 
 pub(crate) async fn client(flags: &KubeconfigFlags) -> Result<Client, Error> {
@@ -31,26 +45,47 @@ pub(crate) fn safe_error(error: kube::Error) -> kubeconfig::Error {
 
 async fn connect(flags: &KubeconfigFlags) -> Result<Client, Cause> {
     let (mut config, proxy) = find(flags)?;
-    config.proxy_url = proxy.map(|proxy| proxy.url.as_str().parse()).transpose()?;
-    // kube's own retries would count as the time of one try.
-    config.default_retry = false;
-    Ok(Client::try_from(config).map_err(safe_error)?)
+    impersonate(&mut config.auth_info, flags)?;
+    transport::client(config, proxy).await
+}
+
+/// Each flag replaces its own field of the kubeconfig.
+fn impersonate(user: &mut AuthInfo, flags: &KubeconfigFlags) -> Result<(), Cause> {
+    if flags.as_user.as_ref().is_some_and(|name| !name.is_empty()) {
+        user.impersonate = flags.as_user.clone();
+    }
+    if flags.as_uid.is_some() {
+        user.impersonate_uid = flags.as_uid.clone();
+    }
+    if !flags.as_group.is_empty() {
+        user.impersonate_groups = Some(flags.as_group.clone());
+    }
+
+    if user.impersonate.is_none() && (flags.as_uid.is_some() || !flags.as_group.is_empty()) {
+        return Err("--as-group and --as-uid need --as".into());
+    }
+    Ok(())
 }
 
 fn find(flags: &KubeconfigFlags) -> Result<(Config, Option<Proxy>), Cause> {
     let has_list = std::env::var_os("KUBECONFIG").is_some_and(|list| !list.is_empty());
     let has_named_cluster = has_list || flags.kubeconfig.is_some() || flags.context.is_some();
 
-    match kubeconfig::load(flags.kubeconfig.as_deref(), flags.context.as_deref()) {
+    let (mut config, proxy) = match kubeconfig::load(flags.kubeconfig.as_deref(), flags.context.as_deref()) {
         Ok(context) => {
             let proxy = proxy(&context)?;
-            Ok((context.config, proxy))
+            (context.config, proxy)
         }
         // A typo in a name must not lead to the pod's own cluster.
-        Err(error) if has_named_cluster => Err(error.into()),
-        Err(_) if std::env::var_os("KUBERNETES_SERVICE_HOST").is_some() => Ok((Config::incluster()?, None)),
-        Err(error) => Err(error.into()),
+        Err(error) if has_named_cluster => return Err(error.into()),
+        Err(error) => (Config::incluster().map_err(|_| error)?, None),
+    };
+
+    // In 0.7.0, the variables KUBE_RS_DEBUG_* could take the place of --as.
+    if !has_named_cluster {
+        config.apply_debug_overrides();
     }
+    Ok((config, proxy))
 }
 
 fn proxy(context: &Context) -> Result<Option<Proxy>, Cause> {
