@@ -18,6 +18,8 @@ pub(crate) enum Error {
     Release(#[from] lint::ReleaseError),
     #[error("cannot read {0}, which a setting for Vault names")]
     VaultFile(PathBuf, #[source] std::io::Error),
+    #[error("cannot read the path in {0}")]
+    VaultPath(&'static str, #[source] std::io::Error),
     #[error("cannot use {0}. Correct it, and check with `vault status`. The cause")]
     VaultSetting(&'static str, #[source] Cause),
 }

@@ -1,14 +1,19 @@
 //! Finds Vault, its CAs and the user's token, as the commands `vault` and `bao` do.
 
-use std::path::{Path, PathBuf};
-use std::process::Stdio;
-use std::sync::Arc;
-use std::time::Duration;
+#[cfg(test)]
+mod fuzz;
+mod headers;
+#[cfg(test)]
+mod tests;
+mod token;
 
-use http::{HeaderMap, HeaderValue};
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use http::header::AUTHORIZATION;
 use reqwest::ClientBuilder;
-use rustls::pki_types::pem::PemObject as _;
-use rustls::pki_types::{PrivateKeyDer, ServerName};
+use rustls::pki_types::ServerName;
 use url::Url;
 use wire::verifier::{Verifier, certificates};
 use zeroize::Zeroizing;
@@ -16,11 +21,10 @@ use zeroize::Zeroizing;
 use super::Vault;
 use crate::error::{Cause, Error};
 use crate::proxy::{InvalidProxy, Proxy, parse_url};
+use crate::tls::{self, Trust};
+use crate::user_info::UserInfo;
 
 const DEFAULT_ADDRESS: &str = "https://127.0.0.1:8200";
-
-/// A token helper may ask the user to unlock a keychain.
-const HELPER_LIMIT: Duration = Duration::from_secs(60);
 
 pub(crate) struct Settings<'a> {
     pub(crate) variable: &'a dyn Fn(&str) -> Option<String>,
@@ -34,22 +38,20 @@ impl Vault {
         if token.is_empty() && settings.get("AGENT_ADDR").is_none() {
             return Ok(None);
         }
-        let address = settings.address();
-        let Some(url) = parse_url(&address).filter(|url| ["http", "https"].contains(&url.scheme())) else {
-            return Err(Error::VaultSetting("VAULT_ADDR", "it must be a URL with https:// or http://".into()));
+
+        let mut address = settings.address();
+        let Some(mut url) = parse_url(&address).filter(|url| ["http", "https"].contains(&url.scheme())) else {
+            let why = "it must be a URL with https:// or http://, and a password in it must be percent-encoded";
+            return Err(Error::VaultSetting("VAULT_ADDR", why.into()));
         };
+
         let namespace = settings.get("NAMESPACE").unwrap_or_default();
-        let mut headers = HeaderMap::new();
-        for (header, value) in
-            [("x-vault-request", &b"true"[..]), ("x-vault-token", &token), ("x-vault-namespace", namespace.as_bytes())]
-        {
-            let invalid = |error| Error::VaultSetting("the token or VAULT_NAMESPACE", Cause::from(error));
-            let mut value = HeaderValue::from_bytes(value).map_err(invalid)?;
-            value.set_sensitive(true);
-            if !value.is_empty() {
-                headers.insert(header, value);
-            }
+        let mut headers = settings.headers(&token, &namespace)?;
+        if let Some(user) = UserInfo::take_from(&mut url) {
+            headers.entry(AUTHORIZATION).or_insert(user.basic());
+            address = url.as_str().trim_end_matches('/').to_owned();
         }
+
         Ok(Some(Self { client: settings.client(&url)?, address, namespace, headers }))
     }
 }
@@ -76,31 +78,6 @@ impl Settings<'_> {
         address.as_deref().unwrap_or(DEFAULT_ADDRESS).trim().trim_end_matches('/').to_owned()
     }
 
-    /// The token is empty if the user has none.
-    pub(super) async fn token(&self) -> Result<Zeroizing<Vec<u8>>, Error> {
-        let file = self.home.join(".vault-token");
-        let token = match (self.get("TOKEN"), self.token_helper()) {
-            (Some(token), _) => token.into_bytes().into(),
-            (None, Some(helper)) => {
-                run_helper(&helper).await.map_err(|error| Error::VaultSetting("token_helper", error.into()))?
-            }
-            (None, None) if file.exists() => read(&file)?,
-            (None, None) => Zeroizing::default(),
-        };
-        Ok(token.trim_ascii().to_vec().into())
-    }
-
-    /// This is the only setting in the configuration file of both commands.
-    fn token_helper(&self) -> Option<String> {
-        let of_bao = Some(self.home.join(".bao")).filter(|path| self.is_for_bao() && path.is_file());
-        let path = self.get("CONFIG_PATH").map(PathBuf::from).or(of_bao).unwrap_or_else(|| self.home.join(".vault"));
-        let file = read(&path).ok()?;
-        String::from_utf8_lossy(&file).lines().find_map(|line| {
-            let value = line.trim_start_matches(['\u{feff}', ' ', '\t']).strip_prefix("token_helper")?;
-            value.split('"').nth(1).filter(|helper| !helper.is_empty()).map(str::to_owned)
-        })
-    }
-
     fn proxy(&self, vault: &Url) -> Result<Option<Proxy>, InvalidProxy> {
         // The user has named this proxy for Vault, so it also applies to loopback.
         if let Some(text) = self.get("PROXY_ADDR").or_else(|| self.get("HTTP_PROXY")) {
@@ -124,22 +101,23 @@ impl Settings<'_> {
 
         let mut identity = Zeroizing::new(Vec::new());
         for path in ["CLIENT_CERT", "CLIENT_KEY"].into_iter().filter_map(|name| self.get(name)) {
-            identity.extend(read(Path::new(&path))?.iter().chain(b"\n"));
+            identity.extend(read("VAULT_CLIENT_CERT or VAULT_CLIENT_KEY", Path::new(&path))?.iter().chain(b"\n"));
         }
-        self.with_tls(builder, &self.cas()?, &identity)
+
+        self.with_tls(builder, vault, &self.cas()?, &identity)
             .map_err(|error| Error::VaultSetting("VAULT_CACERT or another TLS setting", error))
     }
 
     fn cas(&self) -> Result<Vec<u8>, Error> {
         match (self.get("CACERT"), self.get("CACERT_BYTES"), self.get("CAPATH")) {
-            (Some(file), ..) => Ok([read(Path::new(&file))?.as_slice(), b"\n"].concat()),
+            (Some(file), ..) => Ok([read("VAULT_CACERT", Path::new(&file))?.as_slice(), b"\n"].concat()),
             (None, Some(pem), _) => Ok(pem.into_bytes()),
             (None, None, Some(directory)) => {
-                let entries =
-                    std::fs::read_dir(&directory).map_err(|error| Error::VaultFile(directory.into(), error))?;
+                let entries = std::fs::read_dir(&directory)
+                    .map_err(|error| unreadable("VAULT_CAPATH", directory.as_ref(), error))?;
                 let mut all = vec![b'\n'];
                 for path in entries.flatten().map(|entry| entry.path()).filter(|path| path.is_file()) {
-                    all.extend(read(&path)?.iter().chain(b"\n"));
+                    all.extend(read("VAULT_CAPATH", &path)?.iter().chain(b"\n"));
                 }
                 Ok(all)
             }
@@ -147,42 +125,41 @@ impl Settings<'_> {
         }
     }
 
-    /// reqwest knows the CAs of the operating system. Our verifier accepts the certificates that Go accepts.
-    fn with_tls(&self, mut builder: ClientBuilder, cas: &[u8], identity: &[u8]) -> Result<reqwest::Client, Cause> {
-        let skips =
-            self.get("SKIP_VERIFY").is_some_and(|value| ["1", "t", "true"].contains(&value.to_lowercase().as_str()));
-        let name = self.get("TLS_SERVER_NAME").map(ServerName::try_from).transpose()?;
-        if skips || cas.is_empty() && name.is_none() && self.address().starts_with("https:") {
-            if !identity.is_empty() {
-                builder = builder.identity(reqwest::Identity::from_pem(identity)?);
-            }
-            return Ok(builder.tls_danger_accept_invalid_certs(skips).build()?);
+    fn with_tls(
+        &self,
+        builder: ClientBuilder,
+        vault: &Url,
+        cas: &[u8],
+        identity: &[u8],
+    ) -> Result<reqwest::Client, Cause> {
+        let tls = tls::config(self.trust(vault, cas)?, identity)?;
+        Ok(builder.tls_backend_preconfigured(tls).build()?)
+    }
+
+    fn trust(&self, vault: &Url, cas: &[u8]) -> Result<Trust, Cause> {
+        if self.get("SKIP_VERIFY").is_some_and(|value| ["1", "t", "true"].contains(&value.to_lowercase().as_str())) {
+            return Ok(Trust::AnyServer);
         }
+
+        let name = self.get("TLS_SERVER_NAME").map(ServerName::try_from).transpose()?;
+        if cas.is_empty() && name.is_none() && vault.scheme() == "https" {
+            return Ok(Trust::System);
+        }
+
         let provider = Arc::new(crate::request::tls_provider());
         let verifier = match cas {
-            [] => Verifier::with_public_roots(Arc::clone(&provider))?,
-            pem => Verifier::with_roots(certificates(pem)?, Arc::clone(&provider))?,
+            [] => Verifier::with_public_roots(provider)?,
+            pem => Verifier::with_roots(certificates(pem)?, provider)?,
         };
-        let tls = rustls::ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions()?;
-        let tls = tls.dangerous().with_custom_certificate_verifier(Arc::new(verifier.expecting(name)));
-        let tls = match identity {
-            [] => tls.with_no_client_auth(),
-            pem => tls.with_client_auth_cert(certificates(pem)?, PrivateKeyDer::from_pem_slice(pem)?)?,
-        };
-        Ok(builder.tls_backend_preconfigured(tls).build()?)
+        Ok(Trust::Only(verifier.expecting(name)))
     }
 }
 
-fn read(path: &Path) -> Result<Zeroizing<Vec<u8>>, Error> {
-    util::files::read(path).map_err(|error| Error::VaultFile(path.to_owned(), error))
+fn read(setting: &'static str, path: &Path) -> Result<Zeroizing<Vec<u8>>, Error> {
+    util::files::read(path).map_err(|error| unreadable(setting, path, error))
 }
 
-async fn run_helper(helper: &str) -> std::io::Result<Zeroizing<Vec<u8>>> {
-    let child = tokio::process::Command::new(helper).arg("get").stdout(Stdio::piped()).kill_on_drop(true).spawn()?;
-    let output = tokio::time::timeout(HELPER_LIMIT, child.wait_with_output()).await??;
-    let token = Zeroizing::new(output.stdout);
-    if output.status.success() { Ok(token) } else { Err(std::io::Error::other(format!("{helper}: {}", output.status))) }
+/// A pipeline may set a variable to a key instead of its path, so only a path that exists is printed.
+fn unreadable(setting: &'static str, path: &Path, error: io::Error) -> Error {
+    if path.exists() { Error::VaultFile(path.to_owned(), error) } else { Error::VaultPath(setting, error) }
 }
-
-#[cfg(test)]
-mod tests;
