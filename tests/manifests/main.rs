@@ -13,6 +13,7 @@ mod chart_monitoring;
 mod chart_objects;
 mod chart_pods;
 mod chart_values;
+mod clients;
 mod command;
 mod comparison;
 mod component;
@@ -75,6 +76,7 @@ fn main() -> ExitCode {
         permissions::ALL,
         tree::ALL,
         command::ALL,
+        clients::ALL,
         pages::ALL,
         network_policy::ALL,
         chart::ALL,

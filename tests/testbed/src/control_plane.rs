@@ -143,6 +143,12 @@ impl ControlPlane {
         &self.servers.kubectl
     }
 
+    /// The CA with its key, as PEM.
+    #[must_use]
+    pub fn ca_bundle(&self) -> String {
+        self.authority.bundle()
+    }
+
     /// A kubeconfig for another administrator, who is visible in the audit log.
     pub fn kubeconfig_for(&self, user: &str) -> Result<PathBuf> {
         let path = self.directory.join(format!("{}.kubeconfig", user.replace(':', "-")));

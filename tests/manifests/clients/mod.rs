@@ -1,0 +1,11 @@
+//! How the commands find the cluster and Vault. A row of a table is a script that changes a user's working settings.
+
+mod home;
+mod markers;
+mod proxy;
+mod settings;
+
+testbed::cases! {
+    ApiServer: client_settings_work_as_in_kubectl_and_vault = settings::compare,
+    ApiServer: client_settings_show_no_credential = markers::search,
+}
