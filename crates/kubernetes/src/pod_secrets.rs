@@ -1,36 +1,22 @@
 //! What `explain` reads from a pod about its secrets: references and the kubelet's messages, never a value.
 
-use k8s_openapi::api::core::v1::{Container, ContainerStatus, Pod};
+use k8s_openapi::api::core::v1::{Container, ContainerStatus, EnvVar, Pod};
 use kube::ResourceExt;
-use references::variable::is_reference;
+use references::pod::{ContainerView, PodView, Value};
 
 use super::unserved::ROLE_ID_VARIABLE;
 use domain::explain::ConfigError;
-use domain::label::{ESCAPED_ANNOTATION, LITERAL_ENV_ANNOTATION};
-use domain::pod::{CONTAINER_ANNOTATION, LOGIN_ANNOTATION};
 
 /// Each of the kubelet's errors for a `fileKeyRef` contains one of these.
 const FILE_KEY_REF_ERRORS: [&str; 3] = ["referenced by FileKeyRef", "parse env file", "not found in file"];
 
 /// The variables whose value is a reference, as `CONTAINER/VARIABLE`.
 pub(super) fn unreplaced(pod: &Pod) -> Vec<String> {
-    if pod.annotations().get(LITERAL_ENV_ANNOTATION).is_some_and(|value| value == "true") {
-        return Vec::new();
-    }
-    let escaped = pod.annotations().get(ESCAPED_ANNOTATION).map_or("", String::as_str);
-    let escaped: std::collections::BTreeSet<&str> = escaped.lines().collect();
-    let variables = containers(pod).flat_map(|container| {
-        let references = container.env.iter().flatten().filter(|env| env.value.as_deref().is_some_and(is_reference));
-        references.map(|env| format!("{}/{}", container.name, env.name))
-    });
-    variables.filter(|variable| !escaped.contains(variable.as_str())).collect()
+    view(pod).unreplaced().iter().map(|variable| format!("{}/{}", variable.container, variable.name)).collect()
 }
 
 pub(super) fn reads_secrets(pod: &Pod) -> bool {
-    let variables = init_container(pod).into_iter().flat_map(|container| container.env.iter().flatten());
-    variables
-        .filter(|env| ["SECRET_FILES", "SECRET_ENV", "SECRET_RESOLVE"].contains(&env.name.as_str()))
-        .any(|env| env.value_from.is_some() || env.value.as_deref().is_some_and(|lines| !lines.trim().is_empty()))
+    view(pod).reads_secrets()
 }
 
 /// The last termination message of the init container.
@@ -61,10 +47,37 @@ fn containers(pod: &Pod) -> impl Iterator<Item = &Container> {
     pod.spec.iter().flat_map(|spec| spec.init_containers.iter().flatten().chain(&spec.containers))
 }
 
-/// The container that an annotation names.
 pub(super) fn init_container(pod: &Pod) -> Option<&Container> {
-    let name = pod.annotations().get(CONTAINER_ANNOTATION).or(pod.annotations().get(LOGIN_ANNOTATION))?;
-    containers(pod).find(|container| container.name == *name)
+    let name = view(pod).our_init_container()?.name;
+    containers(pod).find(|container| container.name == name)
+}
+
+fn view(pod: &Pod) -> PodView<'_> {
+    let init_containers = pod.spec.iter().flat_map(|spec| &spec.init_containers).flatten();
+    let containers = pod.spec.iter().flat_map(|spec| &spec.containers);
+
+    PodView {
+        annotations: pod.annotations(),
+        init_containers: init_containers.map(|container| container_view(pod, container)).collect(),
+        containers: containers.map(|container| container_view(pod, container)).collect(),
+    }
+}
+
+fn container_view<'a>(pod: &'a Pod, container: &'a Container) -> ContainerView<'a> {
+    let end = status_of(pod, container).and_then(|status| status.state.as_ref()?.terminated.as_ref());
+
+    ContainerView {
+        name: &container.name,
+        variables: container.env.iter().flatten().map(|variable| (variable.name.as_str(), value(variable))).collect(),
+        termination_message: end.and_then(|end| end.message.as_deref()).unwrap_or_default(),
+    }
+}
+
+fn value(variable: &EnvVar) -> Value<'_> {
+    match &variable.value_from {
+        None => Value::Text(variable.value.as_deref().unwrap_or_default()),
+        Some(source) => source.field_ref.as_ref().map_or(Value::Hidden, |field| Value::Field(&field.field_path)),
+    }
 }
 
 pub(super) fn status_of<'a>(pod: &'a Pod, container: &Container) -> Option<&'a ContainerStatus> {
@@ -74,6 +87,8 @@ pub(super) fn status_of<'a>(pod: &'a Pod, container: &Container) -> Option<&'a C
 
 #[cfg(test)]
 mod tests {
+    use domain::label::{ESCAPED_ANNOTATION, UNRESOLVED_ANNOTATION};
+    use domain::pod::CONTAINER_ANNOTATION;
     use serde_json::{Value, json};
 
     use super::*;
@@ -94,6 +109,23 @@ mod tests {
     #[test]
     fn an_escaped_value_is_not_a_reference() {
         assert_eq!(unreplaced(&pod(&Value::Null, "app", &Value::Null)), ["app/A"]);
+    }
+
+    #[test]
+    fn ignored_references_are_not_reported() {
+        let mut pod = pod(&Value::Null, "app", &Value::Null);
+        pod.annotations_mut().insert(UNRESOLVED_ANNOTATION.to_owned(), "ignore".to_owned());
+
+        assert!(unreplaced(&pod).is_empty());
+    }
+
+    #[test]
+    fn service_account_login_needs_no_annotation() {
+        let env = json!([{"name": "VAULT_AUTH_ROLE", "value": "a"}, {"name": "SECRET_FILES", "value": "a=a/b#c"}]);
+        let mut pod = pod(&env, "app", &Value::Null);
+        pod.annotations_mut().clear();
+
+        assert!(reads_secrets(&pod));
     }
 
     #[test]

@@ -9,6 +9,8 @@ pub mod encoding;
 mod fuzz;
 pub mod key;
 pub mod line;
+pub mod mount;
+pub mod pod;
 mod reference;
 pub mod summary;
 #[cfg(test)]

@@ -124,6 +124,11 @@ pub enum LineError {
     TooMany,
 }
 
+/// Splits SECRET_FILES or SECRET_ENV into lines. A file from a Windows editor may start with a byte order mark.
+pub fn split(text: &str) -> impl Iterator<Item = &str> {
+    text.trim_start_matches('\u{feff}').lines().flat_map(|line| line.split('\r'))
+}
+
 impl Line {
     /// `None` for an empty line or a comment.
     pub fn parse(text: &str, target: TargetParser, get: Variables<'_>) -> Result<Option<Self>, LineError> {

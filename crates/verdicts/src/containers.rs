@@ -48,7 +48,7 @@ pub(crate) enum Holding {
 impl Containers {
     pub(crate) fn of(pod: &PodObject, init: &ContainerStatus) -> Self {
         let sidecar = pod.our_sidecar();
-        let ours = [pod.our_init_container(), sidecar].map(|container| container.map(|container| &container.name));
+        let ours = [Some(&init.name), sidecar.map(|sidecar| &sidecar.name)];
         let own = || pod.containers().filter(|container| !ours.contains(&Some(&container.name)));
         let exits = |one: &ContainerSpec| {
             one.restart_policy != "Always" && pod.spec.init_containers.iter().any(|init| init.name == one.name)
@@ -56,7 +56,7 @@ impl Containers {
         let shared: Vec<&String> =
             own().filter(|one| !exits(one)).flat_map(|one| &one.volume_mounts).map(|mount| &mount.name).collect();
         let container = |spec: &ContainerSpec| {
-            let status = pod.status_of(spec);
+            let status = pod.status_of(&spec.name);
             let writes = spec.volume_mounts.iter().any(|mount| !mount.read_only && shared.contains(&&mount.name));
             let finished = status.state.terminated.as_ref().filter(|_| exits(spec));
             Container {
@@ -159,7 +159,7 @@ fn set_up(run: &StateDetails, status: &ContainerStatus, init: &ContainerStatus) 
 fn file_variables(container: &ContainerSpec) -> Vec<FileVariable> {
     let mut found = Vec::new();
     for variable in &container.env {
-        let Some(file) = &variable.value_from.file_key_ref else { continue };
+        let Some(file) = variable.value_from.as_ref().and_then(|from| from.file_key_ref.as_ref()) else { continue };
         // The policy gives a reference inside a text a variable of its own.
         let expansion = format!("$({})", variable.name);
         let mut texts = container.env.iter().filter(|_| variable.name.starts_with("VAULT_REFERENCE_"));

@@ -2,25 +2,70 @@
 
 use references::Source;
 use references::line::{self, Line, TargetParser};
+use references::pod::{ContainerView, PodView};
 use references::text::{self, Piece};
 use references::variable::is_reference;
 
 use crate::object::{ContainerSpec, PodObject};
 use crate::verdict::{Advice, State, Verdict};
 
-pub(crate) fn resolved(pod: &PodObject, init: &ContainerSpec) -> Vec<Line> {
-    // The policy passes the annotation on with a fieldRef.
-    let files = init.variable("SECRET_FILES").map(|own| if own.is_empty() { pod.option("secret-files") } else { own });
-    let variables = lines(init.variable("SECRET_ENV").unwrap_or_default(), line::variable);
-    variables.chain(lines(files.unwrap_or_default(), line::file)).collect()
+/// The references that the init container reads, as far as the spec shows them.
+#[derive(Default)]
+pub(crate) struct Declared {
+    pub(crate) lines: Vec<Line>,
+    /// The spec does not show each line of SECRET_ENV and SECRET_FILES as the init container gets it.
+    pub(crate) has_hidden_lines: bool,
+    /// A Secret or ConfigMap may have more references.
+    resolves_objects: bool,
 }
 
-fn lines(text: &str, target: TargetParser) -> impl Iterator<Item = Line> {
-    text.lines().filter_map(move |line| Line::parse(line, target, &|name| Some(name.to_owned())).ok()?)
+impl Declared {
+    pub(crate) fn of<'a>(pod: &PodObject, view: &PodView<'a>, init: &ContainerView<'a>) -> Self {
+        if !view.reads_secrets() {
+            return Self::default();
+        }
+
+        let has_env_from = pod.containers().any(|one| one.name == init.name && !one.env_from.is_empty());
+        let mut declared =
+            Self { resolves_objects: view.text_of(init, "SECRET_RESOLVE") != Some(""), ..Self::default() };
+
+        for (name, target) in [("SECRET_ENV", line::variable as TargetParser), ("SECRET_FILES", line::file)] {
+            match view.text_of(init, name) {
+                Some(text) => declared.add(text, target),
+                None => declared.has_hidden_lines = true,
+            }
+            if has_env_from && init.variable(name).is_none() {
+                declared.has_hidden_lines = true;
+            }
+        }
+
+        declared
+    }
+
+    /// Whether only the pod's summary can name all its sources.
+    pub(crate) fn is_incomplete(&self) -> bool {
+        self.has_hidden_lines || self.resolves_objects
+    }
+
+    fn add(&mut self, text: &str, target: TargetParser) {
+        for text in line::split(text) {
+            match Line::parse(text, target, &|name| Some(name.to_owned())) {
+                Ok(None) => {}
+                Ok(Some(line)) if !has_expansion(&line) => self.lines.push(line),
+                _ => self.has_hidden_lines = true,
+            }
+        }
+    }
 }
 
-pub(crate) fn unresolved(pod: &PodObject) -> Vec<Verdict> {
-    let is_injected = pod.our_init_container().is_some();
+/// The kubelet replaces `$(NAME)` in the variables of a hand-written pod.
+fn has_expansion(line: &Line) -> bool {
+    let parts = [&line.source.path, &line.source.decoded_namespace(), line.key.as_deref().unwrap_or_default()];
+    parts.iter().any(|part| part.contains("$("))
+}
+
+pub(crate) fn unresolved(pod: &PodObject, view: &PodView<'_>) -> Vec<Verdict> {
+    let is_injected = view.our_init_container().is_some();
     let verdict = match (is_injected, pod.has_label()) {
         (true, _) => {
             Verdict::new(State::Unresolved, "a variable or an argument has the reference as text", Advice::Lint)
@@ -28,34 +73,36 @@ pub(crate) fn unresolved(pod: &PodObject) -> Vec<Verdict> {
         (false, true) => Verdict::new(State::Unresolved, "the pod has no init container", Advice::CheckInjection),
         (false, false) => Verdict::new(State::Unresolved, "the pod has no label", Advice::AddLabel),
     };
-    let mut sources = as_text(pod);
+
+    let mut sources = as_text(pod, view);
     if !is_injected {
-        sources.extend(lines(pod.option("secret-files"), line::file).map(|line| line.source));
+        let mut files = Declared::default();
+        files.add(view.option("secret-files"), line::file);
+        sources.extend(files.lines.into_iter().map(|line| line.source));
     }
+
     let mut verdicts: Vec<Verdict> = sources.iter().map(|source| verdict.clone().about(source)).collect();
-    let names_others = ["resolve", "secret-env"].iter().any(|name| !pod.option(name).trim().is_empty());
+    let names_others = ["resolve", "secret-env"].iter().any(|name| !view.option(name).trim().is_empty());
     if !is_injected && (names_others || pod.has_label() && verdicts.is_empty()) {
         verdicts.push(verdict);
     }
     verdicts
 }
 
-fn as_text(pod: &PodObject) -> Vec<Source> {
-    if pod.option("unresolved-references") == "ignore" || pod.option("literal-env") == "true" {
-        return Vec::new();
+fn as_text(pod: &PodObject, view: &PodView<'_>) -> Vec<Source> {
+    let mut texts: Vec<&str> = view.unreplaced().iter().map(|variable| variable.value).collect();
+    if pod.has_label() && !view.allows_references_as_text() {
+        let words = pod.containers().flat_map(ContainerSpec::words);
+        texts.extend(words.map(String::as_str).filter(|word| is_reference(word)));
     }
-    let mut texts = Vec::new();
-    for container in pod.containers() {
-        let is_escaped = |name: &str| {
-            pod.option("escaped").lines().any(|line| line.split_once('/') == Some((&container.name, name)))
-        };
-        let variables = container.env.iter().filter(|one| is_reference(&one.value) && !is_escaped(&one.name));
-        texts.extend(variables.map(|variable| &variable.value));
-        texts.extend(container.words().filter(|word| pod.has_label() && is_reference(word)));
+
+    let mut sources = Vec::new();
+    for piece in texts.into_iter().flat_map(text::scan) {
+        if let Piece::Reference { words, .. } = piece
+            && let Some(reference) = text::well_formed(&words)
+        {
+            sources.push(reference.source);
+        }
     }
-    let source = |piece| match piece {
-        Piece::Reference { words, .. } => text::well_formed(&words).map(|reference| reference.source),
-        Piece::Text(_) | Piece::Invalid { .. } => None,
-    };
-    texts.into_iter().flat_map(|text| text::scan(text)).filter_map(source).collect()
+    sources
 }

@@ -22,7 +22,7 @@ impl Pod {
             verdicts.push(verdict.about(&source));
         }
         let has_summary = matches!(self.evidence, Evidence::AtStart | Evidence::OfSidecar(_));
-        if self.has_undeclared && !has_summary && self.at_start.sources.is_empty() {
+        if self.declared.is_incomplete() && !has_summary && self.at_start.sources.is_empty() {
             verdicts.push(self.lack_of_evidence());
         }
         if let Evidence::OlderRelease { expires_seconds, .. } = self.evidence {
@@ -88,7 +88,7 @@ impl Case<'_> {
     }
 
     fn lines(&self) -> impl Iterator<Item = &Line> {
-        self.pod.declared.iter().filter(|line| is_same(&line.source, self.source))
+        self.pod.declared.lines.iter().filter(|line| is_same(&line.source, self.source))
     }
 
     /// Whether no container has the secret any more.

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use references::pod::{ContainerView, PREFIX, PodView, SECRET_VARIABLES, Value};
 use serde::Deserialize;
-
-pub(crate) const PREFIX: &str = "pod.boostport.com/vault-";
+use serde::de::IgnoredAny;
 
 #[derive(Default, Deserialize)]
 #[serde(default)]
@@ -47,6 +47,7 @@ pub(crate) struct ContainerSpec {
     pub(crate) command: Vec<String>,
     pub(crate) args: Vec<String>,
     pub(crate) env: Vec<Variable>,
+    pub(crate) env_from: Vec<IgnoredAny>,
     pub(crate) volume_mounts: Vec<Mount>,
     pub(crate) restart_policy: String,
 }
@@ -56,13 +57,20 @@ pub(crate) struct ContainerSpec {
 pub(crate) struct Variable {
     pub(crate) name: String,
     pub(crate) value: String,
-    pub(crate) value_from: ValueFrom,
+    pub(crate) value_from: Option<ValueFrom>,
 }
 
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub(crate) struct ValueFrom {
     pub(crate) file_key_ref: Option<FileKey>,
+    field_ref: Option<Field>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+struct Field {
+    field_path: String,
 }
 
 #[derive(Default, Deserialize)]
@@ -92,7 +100,7 @@ pub(crate) struct Status {
 #[derive(Clone, Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub(crate) struct ContainerStatus {
-    name: String,
+    pub(crate) name: String,
     pub(crate) state: ContainerState,
     pub(crate) last_state: ContainerState,
 }
@@ -115,9 +123,22 @@ pub(crate) struct StateDetails {
 }
 
 impl PodObject {
-    /// `name` lacks our prefix. A missing annotation is empty.
-    pub(crate) fn option(&self, name: &str) -> &str {
-        self.metadata.annotations.get(&format!("{PREFIX}{name}")).map_or("", String::as_str)
+    pub(crate) fn view(&self) -> PodView<'_> {
+        PodView {
+            annotations: &self.metadata.annotations,
+            init_containers: self.spec.init_containers.iter().map(|one| self.container_view(one)).collect(),
+            containers: self.spec.containers.iter().map(|one| self.container_view(one)).collect(),
+        }
+    }
+
+    pub(crate) fn container_view<'a>(&'a self, container: &'a ContainerSpec) -> ContainerView<'a> {
+        let end = self.find_status(&container.name).and_then(|status| status.state.terminated.as_ref());
+
+        ContainerView {
+            name: &container.name,
+            variables: container.env.iter().map(|variable| (variable.name.as_str(), variable.view())).collect(),
+            termination_message: end.map_or("", |end| &end.message),
+        }
     }
 
     pub(crate) fn has_label(&self) -> bool {
@@ -128,35 +149,41 @@ impl PodObject {
         self.spec.init_containers.iter().chain(&self.spec.containers)
     }
 
-    /// A hand-written pod with the service account login needs no annotation.
-    pub(crate) fn our_init_container(&self) -> Option<&ContainerSpec> {
-        let names = [self.option("init-container"), self.option("login-container")];
-        let all = || self.spec.init_containers.iter();
-        let logs_in = |one: &&ContainerSpec| one.variable("VAULT_AUTH_ROLE").is_some() && one.reads_secrets();
-        all().find(|container| names.contains(&container.name.as_str())).or_else(|| all().find(logs_in))
-    }
-
     pub(crate) fn our_sidecar(&self) -> Option<&ContainerSpec> {
-        self.containers().find(|one| one.words().last().is_some_and(|word| word == "keep") && one.reads_secrets())
+        let with_keep = self.containers().filter(|one| one.words().last().is_some_and(|word| word == "keep"));
+
+        // With `envFrom`, the spec does not show the variables. A container that shows them comes first.
+        let candidates = with_keep.filter(|one| one.has_secret_variable() || !one.env_from.is_empty());
+        candidates.min_by_key(|one| !one.has_secret_variable())
     }
 
-    pub(crate) fn status_of(&self, container: &ContainerSpec) -> ContainerStatus {
+    pub(crate) fn status_of(&self, container: &str) -> ContainerStatus {
+        self.find_status(container).cloned().unwrap_or_default()
+    }
+
+    fn find_status(&self, container: &str) -> Option<&ContainerStatus> {
         let mut all = self.status.init_container_statuses.iter().chain(&self.status.container_statuses);
-        all.find(|status| status.name == container.name).cloned().unwrap_or_default()
+        all.find(|status| status.name == container)
     }
 }
 
 impl ContainerSpec {
-    pub(crate) fn variable(&self, name: &str) -> Option<&str> {
-        self.env.iter().rfind(|variable| variable.name == name).map(|variable| variable.value.as_str())
-    }
-
     pub(crate) fn words(&self) -> impl Iterator<Item = &String> {
         self.command.iter().chain(&self.args)
     }
 
-    pub(crate) fn reads_secrets(&self) -> bool {
-        ["SECRET_ENV", "SECRET_FILES", "SECRET_RESOLVE"].iter().any(|name| self.variable(name).is_some())
+    fn has_secret_variable(&self) -> bool {
+        self.env.iter().any(|variable| SECRET_VARIABLES.contains(&variable.name.as_str()))
+    }
+}
+
+impl Variable {
+    fn view(&self) -> Value<'_> {
+        match &self.value_from {
+            None => Value::Text(&self.value),
+            Some(ValueFrom { field_ref: Some(field), .. }) => Value::Field(&field.field_path),
+            Some(_) => Value::Hidden,
+        }
     }
 }
 

@@ -1,12 +1,12 @@
 //! What the spec and the status of one pod say about its secrets.
 
 use references::Source;
-use references::line::Line;
+use references::pod::PodView;
 use references::summary::{Incomplete, Kind, Secret, Summary};
 
 use crate::containers::Containers;
-use crate::declared;
-use crate::object::{ContainerSpec, ContainerStatus, PodObject};
+use crate::declared::{self, Declared};
+use crate::object::{ContainerStatus, PodObject};
 use crate::vault::is_at;
 use crate::verdict::{Advice, State, Verdict};
 use crate::workloads::Name;
@@ -18,9 +18,7 @@ pub struct Pod {
     /// The application gets a token, and may read any secret with it.
     pub has_only_token: bool,
     pub(crate) unresolved: Vec<Verdict>,
-    pub(crate) declared: Vec<Line>,
-    /// A Secret or ConfigMap has more references than the spec shows.
-    pub(crate) has_undeclared: bool,
+    pub(crate) declared: Declared,
     /// The init container has published this. It is empty if it has not.
     pub(crate) at_start: Summary,
     pub(crate) evidence: Evidence,
@@ -51,46 +49,47 @@ pub(crate) enum Evidence {
 impl Pod {
     /// Returns `None` if the pod has nothing to do with us.
     pub fn of(object: &PodObject) -> Option<Self> {
-        let init = object.our_init_container();
-        let mut unresolved = declared::unresolved(object);
+        let view = object.view();
+        let init = view.our_init_container();
+        let mut unresolved = declared::unresolved(object, &view);
         if init.is_none() && unresolved.is_empty() {
             return None;
         }
-        let status = init.map(|init| object.status_of(init)).unwrap_or_default();
+
+        let status = init.map(|init| object.status_of(init.name)).unwrap_or_default();
         let summary = status.state.terminated.as_ref().and_then(|end| Summary::last_in(&end.message));
         let at_start = summary.clone().and_then(Result::ok).unwrap_or_default();
         if at_start.has_unresolved {
             let detail = "the pod reads a reference in a Secret or ConfigMap as text";
             unresolved.push(Verdict::new(State::Unresolved, detail, Advice::InitLog));
         }
+
         let sidecar = object.our_sidecar();
-        let variable = |name| init?.variable(name).map(str::to_owned);
-        let declared = init.map(|init| declared::resolved(object, init)).unwrap_or_default();
-        let reads_secrets = init.is_some_and(ContainerSpec::reads_secrets);
         let metadata = &object.metadata;
         let name = Name { namespace: metadata.namespace.clone(), kind: "Pod".to_owned(), name: metadata.name.clone() };
+
         Some(Self {
             workload: workload(object).unwrap_or_else(|| name.clone()),
             name,
             node: object.spec.node_name.clone(),
-            has_only_token: init.is_some() && !reads_secrets,
+            has_only_token: init.is_some() && !view.reads_secrets(),
             unresolved,
-            has_undeclared: variable("SECRET_RESOLVE").is_some() || reads_secrets && declared.is_empty(),
-            declared,
+            declared: init.map(|init| Declared::of(object, &view, init)).unwrap_or_default(),
             at_start,
-            evidence: evidence(&status, summary.as_ref(), sidecar.map(|sidecar| object.status_of(sidecar))),
+            evidence: evidence(&status, summary.as_ref(), sidecar.map(|sidecar| object.status_of(&sidecar.name))),
             sidecar: sidecar.map(|sidecar| sidecar.name.clone()),
             containers: Containers::of(object, &status),
-            has_reaction: sidecar.is_some_and(|sidecar| sidecar.variable("ON_CHANGE").is_some()),
-            refresh: references::summary::refresh_mark(object.option("refresh").as_bytes()),
-            vault_address: variable("VAULT_ADDR"),
-            vault_namespace: variable("VAULT_NAMESPACE"),
+            has_reaction: sidecar.is_some_and(|sidecar| object.container_view(sidecar).variable("ON_CHANGE").is_some()),
+            refresh: references::summary::refresh_mark(view.option("refresh").as_bytes()),
+            vault_address: setting(&view, "VAULT_ADDR"),
+            vault_namespace: setting(&view, "VAULT_NAMESPACE"),
         })
     }
 
     /// Returns the container whose log has the evidence, unless the pod cannot have a secret at `path`.
     pub fn log_to_read(&self, path: Option<&str>) -> Option<&str> {
-        let may_use = |path| self.has_undeclared || self.declared.iter().any(|line| is_at(&line.source, path));
+        let may_use =
+            |path| self.declared.is_incomplete() || self.declared.lines.iter().any(|line| is_at(&line.source, path));
         self.sidecar.as_deref().filter(|_| matches!(self.evidence, Evidence::InLog) && path.is_none_or(may_use))
     }
 
@@ -116,7 +115,7 @@ impl Pod {
         let mut all: Vec<_> = published
             .filter_map(|secret| Some((references::parse(&secret.source).ok()?.source, Some(secret))))
             .collect();
-        for line in &self.declared {
+        for line in &self.declared.lines {
             if !all.iter().any(|(source, _)| is_same(source, &line.source)) {
                 all.push((line.source.clone(), None));
             }
@@ -136,6 +135,14 @@ impl Pod {
 /// The spec has the parameters of a certificate before the pod's name is put in.
 pub(crate) fn is_same(one: &Source, other: &Source) -> bool {
     one.path == other.path && one.namespace() == other.namespace() && one.version() == other.version()
+}
+
+/// Returns a variable of the init container. One that the spec does not show is empty.
+fn setting(view: &PodView<'_>, name: &str) -> Option<String> {
+    let init = view.our_init_container()?;
+    init.variable(name)?;
+
+    Some(view.text_of(init, name).unwrap_or_default().to_owned())
 }
 
 fn unknown(detail: &str, advice: Advice) -> Evidence {

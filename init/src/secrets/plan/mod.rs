@@ -118,9 +118,7 @@ impl Plan {
         let mut errors = Vec::new();
         for (variable, target) in [("SECRET_FILES", line::file as TargetParser), ("SECRET_ENV", line::variable)] {
             let text = get(variable).unwrap_or_default();
-            // A file from a Windows editor may start with a byte order mark.
-            let lines = text.trim_start_matches('\u{feff}').lines().flat_map(|line| line.split('\r'));
-            for (index, line) in lines.enumerate() {
+            for (index, line) in line::split(&text).enumerate() {
                 let Err(why) = plan.add_line(line, target, get) else { continue };
 
                 errors.push(invalid_line(variable, index + 1, line, &why));

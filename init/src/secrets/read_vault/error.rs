@@ -1,9 +1,10 @@
 //! Says why a source cannot be read, and what to do. The first sentence is the cause: `explain` relies on that.
 
 use references::Source;
+use references::mount::Engine;
 
 use super::json::Object;
-use super::request::{Engine, Mount, RequestError, SecretRequest};
+use super::request::{Mount, RequestError, SecretRequest};
 use crate::vault::{FailedRead, PREFLIGHT_DENIED, VaultError};
 
 /// Vault answers 500 for these causes, although only an operator can fix them: a role outside of `allowed_roles`, a

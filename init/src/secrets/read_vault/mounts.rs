@@ -4,14 +4,15 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use hyper::Method;
-use references::{Source, encode};
+use references::Source;
+use references::mount::{self, Engine};
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 use zeroize::Zeroizing;
 
 use super::error::ReadError;
 use super::json::Object;
-use super::request::{Engine, Mount};
+use super::request::Mount;
 use crate::vault::Vault;
 
 /// The mounts that are known. There is at most one for each source.
@@ -55,13 +56,11 @@ impl Mounts {
         let known = self.starting_like(source.namespace(), &source.path).await;
         // Held during the request, which has a deadline: other sources may be on the same mount.
         let mut known = known.lock().await;
-        // Vault allows no mount inside another one.
-        let contains = |mount: &&Mount| mount.namespace == source.namespace() && source.path.starts_with(&mount.path);
-        if let Some(mount) = known.iter().find(contains) {
+        if let Some(mount) = known.iter().find(|one| mount::contains(&one.namespace, &one.path, source)) {
             return Ok(mount.clone());
         }
-        // As `vault kv` does. It needs no policy of its own, and costs the token no use.
-        let path = format!("{}sys/internal/ui/mounts/{}", source.namespace(), encode(&source.path));
+
+        let path = mount::lookup_path(source);
         let answer = vault.read(Method::GET, &path, Zeroizing::default(), token, deadline).await;
         let body = answer.map_err(|failed| ReadError::of_mount(source, failed.error))?;
         let mount = parse(&body, source).map_err(|why| ReadError::new(source, why))?;
@@ -85,20 +84,14 @@ fn parse(body: &[u8], source: &Source) -> Result<Mount, &'static str> {
     if path.starts_with("auth/") || matches!(kind.trim_start_matches("ns_"), "token" | "system") {
         return Err("sys/ and auth/ contain no secrets. Use the path of a secrets engine");
     }
-    // The path starts with a namespace if the mount is not at its start.
-    let start = format!("/{}", source.path).find(&format!("/{path}"));
-    let start = start.ok_or("the path is a mount. Add the name of a secret")?;
-    let engine = match kind.as_str() {
-        "kv" | "generic" => match data.object("options").and_then(|options| options.text("version")).as_deref() {
-            Some("2") => Engine::Kv2,
-            _ => Engine::Kv1,
-        },
-        "pki" => Engine::Pki,
-        _ => Engine::Other,
-    };
+
+    let prefix = mount::prefix(source, &path).ok_or("the path is a mount. Add the name of a secret")?;
+    let version = data.object("options").and_then(|options| options.text("version"));
+    let engine = Engine::of(&kind, version.as_deref());
+
     Ok(Mount {
         namespace: source.namespace().to_owned(),
-        path: source.path[..start + path.len()].to_owned(),
+        path: prefix.to_owned(),
         kind,
         engine,
         accessor: data.text("accessor"),

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use references::Source;
+use references::mount::Engine;
 use serde::{Deserialize, Serialize};
 
 use super::json::{self, Object};
@@ -47,14 +48,6 @@ pub(super) enum RequestError {
     CertificateExpired,
     #[error("the secret has already expired. Check the TTL of the role, and that no cache is in front of Vault")]
     Expired,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) enum Engine {
-    Kv1,
-    Kv2,
-    Pki,
-    Other,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

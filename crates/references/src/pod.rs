@@ -1,0 +1,132 @@
+//! What a pod asks of us. The commands `explain` and `secrets` parse pods differently, and share these rules.
+//!
+//! The types have no `Debug`, because a variable may have a password.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::summary::Summary;
+use crate::variable::is_reference;
+
+/// The start of each of our labels and annotations.
+pub const PREFIX: &str = "pod.boostport.com/vault-";
+
+/// These variables tell our containers which secrets to read.
+pub const SECRET_VARIABLES: [&str; 3] = ["SECRET_ENV", "SECRET_FILES", "SECRET_RESOLVE"];
+
+pub struct PodView<'a> {
+    pub annotations: &'a BTreeMap<String, String>,
+    pub init_containers: Vec<ContainerView<'a>>,
+    pub containers: Vec<ContainerView<'a>>,
+}
+
+pub struct ContainerView<'a> {
+    pub name: &'a str,
+    pub variables: Vec<(&'a str, Value<'a>)>,
+    pub termination_message: &'a str,
+}
+
+#[derive(Clone, Copy)]
+pub enum Value<'a> {
+    Text(&'a str),
+    /// The path of a `fieldRef`.
+    Field(&'a str),
+    /// It comes from another object or from a file.
+    Hidden,
+}
+
+/// A variable whose reference reaches the application as text.
+pub struct Unreplaced<'a> {
+    pub container: &'a str,
+    pub name: &'a str,
+    pub value: &'a str,
+}
+
+impl<'a> PodView<'a> {
+    /// `name` lacks our prefix. A missing annotation is empty.
+    pub fn option(&self, name: &str) -> &'a str {
+        self.annotation(&format!("{PREFIX}{name}"))
+    }
+
+    fn annotation(&self, key: &str) -> &'a str {
+        self.annotations.get(key).map_or("", String::as_str)
+    }
+
+    pub fn our_init_container(&self) -> Option<&ContainerView<'a>> {
+        let names = [self.option("init-container"), self.option("login-container")];
+        if let Some(named) = self.init_containers.iter().find(|one| names.contains(&one.name)) {
+            return Some(named);
+        }
+
+        // A hand-written pod with the service account login needs no annotation, and `envFrom` may hide its variables.
+        self.init_containers.iter().find(|one| {
+            one.variable("VAULT_AUTH_ROLE").is_some() && one.has_secret_variable() || one.summary().is_some()
+        })
+    }
+
+    /// Returns the value of a variable, or `None` if the pod does not show it. A missing variable is empty.
+    pub fn text_of(&self, container: &ContainerView<'a>, variable: &str) -> Option<&'a str> {
+        match container.variable(variable) {
+            None => Some(""),
+            Some(Value::Text(text)) => Some(text),
+            Some(Value::Field(path)) => {
+                let key = path.strip_prefix("metadata.annotations['")?.strip_suffix("']")?;
+                Some(self.annotation(key))
+            }
+            Some(Value::Hidden) => None,
+        }
+    }
+
+    /// Whether our init container may read secrets. Otherwise the pod gets only a token.
+    pub fn reads_secrets(&self) -> bool {
+        let Some(init) = self.our_init_container() else { return false };
+        if init.summary().is_some_and(|summary| !summary.sources.is_empty()) {
+            return true;
+        }
+
+        SECRET_VARIABLES.iter().any(|name| self.text_of(init, name).is_none_or(has_entry))
+    }
+
+    /// Whether the user has said that a reference may stay text.
+    pub fn allows_references_as_text(&self) -> bool {
+        self.option("unresolved-references") == "ignore" || self.option("literal-env") == "true"
+    }
+
+    pub fn unreplaced(&self) -> Vec<Unreplaced<'a>> {
+        if self.allows_references_as_text() {
+            return Vec::new();
+        }
+
+        let escaped: BTreeSet<_> = self.option("escaped").lines().filter_map(|line| line.split_once('/')).collect();
+        let mut found = Vec::new();
+
+        for container in self.init_containers.iter().chain(&self.containers) {
+            for &(name, value) in &container.variables {
+                let Value::Text(value) = value else { continue };
+                if is_reference(value) && !escaped.contains(&(container.name, name)) {
+                    found.push(Unreplaced { container: container.name, name, value });
+                }
+            }
+        }
+
+        found
+    }
+}
+
+impl<'a> ContainerView<'a> {
+    /// The kubelet takes the last definition of a name.
+    pub fn variable(&self, name: &str) -> Option<Value<'a>> {
+        self.variables.iter().rfind(|(own, _)| *own == name).map(|(_, value)| *value)
+    }
+
+    fn has_secret_variable(&self) -> bool {
+        SECRET_VARIABLES.iter().any(|name| self.variable(name).is_some())
+    }
+
+    fn summary(&self) -> Option<Summary> {
+        Summary::last_in(self.termination_message)?.ok()
+    }
+}
+
+fn has_entry(text: &str) -> bool {
+    crate::line::split(text).map(str::trim).any(|line| !line.is_empty() && !line.starts_with('#'))
+}
