@@ -49,7 +49,7 @@ fn remedy_for_a_missing_prefix_names_the_field() {
         let mut object = labelled(with_variable(REFERENCE), &[]);
         object["metadata"]["annotations"][name] = json!("a");
 
-        let output = run(&["-o=json"], &stream(&[object]));
+        let output = run(&["-o=json"], stream(&[object]));
         assert!(output.out.contains(&format!("the {field} pod.boostport.com/{name}")), "{}", *output.out);
     }
 }
