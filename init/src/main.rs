@@ -25,6 +25,7 @@ use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
 
+use references::pod::SECRET_VARIABLES;
 use references::summary::Summary;
 use rustix::process::{Resource, Rlimit, setrlimit};
 use tokio::runtime::{Builder, Runtime};
@@ -113,8 +114,11 @@ fn run(config: Config, wanted: Wanted, backup: Option<Backup>, started: Instant)
         }
         let summary = initialize(&context, &login, backup, sigterm, started).await?;
         warnings::leave_those_of_the_policy(&variables::get);
+
+        // An empty summary tells the command `secrets` that these variables have led to no reference.
+        let has_secret_variable = SECRET_VARIABLES.iter().any(|name| std::env::var_os(name).is_some());
         // This comes last, because released controllers read only the start of the message.
-        if summary != Summary::default() {
+        if has_secret_variable || summary != Summary::default() {
             exit::append_to_message(&summary.line());
         }
         Ok(())

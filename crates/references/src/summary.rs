@@ -1,6 +1,7 @@
 //! What a pod publishes about its secrets: in the init container's termination message, and in the sidecar's log.
 //!
-//! Later releases must read this format, so a field may only be added. All times are Unix times on the node's clock.
+//! Later releases must read this format, so a field may only be added. All times are Unix times. Those of an
+//! [`Origin`] are on Vault's clock, and the others on the node's.
 //!
 //! Must never happen: a value, or a hash of one, in a summary. The role `view` can read it.
 
@@ -54,13 +55,21 @@ pub struct Secret {
 
 /// The response of Vault that has the values in the volumes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
 pub struct Origin {
     pub kind: Kind,
     #[serde(default, skip_serializing_if = "is_default")]
     pub version: Option<Version>,
-    /// The accessor of a KV mount tells two Vaults or Vault namespaces apart, whatever their addresses are.
+    /// The accessor of the mount tells two Vaults or Vault namespaces apart, whatever their addresses are.
     #[serde(default, skip_serializing_if = "is_default")]
     pub mount: Option<String>,
+    /// The `last_vault_rotation` of a static role.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub rotated_micros: Option<i64>,
+    /// Vault has returned these values, or has confirmed their lease, at this time or later. A versioned secret needs
+    /// no time, and the termination message has little room.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub read_seconds: Option<i64>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -22,7 +22,7 @@ use super::secrets::container_starts::ContainerStarts;
 use super::secrets::driver::{Finished, SecretDriver};
 use super::secrets::edits::Edits;
 use super::secrets::refresh::Refresh;
-use super::secrets::schedule::{Outcome, SecretAction, SecretEvent, SecretNotice};
+use super::secrets::schedule::{LeaseId, Outcome, SecretAction, SecretEvent, SecretNotice, SourceId};
 use super::token::requests::{self, Role, TokenRequest};
 use super::token::store::TokenStore;
 use super::token::vault_ca;
@@ -152,6 +152,7 @@ impl Driver {
             }
             if self.refresh.step(now.boot) {
                 self.secrets.iter_mut().for_each(|secrets| secrets.revocations.refresh(now.boot));
+                self.summary_log.on_refresh(now.boot);
                 return Ok(Event::Refresh);
             }
             let wake_at = wake_at.min(self.refresh.wake_at().unwrap_or(Duration::MAX));
@@ -200,7 +201,23 @@ impl Driver {
             }
         }
 
+        if let SecretEvent::Renewed(source, lease, _) | SecretEvent::Checked(source, lease, _) = finished.event
+            && let Some(seconds) = finished.valid_seconds
+        {
+            self.on_valid_lease(source, lease, seconds);
+        }
+
         Event::Secret(finished.event)
+    }
+
+    fn on_valid_lease(&self, source: SourceId, lease: LeaseId, seconds: i64) {
+        let Some(secrets) = &self.secrets else { return };
+        let is_in_files = self.machine.secrets().records()[source].current.is_some_and(|current| current.id == lease);
+
+        // The lease of a certificate outlasts the revocation of that certificate, and of its issuer.
+        if is_in_files && !secrets.volumes().plan.sources[source].looks_issued() {
+            secrets.histories().set_read_time(source, Some(seconds));
+        }
     }
 
     fn handle(&mut self, event: Event) -> End {
@@ -261,8 +278,11 @@ impl Driver {
         let Some(secrets) = &self.secrets else { return };
         let awaits_check = self.machine.secrets().awaits_check() || secrets.revocations.awaits_check();
         let has_checked = !awaits_check && !self.role.has_limited_uses();
+
+        // Otherwise one summary could have a new version before its reload is due, and prove a rotation.
+        let may_need_reaction = secrets.has_unreported_write() && self.context.config.on_change.is_some();
         let summary = Summary {
-            awaits_reaction: self.changes.application.is_outdated(),
+            awaits_reaction: self.changes.application.is_outdated() || may_need_reaction,
             refresh: self.refresh.started_for.filter(|_| has_checked),
             ..Summary::default()
         };

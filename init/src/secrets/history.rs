@@ -47,7 +47,14 @@ pub(crate) fn origin(values: &Values, lifetime: &Lifetime) -> Origin {
         Lifetime::Token(_) | Lifetime::Certificate(_) => Kind::Expiring,
         Lifetime::Lease { .. } => Kind::Lease,
     };
-    Origin { kind, version: values.version, mount: values.mount.clone().filter(|_| kind == Kind::Versioned) }
+
+    Origin {
+        kind,
+        version: values.version,
+        mount: values.mount.clone().filter(|_| matches!(kind, Kind::Versioned | Kind::StaticRole)),
+        rotated_micros: values.rotated_micros,
+        read_seconds: values.read_seconds.filter(|_| kind != Kind::Versioned),
+    }
 }
 
 /// Describes a source that has not changed since the pod's start.
@@ -80,9 +87,19 @@ impl History {
                 is_complete = false;
             }
         }
-        let version = history.origin.version.filter(|_| is_complete);
-        history.record(Origin { version, ..history.origin.clone() }, digests, now_millis);
+
+        let mut origin = history.origin.clone();
+        if !is_complete {
+            origin = Origin { kind: origin.kind, mount: origin.mount, ..Origin::default() };
+        }
+
+        history.record(origin, digests, now_millis);
         history
+    }
+
+    /// Returns whether the time is a new one.
+    pub(crate) fn set_read_time(&mut self, seconds: Option<i64>) -> bool {
+        std::mem::replace(&mut self.origin.read_seconds, seconds) != seconds
     }
 
     /// The volumes now have the values of `origin`.

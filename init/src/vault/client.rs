@@ -66,6 +66,9 @@ pub(crate) struct Vault {
     pub(crate) time: Option<Timestamp>,
     /// How long the last answer has been in a cache, such as that of Vault Proxy. Its TTLs count from before that.
     pub(crate) age: Duration,
+    /// The last answer shows Vault as it was at this Unix time or later. It is on Vault's clock, because the command
+    /// `secrets` cannot know how wrong this node's is.
+    pub(crate) asked_seconds: Option<i64>,
 }
 
 pub(super) struct Call<'a> {
@@ -130,6 +133,7 @@ impl Vault {
             index,
             time: None,
             age: Duration::ZERO,
+            asked_seconds: None,
         })
     }
 
@@ -251,9 +255,14 @@ impl Vault {
             headers.insert(X_REQUEST_ID, crate::entropy::random().unwrap_or(0).into());
         }
         let request = RequestParts { method: call.method.clone(), path, headers, body: call.body.clone(), answer_max };
+
+        let sent = Instant::now();
         let reply = self.client.send(request, deadline).await.map_err(|error| self.no_answer(error))?;
         self.time = date(&reply.headers);
         self.age = age(&reply.headers);
+
+        let delay = sent.elapsed().saturating_add(self.age);
+        self.asked_seconds = self.time.map(|time| time.as_second().saturating_sub_unsigned(delay.as_secs()));
         self.index = reply.headers.get(X_VAULT_INDEX).cloned().or(self.index.take());
         Ok(reply)
     }

@@ -1,9 +1,39 @@
 //! What the init container and `keep` publish for the command `secrets`.
 
+use std::path::Path;
+
 use references::summary::{Summary, TAIL_LINES};
 
+use crate::support::fake_vault::Answer;
 use crate::support::harness::sandboxed_test;
-use crate::support::rig::{KV_FILE, OFTEN, Rig};
+use crate::support::rig::{KV_FILE, OFTEN, Rig, answer, credentials};
+use crate::support::secrets::CREDS;
+
+/// Vault's clock is years away from that of the node.
+const FIRST_DATE: &[(&str, &str)] = &[("date", "Sun, 09 Sep 2001 01:46:40 GMT")];
+const FIRST_SECOND: i64 = 1_000_000_000;
+
+/// It is an hour later, but the response has been in a cache for ten minutes.
+const LATER_DATE: &[(&str, &str)] = &[("date", "Sun, 09 Sep 2001 02:46:40 GMT"), ("age", "600")];
+const LATER_SECOND: i64 = FIRST_SECOND + 3_000;
+
+fn with_dates(path: &str, n: usize, value: usize) -> Answer {
+    let date = if n == 0 { FIRST_DATE } else { LATER_DATE };
+    let role = r#"{"data":{"k":"a","ttl":3600,"last_vault_rotation":"1970-01-01T00:00:01.000002Z"}}"#;
+
+    match (path, credentials(n, 3600)) {
+        (CREDS, Answer::Json(status, body)) => Answer::WithHeaders(status, date, body),
+        ("old/a", _) => Answer::WithHeaders(200, date, r#"{"data":{"k":"a"}}"#.to_owned()),
+        ("db/static-creds/a", _) => Answer::WithHeaders(200, date, role.to_owned()),
+        ("sys/leases/lookup", _) => Answer::WithHeaders(200, LATER_DATE, r#"{"data":{"ttl":3600}}"#.to_owned()),
+        _ => answer(path, n, value),
+    }
+}
+
+/// The time of each request is subtracted, and a case takes at most a minute.
+fn was_read_at(summary: &Summary, second: i64) -> bool {
+    summary.sources.iter().all(|one| one.origin.read_seconds.is_some_and(|read| (second - 60..=second).contains(&read)))
+}
 
 sandboxed_test!(summary_ends_the_termination_message, async {
     let rig = Rig::new().await;
@@ -41,4 +71,26 @@ sandboxed_test!(summary_is_repeated_in_a_busy_log, async {
         keep.wait_for_log("level=").await;
     }
     assert!(keep.kill().await.out.lines().count() > 1);
+});
+
+sandboxed_test!(refresh_publishes_its_reads_by_vaults_clock, async {
+    let env = [("SECRET_FILES", "a=db/static-creds/a#k\nb=old/a#k\nc=db/creds/app#username")];
+    let rig = Rig::with(with_dates).await;
+
+    let end = rig.pod.init(&rig.volumes.variables(&env)).end().await;
+    let at_start = end.summary.unwrap();
+    assert!(was_read_at(&at_start, FIRST_SECOND), "{at_start:?}");
+    assert_eq!(at_start.sources[0].origin.rotated_micros, Some(1_000_002));
+
+    std::fs::write(Path::new(&rig.pod.token_path).with_file_name("refresh"), "1").unwrap();
+    let mut keep = rig.keep(end.directory, &env);
+    let refreshed = keep.wait_for_summary(|summary| was_read_at(summary, LATER_SECOND)).await;
+    assert_eq!((refreshed.sources.len(), rig.reads(CREDS)), (3, 1));
+});
+
+sandboxed_test!(empty_variable_gives_an_empty_summary, async {
+    let rig = Rig::new().await;
+
+    assert_eq!(rig.pod.init(&[("SECRET_FILES", "")]).end().await.summary, Some(Summary::default()));
+    assert_eq!(rig.pod.init(&[]).end().await.summary, None);
 });

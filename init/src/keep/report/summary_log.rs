@@ -17,6 +17,13 @@ const REPEAT_INTERVAL: Duration = Duration::from_secs(300);
 /// While a container has an old variable, the sidecar looks for its restart this often.
 const RESTART_INTERVAL: Duration = Duration::from_secs(2);
 
+/// After vault-refresh, a user may wait for the times of its reads. A read takes at most 30 s, and may wait for another
+/// one. The times of regular reads wait for the next summary.
+const REFRESH_MAX: Duration = Duration::from_secs(60);
+
+/// The reads that finish within this time share one summary.
+const MERGE_TIME: Duration = Duration::from_secs(1);
+
 const UNCHECKED: &str = "the sidecar cannot ask Vault whether the certificate is revoked";
 
 #[derive(Default)]
@@ -29,6 +36,7 @@ pub(crate) struct SummaryLog {
     active: Vec<SourceId>,
     had_token: bool,
     repeat_at: Time,
+    refresh_ends_at: Time,
     /// When to look for the restart of a container that has an old variable.
     look_at: Option<Time>,
 }
@@ -42,6 +50,10 @@ struct Status<'a> {
 }
 
 impl SummaryLog {
+    pub(crate) fn on_refresh(&mut self, now: Time) {
+        self.refresh_ends_at = now + REFRESH_MAX;
+    }
+
     /// `of_pod` has what concerns the whole pod, and no sources.
     pub(crate) fn step(&mut self, of_pod: &Summary, secrets: &SecretDriver, machine: &Machine, now: Clocks) {
         let histories = secrets.histories();
@@ -50,9 +62,14 @@ impl SummaryLog {
             self.look_at = awaits_restart.then_some(now.boot + RESTART_INTERVAL);
         }
 
+        if now.boot < self.refresh_ends_at && histories.take_new_read_time() {
+            self.repeat_at = self.repeat_at.min(now.boot + MERGE_TIME);
+        }
+        let must_repeat = self.repeat_at <= now.boot || log::lines_since_summary() > TAIL_LINES / 2;
+
         // Most steps change nothing, and must not describe all sources again.
         let mut has_changed = false;
-        if !self.is_current(of_pod, secrets, machine, now) {
+        if self.repeat_at <= now.boot || !self.is_current(of_pod, secrets, machine, now) {
             let summary = Summary { sources: sources(secrets, machine, now), ..*of_pod };
             has_changed = summary != self.last;
             self.line = summary.line();
@@ -62,8 +79,11 @@ impl SummaryLog {
         }
         self.active = machine.secrets().active_sources().collect();
 
-        if has_changed || self.repeat_at <= now.boot || log::lines_since_summary() > TAIL_LINES / 2 {
+        if has_changed || must_repeat {
             log::summary(&self.line);
+        }
+        // A repeat for a busy log may lack the latest times, so it does not replace the next one.
+        if has_changed || self.repeat_at <= now.boot {
             self.repeat_at = now.boot + REPEAT_INTERVAL;
         }
     }

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use references::summary::Version;
 use tokio::task::{JoinError, JoinSet};
@@ -34,6 +35,8 @@ pub(crate) struct Finished {
     /// The secret has changed, and these references are `null`.
     pub(crate) null_references: BTreeSet<String>,
     pub(crate) expired_certificates: BTreeSet<String>,
+    /// Vault has found the event's lease valid at this time.
+    pub(crate) valid_seconds: Option<i64>,
 }
 
 impl Finished {
@@ -45,6 +48,7 @@ impl Finished {
             is_rolled_back: false,
             null_references: BTreeSet::new(),
             expired_certificates: BTreeSet::new(),
+            valid_seconds: None,
         }
     }
 }
@@ -102,7 +106,8 @@ impl SecretDriver {
             }
         }
         let round = Round::new(plan.sources.len());
-        let shared = Arc::new(Shared { mounts: mounts.collect(), plan, volumes, histories, round });
+        let shared =
+            Arc::new(Shared { mounts: mounts.collect(), plan, volumes, histories, round, unreported_writes: 0.into() });
         Ok((
             Self {
                 shared,
@@ -124,6 +129,11 @@ impl SecretDriver {
         &self.shared.histories
     }
 
+    /// Whether the histories have a change that [`Self::next_event`] has not returned yet.
+    pub(crate) fn has_unreported_write(&self) -> bool {
+        self.shared.unreported_writes.load(Ordering::Relaxed) > 0
+    }
+
     /// `None`: no request is under way.
     pub(crate) async fn next_event(&mut self) -> Option<Result<Finished, JoinError>> {
         Some(self.requests.join_next().await?.map(|completed| match completed {
@@ -138,18 +148,31 @@ impl SecretDriver {
                 null_references,
                 expired_certificates,
             } => {
+                if !is_unchanged {
+                    self.shared.unreported_writes.fetch_sub(1, Ordering::Relaxed);
+                }
+
                 if let Some(path) = status_path.filter(|_| is_written) {
                     self.revocations.watch(source, path, Clocks::read().boot);
                 }
                 let outcome = if is_written { Outcome::Delivered } else { Outcome::Unwritable };
                 let event = SecretEvent::Read(source, outcome(self.leases.register(lifetime)));
                 let is_rolled_back = version.is_some_and(|version| self.record_version(source, version));
-                Finished { event, observation, is_unchanged, is_rolled_back, null_references, expired_certificates }
+                Finished {
+                    event,
+                    observation,
+                    is_unchanged,
+                    is_rolled_back,
+                    null_references,
+                    expired_certificates,
+                    valid_seconds: None,
+                }
             }
             Completed::Certificate(check, answer) => {
                 let is_revoked = self.revocations.on_answer(&check, answer, Clocks::read().boot);
                 Finished::with(SecretEvent::CertificateChecked { source: check.source, is_revoked })
             }
+            Completed::Lease(event, valid_seconds) => Finished { valid_seconds, ..Finished::with(event) },
             Completed::Other(event) => Finished::with(event),
         }))
     }
@@ -184,7 +207,8 @@ impl SecretDriver {
         let id = self.lease_id(lease);
         let shared = Arc::clone(&self.shared);
         self.requests.spawn(Box::pin(async move {
-            Completed::Other(SecretEvent::Renewed(source, lease, shared.renew(source, &id, &request).await))
+            let (answer, seconds) = shared.renew(source, &id, &request).await;
+            Completed::Lease(SecretEvent::Renewed(source, lease, answer), seconds)
         }));
     }
 
@@ -192,7 +216,8 @@ impl SecretDriver {
         let id = self.lease_id(lease);
         let shared = Arc::clone(&self.shared);
         self.requests.spawn(Box::pin(async move {
-            Completed::Other(SecretEvent::Checked(source, lease, shared.check(source, &id, &request).await))
+            let (answer, seconds) = shared.check(source, &id, &request).await;
+            Completed::Lease(SecretEvent::Checked(source, lease, answer), seconds)
         }));
     }
 

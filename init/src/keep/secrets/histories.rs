@@ -17,6 +17,7 @@ struct Inner {
     /// In the order of the plan's sources.
     all: Vec<History>,
     revision: u64,
+    has_new_read_time: bool,
 }
 
 impl Histories {
@@ -26,7 +27,7 @@ impl Histories {
         let names = volumes.plan.sources.iter().map(ToString::to_string).zip(digests);
         let all = names.map(|(name, digests)| History::resume(saved.remove(&name), digests, now)).collect();
 
-        Ok(Self(Mutex::new(Inner { all, revision: 0 })))
+        Ok(Self(Mutex::new(Inner { all, revision: 0, has_new_read_time: false })))
     }
 
     /// It grows with each change, so the summary and the state file need not compare all histories after each read.
@@ -66,7 +67,22 @@ impl Histories {
 
     /// The volumes now have the values of `origin`.
     pub(super) fn record(&self, source: usize, origin: Origin, digests: Digests) {
+        self.set_read_time(source, origin.read_seconds);
         self.change(source, |history| history.record(origin, digests, clock::now().as_millisecond()));
+    }
+
+    /// This makes no new revision. Otherwise each read would write the state file and a summary of all sources.
+    pub(crate) fn set_read_time(&self, source: usize, seconds: Option<i64>) {
+        let mut inner = self.lock();
+
+        if inner.all[source].set_read_time(seconds) {
+            inner.has_new_read_time = true;
+        }
+    }
+
+    /// Returns whether the time of a read has changed since the last call.
+    pub(crate) fn take_new_read_time(&self) -> bool {
+        std::mem::take(&mut self.lock().has_new_read_time)
     }
 
     pub(super) fn hold_back(&self, source: usize) {

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use references::summary::{Origin, Version};
 
@@ -32,6 +33,8 @@ pub(super) struct Shared {
     pub(super) volumes: Volumes,
     pub(super) histories: Histories,
     pub(super) round: Round,
+    /// So many reads have written files, and the driver has not got their results yet.
+    pub(super) unreported_writes: AtomicUsize,
     /// For each source. Those that expire have their own, so that they never wait for a lookup that hangs.
     pub(super) mounts: Vec<Arc<Mounts>>,
 }
@@ -51,6 +54,8 @@ pub(super) enum Completed {
         expired_certificates: BTreeSet<String>,
     },
     Certificate(Check, Result<bool, Answer>),
+    /// A renewal or a check, with the time at which Vault has found the lease valid.
+    Lease(SecretEvent, Option<i64>),
     Other(SecretEvent),
 }
 
@@ -88,6 +93,10 @@ impl Shared {
         if let Err(failure) = &written {
             log::error(&format!("{} The last files stay.", failure.what));
         }
+        if !is_unchanged {
+            self.unreported_writes.fetch_add(1, Ordering::Relaxed);
+        }
+
         Ok(Completed::Read {
             expired_certificates: expired_certificates(&self.plan, id, &values, clock::now()),
             source: id,
@@ -165,20 +174,25 @@ impl Shared {
         Ok(())
     }
 
-    pub(super) async fn renew(&self, id: SourceId, lease_id: &str, request: &TokenRequest) -> Answer {
+    /// Also returns the time at which the lease was valid.
+    pub(super) async fn renew(&self, id: SourceId, lease_id: &str, request: &TokenRequest) -> (Answer, Option<i64>) {
         let source = &self.plan.sources[id];
         let lease = request.about_lease(source.namespace(), lease_id);
-        let renewed = async { request.vault()?.renew_lease(&lease).await };
+        let renewed = async {
+            let mut vault = request.vault()?;
+            vault.renew_lease(&lease).await.map(|granted| (granted, vault.asked_seconds))
+        };
+
         let error = match renewed.await {
-            Ok(granted) => {
+            Ok((granted, seconds)) => {
                 log::debug(&format!("Renewed the lease of {source} for {} s.", granted.as_secs()));
-                return Answer::Renewed { granted, is_capped: false };
+                return (Answer::Renewed { granted, is_capped: false }, seconds);
             }
             Err(error) => error,
         };
         let permission = format!("The token needs the permission `update` on {}sys/leases/renew.", source.namespace());
         let answer = failed(&format!("renew the lease of {source}"), &error, &permission);
-        if error.contains(&LEASE_IS_UNKNOWN) { Answer::Unknown } else { answer }
+        if error.contains(&LEASE_IS_UNKNOWN) { (Answer::Unknown, None) } else { (answer, None) }
     }
 
     pub(super) async fn revoke(&self, id: SourceId, lease_id: &str, request: &TokenRequest) {
@@ -206,21 +220,28 @@ impl Shared {
         checked.await.map_err(|error| failed(&operation, &error, "Let pods reach cert/ on its mount."))
     }
 
-    pub(super) async fn check(&self, id: SourceId, lease_id: &str, request: &TokenRequest) -> Answer {
+    /// Also returns the time at which the lease was valid.
+    pub(super) async fn check(&self, id: SourceId, lease_id: &str, request: &TokenRequest) -> (Answer, Option<i64>) {
         if request.role.has_limited_uses() {
-            return Answer::Valid(None);
+            return (Answer::Valid(None), None);
         }
+
         let source = &self.plan.sources[id];
         let lease = request.about_lease(source.namespace(), lease_id);
-        let checked = async { request.vault()?.check_lease(&lease).await };
-        match checked.await {
-            Ok(true) => Answer::Valid(None),
-            Ok(false) => Answer::Unknown,
+        let checked = async {
+            let mut vault = request.vault()?;
+            vault.check_lease(&lease).await.map(|is_valid| (is_valid, vault.asked_seconds))
+        };
+
+        let answer = match checked.await {
+            Ok((true, seconds)) => return (Answer::Valid(None), seconds),
+            Ok((false, _)) => Answer::Unknown,
             Err(error) if error.contains(&LEASE_IS_UNKNOWN) => Answer::Unknown,
             // A renewal follows, and logs its own error.
             Err(error) if classify(&error) == Answer::Forbidden => Answer::Forbidden,
             Err(error) => failed(&format!("check the lease of {source}"), &error, ""),
-        }
+        };
+        (answer, None)
     }
 }
 

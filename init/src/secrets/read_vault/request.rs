@@ -134,6 +134,10 @@ impl SecretRequest {
         }
         let lifetime = self.lifetime(&answer, &data, time)?;
         values.counts_down = matches!(lifetime, Lifetime::Rotates(_) | Lifetime::Scheduled(_));
+        if values.counts_down {
+            values.rotated_micros = last_rotation(&data).map(Timestamp::as_microsecond);
+        }
+
         Ok(SecretAnswer { values, lifetime, warnings })
     }
 
@@ -178,9 +182,12 @@ fn unleased_lifetime(data: &Object, time: AnswerTime) -> Result<Lifetime, Reques
     if data.get("token").is_some() { time_left(ttl, time).map(Lifetime::Token) } else { Ok(Lifetime::Static) }
 }
 
+fn last_rotation(data: &Object) -> Option<Timestamp> {
+    data.text("last_vault_rotation")?.parse().ok()
+}
+
 fn scheduled_rotation(data: &Object, left: Duration, now: Timestamp) -> ScheduledRotation {
-    let last = data.text("last_vault_rotation").and_then(|text| text.parse::<Timestamp>().ok());
-    let age = last.map_or(FOREVER, |last| seconds(now.as_second() - last.as_second()));
+    let age = last_rotation(data).map_or(FOREVER, |last| seconds(now.as_second() - last.as_second()));
     let second = now.as_second().rem_euclid(60);
     ScheduledRotation { left, age, may_be_due: second < ROTATION_DELAY_SECS && age > seconds(second) }
 }

@@ -26,6 +26,10 @@ pub(crate) struct Values {
     pub(crate) version: Option<Version>,
     /// This is the accessor of the mount.
     pub(crate) mount: Option<String>,
+    /// Only a static role has it.
+    pub(crate) rotated_micros: Option<i64>,
+    /// The start of the request, by Vault's clock.
+    pub(crate) read_seconds: Option<i64>,
     /// For an issued certificate, Vault says at this path whether it is revoked.
     pub(crate) status_path: Option<String>,
 }
@@ -47,6 +51,8 @@ impl Values {
             counts_down: false,
             version: None,
             mount: None,
+            rotated_micros: None,
+            read_seconds: None,
             status_path: None,
         })
     }

@@ -181,6 +181,19 @@ impl Init {
         }
     }
 
+    /// Returns the first summary that is wanted. The standard output is incomplete afterwards.
+    pub(crate) async fn wait_for_summary(&mut self, is_wanted: impl Fn(&Summary) -> bool) -> Summary {
+        let mut lines = BufReader::new(self.child.stdout.as_mut().unwrap()).lines();
+
+        loop {
+            let line = lines.next_line().await.unwrap().unwrap();
+            let summary = Summary::last_in(&line).unwrap().unwrap();
+            if is_wanted(&summary) {
+                return summary;
+            }
+        }
+    }
+
     pub(crate) fn path(&self, name: &str) -> PathBuf {
         self.directory.path().join(name)
     }
