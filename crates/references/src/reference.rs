@@ -142,6 +142,11 @@ impl Source {
         &self.namespace
     }
 
+    /// Returns the source as a client in that namespace names it. `namespace` has the form of [`Self::namespace`].
+    pub fn relative_to(&self, namespace: &str) -> Option<Self> {
+        Some(Self { namespace: self.namespace.strip_prefix(namespace)?.to_owned(), ..self.clone() })
+    }
+
     /// Returns the pinned version of a KV secret.
     pub fn version(&self) -> Option<&str> {
         self.parameters.iter().find(|(name, _)| name == "version").map(|(_, number)| number.as_str())

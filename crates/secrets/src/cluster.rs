@@ -1,6 +1,6 @@
 //! Lists the pods, and reads the logs of their sidecars. The role `view` allows both.
 
-use std::cell::OnceCell;
+use std::cell::{Cell, OnceCell};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -11,7 +11,8 @@ use references::encode;
 use references::summary::TAIL_LINES;
 use serde::Deserialize;
 use serde_json::Value;
-use verdicts::{Pod, PodObject};
+use tokio::time::Instant;
+use verdicts::{Pod, PodObject, Selection};
 
 use crate::error::Error;
 use crate::flags::Flags;
@@ -36,6 +37,13 @@ pub(crate) struct Cluster {
     client: Client,
     /// This is the path and the selectors of the list.
     list: String,
+}
+
+/// What the requests for the logs of one node have shown.
+struct Node {
+    /// The last response of its kubelet, or the first request.
+    last_sign: Cell<Instant>,
+    outage: OnceCell<String>,
 }
 
 #[derive(Deserialize)]
@@ -89,37 +97,46 @@ impl Cluster {
         Err(Error::List(format!("there are more than {PODS_MAX}, so choose some with -n or -l")))
     }
 
-    pub(crate) async fn read_logs(&self, pods: &mut [Pod], path: Option<&str>) {
+    pub(crate) async fn read_logs(&self, pods: &mut [Pod], selection: &Selection) {
         let mut by_node: BTreeMap<String, Vec<&mut Pod>> = BTreeMap::new();
-        for pod in pods.iter_mut().filter(|pod| pod.log_to_read(path).is_some()) {
+        for pod in pods.iter_mut().filter(|pod| pod.log_to_read(selection).is_some()) {
             by_node.entry(pod.node.clone()).or_default().push(pod);
         }
         let read_node = async |pods: Vec<&mut Pod>| {
-            let node_failure = OnceCell::new();
-            stream::iter(pods).for_each_concurrent(LOGS_PER_NODE, |pod| self.read_log(pod, &node_failure)).await;
+            let node = Node { last_sign: Cell::new(Instant::now()), outage: OnceCell::new() };
+            stream::iter(pods).for_each_concurrent(LOGS_PER_NODE, |pod| self.read_log(pod, &node)).await;
         };
         stream::iter(by_node.into_values()).for_each_concurrent(NODES_AT_ONCE, read_node).await;
     }
 
-    async fn read_log(&self, pod: &mut Pod, node_failure: &OnceCell<String>) {
-        if let Some(why) = node_failure.get() {
+    async fn read_log(&self, pod: &mut Pod, node: &Node) {
+        if let Some(why) = node.outage.get() {
             return pod.set_log(Err(why));
         }
-        let [namespace, name, container] =
-            [&pod.name.namespace, &pod.name.name, pod.log_to_read(None).unwrap_or_default()];
-        let path =
-            format!("/api/v1/namespaces/{namespace}/pods/{name}/log?container={container}&tailLines={TAIL_LINES}");
-        let of_node = match self.get(&path, LOG_LIMIT).await {
+
+        let container = pod.log_to_read(&Selection::default()).unwrap_or_default();
+        let path = format!("/api/v1/namespaces/{}/pods/{}/log", pod.name.namespace, pod.name.name);
+        let result = self.get(&format!("{path}?container={container}&tailLines={TAIL_LINES}"), LOG_LIMIT).await;
+
+        let has_answered = match &result {
+            Ok(reply) => !reply.status.is_server_error() && reply.status != 429,
+            Err(error) => matches!(error, RequestError::TooLarge),
+        };
+        if has_answered {
+            node.last_sign.set(Instant::now());
+        }
+
+        let why = match result {
             Ok(reply) if reply.status.is_success() => return pod.set_log(Ok(&String::from_utf8_lossy(&reply.body))),
-            Ok(reply) if reply.status.is_client_error() && reply.status != 429 => {
-                return pod.set_log(Err(&reply.status.to_string()));
-            }
-            Err(error @ RequestError::TooLarge) => return pod.set_log(Err(&error.to_string())),
             Ok(reply) => reply.status.to_string(),
             Err(error) => error.to_string(),
         };
-        let why = node_failure.get_or_init(|| format!("the node {} does not answer ({of_node})", pod.node));
-        pod.set_log(Err(why));
+
+        // One log can fail on a healthy node. So a node counts as silent only if none has come for the whole time.
+        if node.last_sign.get().elapsed() >= LOG_LIMIT {
+            node.outage.get_or_init(|| format!("the node {} does not answer ({why})", pod.node));
+        }
+        pod.set_log(Err(node.outage.get().unwrap_or(&why)));
     }
 
     async fn get(&self, path: &str, limit: Duration) -> Result<Reply, RequestError> {

@@ -1,20 +1,22 @@
 //! Gathers the facts once, or in rounds for `--wait`, and chooses the exit code.
 
+mod release;
+
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use lint::table::printable;
 use references::Source;
 use tokio::time::{Instant, sleep_until, timeout_at};
 use util::causes::with_causes;
-use util::clock::{Clock as _, SystemClock};
 use util::print::{out, pretty};
-use verdicts::{Advice, Answers, Name, Pod, Rows, State, Verdict, is_at};
+use verdicts::{Answers, Rows, Selection, State, Times};
 
 use crate::cluster::Cluster;
 use crate::error::Error;
-use crate::flags::{Flags, Format};
-use crate::output::Report;
-use crate::vault::{Settings, Vault};
+use crate::flags::{Flags, Format, now_seconds};
+use crate::output::{Report, is_done};
+use crate::vault::{Scope, Settings, Vault};
 
 const EXIT_OK: u8 = 0;
 const EXIT_FAILURE: u8 = 1;
@@ -26,6 +28,7 @@ const PAUSE_MIN: Duration = Duration::from_secs(2);
 struct Command<'a> {
     flags: &'a Flags,
     vault: Option<Vault>,
+    selection: Selection,
 }
 
 /// Returns the exit code.
@@ -53,19 +56,29 @@ pub fn run(flags: &Flags, namespace: Option<&str>) -> u8 {
 }
 
 fn has_passed(report: &Report, flags: &Flags) -> bool {
+    if flags.prove {
+        return report.proven;
+    }
+
+    // A misspelt path must not end a wait.
+    if report.is_empty && flags.wait.is_some() {
+        return false;
+    }
+
     match report.workloads.iter().map(|row| row.state).max() {
-        Some(State::Current) => true,
+        None | Some(State::Current) => true,
         Some(State::Unknown) => !flags.strict && flags.wait.is_none(),
         Some(_) => false,
-        // A misspelt path must not prove a rotation.
-        None => flags.wait.is_none(),
     }
 }
 
 async fn report(flags: &Flags, namespace: Option<&str>) -> Result<Report, Error> {
     let settings =
         Settings { variable: &|name| std::env::var(name).ok(), home: std::env::home_dir().unwrap_or_default() };
-    let command = Command { flags, vault: Vault::find(&settings).await? };
+    let vault = Vault::find(&settings).await?;
+    let selection = Selection::new(flags.path.clone(), vault.as_ref().map_or("", Vault::namespace), flags.prove);
+    let command = Command { flags, vault, selection };
+
     if !flags.files.is_empty() {
         return command.of_release(namespace).await;
     }
@@ -77,33 +90,40 @@ async fn report(flags: &Flags, namespace: Option<&str>) -> Result<Report, Error>
 }
 
 impl Command<'_> {
-    async fn ask_vault(&self, sources: impl Iterator<Item = Source>) -> Answers {
+    async fn ask_vault(&self, sources: BTreeSet<Source>, scope: Scope) -> Answers {
         let Some(vault) = &self.vault else { return Answers::default() };
-        vault.ask(sources.filter(|source| self.is_wanted(source))).await
-    }
-
-    fn is_wanted(&self, source: &Source) -> bool {
-        self.flags.path.as_ref().is_none_or(|path| is_at(source, path))
+        vault.ask(sources, scope).await
     }
 
     /// Vault is asked last, so a change during the round cannot make an old pod look current.
     async fn of_cluster(&self, cluster: &Cluster) -> Result<Report, Error> {
-        let path = self.flags.path.as_deref();
         let mut pods = cluster.pods().await?;
-        cluster.read_logs(&mut pods, path).await;
-        let answers = self.ask_vault(pods.iter().flat_map(Pod::questions)).await;
-        let now_seconds = (SystemClock.now().0 / 1_000).cast_signed();
+        cluster.read_logs(&mut pods, &self.selection).await;
+
+        let times = Times { now_seconds: now_seconds(), changed_seconds: self.flags.changed_at };
+        let questions = pods.iter().flat_map(|pod| pod.questions(&self.selection, times)).collect();
+        let answers = self.ask_vault(questions, Scope::KvAndStaticRoles).await;
+
         let mut rows = Rows::default();
+        let mut is_empty = true;
         for pod in &pods {
-            for verdict in pod.verdicts(path, &answers, now_seconds) {
+            for verdict in pod.verdicts(&self.selection, &answers, times) {
                 rows.add(if self.flags.pods { &pod.name } else { &pod.workload }, Some(&pod.name.name), verdict);
+                is_empty &= !pod.has_node();
             }
         }
-        let mut report = Report { workloads: rows.finish(), notes: Vec::new() };
+
+        let mut report = Report::new(rows.finish(), is_empty);
         if report.workloads.is_empty() {
-            let secret = path.unwrap_or("a secret");
-            report.notes.push(format!("No selected pod has a reference to {secret}. -A looks at all namespaces."));
+            let secret = self.flags.path.as_ref().map_or("a secret", |wanted| &wanted.path);
+            report.notes.push(format!(
+                "No selected pod has a reference to {secret}, so nothing was checked. Check the namespace, the labels \
+                 and the path. -A looks at all namespaces."
+            ));
+        } else if is_empty {
+            report.notes.push("No selected pod has a node, so no container was checked.".to_owned());
         }
+
         let with_token = pods.iter().filter(|pod| pod.has_only_token).count();
         if with_token > 0 {
             report
@@ -118,7 +138,7 @@ impl Command<'_> {
         let mut report = self.of_cluster(cluster).await?;
         let mut shown = String::new();
         loop {
-            let progress = report.progress();
+            let progress = report.progress(self.flags);
             if progress != shown {
                 eprintln!("{progress}");
                 shown = progress;
@@ -126,10 +146,8 @@ impl Command<'_> {
             if has_passed(&report, self.flags) {
                 return Ok(report);
             }
-            if !report.workloads.is_empty()
-                && report.verdicts().all(|one| one.state == State::Current || one.is_unprovable())
-            {
-                report.notes.push("No wait can prove that the unknown secrets are current.".to_owned());
+            if !report.is_empty && report.verdicts().all(|one| is_done(one, self.flags) || one.is_unprovable()) {
+                report.notes.push("No wait can prove that the remaining secrets are current.".to_owned());
                 return Ok(report);
             }
             begin = Instant::now() + begin.elapsed().max(PAUSE_MIN);
@@ -149,38 +167,11 @@ impl Command<'_> {
     }
 
     async fn of_release(&self, namespace: Option<&str>) -> Result<Report, Error> {
-        let release = lint::Release::read(&self.flags.files, &self.flags.existing, namespace)?;
-        let answers = self.ask_vault(release.references.iter().map(|reference| reference.source.clone())).await;
-        let name = |of: &lint::ObjectName| Name {
-            namespace: of.namespace.clone().unwrap_or_default(),
-            kind: of.kind.clone(),
-            name: of.name.clone(),
-        };
-        let mut rows = Rows::default();
-        let mut others = 0;
-        for reference in release.references.iter().filter(|reference| self.is_wanted(&reference.source)) {
-            match verdicts::of_release(&reference.source, reference.key.as_deref(), &answers) {
-                Some(verdict) => rows.add(&name(&reference.workload), None, verdict),
-                None => others += 1,
-            }
-        }
-        for (object, cause) in &release.errors {
-            rows.add(&name(object), None, Verdict::new(State::Unresolved, cause, Advice::Lint));
-        }
-        for unseen in release.unseen.iter().filter(|unseen| !unseen.is_in(&self.flags.no_references_in)) {
-            let detail = format!("it reads {}, which is not in the manifests", unseen.object);
-            rows.add(&name(&unseen.workload), None, Verdict::new(State::Unknown, detail, Advice::UnseenObject));
-        }
-        let mut report = Report { workloads: rows.finish(), notes: Vec::new() };
-        report.notes.extend(report.workloads.is_empty().then(|| "The manifests have no such KV secret.".to_owned()));
-        report
-            .notes
-            .extend((others > 0).then(|| format!("Not checked: references to other engines than KV ({others}).")));
-        if release.fails_lint && release.errors.is_empty() {
-            report
-                .notes
-                .push("A reference would stay text. Run kubernetes-vault lint --fix on these manifests.".to_owned());
-        }
-        Ok(report)
+        let mut release = lint::Release::read(&self.flags.files, &self.flags.existing, namespace)?;
+        release.references.retain(|reference| self.selection.includes(&reference.source, ""));
+        release.unseen.retain(|unseen| !unseen.is_in(&self.flags.no_references_in));
+
+        let sources = release.references.iter().map(|reference| reference.source.clone()).collect();
+        Ok(release::report(&release, &self.ask_vault(sources, Scope::Kv).await))
     }
 }

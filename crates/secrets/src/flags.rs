@@ -4,28 +4,34 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::ValueEnum;
+use util::clock::{Clock as _, SystemClock};
+use verdicts::{CLOCK_ERROR_SECONDS, SecretPath};
 
 use crate::kubeconfig::KubeconfigFlags;
 
 pub const AFTER_HELP: &str = "\
 It finds Vault as the commands vault and bao do. Your token needs only the
-permission read on MOUNT/subkeys/PATH.
+permission read on MOUNT/subkeys/PATH, and on MOUNT/static-roles/NAME.
 
 Examples:
   kubernetes-vault secrets -n shop
-  kubernetes-vault secrets -A secret/shop/db --wait 5m
+  kubernetes-vault secrets -A secret/shop/db --prove --wait 5m
 
 Exit codes:
   0  each workload is current or unknown
   1  a workload has another state, or the cluster does not answer.
-     With --strict or --wait, unknown counts too
+     With --strict or --wait, unknown counts too.
+     With --prove, so do a doubt and an empty selection
   2  the command line, a file or a setting is invalid";
+
+/// The start of 2015, before Vault's first release. A number such as 20270131 would otherwise prove each pod.
+const CHANGED_AT_MIN: i64 = 1_420_070_400;
 
 #[derive(clap::Args, Clone, PartialEq, Eq, Debug)]
 pub struct Flags {
     /// List only the users of this secret. With a slash at its end, list those of all secrets below it.
     #[arg(value_name = "PATH", value_parser = path)]
-    pub(crate) path: Option<String>,
+    pub(crate) path: Option<SecretPath>,
     /// Look at the pods of all namespaces.
     #[arg(short = 'A', long)]
     pub(crate) all_namespaces: bool,
@@ -40,7 +46,15 @@ pub struct Flags {
     /// Fail on unknown too.
     #[arg(long)]
     pub(crate) strict: bool,
-    /// Wait for at most this time, such as 5m, until each pod is current.
+    /// Succeed only with evidence that no selected container has an older value.
+    #[arg(long)]
+    pub(crate) prove: bool,
+    /// When you last changed or revoked a secret for which Vault does not tell that, such as a lease. Write the output of
+    /// `date +%s`, or a time such as 2027-01-31T14:05:00Z.
+    #[arg(long, value_name = "TIME", value_parser = past_time, conflicts_with = "files")]
+    pub(crate) changed_at: Option<i64>,
+    /// Wait for this time, such as 5m, until each pod is current, or proven. The first round always finishes, even if
+    /// silent nodes make it take longer.
     #[arg(long, value_name = "TIME", value_parser = duration)]
     pub(crate) wait: Option<Duration>,
     /// Check that the KV secrets, versions and keys of these manifests exist. Needs no cluster. Can be repeated.
@@ -63,8 +77,7 @@ pub(crate) enum Format {
     Json,
 }
 
-/// Returns the path as a verdict has it.
-fn path(text: &str) -> Result<String, String> {
+fn path(text: &str) -> Result<SecretPath, String> {
     // A mount alone is not a reference, so a directory gets a name for the check.
     let name = if text.ends_with('/') { "a" } else { "" };
     let reference = references::parse(&format!("{text}{name}")).map_err(|error| error.to_string())?;
@@ -73,9 +86,43 @@ fn path(text: &str) -> Result<String, String> {
         return Err("write only the path, such as secret/shop/db".to_owned());
     }
     let path = source.path.strip_suffix(name).unwrap_or(&source.path);
-    Ok(format!("{}{}", source.namespace(), references::encode(path)))
+    Ok(SecretPath { namespace: source.namespace().to_owned(), path: references::encode(path).to_string() })
 }
 
 fn duration(text: &str) -> Result<Duration, &'static str> {
     wire::duration::parse(text).ok().and_then(|time| time.try_into().ok()).ok_or("write a time such as 90s or 5m")
+}
+
+/// Returns Unix seconds.
+fn past_time(text: &str) -> Result<i64, &'static str> {
+    let text = text.trim();
+    let seconds = text.parse().or_else(|_| text.parse().map(jiff::Timestamp::as_second));
+
+    match seconds {
+        Ok(seconds) if seconds > now_seconds() + CLOCK_ERROR_SECONDS => {
+            Err("this time is in the future. Check its time zone, and that a number counts seconds")
+        }
+        Ok(seconds) if seconds >= CHANGED_AT_MIN => Ok(seconds),
+        _ => Err("write the output of `date +%s`, or a time with its zone, such as 2027-01-31T14:05:00Z"),
+    }
+}
+
+pub(crate) fn now_seconds() -> i64 {
+    (SystemClock.now().0 / 1_000).cast_signed()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn time_of_a_change_is_exact_and_past() {
+        for text in ["1700000000", "1700000000\r", "2023-11-14T22:13:20.9Z", "2023-11-14 23:13:20+01:00"] {
+            assert_eq!(past_time(text), Ok(1_700_000_000), "{text}");
+        }
+
+        for text in ["", "0", "20231114", "2023-11-14", "2023-11-14T22:13:20", "1700000000000", "5m"] {
+            assert!(past_time(text).is_err(), "{text}");
+        }
+    }
 }

@@ -14,34 +14,63 @@ const NAMES_MAX: usize = 5;
 
 #[derive(Serialize)]
 pub(crate) struct Report {
+    /// Whether `--prove` succeeds.
+    pub(crate) proven: bool,
+    /// No pod on a node, or no reference of the manifests, is selected.
+    #[serde(skip)]
+    pub(crate) is_empty: bool,
     pub(crate) workloads: Vec<Row>,
     /// These sentences say what the rows leave out.
     pub(crate) notes: Vec<String>,
 }
 
 impl Report {
+    pub(crate) fn new(workloads: Vec<Row>, is_empty: bool) -> Self {
+        let proven = !is_empty && workloads.iter().all(|row| row.proven);
+
+        Self { proven, is_empty, workloads, notes: Vec::new() }
+    }
+
     pub(crate) fn verdicts(&self) -> impl Iterator<Item = &Verdict> {
         self.workloads.iter().flat_map(|row| &row.secrets).map(|secret| &secret.verdict)
     }
 
-    pub(crate) fn progress(&self) -> String {
+    pub(crate) fn progress(&self, flags: &Flags) -> String {
         let all: usize = self.workloads.iter().map(|row| row.pods).sum();
-        let waiting = |row: &Row| {
-            let others = row.secrets.iter().filter(|secret| secret.verdict.state != State::Current);
-            others.flat_map(|secret| &secret.pods).collect::<BTreeSet<_>>().len()
-        };
-        let mut line =
-            format!("{} of {all} pods are current.", all - self.workloads.iter().map(waiting).sum::<usize>());
-        if let Some(row) = self.workloads.iter().filter(|row| row.state != State::Current).max_by_key(|row| row.state) {
-            line += &format!(" {} is {}: {}.", name(row), row.state, row.secrets[0].verdict.detail);
+        let done: usize = self.workloads.iter().map(|row| row.pods - waiting_pods(row, flags)).sum();
+
+        let mut line = format!("{done} of {all} pods are {}.", if flags.prove { "proven" } else { "current" });
+        let waiting = self.workloads.iter().filter(|row| !is_done(&row.secrets[0].verdict, flags));
+        if let Some(row) = waiting.max_by_key(|row| row.state) {
+            line += &format!(" {} is {}: {}.", name(row), state(row, flags), row.secrets[0].verdict.detail);
         }
+
         printable(&line)
     }
 
     pub(crate) fn text(&self, flags: &Flags) -> String {
-        let notes = self.notes.iter().map(|note| wrap("", &printable(note)));
-        let table = (!self.workloads.is_empty()).then(|| self.table(flags));
-        table.into_iter().chain(self.remedies(flags)).chain(notes).collect::<Vec<_>>().join("\n")
+        let mut paragraphs = Vec::new();
+        if !self.workloads.is_empty() {
+            paragraphs.push(self.table(flags));
+        }
+
+        paragraphs.extend(self.remedies(flags));
+        paragraphs.extend(self.notes.iter().map(|note| wrap("", &printable(note))));
+        if flags.prove {
+            paragraphs.push(wrap("", self.conclusion(flags)));
+        }
+
+        paragraphs.join("\n")
+    }
+
+    fn conclusion(&self, flags: &Flags) -> &'static str {
+        if !self.proven {
+            "Not proven."
+        } else if flags.files.is_empty() {
+            "Proven: no selected container has an older value."
+        } else {
+            "Proven: each selected KV secret and key exists, and no older version is pinned."
+        }
     }
 
     fn table(&self, flags: &Flags) -> String {
@@ -53,7 +82,7 @@ impl Report {
         aligned(
             &[headings.map(str::to_owned)]
                 .into_iter()
-                .chain(self.workloads.iter().map(cells))
+                .chain(self.workloads.iter().map(|row| cells(row, flags)))
                 .map(shown)
                 .collect::<Vec<_>>(),
         )
@@ -81,28 +110,47 @@ impl Report {
     }
 }
 
+/// Whether `--wait` needs nothing more of this secret.
+pub(crate) fn is_done(verdict: &Verdict, flags: &Flags) -> bool {
+    if flags.prove { verdict.is_proven() } else { verdict.state == State::Current }
+}
+
+fn state(row: &Row, flags: &Flags) -> String {
+    if has_only_doubts(row, flags) { "unproven".to_owned() } else { row.state.to_string() }
+}
+
 fn name(row: &Row) -> String {
     format!("{}/{}", row.name.kind, row.name.name)
+}
+
+fn pods_in_state(row: &Row, flags: &Flags) -> usize {
+    if has_only_doubts(row, flags) { waiting_pods(row, flags) } else { row.pods_in_state }
+}
+
+fn has_only_doubts(row: &Row, flags: &Flags) -> bool {
+    flags.prove && row.state == State::Current && !row.proven
+}
+
+fn waiting_pods(row: &Row, flags: &Flags) -> usize {
+    let waiting = row.secrets.iter().filter(|secret| !is_done(&secret.verdict, flags));
+    waiting.flat_map(|secret| &secret.pods).collect::<BTreeSet<_>>().len()
 }
 
 fn and_more(count: usize) -> String {
     if count == 0 { String::new() } else { format!(" (and {count} more)") }
 }
 
-fn cells(row: &Row) -> [String; 6] {
+fn cells(row: &Row, flags: &Flags) -> [String; 6] {
     let worst = &row.secrets[0].verdict;
-    let others = row
-        .secrets
-        .iter()
-        .map(|secret| &secret.verdict)
-        .filter(|one| one.state != State::Current && one.path != worst.path);
+    let others =
+        row.secrets.iter().map(|secret| &secret.verdict).filter(|one| !is_done(one, flags) && one.path != worst.path);
     let more = and_more(others.map(|one| &one.path).collect::<BTreeSet<_>>().len());
     let path = if worst.detail.is_empty() { "" } else { worst.path.as_deref().unwrap_or("-") };
     [
         row.name.namespace.clone(),
         name(row),
-        format!("{}/{}", row.pods_in_state, row.pods),
-        row.state.to_string(),
+        format!("{}/{}", pods_in_state(row, flags), row.pods),
+        state(row, flags),
         format!("{path}{more}"),
         worst.detail.clone(),
     ]

@@ -3,9 +3,11 @@
 use std::error::Error;
 use std::time::Duration;
 
-use http::header::RETRY_AFTER;
+use http::header::{DATE, RETRY_AFTER};
 use http::{Response, StatusCode};
 use http_body_util::{BodyExt, LengthLimitError, Limited};
+use jiff::Timestamp;
+use jiff::fmt::rfc2822::DateTimeParser;
 use tokio::time::{sleep, timeout};
 use util::causes::with_causes;
 
@@ -21,6 +23,8 @@ const WAIT_MIN: Duration = Duration::from_secs(1);
 pub(crate) struct Reply {
     pub(crate) status: StatusCode,
     pub(crate) body: Vec<u8>,
+    /// The time on the server's clock.
+    pub(crate) date: Option<Timestamp>,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -55,7 +59,8 @@ where
         waited = waited.saturating_add(wait);
         let is_busy = head.status == StatusCode::TOO_MANY_REQUESTS || head.status.is_server_error() && asked.is_some();
         if !is_busy || waited > WAITS_MAX {
-            return Ok(Reply { status: head.status, body: body.into() });
+            let date = head.headers.get(DATE).and_then(|date| DateTimeParser::new().parse_timestamp(date).ok());
+            return Ok(Reply { status: head.status, body: body.into(), date });
         }
         sleep(wait).await;
     }

@@ -1,5 +1,6 @@
 //! Decides which value each container has. A variable or a `subPath` file has the one from the container's start.
 
+use std::collections::BTreeSet;
 use std::ops::Range;
 use std::path::{Component, Path, PathBuf};
 
@@ -14,6 +15,7 @@ const ROUNDING_MILLIS: i64 = 1_000;
 pub(crate) struct Containers {
     all: Vec<Container>,
     sidecar_mounts: Vec<Mount>,
+    pub(crate) has_reload: bool,
 }
 
 struct Container {
@@ -21,6 +23,8 @@ struct Container {
     set_up: Option<Range<i64>>,
     /// It is an init container that has finished. It still holds its values if it could write them to a shared volume.
     has_finished: bool,
+    /// The sidecar asks this container to read its files again.
+    gets_reload: bool,
     variables: Vec<FileVariable>,
     mounts: Vec<Mount>,
 }
@@ -37,6 +41,10 @@ struct FileVariable {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Holding {
     Latest,
+    /// The container has started at about the time of the change. Only a file's access time shows the order.
+    LatestByAccessTime,
+    /// The status lags behind, so the container may have started before the change.
+    NotRunning,
     /// The file has changed while the container was running.
     MaybeUnread,
     MaybePassedOn,
@@ -49,32 +57,45 @@ impl Containers {
     pub(crate) fn of(pod: &PodObject, init: &ContainerStatus) -> Self {
         let sidecar = pod.our_sidecar();
         let ours = [Some(&init.name), sidecar.map(|sidecar| &sidecar.name)];
-        let own = || pod.containers().filter(|container| !ours.contains(&Some(&container.name)));
-        let exits = |one: &ContainerSpec| {
-            one.restart_policy != "Always" && pod.spec.init_containers.iter().any(|init| init.name == one.name)
-        };
-        let shared: Vec<&String> =
-            own().filter(|one| !exits(one)).flat_map(|one| &one.volume_mounts).map(|mount| &mount.name).collect();
-        let container = |spec: &ContainerSpec| {
+        let own = pod.containers().filter(|one| !ours.contains(&Some(&one.name)));
+        let (exiting, lasting): (Vec<_>, Vec<_>) = own.partition(|one| exits(pod, one));
+        let reload_port = sidecar.and_then(|sidecar| reload_port(pod, sidecar));
+
+        let mut all = Vec::new();
+        for spec in &lasting {
             let status = pod.status_of(&spec.name);
-            let writes = spec.volume_mounts.iter().any(|mount| !mount.read_only && shared.contains(&&mount.name));
-            let finished = status.state.terminated.as_ref().filter(|_| exits(spec));
-            Container {
-                set_up: status
-                    .state
-                    .running
-                    .as_ref()
-                    .or(finished.filter(|_| writes))
-                    .map(|run| set_up(run, &status, init)),
-                has_finished: finished.is_some(),
+            let has_port = spec.ports.iter().any(|port| Some(port.container_port) == reload_port);
+            all.push(Container {
+                set_up: status.state.running.as_ref().map(|run| set_up(run, &status, init)),
+                has_finished: false,
+                gets_reload: has_port || reload_port.is_some() && lasting.len() == 1,
                 variables: file_variables(spec),
                 mounts: spec.volume_mounts.clone(),
-            }
-        };
-        Self {
-            all: own().map(container).collect(),
-            sidecar_mounts: sidecar.map(|sidecar| sidecar.volume_mounts.clone()).unwrap_or_default(),
+            });
         }
+
+        // A value can pass through several init containers, so this follows the volumes back from the application.
+        let mut read_later: BTreeSet<&String> = lasting.iter().flat_map(|one| one.volumes()).collect();
+        for spec in exiting.iter().rev() {
+            let passes_on = spec.volume_mounts.iter().any(|mount| !mount.read_only && read_later.contains(&mount.name));
+            let status = pod.status_of(&spec.name);
+            let finished = status.state.terminated.as_ref();
+            if passes_on || finished.is_none() {
+                read_later.extend(spec.volumes());
+            }
+
+            let run = status.state.running.as_ref().or(finished.filter(|_| passes_on));
+            all.push(Container {
+                set_up: run.map(|run| set_up(run, &status, init)),
+                has_finished: finished.is_some(),
+                gets_reload: false,
+                variables: file_variables(spec),
+                mounts: spec.volume_mounts.clone(),
+            });
+        }
+
+        let sidecar_mounts = sidecar.map(|sidecar| sidecar.volume_mounts.clone()).unwrap_or_default();
+        Self { all, sidecar_mounts, has_reload: reload_port.is_some() }
     }
 
     /// Returns the name by which the application knows a variable.
@@ -89,24 +110,15 @@ impl Containers {
     }
 
     /// Returns the worst that a container has of this place.
-    pub(crate) fn holding(&self, change: &Change) -> Holding {
+    pub(crate) fn holding(&self, change: &Change, awaits_reaction: bool) -> Holding {
         let mut has_reader = false;
         let mut worst = Holding::Latest;
         for container in &self.all {
             let Some(access) = self.access(container, &change.place) else { continue };
             has_reader = true;
-            let Some(set_up) = &container.set_up else { continue };
-            worst = worst.max(match (at_start(&change.periods, set_up), access) {
-                (Holding::Latest, Access::Updated) if has_changed_since(&change.periods, set_up) => {
-                    Holding::MaybeUnread
-                }
-                (Holding::Latest, _) => Holding::Latest,
-                _ if container.has_finished => Holding::MaybePassedOn,
-                (_, Access::Updated) => Holding::MaybeUnread,
-                (_, Access::Unknown) => Holding::Unknown,
-                (holding, Access::Fixed) => holding,
-            });
+            worst = worst.max(container.holding(&change.periods, access, awaits_reaction));
         }
+
         // A hand-written pod may read the file with the variables itself.
         if !has_reader && matches!(change.place, Place::Variable { .. }) { Holding::Unknown } else { worst }
     }
@@ -140,9 +152,36 @@ enum Access {
 }
 
 impl Container {
+    fn holding(&self, periods: &[Period], access: Access, awaits_reaction: bool) -> Holding {
+        let Some(set_up) = &self.set_up else {
+            return if self.has_finished { Holding::Latest } else { Holding::NotRunning };
+        };
+        let after_update = if self.gets_reload && !awaits_reaction { Holding::Latest } else { Holding::MaybeUnread };
+
+        match (at_start(periods, set_up), access) {
+            // The container may have read another value before the first one came back.
+            (Holding::Latest, Access::Updated | Access::Unknown) if has_changed_since(periods, set_up) => after_update,
+            (holding @ (Holding::Latest | Holding::LatestByAccessTime), _) => holding,
+            _ if self.has_finished => Holding::MaybePassedOn,
+            (_, Access::Updated) => after_update,
+            (_, Access::Unknown) => Holding::Unknown,
+            (holding, Access::Fixed) => holding,
+        }
+    }
+
     fn variable(&self, container: &str, key: &str) -> Option<&FileVariable> {
         self.variables.iter().find(|variable| variable.container == container && variable.key == key)
     }
+}
+
+fn exits(pod: &PodObject, container: &ContainerSpec) -> bool {
+    container.restart_policy != "Always" && pod.spec.init_containers.iter().any(|init| init.name == container.name)
+}
+
+fn reload_port(pod: &PodObject, sidecar: &ContainerSpec) -> Option<u16> {
+    let on_change = pod.view().text_of(&pod.container_view(sidecar), "ON_CHANGE")?;
+
+    url::Url::parse(on_change).ok()?.port_or_known_default()
 }
 
 fn sub_path(mount: &Mount) -> PathBuf {
@@ -159,7 +198,7 @@ fn set_up(run: &StateDetails, status: &ContainerStatus, init: &ContainerStatus) 
 fn file_variables(container: &ContainerSpec) -> Vec<FileVariable> {
     let mut found = Vec::new();
     for variable in &container.env {
-        let Some(file) = variable.value_from.as_ref().and_then(|from| from.file_key_ref.as_ref()) else { continue };
+        let Some(file) = variable.file_key() else { continue };
         // The policy gives a reference inside a text a variable of its own.
         let expansion = format!("$({})", variable.name);
         let mut texts = container.env.iter().filter(|_| variable.name.starts_with("VAULT_REFERENCE_"));
@@ -182,12 +221,16 @@ fn at_start(periods: &[Period], set_up: &Range<i64>) -> Holding {
     let ends = periods.iter().skip(1).map(|next| next.since_millis).chain([i64::MAX]);
     let overlaps = |(period, end): &(&Period, i64)| period.since_millis < set_up.end && set_up.start < *end;
     let mut possible: Vec<&Period> = periods.iter().zip(ends).filter(overlaps).map(|(period, _)| period).collect();
+    let are_all_latest = possible.iter().all(|period| period.is_latest == Some(true));
+
     if let Some(read) = possible.iter().rfind(|period| period.was_read) {
         possible = vec![read];
     }
+
     match possible.last() {
         Some(last) if possible.iter().all(|period| period.is_latest == last.is_latest) => match last.is_latest {
-            Some(true) => Holding::Latest,
+            Some(true) if are_all_latest => Holding::Latest,
+            Some(true) => Holding::LatestByAccessTime,
             Some(false) => Holding::Older(last.version.filter(|_| possible.len() == 1)),
             None => Holding::Unknown,
         },

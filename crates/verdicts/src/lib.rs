@@ -4,25 +4,32 @@
 //! |---|---|
 //! | `object.rs`, `pod.rs`, `declared.rs` | the fields of a pod, what they say about its containers, and its references |
 //! | `vault.rs` | what Vault says about a secret |
-//! | `judge.rs` | the verdicts for one pod |
+//! | `selection.rs`, `times.rs` | the path and the time that the user has named |
+//! | `judge/`, `release.rs` | the verdicts for one pod, and for manifests |
 //! | `containers.rs` | which value each container has got, after a change |
 //! | `verdict.rs`, `workloads.rs` | states and remedies, and the rows that group them |
 //!
-//! Must never happen: `current` without evidence.
+//! Must never happen: `current` without evidence, or a proof while a container may have an older value.
 
 mod containers;
 mod declared;
 mod judge;
 mod object;
 mod pod;
+mod release;
+mod selection;
 #[cfg(test)]
 mod tests;
+mod times;
 mod vault;
 mod verdict;
 mod workloads;
 
 pub use self::object::PodObject;
 pub use self::pod::Pod;
-pub use self::vault::{Answer, Answers, Content, is_at, of_release};
+pub use self::release::{ReleaseCheck, of_release};
+pub use self::selection::{SecretPath, Selection, path_of};
+pub use self::times::{CLOCK_ERROR_SECONDS, Times};
+pub use self::vault::{Answer, Answers, Content};
 pub use self::verdict::{Advice, State, Verdict};
 pub use self::workloads::{Name, Row, Rows, SecretRow};

@@ -49,7 +49,14 @@ pub(crate) struct ContainerSpec {
     pub(crate) env: Vec<Variable>,
     pub(crate) env_from: Vec<IgnoredAny>,
     pub(crate) volume_mounts: Vec<Mount>,
+    pub(crate) ports: Vec<Port>,
     pub(crate) restart_policy: String,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(crate) struct Port {
+    pub(crate) container_port: u16,
 }
 
 #[derive(Default, Deserialize)]
@@ -74,8 +81,9 @@ struct Field {
 }
 
 #[derive(Default, Deserialize)]
-#[serde(default)]
+#[serde(default, rename_all = "camelCase")]
 pub(crate) struct FileKey {
+    pub(crate) volume_name: String,
     pub(crate) path: String,
     pub(crate) key: String,
 }
@@ -172,12 +180,22 @@ impl ContainerSpec {
         self.command.iter().chain(&self.args)
     }
 
+    /// A container needs no mount to take a variable from a volume.
+    pub(crate) fn volumes(&self) -> impl Iterator<Item = &String> {
+        let of_variables = self.env.iter().filter_map(Variable::file_key).map(|file| &file.volume_name);
+        self.volume_mounts.iter().map(|mount| &mount.name).chain(of_variables)
+    }
+
     fn has_secret_variable(&self) -> bool {
         self.env.iter().any(|variable| SECRET_VARIABLES.contains(&variable.name.as_str()))
     }
 }
 
 impl Variable {
+    pub(crate) fn file_key(&self) -> Option<&FileKey> {
+        self.value_from.as_ref()?.file_key_ref.as_ref()
+    }
+
     fn view(&self) -> Value<'_> {
         match &self.value_from {
             None => Value::Text(&self.value),

@@ -6,8 +6,9 @@ use references::summary::{Incomplete, Kind, Secret, Summary};
 
 use crate::containers::Containers;
 use crate::declared::{self, Declared};
-use crate::object::{ContainerStatus, PodObject};
-use crate::vault::is_at;
+use crate::object::{ContainerStatus, PodObject, StateDetails};
+use crate::selection::Selection;
+use crate::times::Times;
 use crate::verdict::{Advice, State, Verdict};
 use crate::workloads::Name;
 
@@ -21,10 +22,12 @@ pub struct Pod {
     pub(crate) declared: Declared,
     /// The init container has published this. It is empty if it has not.
     pub(crate) at_start: Summary,
+    /// The run of the init container, on the node's clock.
+    pub(crate) init_started_millis: Option<i64>,
+    pub(crate) init_finished_millis: Option<i64>,
     pub(crate) evidence: Evidence,
     pub(crate) sidecar: Option<String>,
     pub(crate) containers: Containers,
-    pub(crate) has_reaction: bool,
     pub(crate) refresh: Option<u32>,
     /// The init container's own VAULT_ADDR and VAULT_NAMESPACE are only compared, and never used.
     pub(crate) vault_address: Option<String>,
@@ -32,6 +35,8 @@ pub struct Pod {
 }
 
 pub(crate) enum Evidence {
+    /// No container can have started. On a node, one may run before the status says so.
+    NoNode,
     /// The pod has no sidecar, so it still has what the init container has written.
     AtStart,
     /// The sidecar's log has not been read yet.
@@ -39,7 +44,6 @@ pub(crate) enum Evidence {
     OfSidecar(Summary),
     /// A release before 0.7.0 tells only when it has read its secrets, and when the first one expires.
     OlderRelease {
-        finished_millis: Option<i64>,
         expires_seconds: Option<i64>,
     },
     /// This verdict applies to all secrets.
@@ -57,7 +61,8 @@ impl Pod {
         }
 
         let status = init.map(|init| object.status_of(init.name)).unwrap_or_default();
-        let summary = status.state.terminated.as_ref().and_then(|end| Summary::last_in(&end.message));
+        let end = status.state.terminated.as_ref();
+        let summary = end.and_then(|end| Summary::last_in(&end.message));
         let at_start = summary.clone().and_then(Result::ok).unwrap_or_default();
         if at_start.has_unresolved {
             let detail = "the pod reads a reference in a Secret or ConfigMap as text";
@@ -65,6 +70,12 @@ impl Pod {
         }
 
         let sidecar = object.our_sidecar();
+        let evidence = if object.spec.node_name.is_empty() && end.is_none() && status.state.running.is_none() {
+            Evidence::NoNode
+        } else {
+            evidence(&status, summary.as_ref(), sidecar.map(|sidecar| object.status_of(&sidecar.name)))
+        };
+
         let metadata = &object.metadata;
         let name = Name { namespace: metadata.namespace.clone(), kind: "Pod".to_owned(), name: metadata.name.clone() };
 
@@ -76,21 +87,31 @@ impl Pod {
             unresolved,
             declared: init.map(|init| Declared::of(object, &view, init)).unwrap_or_default(),
             at_start,
-            evidence: evidence(&status, summary.as_ref(), sidecar.map(|sidecar| object.status_of(&sidecar.name))),
+            init_started_millis: end.and_then(StateDetails::started_millis),
+            init_finished_millis: end.and_then(StateDetails::finished_millis),
+            evidence,
             sidecar: sidecar.map(|sidecar| sidecar.name.clone()),
             containers: Containers::of(object, &status),
-            has_reaction: sidecar.is_some_and(|sidecar| object.container_view(sidecar).variable("ON_CHANGE").is_some()),
             refresh: references::summary::refresh_mark(view.option("refresh").as_bytes()),
             vault_address: setting(&view, "VAULT_ADDR"),
             vault_namespace: setting(&view, "VAULT_NAMESPACE"),
         })
     }
 
-    /// Returns the container whose log has the evidence, unless the pod cannot have a secret at `path`.
-    pub fn log_to_read(&self, path: Option<&str>) -> Option<&str> {
-        let may_use =
-            |path| self.declared.is_incomplete() || self.declared.lines.iter().any(|line| is_at(&line.source, path));
-        self.sidecar.as_deref().filter(|_| matches!(self.evidence, Evidence::InLog) && path.is_none_or(may_use))
+    pub fn has_node(&self) -> bool {
+        !matches!(self.evidence, Evidence::NoNode)
+    }
+
+    /// Returns the container whose log has the evidence, unless the pod cannot have a selected secret.
+    pub fn log_to_read(&self, selection: &Selection) -> Option<&str> {
+        if self.has_only_token || !matches!(self.evidence, Evidence::InLog) {
+            return None;
+        }
+
+        // After a restart in place only the spec names the sources, and a user may have edited its annotations.
+        let may_have_any =
+            selection.includes_all() || self.declared.is_incomplete() || self.at_start.sources.is_empty();
+        self.sidecar.as_deref().filter(|_| may_have_any || !self.sources(selection).is_empty())
     }
 
     /// Takes the end of that log, or the reason why it cannot be read.
@@ -109,26 +130,48 @@ impl Pod {
         if let Evidence::OfSidecar(summary) = &self.evidence { summary } else { &self.at_start }
     }
 
-    /// Returns each source with what the pod has published about it.
-    pub(crate) fn sources(&self) -> Vec<(Source, Option<&Secret>)> {
-        let published = self.summary().sources.iter();
-        let mut all: Vec<_> = published
-            .filter_map(|secret| Some((references::parse(&secret.source).ok()?.source, Some(secret))))
-            .collect();
-        for line in &self.declared.lines {
-            if !all.iter().any(|(source, _)| is_same(source, &line.source)) {
-                all.push((line.source.clone(), None));
+    pub(crate) fn has_summary(&self) -> bool {
+        matches!(self.evidence, Evidence::AtStart | Evidence::OfSidecar(_))
+    }
+
+    pub(crate) fn shown_vault_namespace(&self) -> &str {
+        self.vault_namespace.as_deref().unwrap_or_default()
+    }
+
+    /// Returns each selected source with what the pod has published about it.
+    pub(crate) fn sources(&self, selection: &Selection) -> Vec<(Source, Option<&Secret>)> {
+        let mut all = Vec::new();
+        for secret in &self.summary().sources {
+            if let Ok(reference) = references::parse(&secret.source) {
+                all.push((reference.source, Some(secret)));
             }
         }
+
+        if all.is_empty() || !self.has_summary() {
+            for line in &self.declared.lines {
+                if !all.iter().any(|(source, _)| is_same(source, &line.source)) {
+                    all.push((line.source.clone(), None));
+                }
+            }
+        }
+
+        all.retain(|(source, _)| selection.includes(source, self.shown_vault_namespace()));
         all
     }
 
     /// Vault must be asked about these sources.
-    pub fn questions(&self) -> impl Iterator<Item = Source> {
-        let may_be_kv = |secret: Option<&Secret>| {
-            secret.is_none_or(|one| matches!(one.origin.kind, Kind::Versioned | Kind::Unknown))
-        };
-        self.sources().into_iter().filter_map(move |(source, secret)| may_be_kv(secret).then_some(source))
+    pub fn questions(&self, selection: &Selection, times: Times) -> Vec<Source> {
+        let mut questions = Vec::new();
+
+        for (source, secret) in self.sources(selection) {
+            let kind = secret.map_or(Kind::Unknown, |secret| secret.origin.kind);
+            // A stated time needs Vault's clock, which each response has, even a refusal.
+            if matches!(kind, Kind::Versioned | Kind::StaticRole | Kind::Unknown) || times.changed_seconds.is_some() {
+                questions.push(selection.for_user(&source, self.shown_vault_namespace()));
+            }
+        }
+
+        questions
     }
 }
 
@@ -158,12 +201,15 @@ fn evidence(
         return not_working("the init container", init, Advice::InitLog);
     };
     match (sidecar, summary) {
+        // A sidecar without secrets publishes nothing.
+        (Some(sidecar), Some(Ok(summary))) if sidecar.state.running.is_some() && *summary == Summary::default() => {
+            Evidence::AtStart
+        }
         (Some(sidecar), _) if sidecar.state.running.is_some() => Evidence::InLog,
         (Some(sidecar), _) => not_working("the sidecar", &sidecar, Advice::SidecarLog),
         (None, Some(Ok(_))) => Evidence::AtStart,
         (None, Some(Err(Incomplete))) => unknown("the kubelet has cut the pod's list of versions", Advice::CutList),
         (None, None) => Evidence::OlderRelease {
-            finished_millis: end.finished_millis(),
             expires_seconds: wire::report::parse_expiry(&end.message).and_then(|seconds| seconds.try_into().ok()),
         },
     }

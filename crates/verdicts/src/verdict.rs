@@ -2,8 +2,10 @@
 
 use std::fmt;
 
-use references::{Source, encode};
+use references::Source;
 use serde::{Serialize, Serializer};
+
+use crate::selection::path_of;
 
 /// A workload has the last state in this order that one of its secrets has.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -25,37 +27,62 @@ impl fmt::Display for State {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "camelCase")]
 pub struct Verdict {
     pub state: State,
     pub detail: String,
+    /// Only a proven verdict needs none.
     pub advice: Option<Advice>,
     /// It is percent-encoded, as in a reference. It is `None` if the pod does not say which secret is concerned.
     pub path: Option<String>,
+    /// The KV version that the pod has.
+    pub version: Option<i64>,
+    pub vault_version: Option<i64>,
+    /// Each pod has its own, so a row shows the earliest.
+    #[serde(skip)]
+    pub expires_seconds: Option<i64>,
 }
 
 impl Verdict {
-    pub(crate) const CURRENT: Self = Self { state: State::Current, detail: String::new(), advice: None, path: None };
+    pub(crate) const PROVEN: Self = Self {
+        state: State::Current,
+        detail: String::new(),
+        advice: None,
+        path: None,
+        version: None,
+        vault_version: None,
+        expires_seconds: None,
+    };
 
     pub fn new(state: State, detail: impl Into<String>, advice: Advice) -> Self {
-        Self { state, detail: detail.into(), advice: Some(advice), path: None }
+        Self { state, detail: detail.into(), advice: Some(advice), ..Self::PROVEN }
+    }
+
+    /// Nothing shows that a container has an older value, and nothing rules it out.
+    pub(crate) fn doubt(detail: impl Into<String>, advice: Advice) -> Self {
+        Self::new(State::Current, detail, advice)
+    }
+
+    pub fn is_proven(&self) -> bool {
+        self.state == State::Current && self.advice.is_none()
     }
 
     pub(crate) fn about(self, source: &Source) -> Self {
         Self { path: Some(path_of(source)), ..self }
     }
 
-    /// Whether no wait and no restart can make it `current`.
+    /// Whether no wait and no restart can prove it. The user must run the command in another way.
     pub fn is_unprovable(&self) -> bool {
-        use Advice::{NoVault, OtherVault, SubkeysRule, Unversioned};
-        matches!(self.advice, Some(NoVault | OtherVault | SubkeysRule | Unversioned))
+        use Advice::*;
+
+        matches!(
+            self.advice,
+            Some(NoVault | OtherVault | SubkeysRule | StaticRoleRule | Unversioned | UnseenRevocation | LateRevocation)
+        )
     }
 }
 
-pub(crate) fn path_of(source: &Source) -> String {
-    format!("{}{}", source.namespace(), encode(&source.path))
-}
-
-/// A remedy, or a limit of the state `current`.
+/// A remedy, also for a doubt about the state `current`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Advice {
     AddLabel,
@@ -65,21 +92,29 @@ pub enum Advice {
     Restart,
     AwaitReaction,
     Refresh,
+    Unpin,
+    RestartAfterTime,
+    RefreshAfterTime,
     InitLog,
     SidecarLog,
     Starting,
     OlderRelease,
+    NewerRelease,
     CutList,
     RotatedLog,
     LogAccess,
     NoVault,
     VaultAccess,
     SubkeysRule,
+    StaticRoleRule,
     OtherVault,
     Unversioned,
+    UncheckedKeys,
     UnseenObject,
     AwaitCheck,
     MaybeUnread,
+    MaybeNotReloaded,
+    UncertainStart,
     UnseenRevocation,
     LateRevocation,
 }
@@ -104,12 +139,20 @@ impl Advice {
             Self::Refresh => {
                 "The sidecar reads the secret within its refresh interval. To make it read now, give the pods' annotation pod.boostport.com/vault-refresh a new value."
             }
+            Self::Unpin => {
+                "If the pin is not intended, change ?version= to the newest version, or remove it, and replace the pods."
+            }
+            Self::RestartAfterTime => "Restart the pods once that time has passed, as with kubectl rollout restart.",
+            Self::RefreshAfterTime => {
+                "Once that time has passed, give the pods' annotation pod.boostport.com/vault-refresh a new value. Restart the pods that ignore it."
+            }
             Self::InitLog => "kubectl describe pod and the log of vault-init have the cause and the remedy.",
             Self::SidecarLog => "The log of vault-keep has the cause and the remedy.",
             Self::Starting => "Try again later. kubectl describe pod shows what the pod waits for.",
             Self::OlderRelease => {
                 "Pods publish their versions from kubernetes-vault 0.7.0. Upgrade it, and restart the pods."
             }
+            Self::NewerRelease => "Use this command in the version of the pods.",
             Self::CutList => {
                 "The sidecar's log has room for the whole list: add the annotation pod.boostport.com/vault-keep: \"true\"."
             }
@@ -122,24 +165,34 @@ impl Advice {
             Self::NoVault => "To compare with Vault, set VAULT_ADDR, and run vault login or set VAULT_TOKEN.",
             Self::VaultAccess => "Check VAULT_ADDR and VAULT_CACERT with vault status.",
             Self::SubkeysRule => {
-                "Check the path, and that your token is valid. It needs the permission read on MOUNT/subkeys/PATH."
+                "Check the path, and that your token is valid. It needs the permission read on MOUNT/subkeys/PATH. MOUNT/metadata/PATH is enough for the versions."
+            }
+            Self::StaticRoleRule => {
+                "Your token needs the permission read on MOUNT/static-roles/NAME, which has no password. Or state when the role was rotated, with --changed-at TIME."
             }
             Self::OtherVault => {
                 "Run this again with the VAULT_ADDR and VAULT_NAMESPACE of these pods. If the mount was created again, restart them."
             }
-            Self::Unversioned => {
-                "Only a read of the value could prove anything, and this command reads none. Restart the pods after a change."
+            Self::Unversioned => "Vault does not say when this secret has changed. State that with --changed-at TIME.",
+            Self::UncheckedKeys => {
+                "Only a read of the value shows its keys, and this command reads none. To check only the other secrets, name their PATH."
             }
             Self::UnseenObject => "Pass the object with --existing FILE, or name it with --no-references-in.",
             Self::AwaitCheck => {
-                "That takes a few seconds. A sidecar cannot check while Vault is down, or with token_num_uses."
+                "That takes a few seconds. A sidecar cannot check while Vault is down. With token_num_uses it never does, so restart such pods."
             }
             Self::MaybeUnread => {
-                "An application that reads a file only once needs a restart or a reload: see the annotation pod.boostport.com/vault-on-change."
+                "Restart the pods for a proof, or if the application reads a file only once. The annotation pod.boostport.com/vault-on-change does that after each change, or asks for a reload."
             }
-            Self::UnseenRevocation => "These credentials have not expired, but a revocation would not show here.",
+            Self::MaybeNotReloaded => {
+                "Restart the pods for a proof. A reload counts for the container that declares its port, so mount the files only there, as with the annotation pod.boostport.com/vault-containers."
+            }
+            Self::UncertainStart => "Restart the pods for a proof, as with kubectl rollout restart.",
+            Self::UnseenRevocation => {
+                "These credentials have not expired, but a revocation would not show here. For a proof, state its time with --changed-at TIME, and restart the older pods."
+            }
             Self::LateRevocation => {
-                "A revocation shows only after the sidecar's next check, which a new value of the annotation pod.boostport.com/vault-refresh starts."
+                "A revocation shows only after the sidecar's next check, which a new value of the annotation pod.boostport.com/vault-refresh starts. For a proof, also state the time of the revocation with --changed-at TIME."
             }
         }
     }

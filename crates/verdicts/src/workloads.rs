@@ -1,9 +1,11 @@
 //! Groups the verdicts into one row for each workload.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
+use crate::times::printed;
 use crate::verdict::{State, Verdict};
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -19,6 +21,7 @@ pub struct Row {
     #[serde(flatten)]
     pub name: Name,
     pub state: State,
+    pub proven: bool,
     pub pods: usize,
     pub pods_in_state: usize,
     /// The worst is first, and there is at least one.
@@ -26,32 +29,65 @@ pub struct Row {
 }
 
 #[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
 pub struct SecretRow {
     #[serde(flatten)]
     pub verdict: Verdict,
+    pub proven: bool,
+    /// The earliest expiry in these pods.
+    pub expires_at: Option<String>,
     pub pods: BTreeSet<String>,
 }
 
 #[derive(Default)]
-pub struct Rows(BTreeMap<Name, BTreeMap<Verdict, BTreeSet<String>>>);
+pub struct Rows(BTreeMap<Name, BTreeMap<Verdict, Group>>);
+
+/// The pods of one workload that share a verdict.
+#[derive(Default)]
+struct Group {
+    pods: BTreeSet<String>,
+    expires_seconds: Option<i64>,
+}
 
 impl Rows {
     /// A release that is not installed has no `pod`.
-    pub fn add(&mut self, workload: &Name, pod: Option<&str>, verdict: Verdict) {
-        self.0.entry(workload.clone()).or_default().entry(verdict).or_default().extend(pod.map(str::to_owned));
+    pub fn add(&mut self, workload: &Name, pod: Option<&str>, mut verdict: Verdict) {
+        let expires_seconds = verdict.expires_seconds.take();
+        let group = self.0.entry(workload.clone()).or_default().entry(verdict).or_default();
+
+        group.pods.extend(pod.map(str::to_owned));
+        group.expires_seconds = group.expires_seconds.into_iter().chain(expires_seconds).min();
     }
 
     pub fn finish(self) -> Vec<Row> {
-        let row = |(name, verdicts): (Name, BTreeMap<Verdict, BTreeSet<String>>)| {
-            let secrets: Vec<SecretRow> =
-                verdicts.into_iter().rev().map(|(verdict, pods)| SecretRow { verdict, pods }).collect();
-            let state = secrets[0].verdict.state;
-            let pods_from = |least: State| {
-                let concerned = secrets.iter().filter(|secret| secret.verdict.state >= least);
-                concerned.flat_map(|secret| &secret.pods).collect::<BTreeSet<_>>().len()
-            };
-            Row { name, state, pods: pods_from(State::Current), pods_in_state: pods_from(state), secrets }
-        };
-        self.0.into_iter().map(row).collect()
+        self.0.into_iter().map(|(name, groups)| row(name, groups)).collect()
     }
+}
+
+fn row(name: Name, groups: BTreeMap<Verdict, Group>) -> Row {
+    let mut secrets = Vec::new();
+    for (verdict, Group { pods, expires_seconds }) in groups.into_iter().rev() {
+        secrets.push(SecretRow {
+            proven: verdict.is_proven(),
+            verdict,
+            expires_at: expires_seconds.map(printed),
+            pods,
+        });
+    }
+    secrets.sort_by_key(|secret| (Reverse(secret.verdict.state), secret.proven));
+
+    let state = secrets[0].verdict.state;
+    Row {
+        name,
+        state,
+        proven: secrets[0].proven,
+        pods: count_pods(&secrets, State::Current),
+        pods_in_state: count_pods(&secrets, state),
+        secrets,
+    }
+}
+
+fn count_pods(secrets: &[SecretRow], least: State) -> usize {
+    let concerned = secrets.iter().filter(|secret| secret.verdict.state >= least);
+    concerned.flat_map(|secret| &secret.pods).collect::<BTreeSet<_>>().len()
 }

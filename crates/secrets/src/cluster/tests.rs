@@ -4,7 +4,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use http::Response;
 use serde_json::json;
 use tokio::time::Instant;
-use verdicts::{Answers, State};
+use verdicts::{Answers, State, Times};
 
 use super::*;
 
@@ -34,6 +34,10 @@ fn page(nodes: &[&str], next: &str) -> Response<String> {
     Response::new(
         json!({"metadata": {"continue": next}, "items": nodes.iter().map(pod).collect::<Value>()}).to_string(),
     )
+}
+
+fn state(pod: &Pod) -> State {
+    pod.verdicts(&Selection::default(), &Answers::default(), Times::default())[0].state
 }
 
 fn busy() -> Response<String> {
@@ -66,10 +70,25 @@ async fn silent_nodes_cost_one_time_limit() {
     });
     let begin = Instant::now();
     let mut pods = cluster.pods().await.unwrap();
-    cluster.read_logs(&mut pods, None).await;
+    cluster.read_logs(&mut pods, &Selection::default()).await;
     assert_eq!(begin.elapsed(), LOG_LIMIT);
     for pod in pods {
         let expected = if pod.node == "working" { State::Current } else { State::Unknown };
-        assert_eq!(pod.verdicts(None, &Answers::default(), 0)[0].state, expected);
+        assert_eq!(state(&pod), expected);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn failed_log_concerns_one_pod() {
+    let cluster = cluster(|_, number| match number {
+        0 => Some(page(&["node"; 20], "")),
+        1 => Some(Response::builder().status(500).body(String::new()).unwrap()),
+        2 => None,
+        _ => Some(Response::new(SUMMARY.to_owned())),
+    });
+
+    let mut pods = cluster.pods().await.unwrap();
+    cluster.read_logs(&mut pods, &Selection::default()).await;
+
+    assert_eq!(pods.iter().filter(|pod| state(pod) == State::Unknown).count(), 2);
 }

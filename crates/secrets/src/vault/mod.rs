@@ -1,21 +1,23 @@
-//! Asks Vault for the mount of each path, and for the version and the keys of each KV secret.
+//! Asks Vault for the mount of each path, the versions and keys of each KV secret, and the rotation of each static role.
 //!
-//! Must never happen: a request to a mount that is not KV version 2. Another engine could return a value, or create one.
+//! Must never happen: a request other than those of [`Question`]. Another path could return a value, or create one.
 
+mod responses;
 mod settings;
 #[cfg(test)]
 mod tests;
 
-use std::cell::OnceCell;
+use std::cell::{Cell, OnceCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use futures::{StreamExt as _, stream};
 use http::HeaderMap;
 use references::key::DEPTH_MAX;
-use references::summary::Version;
+use references::mount::{self, Engine};
 use references::{Source, encode};
 use serde_json::Value;
+use util::clock::{Clock as _, SystemClock};
 use verdicts::{Answer, Answers, Content};
 
 pub(crate) use self::settings::Settings;
@@ -39,69 +41,128 @@ struct Mount {
     /// This is the start of a source's path, with a slash at its end.
     path: String,
     accessor: Option<String>,
-    /// This is the answer for all its paths, unless the mount is KV version 2.
-    content: Option<Content>,
+    engine: Engine,
+    is_database: bool,
+}
+
+/// Whether a round also asks when each static role was rotated. Only a running pod can have an old password.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Scope {
+    Kv,
+    KvAndStaticRoles,
+}
+
+/// Each costs at most two requests. The texts are percent-encoded, and `mount` starts with its namespace.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+enum Question {
+    Kv { mount: String, name: String, pinned: Option<String> },
+    StaticRole { mount: String, name: String },
 }
 
 /// The requests for one result. After a failure of Vault itself, it sends no more.
 struct Round<'a> {
     vault: &'a Vault,
     outage: OnceCell<String>,
+    clock_lead_millis: Cell<Option<i64>>,
 }
 
 impl Vault {
-    pub(crate) async fn ask(&self, sources: impl Iterator<Item = Source>) -> Answers {
-        let round = &Round { vault: self, outage: OnceCell::new() };
-        let sources: BTreeMap<String, Source> = sources.map(|source| (source.to_string(), source)).collect();
+    pub(crate) fn namespace(&self) -> &str {
+        &self.namespace
+    }
+
+    pub(crate) async fn ask(&self, sources: BTreeSet<Source>, scope: Scope) -> Answers {
+        let round = &Round { vault: self, outage: OnceCell::new(), clock_lead_millis: Cell::new(None) };
         let mut by_source = BTreeMap::new();
         let mut mounts = Vec::new();
         let mut unknown_mounts = BTreeMap::new();
-        let mut in_kv = Vec::new();
-        for (name, source) in sources {
-            match round.mount_of(&source, &mut mounts, &mut unknown_mounts).await {
-                Ok(Mount { path, accessor, content: None, .. }) => {
-                    in_kv.push((name, subkeys_path(&source, &path), accessor));
+        let mut questions: BTreeMap<Question, Vec<(Source, Mount)>> = BTreeMap::new();
+
+        for source in sources {
+            let mount = match round.mount_of(&source, &mut mounts, &mut unknown_mounts).await {
+                Ok(mount) => mount,
+                Err(content) => {
+                    by_source.insert(source.to_string(), Answer::only(content));
+                    continue;
                 }
-                Ok(Mount { accessor, content: Some(content), .. }) => {
-                    _ = by_source.insert(name, Answer { mount: accessor, content });
-                }
-                Err(content) => _ = by_source.insert(name, Answer { mount: None, content }),
+            };
+
+            if let Some(question) = question(&source, &mount, scope) {
+                questions.entry(question).or_default().push((source, mount));
+            } else {
+                let content = if mount.engine == Engine::Kv1 { Content::KvVersion1 } else { Content::OtherEngine };
+                by_source.insert(source.to_string(), Answer { mount: mount.accessor, ..Answer::only(content) });
             }
         }
-        let paths: BTreeSet<String> = in_kv.iter().map(|(_, path, _)| path.clone()).collect();
-        let read = async |path: String| {
-            let content = round.get(&path).await.map_or_else(|failure| failure, |response| content(&response));
-            (path, content)
-        };
-        let contents: BTreeMap<String, Content> =
-            stream::iter(paths).map(read).buffer_unordered(REQUESTS_AT_ONCE).collect().await;
-        by_source.extend(
-            in_kv.into_iter().map(|(name, path, mount)| (name, Answer { mount, content: contents[&path].clone() })),
-        );
-        Answers { address: self.address.clone(), namespace: self.namespace.clone(), by_source }
+
+        let mut answers = stream::iter(questions)
+            .map(async |(question, sources)| (round.answer(&question).await.unwrap_or_else(Answer::only), sources))
+            .buffer_unordered(REQUESTS_AT_ONCE);
+        while let Some((answer, sources)) = answers.next().await {
+            for (source, mount) in sources {
+                by_source.insert(source.to_string(), Answer { mount: mount.accessor, ..answer.clone() });
+            }
+        }
+
+        let clock_lead_seconds = round.clock_lead_millis.get().map(|millis| (millis + 999).div_euclid(1_000));
+        Answers { address: self.address.clone(), namespace: self.namespace.clone(), by_source, clock_lead_seconds }
     }
 }
 
 impl Round<'_> {
-    /// Vault answers this request for any token that has a permission on the mount.
+    async fn answer(&self, question: &Question) -> Result<Answer, Content> {
+        match question {
+            Question::Kv { mount, name, pinned } => match self.subkeys(mount, name, pinned.as_deref()).await {
+                Err(Content::Denied) => self.metadata(mount, name, pinned.as_deref()).await,
+                result => result,
+            },
+            Question::StaticRole { mount, name } => {
+                let response = self.get(&format!("{mount}static-roles/{name}")).await?;
+                Ok(Answer::only(responses::of_static_role(&response)))
+            }
+        }
+    }
+
+    async fn subkeys(&self, mount: &str, name: &str, pinned: Option<&str>) -> Result<Answer, Content> {
+        let of_newest = format!("{mount}subkeys/{name}?depth={DEPTH_MAX}");
+        let version = pinned.map(|number| format!("&version={number}")).unwrap_or_default();
+        let response = self.get(&format!("{of_newest}{version}")).await?;
+
+        let newest_version = match pinned {
+            Some(_) => self.get(&of_newest).await.ok().as_ref().and_then(responses::version_number),
+            None => responses::version_number(&response),
+        };
+
+        Ok(Answer { newest_version, ..Answer::only(responses::of_subkeys(&response)) })
+    }
+
+    /// The usual policy of a team allows `data/` and `metadata/`, and not `subkeys/`.
+    async fn metadata(&self, mount: &str, name: &str, pinned: Option<&str>) -> Result<Answer, Content> {
+        let response = self.get(&format!("{mount}metadata/{name}")).await?;
+
+        let now_seconds = (now_millis() + self.clock_lead_millis.get().unwrap_or(0)) / 1_000;
+        let content = responses::of_metadata(&response, pinned, now_seconds);
+
+        Ok(Answer { newest_version: responses::newest_version(&response), ..Answer::only(content) })
+    }
+
     async fn mount_of(
         &self,
         source: &Source,
         known: &mut Vec<Mount>,
         failed: &mut BTreeMap<String, Content>,
     ) -> Result<Mount, Content> {
-        let namespace = source.namespace();
-        if let Some(mount) =
-            known.iter().rfind(|mount| mount.namespace == namespace && source.path.starts_with(&mount.path))
-        {
+        if let Some(mount) = known.iter().rfind(|one| mount::contains(&one.namespace, &one.path, source)) {
             return Ok(mount.clone());
         }
-        let path = format!("{namespace}sys/internal/ui/mounts/{}", encode(&source.path));
+
+        let path = mount::lookup_path(source);
         if let Some(content) = failed.get(&path) {
             return Err(content.clone());
         }
         let unknown = || Content::Unavailable("Vault names no mount for that path and namespace".to_owned());
-        let found = self.get(&path).await.and_then(|response| mount(&response["data"], source).ok_or_else(unknown));
+        let found =
+            self.get(&path).await.and_then(|response| parse_mount(&response["data"], source).ok_or_else(unknown));
         match &found {
             Ok(mount) => known.push(mount.clone()),
             Err(content) => _ = failed.insert(path, content.clone()),
@@ -123,6 +184,11 @@ impl Round<'_> {
         let reply = request::send(REQUEST_LIMIT, start)
             .await
             .map_err(|error| outage(format!("Vault does not answer: {error}")))?;
+
+        // A date is rounded down, and has taken some time to arrive. So the largest lead is the best.
+        let lead = reply.date.map(|date| date.as_millisecond() - now_millis());
+        self.clock_lead_millis.set(self.clock_lead_millis.get().max(lead));
+
         match reply.status.as_u16() {
             200 | 404 => Ok(serde_json::from_slice(&reply.body).unwrap_or_default()),
             403 => Err(Content::Denied),
@@ -134,43 +200,36 @@ impl Round<'_> {
     }
 }
 
-fn mount(data: &Value, source: &Source) -> Option<Mount> {
-    let path = data["path"].as_str()?;
-    // The source starts with a namespace if the mount is not at its start.
-    let start = format!("/{}", source.path).find(&format!("/{path}"))?;
-    let content = match data["type"].as_str()? {
-        "kv" | "generic" => (data["options"]["version"] != "2").then_some(Content::KvVersion1),
-        _ => Some(Content::OtherEngine),
-    };
+fn now_millis() -> i64 {
+    SystemClock.now().0.cast_signed()
+}
+
+fn parse_mount(data: &Value, source: &Source) -> Option<Mount> {
+    let kind = data["type"].as_str()?;
+
     Some(Mount {
         namespace: source.namespace().to_owned(),
-        path: source.path[..start + path.len()].to_owned(),
+        path: mount::prefix(source, data["path"].as_str()?)?.to_owned(),
         accessor: data["accessor"].as_str().map(str::to_owned),
-        content,
+        engine: Engine::of(kind, data["options"]["version"].as_str()),
+        is_database: kind == "database",
     })
 }
 
-fn subkeys_path(source: &Source, mount: &str) -> String {
-    let name = encode(source.kv_name(mount).unwrap_or_default());
-    let version = source.version().map(|number| format!("&version={}", encode(number))).unwrap_or_default();
-    format!("{}{}subkeys/{name}?depth={DEPTH_MAX}{version}", source.namespace(), encode(mount))
-}
+/// Returns `None` if Vault can say nothing about the source without its value.
+fn question(source: &Source, found: &Mount, scope: Scope) -> Option<Question> {
+    let mount = format!("{}{}", found.namespace, encode(&found.path));
 
-fn content(response: &Value) -> Content {
-    let metadata = &response["data"]["metadata"];
-    let created = metadata["created_time"].as_str().and_then(|time| time.parse::<jiff::Timestamp>().ok());
-    match (metadata["version"].as_i64().zip(created), response["data"]["subkeys"].as_object()) {
-        (Some((number, created)), Some(keys)) => Content::Present {
-            version: Version { number, created_micros: created.as_microsecond() },
-            keys: keys.clone().into(),
-        },
-        (Some((number, _)), None) if metadata["destroyed"] == true => {
-            Content::Gone(format!("version {number} is destroyed"))
-        }
-        (Some((number, _)), None) => Content::Gone(format!("version {number} is deleted")),
-        (None, _) if response["errors"].as_array().is_some_and(Vec::is_empty) => {
-            Content::Gone("Vault has no such secret or version".to_owned())
-        }
-        (None, _) => Content::Unavailable("the response for subkeys does not come from a KV store".to_owned()),
+    if found.engine == Engine::Kv2 {
+        let name = encode(source.kv_name(&found.path)?).to_string();
+        let pinned = source.version().map(|number| encode(number).to_string());
+        return Some(Question::Kv { mount, name, pinned });
     }
+
+    if found.is_database && scope == Scope::KvAndStaticRoles {
+        let name = source.path.strip_prefix(&found.path)?.strip_prefix("static-creds/")?;
+        return Some(Question::StaticRole { mount, name: encode(name).to_string() });
+    }
+
+    None
 }

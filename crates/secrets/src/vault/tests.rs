@@ -10,7 +10,7 @@ fn variables<'a>(all: &'a [(&str, &str)]) -> impl Fn(&str) -> Option<String> + '
 }
 
 /// Returns the answers for these sources, and the paths that Vault has seen. `script` returns a status and a body.
-async fn ask(sources: &[&str], script: fn(&str) -> (&str, &str)) -> (Vec<Content>, Vec<String>) {
+async fn ask(sources: &[&str], script: fn(&str) -> (&str, &str)) -> (Answers, Vec<String>) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = format!("http://{}", listener.local_addr().unwrap());
     let seen = Arc::new(Mutex::new(Vec::new()));
@@ -27,15 +27,27 @@ async fn ask(sources: &[&str], script: fn(&str) -> (&str, &str)) -> (Vec<Content
     let all = [("VAULT_ADDR", address.as_str()), ("VAULT_TOKEN", "a")];
     let vault =
         Vault::find(&Settings { variable: &variables(&all), home: "/nonexistent".into() }).await.unwrap().unwrap();
-    let answers = vault.ask(sources.iter().map(|text| references::parse(text).unwrap().source)).await;
+    let answers = vault
+        .ask(sources.iter().map(|text| references::parse(text).unwrap().source).collect(), Scope::KvAndStaticRoles)
+        .await;
     let mut seen = seen.lock().unwrap().clone();
     seen.sort();
-    (answers.by_source.into_values().map(|answer| answer.content).collect(), seen)
+    (answers, seen)
 }
 
 #[tokio::test]
-async fn each_mount_and_path_costs_one_request() {
-    let sources = ["kv/a", "kv/data/a", "kv/a?version=2", "kv/b%3Fc%23%252e", "old/a", "old/b", "db/creds/a"];
+async fn only_a_pin_costs_a_second_request() {
+    let sources = [
+        "kv/a",
+        "kv/data/a",
+        "kv/c?version=2",
+        "kv/b%3Fc%23%252e",
+        "old/a",
+        "old/b",
+        "db/creds/a",
+        "db/static-creds/a",
+        "old/static-creds/a",
+    ];
     let (_, seen) = ask(&sources, |path| match path.split('/').nth(6) {
         Some("kv") => ("200 OK", r#"{"data": {"path": "kv/", "type": "kv", "options": {"version": "2"}}}"#),
         Some("old") => ("200 OK", r#"{"data": {"path": "old/", "type": "kv"}}"#),
@@ -43,20 +55,63 @@ async fn each_mount_and_path_costs_one_request() {
         _ => ("404 Not Found", r#"{"errors": []}"#),
     })
     .await;
-    let subkeys = ["kv/subkeys/a?depth=16", "kv/subkeys/a?depth=16&version=2", "kv/subkeys/b%3Fc%23%252e?depth=16"];
-    assert_eq!(seen, [subkeys, ["mounts/db/creds/a", "mounts/kv/a", "mounts/old/a"]].concat());
+
+    let expected = [
+        "db/static-roles/a",
+        "kv/subkeys/a?depth=16",
+        "kv/subkeys/b%3Fc%23%252e?depth=16",
+        "kv/subkeys/c?depth=16",
+        "kv/subkeys/c?depth=16&version=2",
+        "mounts/db/creds/a",
+        "mounts/kv/a",
+        "mounts/old/a",
+    ];
+    assert_eq!(seen, expected);
 }
 
 #[tokio::test]
 async fn redirect_gets_no_token_and_ends_the_round() {
-    let (contents, seen) = ask(&["kv/a", "kv/b"], |_| ("307 Temporary Redirect\r\nlocation: /elsewhere", "")).await;
-    assert!(seen.len() == 1 && contents.iter().all(|content| matches!(content, Content::Unavailable(_))), "{seen:?}");
+    let (answers, seen) = ask(&["kv/a", "kv/b"], |_| ("307 Temporary Redirect\r\nlocation: /elsewhere", "")).await;
+    assert!(
+        seen.len() == 1 && answers.by_source.values().all(|one| matches!(one.content, Content::Unavailable(_))),
+        "{seen:?}"
+    );
 }
 
 #[test]
 fn only_vaults_own_404_means_missing() {
-    assert!(matches!(content(&serde_json::json!({"errors": []})), Content::Gone(_)));
+    assert!(matches!(responses::of_subkeys(&serde_json::json!({"errors": []})), Content::Gone(_)));
     for body in [Value::Null, serde_json::json!({"errors": ["no handler for route"]})] {
-        assert!(matches!(content(&body), Content::Unavailable(_)));
+        assert!(matches!(responses::of_subkeys(&body), Content::Unavailable(_)));
     }
+}
+
+#[tokio::test]
+async fn metadata_gives_the_versions_without_subkeys() {
+    const METADATA: &str = r#"{"data": {"current_version": 4, "versions": {
+        "2": {"created_time": "2020-01-01T00:00:00Z", "deletion_time": "", "destroyed": true},
+        "3": {"created_time": "2020-01-01T00:00:00Z", "deletion_time": "2020-01-02T00:00:00Z"},
+        "4": {"created_time": "2020-01-01T00:00:00Z", "deletion_time": "2999-01-01T00:00:00Z"}}}}"#;
+
+    let sources = ["kv/a", "kv/a?version=1", "kv/a?version=2", "kv/a?version=3"];
+    let (answers, seen) = ask(&sources, |path| match path.split('/').nth(3) {
+        Some("internal") => ("200 OK", r#"{"data": {"path": "kv/", "type": "kv", "options": {"version": "2"}}}"#),
+        Some("metadata") => ("200 OK", METADATA),
+        _ => ("403 Forbidden", ""),
+    })
+    .await;
+
+    assert_eq!(seen.len(), 2 * sources.len() + 1);
+    for (source, words) in sources.into_iter().zip(["number: 4", "no such", "2 is destroyed", "3 is deleted"]) {
+        let answer = &answers.by_source[source];
+        assert!(format!("{:?}", answer.content).contains(words) && answer.newest_version == Some(4), "{answer:?}");
+    }
+}
+
+#[tokio::test]
+async fn refusal_shows_vaults_clock() {
+    let (answers, _) = ask(&["db/creds/a"], |_| ("403 Forbidden\r\ndate: Fri, 01 Jan 2100 00:00:00 GMT", "")).await;
+
+    let in_vault = now_millis() / 1_000 + answers.clock_lead_seconds.unwrap();
+    assert!((0..60).contains(&(in_vault - 4_102_444_800)), "{in_vault}");
 }

@@ -1,10 +1,13 @@
 //! The init container finishes at second 100, and the clock shows 10,000. The summaries are JSON, which fixes their format.
 
+mod proof;
+mod selection;
+
 use references::summary::Version;
 use serde_json::{Value, json};
 
 use crate::State::{Current, Expired, Failing, Missing, Outdated, Unknown, Unresolved};
-use crate::{Answer, Answers, Content, Pod, State, Verdict};
+use crate::{Answer, Answers, Content, Pod, Selection, State, Times, Verdict};
 
 const NOW: i64 = 10_000;
 
@@ -26,7 +29,7 @@ fn line(secret: &Value) -> String {
 }
 
 fn present(number: i64, created_micros: i64, key: &str) -> Content {
-    Content::Present { version: Version { number, created_micros }, keys: json!({key: null}) }
+    Content::Present { version: Version { number, created_micros }, keys: Some(json!({key: null})) }
 }
 
 fn pod(message: &str) -> Value {
@@ -34,11 +37,12 @@ fn pod(message: &str) -> Value {
     json!({
         "metadata": {"name": "web", "annotations": {"pod.boostport.com/vault-init-container": "vault-init"}},
         "spec": {
+            "nodeName": "node",
             "initContainers": [{"name": "vault-init", "env": [{"name": "SECRET_ENV", "value": "app/PASSWORD=secret/db#k"}]}],
             "containers": [{"name": "app", "env": [variable]}],
         },
         "status": {
-            "initContainerStatuses": [{"name": "vault-init", "state": {"terminated": {"message": message, "finishedAt": time(100)}}}],
+            "initContainerStatuses": [{"name": "vault-init", "state": {"terminated": {"message": message, "startedAt": time(99), "finishedAt": time(100)}}}],
             "containerStatuses": [{"name": "app", "state": {"running": {"startedAt": time(101)}}}],
         },
     })
@@ -75,13 +79,29 @@ fn parse(object: &Value) -> Option<Pod> {
     Pod::of(&serde_json::from_value(object.clone()).unwrap())
 }
 
-fn verdict(object: &Value, log: &str, content: Content) -> Verdict {
+fn answers(source: &str, content: Content) -> Answers {
+    let answer = Answer { mount: Some("kv_1".to_owned()), content, newest_version: Some(2) };
+
+    Answers { by_source: [(source.to_owned(), answer)].into(), clock_lead_seconds: Some(0), ..Answers::default() }
+}
+
+fn verdicts(
+    object: &Value,
+    log: &str,
+    selection: &Selection,
+    answers: &Answers,
+    changed_seconds: Option<i64>,
+) -> Vec<Verdict> {
     let mut pod = parse(object).unwrap();
-    if pod.log_to_read(None).is_some() {
+    if pod.log_to_read(selection).is_some() {
         pod.set_log(Ok(log));
     }
-    let by_source = [("secret/db".to_owned(), Answer { mount: Some("kv_1".to_owned()), content })].into();
-    pod.verdicts(None, &Answers { by_source, ..Answers::default() }, NOW).into_iter().max().unwrap()
+
+    pod.verdicts(selection, answers, Times { now_seconds: NOW, changed_seconds })
+}
+
+fn verdict(object: &Value, log: &str, content: Content) -> Verdict {
+    verdicts(object, log, &Selection::default(), &answers("secret/db", content), None).into_iter().max().unwrap()
 }
 
 fn state(object: &Value, log: &str) -> State {
@@ -232,20 +252,9 @@ fn unlabelled_pod_with_a_reference_is_unresolved() {
 }
 
 #[test]
-fn path_matches_with_and_without_data() {
-    for (wanted, expected) in
-        [("kv/a/db", true), ("kv/data/a/db", true), ("kv/a/", true), ("kv/a", false), ("kv/a/d", false)]
-    {
-        for own in ["kv/a/db", "kv/data/a/db?version=1"] {
-            assert_eq!(crate::is_at(&references::parse(own).unwrap().source, wanted), expected, "{own} {wanted}");
-        }
-    }
-}
-
-#[test]
 fn nested_key_is_found_as_the_pod_finds_it() {
     let keys = json!({"db": {"password": null, "ca.crt": null}, "a.b": null});
-    let content = Content::Present { version: Version { number: 1, created_micros: 1 }, keys };
+    let content = Content::Present { version: Version { number: 1, created_micros: 1 }, keys: Some(keys) };
     for (key, exists) in [("db.password", true), ("db.ca.crt", true), ("a.b", true), ("db.user", false), ("a", false)] {
         assert_eq!(content.version_with([key].into_iter()).is_ok(), exists, "{key}");
     }

@@ -1,40 +1,58 @@
 //! The verdicts for one pod. Each check may object to a secret, and the worst objection counts.
 
+mod unversioned;
+
 use references::Source;
 use references::line::{Line, Target};
 use references::summary::{Change, Kind, Place, Secret, Version};
 
 use crate::containers::Holding;
 use crate::pod::{Evidence, Pod, is_same};
-use crate::vault::{Answer, Answers, is_path_at};
+use crate::selection::Selection;
+use crate::times::Times;
+use crate::vault::{Answer, Answers};
 use crate::verdict::{Advice, State, Verdict};
 
 impl Pod {
-    /// With `path`, only the verdicts that may concern that secret remain.
-    pub fn verdicts(&self, path: Option<&str>, answers: &Answers, now_seconds: i64) -> Vec<Verdict> {
+    /// Returns the verdicts that may concern a selected secret.
+    pub fn verdicts(&self, selection: &Selection, answers: &Answers, times: Times) -> Vec<Verdict> {
+        let namespace = self.shown_vault_namespace();
         let mut verdicts = self.unresolved.clone();
-        for (source, secret) in self.sources() {
-            let case = Case { pod: self, source: &source, answers, now_seconds };
-            let verdict = match (&self.evidence, secret) {
-                (Evidence::AtStart | Evidence::OfSidecar(_), Some(secret)) => case.with_evidence(secret),
+        verdicts.retain(|verdict| verdict.path.as_ref().is_none_or(|path| selection.includes_path(path, namespace)));
+
+        for (source, secret) in self.sources(selection) {
+            let answer = answers.about(&selection.for_user(&source, namespace));
+            let case = Case { pod: self, source: &source, answer, answers, times };
+
+            let mut verdict = match secret {
+                Some(secret) if self.has_summary() => case.with_evidence(secret),
                 _ => case.without_evidence(secret),
             };
+            if !case.is_other_vault(secret) {
+                verdict.vault_version = answer.newest_version;
+            }
             verdicts.push(verdict.about(&source));
         }
-        let has_summary = matches!(self.evidence, Evidence::AtStart | Evidence::OfSidecar(_));
-        if self.declared.is_incomplete() && !has_summary && self.at_start.sources.is_empty() {
+
+        if self.declared.is_incomplete() && !self.has_summary() && self.at_start.sources.is_empty() {
             verdicts.push(self.lack_of_evidence());
         }
-        if let Evidence::OlderRelease { expires_seconds, .. } = self.evidence {
-            verdicts.extend(expired(expires_seconds, now_seconds, Advice::Restart));
+        if self.summary().sources.iter().any(|secret| references::parse(&secret.source).is_err()) {
+            verdicts.push(Verdict::new(State::Unknown, "a reference has an unknown form", Advice::NewerRelease));
         }
-        verdicts.retain(|verdict| verdict.path.as_ref().zip(path).is_none_or(|(own, wanted)| is_path_at(own, wanted)));
+        if let Evidence::OlderRelease { expires_seconds } = self.evidence {
+            verdicts.extend(expired(expires_seconds, times.now_seconds, Advice::Restart));
+        }
+
         verdicts
     }
 
     fn lack_of_evidence(&self) -> Verdict {
         match &self.evidence {
             Evidence::Lacking(verdict) => verdict.clone(),
+            Evidence::NoNode => {
+                Verdict { detail: "the pod has no node, so it holds nothing".to_owned(), ..Verdict::PROVEN }
+            }
             _ => Verdict::new(State::Unknown, "the pod publishes no versions", Advice::OlderRelease),
         }
     }
@@ -44,8 +62,9 @@ impl Pod {
 struct Case<'a> {
     pod: &'a Pod,
     source: &'a Source,
+    answer: &'a Answer,
     answers: &'a Answers,
-    now_seconds: i64,
+    times: Times,
 }
 
 impl Case<'_> {
@@ -53,29 +72,40 @@ impl Case<'_> {
         let in_vault = self.in_vault(Some(secret));
         let of_kind = self.by_kind(secret, &in_vault);
         if of_kind.state != State::Missing && self.is_gone(secret) {
-            return Verdict { detail: "only a finished init container has used it".to_owned(), ..Verdict::CURRENT };
+            return Verdict { detail: "only a finished init container has used it".to_owned(), ..Verdict::PROVEN };
         }
+
         let latest = in_vault.ok().or(secret.origin.version);
         let renewal = if self.pod.sidecar.is_some() { Advice::SidecarLog } else { Advice::Restart };
+
         let mut all = Vec::new();
-        all.extend(
-            secret
-                .is_held_back
-                .then(|| Verdict::new(State::Outdated, "new values wait for the restart", Advice::AwaitReaction)),
-        );
+        if secret.is_held_back {
+            all.push(Verdict::new(State::Outdated, "new values wait for the restart", Advice::AwaitReaction));
+        }
         all.push(of_kind);
         all.extend(secret.failure.as_ref().map(|why| Verdict::new(State::Failing, why, Advice::SidecarLog)));
+        for verdict in &mut all {
+            verdict.version = secret.origin.version.map(|version| version.number);
+            verdict.expires_seconds = secret.expires_seconds;
+        }
+
         all.extend(secret.changes.iter().filter_map(|change| self.by_containers(secret, change, latest)));
-        all.extend(expired(secret.expires_seconds, self.now_seconds, renewal));
-        // Of two with the same state, the later one says more.
+        all.extend(expired(secret.expires_seconds, self.times.now_seconds, renewal));
+
+        // Of two with the same state, the later one says more. Only the first can be proven, so a doubt wins.
         all.into_iter().max_by_key(|verdict| verdict.state).expect("each kind has a verdict")
     }
 
     fn without_evidence(&self, at_start: Option<&Secret>) -> Verdict {
         match (self.in_vault(at_start), &self.pod.evidence) {
             (Err(verdict), _) if verdict.state == State::Missing => verdict,
-            (Ok(version), Evidence::OlderRelease { finished_millis: Some(finished), .. })
-                if version.created_micros / 1_000_000 > finished / 1_000 =>
+            // The pod would get that version once it has a node.
+            (_, Evidence::NoNode) if self.source.version().is_some() => self.answer.by_pin(self.source),
+            (Ok(version), Evidence::OlderRelease { .. })
+                if self
+                    .pod
+                    .init_finished_millis
+                    .is_some_and(|finished| version.created_micros / 1_000_000 > finished / 1_000) =>
             {
                 Verdict::new(
                     State::Outdated,
@@ -97,23 +127,20 @@ impl Case<'_> {
             Target::Variable { container, name } => self.pod.containers.is_variable_gone(container, name),
             _ => false,
         };
-        secret.keys.is_empty() && self.lines().next().is_some() && self.lines().all(is_gone)
+
+        let shows_all_uses = secret.keys.is_empty() && !self.pod.declared.has_hidden_lines;
+        shows_all_uses && self.lines().next().is_some() && self.lines().all(is_gone)
     }
 
     fn in_vault(&self, secret: Option<&Secret>) -> Result<Version, Verdict> {
-        let Answer { mount, content } = self.answers.about(self.source);
         let in_objects = secret.into_iter().flat_map(|secret| &secret.keys).map(String::as_str);
-        let found = content.version_with(self.lines().flat_map(Line::needed_keys).chain(in_objects));
+        let found = self.answer.content.version_with(self.lines().flat_map(Line::needed_keys).chain(in_objects));
         let origin = secret.map(|secret| &secret.origin);
         // No two Vaults write the same secret in the same microsecond.
         let has_same_version =
             found.as_ref().is_ok_and(|version| origin.is_some_and(|own| own.version == Some(*version)));
-        let is_other_vault = match (origin.and_then(|own| own.mount.as_ref()), mount) {
-            (Some(own), Some(asked)) => own != asked,
-            (None, Some(_)) => self.names_other_vault(),
-            (_, None) => false,
-        };
-        if is_other_vault && !has_same_version {
+
+        if self.is_other_vault(secret) && !has_same_version {
             return Err(Verdict::new(
                 State::Unknown,
                 "the pod uses another Vault, Vault namespace or mount",
@@ -121,6 +148,14 @@ impl Case<'_> {
             ));
         }
         found
+    }
+
+    fn is_other_vault(&self, secret: Option<&Secret>) -> bool {
+        match (secret.and_then(|secret| secret.origin.mount.as_ref()), &self.answer.mount) {
+            (Some(own), Some(asked)) => own != asked,
+            (None, Some(_)) => self.names_other_vault(),
+            (_, None) => false,
+        }
     }
 
     fn names_other_vault(&self) -> bool {
@@ -133,45 +168,43 @@ impl Case<'_> {
 
     /// Judges the values in the pod's volumes.
     fn by_kind(&self, secret: &Secret, in_vault: &Result<Version, Verdict>) -> Verdict {
-        let unknown = |detail, advice| Verdict::new(State::Unknown, detail, advice);
-        let has_sidecar = self.pod.sidecar.is_some();
-        let awaits_check = self.pod.refresh.is_some() && self.pod.refresh != self.pod.summary().refresh;
         match (secret.origin.kind, secret.origin.version) {
             (Kind::Versioned, Some(own)) => self.by_version(secret, own, in_vault),
             (Kind::Versioned | Kind::Unknown, _) => {
-                unknown("the sidecar does not know the version in its files", Advice::Refresh)
+                Verdict::new(State::Unknown, "the sidecar does not know the version in its files", self.update(secret))
             }
-            (Kind::Unversioned, _) => unknown("the secret has no versions, as in KV version 1", Advice::Unversioned),
-            (Kind::StaticRole, _) => {
-                unknown("a static role has no versions, and may have been rotated", Advice::Unversioned)
-            }
-            (Kind::Lease | Kind::Certificate, _) if has_sidecar && awaits_check => {
-                unknown("the sidecar has not checked for a revocation since vault-refresh", Advice::AwaitCheck)
-            }
-            (Kind::Lease | Kind::Certificate, _) if has_sidecar => {
-                Verdict::new(State::Current, "", Advice::LateRevocation)
-            }
-            (Kind::Lease | Kind::Certificate | Kind::Expiring, _) => {
-                Verdict::new(State::Current, "", Advice::UnseenRevocation)
-            }
+            (Kind::Unversioned, _) => self.of_unversioned(secret),
+            (Kind::StaticRole, _) => self.of_static_role(secret),
+            (Kind::Lease | Kind::Certificate | Kind::Expiring, _) => self.of_credentials(secret),
         }
     }
 
-    fn by_version(&self, secret: &Secret, own: Version, in_vault: &Result<Version, Verdict>) -> Verdict {
-        let name = self.lines().next().map_or("the pod", |line| match &line.target {
+    /// Returns the first variable or file that has the secret.
+    fn name(&self) -> &str {
+        self.lines().next().map_or("the pod", |line| match &line.target {
             Target::Variable { container, name } => self.pod.containers.variable_name(container, name),
             Target::File(name) | Target::Directory(name) | Target::Part { origin: name, .. } => name,
-        });
-        let advice = match &self.pod.sidecar {
+        })
+    }
+
+    /// Returns what brings Vault's latest value to the pod's volumes.
+    fn update(&self, secret: &Secret) -> Advice {
+        match &self.pod.sidecar {
             // The sidecar never reads a pinned version again.
             Some(_) if self.source.version().is_some() => Advice::Restart,
             Some(_) if secret.failure.is_some() => Advice::SidecarLog,
             Some(_) if secret.is_held_back => Advice::AwaitReaction,
             Some(_) => Advice::Refresh,
             None => Advice::Restart,
-        };
+        }
+    }
+
+    fn by_version(&self, secret: &Secret, own: Version, in_vault: &Result<Version, Verdict>) -> Verdict {
+        let name = self.name();
+        let advice = self.update(secret);
+
         match in_vault {
-            Ok(latest) if *latest == own => Verdict::CURRENT,
+            Ok(latest) if *latest == own => self.answer.by_pin(self.source),
             Ok(latest) => Verdict::new(State::Outdated, has_older(name, Some(own.number), Some(*latest)), advice),
             Err(verdict) if verdict.state == State::Missing => verdict.clone(),
             Err(verdict) => Verdict {
@@ -190,12 +223,22 @@ impl Case<'_> {
         };
         let awaits_reaction = pod.summary().awaits_reaction;
         let advice = if awaits_reaction { Advice::AwaitReaction } else { Advice::Restart };
-        let unread = || format!("{name} is new, and the application may not have read it");
-        Some(match pod.containers.holding(change) {
+        let unread = format!("{name} is new, and the application may not have read it");
+
+        let verdict = match pod.containers.holding(change, awaits_reaction) {
             Holding::Latest => return None,
-            Holding::MaybeUnread if awaits_reaction => Verdict::new(State::Outdated, unread(), advice),
-            Holding::MaybeUnread if pod.has_reaction => return None,
-            Holding::MaybeUnread => Verdict::new(State::Current, unread(), Advice::MaybeUnread),
+            Holding::MaybeUnread if awaits_reaction => Verdict::new(State::Outdated, unread, advice),
+            Holding::MaybeUnread if pod.containers.has_reload => Verdict::doubt(
+                format!("{name} is new, and the reload may not reach each container"),
+                Advice::MaybeNotReloaded,
+            ),
+            Holding::MaybeUnread => Verdict::doubt(unread, Advice::MaybeUnread),
+            Holding::LatestByAccessTime => {
+                Verdict::doubt(format!("only a file's access time shows that {name} is new"), Advice::UncertainStart)
+            }
+            Holding::NotRunning => {
+                Verdict::doubt(format!("{name} has changed, and its container is not running"), Advice::UncertainStart)
+            }
             Holding::MaybePassedOn => {
                 Verdict::new(State::Unknown, format!("an init container may have passed an old {name} on"), advice)
             }
@@ -204,9 +247,17 @@ impl Case<'_> {
                 format!("{name} has changed, perhaps after its container has started"),
                 advice,
             ),
-            Holding::Older(version) => expired(secret.replaced_expires_seconds, self.now_seconds, advice)
-                .unwrap_or_else(|| Verdict::new(State::Outdated, has_older(name, version, latest), advice)),
-        })
+            Holding::Older(version) => {
+                let expires_seconds = secret.replaced_expires_seconds;
+                let outdated = Verdict::new(State::Outdated, has_older(name, version, latest), advice);
+                let verdict = expired(expires_seconds, self.times.now_seconds, advice).unwrap_or(outdated);
+
+                return Some(Verdict { version, expires_seconds, ..verdict });
+            }
+        };
+
+        let version = secret.origin.version.filter(|_| verdict.state == State::Current).map(|version| version.number);
+        Some(Verdict { version, expires_seconds: secret.expires_seconds, ..verdict })
     }
 }
 
@@ -228,5 +279,5 @@ fn expired(expires_seconds: Option<i64>, now_seconds: i64, advice: Advice) -> Op
         seconds @ 7_200..172_800 => format!("{} hours ago", seconds / 3_600),
         seconds => format!("{} days ago", seconds / 86_400),
     };
-    Some(Verdict::new(State::Expired, detail, advice))
+    Some(Verdict { expires_seconds, ..Verdict::new(State::Expired, detail, advice) })
 }

@@ -1,0 +1,96 @@
+//! A pod that a path leaves out would pass each proof.
+
+use super::*;
+use crate::SecretPath;
+
+fn wanted(namespace: &str, path: &str) -> Option<SecretPath> {
+    Some(SecretPath { namespace: namespace.to_owned(), path: path.to_owned() })
+}
+
+fn source(text: &str) -> references::Source {
+    references::parse(text).unwrap().source
+}
+
+#[test]
+fn path_matches_with_and_without_data() {
+    for (path, expected) in
+        [("kv/a/db", true), ("kv/data/a/db", true), ("kv/a/", true), ("kv/a", false), ("kv/a/d", false)]
+    {
+        for own in ["kv/a/db", "kv/data/a/db?version=1"] {
+            assert_eq!(
+                Selection::new(wanted("", path), "", false).includes(&source(own), ""),
+                expected,
+                "{own} {path}"
+            );
+        }
+    }
+}
+
+#[test]
+fn path_matches_from_another_vault_namespace() {
+    for (of_user, of_path, of_pod, reference, expected) in [
+        ("shop", "", "", "kv/db?namespace=shop", true),
+        ("shop/", "", "", "shop/kv/db", true),
+        ("company/shop", "", "", "kv/db?namespace=shop", true),
+        ("company/shop", "", "other", "kv/db?namespace=shop", false),
+        ("shop", "", "", "kv/db?namespace=blog", false),
+        ("", "shop/", "shop", "kv/db", true),
+        ("", "shop/", "", "kv/db", true),
+        ("", "shop/", "blog", "kv/db", false),
+        ("", "", "", "kv/db?namespace=shop", false),
+    ] {
+        let selection = Selection::new(wanted(of_path, "kv/db"), of_user, true);
+        assert_eq!(
+            selection.includes(&source(reference), of_pod),
+            expected,
+            "{of_user} {of_path} {of_pod} {reference}"
+        );
+    }
+}
+
+#[test]
+fn pod_of_the_parent_namespace_is_outdated() {
+    let pod = pod(&line(&with(kv(1), "source", json!("secret/db?namespace=shop"))));
+    let selection = Selection::new(wanted("", "secret/db"), "shop", false);
+
+    assert_eq!(parse(&pod).unwrap().questions(&selection, Times::default()), [source("secret/db")]);
+    assert_eq!(verdicts(&pod, "", &selection, &answers("secret/db", present(2, 2, "k")), None)[0].state, Outdated);
+}
+
+#[test]
+fn summary_decides_for_a_hand_written_pod() {
+    let selection = Selection::new(wanted("", "secret/"), "", false);
+    let answers = answers("secret/db", present(2, 2, "k"));
+
+    for env in [
+        json!([{"name": "SECRET_ENV", "value": "app/PASSWORD=secret/$(STAGE)#k"}]),
+        json!([{"name": "SECRET_ENV", "value": "app/PASSWORD=secret/db#$(KEY)"}]),
+        json!([{"name": "SECRET_ENV", "value": "$(LINES)"}]),
+        json!([{"name": "SECRET_ENV", "valueFrom": {"configMapKeyRef": {}}}]),
+        json!([]),
+    ] {
+        let mut pod = with_sidecar(0, 101);
+        pod["metadata"]["annotations"] = json!({});
+        for container in pod["spec"]["initContainers"].as_array_mut().unwrap() {
+            container["env"] = env.clone();
+            container["envFrom"] = json!([{}]);
+        }
+
+        let verdicts = verdicts(&pod, &line(&kv(2)), &selection, &answers, None);
+        assert!(verdicts.len() == 1 && verdicts[0].is_proven(), "{env}: {verdicts:?}");
+    }
+}
+
+#[test]
+fn empty_list_of_files_names_no_secret() {
+    for (variable, message) in [
+        (json!({"value": "\n# none\n"}), ""),
+        (json!({"valueFrom": {"fieldRef": {"fieldPath": "metadata.annotations['absent']"}}}), ""),
+        (json!({"valueFrom": {"configMapKeyRef": {}}}), r#"secrets={"sources":[]}"#),
+    ] {
+        let mut pod = pod(message);
+        pod["spec"]["initContainers"][0]["env"] = json!([with(variable, "name", json!("SECRET_FILES"))]);
+
+        assert_eq!(verdicts(&pod, "", &Selection::default(), &Answers::default(), None), []);
+    }
+}
