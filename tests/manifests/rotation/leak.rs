@@ -5,56 +5,85 @@ use serde_json::{Value, json};
 use support::postgres::Postgres;
 use testbed::{Testbed, poll_until};
 
-use super::{NAMESPACE, SECRET, apply, template, with_installation};
+use super::containers::add_static_role;
+use super::{NAMESPACE, SECRET, apply, template, with_installation, workload};
 use crate::helpers::LIMIT;
-use crate::helpers::pages::{RECOVERY, replaced, steps};
+use crate::helpers::pages::{RECOVERY, replaced, steps, wait_until_shown};
+use crate::helpers::shell::Shell;
 
-const LOGINS: [&str; 2] = ["approle", "role"];
-const SCRIPT: &str = "trap exit TERM; cd /vault/secrets; while sleep 0.5; do echo $(cat password) $(cat user); done";
+/// The application reads its files once.
+const SCRIPT: &str = "trap exit TERM; cd /vault/secrets; echo `cat password` `cat user` `cat fixed`; sleep 3600 & wait";
 pub(super) const ALLOW_DATABASE: &str =
     "vault write auth/kubernetes-vault-jwt/role/applications role_type=jwt token_policies=rotation.default";
 
 pub(super) async fn recipe(bed: &Testbed) -> Result<()> {
     let postgres = Postgres::start().await?;
     postgres.mount(bed.vault()?, "database", 3_600, 36_000).await?;
-    let result = with_installation(bed, async |shell| {
-        shell.one(&format!("{ALLOW_DATABASE} && vault kv patch {SECRET} password=leaked")).await?;
-        apply(bed, &LOGINS.map(pod)).await?;
-        wait_for_files(bed, &postgres, "leaked").await?;
-        let leaked_users = postgres.users().await?;
 
-        let in_namespace = |marker| replaced(steps(RECOVERY, marker)?, "-n shop", &format!("-n {NAMESPACE}"));
+    let result = with_installation(bed, async |shell| {
+        add_static_role(shell, &postgres).await?;
+        shell.one(&format!("vault kv patch {SECRET} password=leaked")).await?;
+        apply(bed, &deployments()).await?;
+        shell.one(&format!("kubectl -n {NAMESPACE} rollout status deployment")).await?;
+        check_applications(shell, &postgres, "leaked").await?;
+
         let commands = replaced(in_namespace("leak")?, "secret/shop/web", SECRET)?;
+        let commands = replaced(commands, "role/reports", "role/fixed")?;
         shell.all(&replaced(commands, "creds/orders", "creds/app")?).await?;
+
+        let proof =
+            format!("kubectl vault-secrets -n {NAMESPACE} {SECRET} --prove | sed 's|{SECRET}|secret/shop/web|'");
+        wait_until_shown(shell, &proof, "docs/find-old-secrets.md", "unproven").await?;
+
+        shell.all(&in_namespace("leak-restart")?).await?;
         shell.all(&in_namespace("leak-check")?).await?;
-        let users = postgres.users().await?;
-        ensure!(users.len() == LOGINS.len() && users.iter().all(|user| !leaked_users.contains(user)), "{users:?}");
-        let logs = shell.one(&format!("kubectl -n {NAMESPACE} logs -l app=web -c vault-keep --prefix")).await?;
-        ensure!(logs.matches(&format!("Updated the files of {SECRET} to version ")).count() == LOGINS.len(), "{logs}");
-        wait_for_files(bed, &postgres, "not-leaked").await
+        check_applications(shell, &postgres, "not-leaked").await
     });
     result.await.and(bed.vault()?.delete("sys/mounts/database").await)
 }
 
-fn pod(login: &str) -> Value {
-    let mut pod = template("web", login, &["sh", "-c", SCRIPT]);
-    pod["apiVersion"] = json!("v1");
-    pod["kind"] = json!("Pod");
-    pod["metadata"]["name"] = json!(login);
-    pod["metadata"]["annotations"] = json!({
-        "pod.boostport.com/vault-keep": "true",
-        "pod.boostport.com/vault-secret-files": format!("password={SECRET}#password\nuser=database/creds/app#username"),
-    });
-    pod
+fn in_namespace(marker: &str) -> Result<Vec<String>> {
+    replaced(steps(RECOVERY, marker)?, "-n shop", &format!("-n {NAMESPACE}"))
 }
 
-/// Waits until each pod has this password, and a user that exists.
-async fn wait_for_files(bed: &Testbed, postgres: &Postgres, password: &str) -> Result<()> {
-    poll_until(&format!("the password {password}"), LIMIT, || async {
-        let users = postgres.users().await?;
-        let is_current = |log: String| users.iter().any(|user| log.ends_with(&format!("\n{password} {user}\n")));
-        let has_files = |pod| bed.nodes().iter().any(|node| node.logs(NAMESPACE, pod, "app").is_ok_and(is_current));
-        Ok(LOGINS.into_iter().all(has_files).then_some(()))
+/// Only `worker` restarts by itself.
+fn deployments() -> [Value; 2] {
+    let files = format!(
+        "password={SECRET}#password\nuser=database/creds/app#username\nfixed=database/static-creds/fixed#password"
+    );
+
+    [("web", "role", "keep", "true"), ("worker", "approle", "on-change", "restart")].map(|(name, login, option, value)| {
+        let mut template = template("web", login, &["sh", "-c", SCRIPT]);
+        template["spec"]["containers"][0]["env"] = json!([]);
+        template["metadata"]["annotations"] =
+            json!({format!("pod.boostport.com/vault-{option}"): value, "pod.boostport.com/vault-secret-files": files});
+
+        let mut deployment = workload("Deployment", &template, json!({}));
+        deployment["metadata"]["name"] = json!(name);
+        deployment["spec"]["selector"]["matchLabels"] = template["metadata"]["labels"].clone();
+        deployment
     })
-    .await
+}
+
+/// Each application must have read this password, and credentials that the database accepts.
+async fn check_applications(shell: &Shell, postgres: &Postgres, password: &str) -> Result<()> {
+    let pods = format!(
+        "kubectl -n {NAMESPACE} get pods --field-selector=status.phase!=Succeeded,status.phase!=Failed -o name"
+    );
+    let pods = shell.one(&pods).await?;
+    ensure!(pods.lines().count() >= 2, "{pods}");
+
+    for pod in pods.lines() {
+        // A proven pod may not have started its application yet.
+        let line = poll_until(&format!("the log of {pod}"), LIMIT, async || {
+            let log = shell.one(&format!("kubectl -n {NAMESPACE} logs {pod} -c app 2>/dev/null || true")).await?;
+            Ok(Some(log).filter(|log| !log.trim().is_empty()))
+        })
+        .await?;
+
+        let values: Vec<&str> = line.split_whitespace().collect();
+        ensure!(values[0] == password && postgres.users().await?.iter().any(|user| user == values[1]), "{pod}: {line}");
+        postgres.log_in("fixed", values[2]).await?;
+    }
+    Ok(())
 }
