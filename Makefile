@@ -203,6 +203,10 @@ nix: ## without internet: builds the images twice with Nix, and compares them (A
 release: ## images, SBOM, manifests and checksums into dist/, from a clean tree
 	@release/build dist
 
+.PHONY: plugin
+plugin: ## only the archive with the kubectl plugin and `lint`, in target/plugin
+	@release/plugin "$(TARGET)/plugin"
+
 .PHONY: set-version
 set-version: ## sets the product's version in all files: VERSION=1.2.3
 	@scripts/set-version $(or $(VERSION),$(error name the version: make set-version VERSION=1.2.3))

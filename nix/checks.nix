@@ -1,4 +1,4 @@
-# Checks of the images and the shell, each as a derivation, so that Nix only repeats them after a change.
+# Checks of the images, the plugin and the shell, each as a derivation, so that Nix only repeats them after a change.
 { pkgs, packages }:
 let
   images = [
@@ -70,6 +70,11 @@ in
       inherit name;
       archive = packages."image-${name}";
     }) images;
+  };
+
+  plugin = import ./plugin-check.nix {
+    inherit pkgs;
+    archive = packages.plugin-archive;
   };
 
   # deploy/ matches the command's output.

@@ -39,6 +39,10 @@ let
       inherit pkgs;
       image = images.init;
     };
+    plugin-archive = import ./plugin-archive.nix {
+      inherit pkgs;
+      inherit (programs) plugin;
+    };
     sbom = import ./sbom.nix { inherit pkgs; };
   }
   // programs

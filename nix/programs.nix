@@ -1,4 +1,4 @@
-# The programs of the images, linked statically with glibc. It resolves names through /etc/hosts and DNS without loading
+# The programs of a release, linked statically with glibc. It resolves names through /etc/hosts and DNS without loading
 # a library: image-test/ checks that. The Dockerfile has the same profiles and flags.
 {
   pkgs,
@@ -50,6 +50,19 @@ in
     paths = [
       "crates/references"
       "init"
+    ];
+  };
+  plugin = static {
+    package = "kubernetes-vault-secrets";
+    otherPackages = [ "kubernetes-vault-lint" ];
+    mainProgram = "kubectl-vault_secrets";
+    # The profile `init` aborts at a panic, but `lint` must survive one in its CEL evaluator.
+    profile = "image";
+    paths = [
+      "crates"
+      "init/build.rs"
+      "init/wire"
+      "charts/kubernetes-vault/policies"
     ];
   };
   sample-app = static {

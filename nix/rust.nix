@@ -4,8 +4,11 @@
   rustPlatform,
   cargoDeps,
   package,
+  # Their programs are built too, with the same dependencies.
+  otherPackages ? [ ],
   # Builds this test of the package, instead of its programs.
   test ? null,
+  mainProgram ? if test == null then package else test,
   profile,
   # The crates and other files that the program is made of.
   paths,
@@ -30,6 +33,7 @@ let
       "--locked"
       "--package=${package}"
     ]
+    ++ map (name: "--package=${name}") otherPackages
     ++ ifTest [ "--test=${test}" ] [ ];
     postPatch = workspace.standIns;
     # The flag of .cargo/config.toml, so that the images match the tested programs. The build directory, which depends on
@@ -76,7 +80,7 @@ rustPlatform.buildRustPackage (
     # Each node pulls this binary, so it is stripped.
     stripAllList = [ "bin" ];
     passthru = { inherit dependencies; };
-    meta.mainProgram = ifTest test package;
+    meta = { inherit mainProgram; };
   }
   // ifTest {
     # cargo adds a hash to the name of a test. The older file is the stand-in's.
