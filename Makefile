@@ -144,7 +144,7 @@ test-arm64: ## the arm64 init container, in an emulator
 test-images: ## builds the images, and tests their init container
 test-nix: ## the flake's checks, and a second build with the same digests
 test-registry: ## pushes the images and the chart to a registry, and signs them
-test-release: ## a release has the same images
+test-release: ## a release has the same images, and its plugin starts
 test-apps: ## `nix run .#demo`, and `nix run .#e2e` with the cases of `make kind-smoke`
 REST := demo old-servers old-label updates seeds seeded-bugs install certificates arm64 images nix registry release apps
 .PHONY: $(REST:%=test-%)
@@ -200,7 +200,7 @@ nix: ## without internet: builds the images twice with Nix, and compares them (A
 ##@ Releases
 
 .PHONY: release
-release: ## images, SBOM, manifests and checksums into dist/, from a clean tree
+release: ## images, the kubectl plugin, SBOM, manifests and checksums into dist/, from a clean tree
 	@release/build dist
 
 .PHONY: plugin

@@ -134,7 +134,8 @@ jobs:
       - uses: ./.github/actions/nix
       - run: nix build --print-build-logs
       - run: nix flake check --print-build-logs
-      - run: make images KV_IMAGES_WITH=nix
+      - run: make images plugin KV_IMAGES_WITH=nix
+      - run: cp target/plugin/*.tar.gz target/images
       # release.yml takes them from here.
       - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         with:
