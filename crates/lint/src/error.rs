@@ -1,5 +1,7 @@
 //! Why the input cannot be checked. No message contains a value.
 
+use std::time::Duration;
+
 /// Ten times the largest release that we know: kube-prometheus-stack with its CRDs has 5 MiB.
 pub(crate) const INPUT_BYTES_MAX: usize = 64 << 20;
 
@@ -17,6 +19,26 @@ pub(crate) const ROWS_MAX: usize = 100_000;
 
 /// Comparisons of a reference with a bcrypt hash of the usual cost 10, which take 60 ms each.
 pub(crate) const BCRYPT_CHECKS_MAX: u64 = 500;
+
+/// The admission policies take a few milliseconds for each different template. Large charts have about 50.
+pub(crate) const TEMPLATES_MAX: usize = 500;
+
+/// All pods share this time for the admission policies. Only many huge pods need it.
+pub(crate) const TIME_MAX: Duration = Duration::from_secs(60);
+
+/// Why a pod has no verdict of the admission policies.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Failure {
+    Evaluator,
+    TooLarge,
+    OutOfTime,
+}
+
+impl Failure {
+    pub(crate) fn evaluator<E>(_: E) -> Self {
+        Self::Evaluator
+    }
+}
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum InputError {

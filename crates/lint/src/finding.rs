@@ -4,24 +4,12 @@ use std::collections::HashSet;
 
 use serde::Serialize;
 
-use crate::message::Message;
-use crate::object::{Object, ObjectName};
+use crate::message::{Message, Severity};
+use crate::object::{Object, ObjectName, shortened};
 use crate::yaml::Node;
 
 /// Of each severity. More are only counted, so that a small input with aliases cannot fill the memory.
 pub(crate) const LISTED_MAX: usize = 10_000;
-
-/// Of a name or a key in a finding. Kubernetes allows 253.
-const NAME_BYTES_MAX: usize = 500;
-
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Serialize)]
-#[serde(rename_all = "lowercase")]
-pub(crate) enum Severity {
-    Error,
-    Advice,
-    /// It never changes the exit code, so a release that has passed with `--strict` still does.
-    Note,
-}
 
 #[derive(Clone, PartialEq, Eq, Hash, Serialize)]
 #[serde(rename_all = "camelCase")]
@@ -157,8 +145,4 @@ impl Findings {
 /// A name must not forge a line, or control the terminal. YAML also breaks a line at the two separators.
 pub fn printable(text: &str) -> String {
     text.replace(|c: char| c.is_control() || matches!(c, '\u{2028}' | '\u{2029}'), " ")
-}
-
-pub(crate) fn shortened(name: &str) -> String {
-    name[..name.floor_char_boundary(NAME_BYTES_MAX)].to_owned()
 }

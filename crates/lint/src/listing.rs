@@ -5,8 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use references::Source;
 use serde::Serialize;
 
-use crate::finding::shortened;
-use crate::object::{Object, ObjectName};
+use crate::object::{Object, ObjectName, shortened};
 use crate::pod::Pod;
 use crate::table::aligned;
 

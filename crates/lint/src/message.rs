@@ -6,10 +6,10 @@ use std::collections::BTreeSet;
 use std::fmt::Display;
 
 use references::line::REFERENCES_MAX;
+use serde::Serialize;
 
-use crate::finding::{Severity, shortened};
-use crate::object::ObjectName;
-use crate::policy::{Failure, TEMPLATES_MAX, TIME_MAX};
+use crate::error::{Failure, TEMPLATES_MAX, TIME_MAX};
+use crate::object::{ObjectName, shortened};
 
 /// A longer list of names would hide the remedy.
 const NAMES_MAX: usize = 50;
@@ -20,6 +20,15 @@ const USE_LABEL: &str =
     "Remove the pod's own init container of kubernetes-vault and its annotation, and use the label.";
 const OWN_SECRET: &str = "an existing Secret, which you also pass to lint with --existing FILE";
 const REAL_SECRET: &str = "a Secret that Vault Secrets Operator or External Secrets fills";
+
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum Severity {
+    Error,
+    Advice,
+    /// It never changes the exit code, so a release that has passed with `--strict` still does.
+    Note,
+}
 
 #[derive(Clone)]
 pub(crate) struct Message {

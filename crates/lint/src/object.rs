@@ -8,6 +8,9 @@ use crate::yaml::{self, Budget, Document, Input, Node};
 /// Of our labels and annotations.
 pub(crate) const PREFIX: &str = "pod.boostport.com/vault-";
 
+/// Of a name or a key in a finding. Kubernetes allows 253.
+const NAME_BYTES_MAX: usize = 500;
+
 /// The parsed inputs.
 pub(crate) struct Manifests<'a> {
     pub(crate) inputs: &'a [Input],
@@ -149,4 +152,8 @@ pub(crate) fn option<'a>(node: &'a Node, name: &str) -> Option<&'a str> {
 pub(crate) fn our_entry<'a>(node: &'a Node, field: &str, name: &str) -> Option<&'a Node> {
     let entries = node.at(&["metadata", field])?.entries();
     entries.filter(|(key, _)| key.strip_prefix(PREFIX) == Some(name)).last().map(|(_, value)| value)
+}
+
+pub(crate) fn shortened(name: &str) -> String {
+    name[..name.floor_char_boundary(NAME_BYTES_MAX)].to_owned()
 }

@@ -2,11 +2,12 @@
 
 use std::collections::HashMap;
 
+use crate::error::TEMPLATES_MAX;
 use crate::finding::Findings;
 use crate::message;
 use crate::object::Object;
 use crate::pod::Pod;
-use crate::policy::{self, Request, TEMPLATES_MAX, Verdict};
+use crate::policy::{self, Request, Verdict};
 
 pub(super) fn check(objects: &[Object<'_>], pods: &[(&Object<'_>, Pod<'_>)], findings: &mut Findings) {
     if pods.is_empty() {

@@ -20,7 +20,7 @@ use crate::error::{InputError, ROWS_MAX};
 use crate::finding::{Findings, Location};
 use crate::listing::{Listing, Unseen};
 use crate::message::{self, Message};
-use crate::object::Object;
+use crate::object::{Object, shortened};
 use crate::pod::Pod;
 use crate::search::Found;
 use crate::values::{Settings, Values};
@@ -171,7 +171,7 @@ impl<'a> Check<'a> {
 impl MissingObjects {
     fn add(&mut self, name: &str, reader: impl FnOnce() -> Location) {
         self.first_reader.get_or_insert_with(reader);
-        self.names.insert(crate::finding::shortened(name));
+        self.names.insert(shortened(name));
     }
 
     fn report(self, message: fn(&BTreeSet<String>) -> Message, findings: &mut Findings) {

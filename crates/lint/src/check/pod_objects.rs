@@ -11,9 +11,9 @@ use super::KeyVariable;
 use super::keys::{Keys, Read};
 use super::pod_variables::PodCheck;
 use crate::error::InputError;
-use crate::finding::shortened;
 use crate::listing::Unseen;
 use crate::message::{self, Need};
+use crate::object::shortened;
 use crate::pod::{Origin, Projection};
 
 /// The cluster puts these into each namespace.

@@ -10,7 +10,6 @@ mod validation;
 use std::collections::HashMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, LazyLock};
-use std::time::Duration;
 
 use cel::{Context, Deadline, Env, RuntimeOptions};
 use serde_json::{Value as Json, json};
@@ -18,19 +17,14 @@ use serde_json::{Value as Json, json};
 use self::program::{Policy, Spec};
 pub(crate) use self::request::Request;
 pub(crate) use self::validation::unquoted_option;
+use crate::error::{Failure, TIME_MAX};
 use crate::object::PREFIX;
-
-/// The policies take a few milliseconds for each different template. Large charts have about 50.
-pub(crate) const TEMPLATES_MAX: usize = 500;
 
 /// etcd stores no larger object by default.
 const POD_BYTES_MAX: usize = 1_500_000;
 
 /// The API server allows an expression a cost of a million, and an iteration of ours costs about 20.
 const ITERATIONS_MAX: u64 = 50_000;
-
-/// All pods share this time. Only many huge pods need it.
-pub(crate) const TIME_MAX: Duration = Duration::from_secs(60);
 
 /// The parser and the evaluator are recursive. Their depth depends on the policies, and not on a pod's size. A debug
 /// build needs the most.
@@ -68,14 +62,6 @@ pub(crate) enum Verdict {
     Invalid(String),
     /// The pod is admitted only if its service account has `automountServiceAccountToken: false`.
     RefusedWithToken(String),
-}
-
-/// Why a pod has no verdict.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Failure {
-    Evaluator,
-    TooLarge,
-    OutOfTime,
 }
 
 /// The policies for one label.
@@ -170,11 +156,5 @@ impl Policies {
         let mutating = Policy::compile(&env, mutating)?;
         let validating = Policy::compile(&env, &serde_yaml::from_str(VALIDATING).map_err(Failure::evaluator)?)?;
         Ok(Self { env: Arc::new(env), settings, mutating, validating })
-    }
-}
-
-impl Failure {
-    fn evaluator<E>(_: E) -> Self {
-        Self::Evaluator
     }
 }

@@ -7,7 +7,7 @@ use cel::{Context, Env, ExecutionError, Program, Value};
 use serde::Deserialize;
 use serde_json::Value as Json;
 
-use super::Failure;
+use crate::error::Failure;
 
 /// These lists follow the random order of a map. They are sorted, so that each run prints the same message.
 const UNORDERED: [&str; 3] = ["valueErrors", "unknownAnnotations", "misplacedLabels"];

@@ -2,7 +2,8 @@
 
 use serde_json::{Map, Value as Json, json};
 
-use super::{Failure, POD_BYTES_MAX};
+use super::POD_BYTES_MAX;
+use crate::error::Failure;
 use crate::object::Object;
 use crate::pod::{CONTAINER_LISTS, Pod};
 use crate::search::mentions_vault;

@@ -4,8 +4,7 @@ use serde_json::Value as Json;
 
 use super::functions::parse_quantity;
 use super::request::typed;
-use crate::finding::shortened;
-use crate::object::PREFIX;
+use crate::object::{PREFIX, shortened};
 use crate::pod::{CONTAINER_LISTS, Pod};
 use crate::yaml::{Node, Value};
 

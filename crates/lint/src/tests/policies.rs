@@ -1,8 +1,9 @@
 use std::path::Path;
 
 use super::*;
+use crate::error::{TEMPLATES_MAX, TIME_MAX};
 use crate::object::Manifests;
-use crate::policy::{self, Request, TEMPLATES_MAX, TIME_MAX};
+use crate::policy::{self, Request};
 use crate::workload;
 use crate::yaml::Input;
 
