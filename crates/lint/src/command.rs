@@ -153,20 +153,29 @@ pub(crate) fn output(flags: &Flags, namespace: Option<&str>, stdin: Option<impl 
 fn policy_output(flags: &Flags, role: &str, report: &Report, has_failed: bool) -> Output {
     let policy = vault_policy::write(report, role, &flags.mounts, &flags.no_references_in);
     let error = policy.as_ref().err().map(|error| printable(&format!("No policy is printed: {error}.")));
+    let policy = policy.ok().filter(|_| !has_failed);
+    let guesses: Vec<&String> = policy.iter().flat_map(|policy| &policy.guesses).collect();
+
     let err = match flags.output {
         Format::Json => {
             let mut all = json!(report);
             all["error"] = json!(error);
+            all["guesses"] = json!(guesses);
             format!("{all:#}\n")
         }
         Format::Text => {
-            let findings = (!report.findings.list.is_empty()).then(|| report.findings.text());
-            findings.into_iter().chain(error.map(|error| error + "\n")).collect()
+            let mut text = if report.findings.list.is_empty() { String::new() } else { report.findings.text() };
+            for line in error.iter().chain(guesses) {
+                text += line;
+                text.push('\n');
+            }
+            text
         }
     };
+
     match policy {
-        Ok(policy) if !has_failed => Output { out: policy.into(), err, code: EXIT_OK },
-        _ => Output { out: Zeroizing::default(), err, code: EXIT_ERRORS },
+        Some(policy) => Output { out: policy.hcl().into(), err, code: EXIT_OK },
+        None => Output { out: Zeroizing::default(), err, code: EXIT_ERRORS },
     }
 }
 

@@ -1,4 +1,4 @@
-//! `--policy`: the least Vault policy with which the pods of one role can start.
+//! `--policy`: the least Vault policy with which the pods of one role can start, and renew their leases.
 //!
 //! Must never happen: a policy that lacks a path, or that grants more than the path as it is written.
 
@@ -8,6 +8,7 @@ use clap::ValueEnum;
 use references::Source;
 
 use crate::check::Report;
+use crate::finding::printable;
 
 /// Vault reads these as a pattern or a template, and HCL as an expression. Neither has an escape.
 const SPECIAL: [&str; 5] = ["*", "+", "{{", "}}", "${"];
@@ -25,6 +26,14 @@ pub(crate) struct Mount {
     /// It ends with a slash.
     path: String,
     engine: Engine,
+}
+
+#[derive(Default)]
+pub(crate) struct Policy {
+    /// The capability for each path.
+    rules: BTreeMap<String, &'static str>,
+    /// A message for each path whose engine was guessed from its form.
+    pub(crate) guesses: BTreeSet<String>,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -52,7 +61,7 @@ impl Mount {
 }
 
 /// The user has said that the objects in `plain` have no reference.
-pub(crate) fn write(report: &Report, role: &str, mounts: &[Mount], plain: &[String]) -> Result<String, PolicyError> {
+pub(crate) fn write(report: &Report, role: &str, mounts: &[Mount], plain: &[String]) -> Result<Policy, PolicyError> {
     // A pod without the label would get this role if such an object had a reference.
     let unseen =
         report.unseen.iter().filter(|one| one.role.as_ref().is_none_or(|own| own == role) && !one.is_in(plain));
@@ -60,36 +69,91 @@ pub(crate) fn write(report: &Report, role: &str, mounts: &[Mount], plain: &[Stri
     if !unseen.is_empty() {
         return Err(PolicyError::Unseen(Vec::from_iter(unseen).join(", ")));
     }
-    let rows = report.references.iter().flatten().filter(|row| row.role.as_deref() == Some(role));
-    let rules: BTreeMap<String, &str> = rows.map(|row| rule(&row.source, mounts)).collect::<Result<_, _>>()?;
-    if rules.is_empty() {
+
+    let mut policy = Policy::default();
+    for row in report.references.iter().flatten().filter(|row| row.role.as_deref() == Some(role)) {
+        policy.add(&row.source, mounts)?;
+    }
+
+    if policy.rules.is_empty() {
         return Err(PolicyError::NoReference(role.to_owned()));
     }
-    let line = |(path, capability): (String, &str)| {
-        format!("path \"{}\" {{ capabilities = [\"{capability}\"] }}\n", references::encoding::json(&path))
-    };
-    Ok(rules.into_iter().map(line).collect())
+    Ok(policy)
 }
 
-fn rule(source: &Source, mounts: &[Mount]) -> Result<(String, &'static str), PolicyError> {
-    let usual = Mount { path: "secret/".to_owned(), engine: Engine::Kv2 };
-    let mount = mounts.iter().chain([&usual]).find(|mount| source.path.starts_with(&mount.path));
-    let issues = source.path.rsplit('/').nth(1) == Some("issue");
-    let (path, capability) = match mount {
-        Some(Mount { path, engine: Engine::Kv2 }) => {
-            (format!("{path}data/{}", source.kv_name(path).unwrap_or_default()), "read")
+impl Policy {
+    pub(crate) fn hcl(&self) -> String {
+        let mut text = String::new();
+        for (path, capability) in &self.rules {
+            text += &format!("path \"{}\" {{ capabilities = [\"{capability}\"] }}\n", references::encoding::json(path));
         }
-        None if source.path.split('/').nth(1) == Some("data") => (source.path.clone(), "read"),
+        text
+    }
+
+    fn add(&mut self, source: &Source, mounts: &[Mount]) -> Result<(), PolicyError> {
+        let mount = match known_mount(source, mounts) {
+            Some(mount) => mount,
+            None => self.guess_mount(source)?,
+        };
+
+        let namespace = source.decoded_namespace();
+        let (path, capability) = rule(source, &mount);
+        let path = format!("{namespace}{path}");
+        if SPECIAL.iter().any(|special| path.contains(special)) {
+            return Err(PolicyError::Special(source.to_string()));
+        }
+        self.rules.insert(path, capability);
+
+        // Vault's default policy allows these only in the token's own namespace.
+        if !namespace.is_empty() && may_have_lease(source, mount.engine) {
+            self.rules.insert(format!("{namespace}sys/leases/lookup"), "update");
+            self.rules.insert(format!("{namespace}sys/leases/renew"), "update");
+        }
+        Ok(())
+    }
+
+    fn guess_mount(&mut self, source: &Source) -> Result<Mount, PolicyError> {
         // With more parts, the path may as well be that of a KV secret.
-        None if !source.looks_dynamic() || source.path.split('/').count() > 3 => {
+        let is_dynamic = source.looks_dynamic() && source.path.split('/').count() <= 3;
+        // MOUNT/data has always got a rule, and an error would change the exit code.
+        if !is_dynamic && source.path.split('/').nth(1) != Some("data") {
             return Err(PolicyError::UnknownMount(source.to_string()));
         }
-        None | Some(Mount { engine: Engine::Pki, .. }) if issues => (source.path.clone(), "update"),
-        _ => (source.path.clone(), "read"),
-    };
-    let path = source.decoded_namespace() + &path;
-    if SPECIAL.iter().any(|special| path.contains(special)) {
-        return Err(PolicyError::Special(source.to_string()));
+
+        let path = &source.path;
+        let name = path.split('/').next().unwrap_or_default();
+        let (engine, option) = if source.looks_issued() { (Engine::Pki, "pki") } else { (Engine::Other, "other") };
+        self.guesses.insert(printable(&format!(
+            "The rule for {path} is a guess. If {name}/ is a KV store, add --mount {name}=kv2 or kv1, or Vault may deny \
+             the pod. Otherwise, confirm the guess with --mount {name}={option}."
+        )));
+
+        Ok(Mount { path: format!("{name}/"), engine })
     }
-    Ok((path, capability))
+}
+
+fn known_mount(source: &Source, mounts: &[Mount]) -> Option<Mount> {
+    if let Some(mount) = mounts.iter().find(|mount| source.path.starts_with(&mount.path)) {
+        return Some(mount.clone());
+    }
+
+    // A path with data/ has the same rule for both versions of KV.
+    let (name, rest) = source.path.split_once('/')?;
+    if name == "secret" || rest.starts_with("data/") {
+        return Some(Mount { path: format!("{name}/"), engine: Engine::Kv2 });
+    }
+    None
+}
+
+fn rule(source: &Source, mount: &Mount) -> (String, &'static str) {
+    match mount.engine {
+        Engine::Kv2 => (format!("{}data/{}", mount.path, source.kv_name(&mount.path).unwrap_or_default()), "read"),
+        Engine::Pki if source.looks_issued() => (source.path.clone(), "update"),
+        _ => (source.path.clone(), "read"),
+    }
+}
+
+fn may_have_lease(source: &Source, engine: Engine) -> bool {
+    let is_static_role = matches!(source.path.rsplit('/').nth(1), Some("static-creds" | "static-cred"));
+    engine == Engine::Other && !is_static_role
 }

@@ -17,6 +17,7 @@ fn each_reference_gets_its_least_rule() {
         ("secret/a%22%5C", r#"secret/data/a\"\\"#, "read"),
         ("team/kv/a", "team/kv/data/a", "read"),
         ("other/data/issue/a", "other/data/issue/a", "read"),
+        ("other/data", "other/data", "read"),
         ("old/issue/a", "old/issue/a", "read"),
         ("database/creds/a", "database/creds/a", "read"),
         ("pki/issue/a?common_name=*.a", "pki/issue/a", "update"),
@@ -67,5 +68,58 @@ fn saved_list_leaves_its_errors_in_the_log() {
     for (input, code) in [(stream(&[with_variable("vault:secret/a#k")]), 1), ("a: [".to_owned(), 2)] {
         let output = run(&["--references", "-o=json"], input);
         assert!(output.code == code && !output.err.is_empty() && serde_json::from_str::<Value>(&output.out).is_ok());
+    }
+}
+
+#[test]
+fn guessed_engine_is_named_beside_the_policy() {
+    let objects = [with_variable("vault:kv/creds/db#k")];
+
+    let text = policy(&["--strict"], &objects);
+    assert_eq!((text.code, text.out.as_str()), (0, "path \"kv/creds/db\" { capabilities = [\"read\"] }\n"));
+    assert!(text.err.contains("kv/creds/db is a guess") && text.err.contains("--mount kv=kv2"), "{}", text.err);
+
+    let json = policy(&["-o=json"], &objects);
+    assert_eq!(json.out, text.out);
+    assert_eq!(serde_json::from_str::<Value>(&json.err).unwrap()["guesses"], json!([text.err.trim()]));
+
+    let corrected = policy(&["--mount=kv=kv2"], &objects);
+    assert!(corrected.out.contains("kv/data/creds/db") && corrected.err.is_empty(), "{}", corrected.err);
+}
+
+#[test]
+fn guess_names_the_option_that_confirms_it() {
+    for (source, mount) in [("pki/issue/a", "pki=pki"), ("database/creds/a?namespace=shop", "database=other")] {
+        let objects = [with_variable(&format!("vault:{source}#k"))];
+
+        let guessed = policy(&[], &objects);
+        assert!(guessed.err.contains(&format!("--mount {mount}")), "{source}: {}", guessed.err);
+
+        let confirmed = policy(&["--mount", mount], &objects);
+        assert_eq!((confirmed.out, confirmed.err.as_str()), (guessed.out, ""));
+    }
+}
+
+#[test]
+fn only_lease_in_child_namespace_adds_rules() {
+    let mounts = ["--mount=gcp=other", "--mount=old=kv1"];
+    let lease_rules = [
+        r#"path "shop/sys/leases/lookup" { capabilities = ["update"] }"#,
+        r#"path "shop/sys/leases/renew" { capabilities = ["update"] }"#,
+    ];
+
+    for (source, expected) in [
+        ("database/creds/a?namespace=shop", &lease_rules[..]),
+        ("gcp/roleset/a/key?namespace=shop", &lease_rules),
+        ("database/creds/a", &[]),
+        ("database/static-creds/a?namespace=shop", &[]),
+        ("pki/issue/a?namespace=shop", &[]),
+        ("secret/creds/a?namespace=shop", &[]),
+        ("kv/data/creds/a?namespace=shop", &[]),
+        ("old/creds/a?namespace=shop", &[]),
+    ] {
+        let output = policy(&mounts, &[with_variable(&format!("vault:{source}#k"))]);
+        assert_eq!(output.code, 0, "{source}: {}", output.err);
+        assert_eq!(output.out.lines().skip(1).collect::<Vec<_>>(), expected, "{source}");
     }
 }
