@@ -218,7 +218,7 @@ set-version: ## sets the product's version in all files: VERSION=1.2.3
 .PHONY: kind-smoke
 kind-smoke: export KV_TRIAL_IMAGES := $(TARGET)/init-image
 kind-smoke: ## the main end-to-end cases on a real kubelet (left out where no container engine can run)
-	@offline/kind --optional bash -c 'make ready images init-image && kind/suite one-node'
+	@offline/kind --optional bash -c 'make ready images init-image optional-plugin && kind/suite one-node'
 
 .PHONY: test-dockerfile
 test-dockerfile: ## `make kind-smoke` with the images of the Dockerfile. Not part of `make test-all`
@@ -226,7 +226,7 @@ test-dockerfile: ## `make kind-smoke` with the images of the Dockerfile. Not par
 
 .PHONY: e2e-kind
 e2e-kind: ## the end-to-end suite on kind, like `nix run .#e2e` but with cargo
-	@offline/kind bash -c 'make ready images && kind/suite'
+	@offline/kind bash -c 'make ready images optional-plugin && kind/suite'
 
 # What the targets above stand on.
 
@@ -237,6 +237,10 @@ prerequisites:
 .PHONY: ready
 ready:
 	@scripts/ready
+
+.PHONY: optional-plugin
+optional-plugin:
+	@release/plugin --optional "$(TARGET)/plugin"
 
 # The suites need no static programs any more. The name stays for scripts that call it.
 .PHONY: static

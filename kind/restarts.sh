@@ -12,7 +12,7 @@ add_database_roles() {
     address=$(kubectl -n restarts get pod database --output=jsonpath='{.status.hostIP}')
     kubectl -n restarts create configmap database --from-literal=host="$address"
     vault secrets enable database
-    vault write database/config/postgres plugin_name=postgresql-database-plugin allowed_roles=app,web \
+    vault write database/config/postgres plugin_name=postgresql-database-plugin allowed_roles=app,web,reports,orders \
         connection_url="postgresql://{{username}}:{{password}}@$address/postgres?sslmode=disable" \
         username=postgres password=password-of-admin
     vault write database/static-roles/app db_name=postgres username=app rotation_period=24h
@@ -148,7 +148,7 @@ check_stateful_set_recovers() {
 check_restarts() {
     local label=pod.boostport.com/vault-$1 role=restarts.default
     if ! has_servers; then
-        say "LEFT OUT: restart-containers, which needs the Debian packages postgresql and nginx"
+        say "LEFT OUT: restart-containers and the recipe for a leak, which need the Debian packages postgresql and nginx"
         return
     fi
     {
@@ -183,6 +183,9 @@ check_restarts() {
     check_restart_while_sealed
     check_draining_worker
     # Only this installation has a controller.
-    [[ $1 != approle ]] || check_stateful_set_recovers
+    if [[ $1 == approle ]]; then
+        check_stateful_set_recovers
+        check_leak
+    fi
     { kubectl -n restarts get events && vault secrets disable database && kubectl delete namespace restarts; } >>"$log" 2>&1
 }

@@ -16,7 +16,7 @@ spec:
         - |
           echo password-of-admin >/data/password
           initdb --no-sync --no-locale --auth=scram-sha-256 --username=postgres --pwfile=/data/password
-          echo 'CREATE ROLE app LOGIN' | postgres --single postgres
+          echo 'CREATE ROLE app LOGIN; CREATE ROLE reports LOGIN' | postgres --single postgres
           echo 'host all all all scram-sha-256' >"$PGDATA/pg_hba.conf"
           exec postgres -h '*' --unix_socket_directories= --fsync=off
       securityContext: {runAsUser: 1001, runAsGroup: 1001}
