@@ -3,11 +3,12 @@
 //! kube's own loader also chooses a proxy, by other rules than kubectl, and fails on values of `NO_PROXY` that kubectl
 //! accepts.
 
+use std::io::IsTerminal as _;
 use std::path::Path;
 
 use http::{HeaderValue, Uri};
 use kube::Config;
-use kube::config::{AuthInfo, Cluster, ExecAuthCluster};
+use kube::config::{AuthInfo, Cluster, ExecAuthCluster, ExecInteractiveMode};
 use secrecy::{ExposeSecret as _, SecretString};
 
 use crate::{Error, files};
@@ -84,12 +85,20 @@ fn load_user(mut user: AuthInfo, cluster: &ExecAuthCluster) -> Result<AuthInfo, 
         }
     }
 
-    if let Some(plugin) = &mut user.exec
-        && plugin.provide_cluster_info
-    {
-        plugin.cluster = Some(cluster.clone());
+    if let Some(plugin) = &mut user.exec {
+        if plugin.provide_cluster_info {
+            plugin.cluster = Some(cluster.clone());
+        }
+        if !has_terminal() {
+            plugin.interactive_mode = Some(ExecInteractiveMode::Never);
+        }
     }
     Ok(user)
+}
+
+/// Whether a user can answer a prompt. Otherwise a program's standard error could only bring a credential into a log.
+pub fn has_terminal() -> bool {
+    std::io::stdin().is_terminal() || std::io::stderr().is_terminal()
 }
 
 /// For kubectl, an empty string is the same as no value.

@@ -54,5 +54,9 @@ fn read(path: &Path, setting: &str) -> Result<Kubeconfig, Error> {
             field.take_if(|file| Some(Path::new(file)) == path.parent());
         }
     }
+    for cluster in kubeconfig.clusters.iter_mut().filter_map(|cluster| cluster.cluster.as_mut()) {
+        cluster.certificate_authority.take_if(|file| Some(Path::new(file)) == path.parent());
+    }
+
     Ok(kubeconfig)
 }

@@ -14,5 +14,5 @@ mod files;
 #[cfg(test)]
 mod tests;
 
-pub use self::context::{Context, load};
+pub use self::context::{Context, has_terminal, load};
 pub use self::error::{Error, program_name};

@@ -26,6 +26,9 @@ impl Proxy {
         };
 
         let url = parse_url(&Zeroizing::new(format!("{scheme}://{rest}"))).ok_or(InvalidProxy(setting))?;
+
+        // The HTTP clients accept fewer host names.
+        http::uri::Authority::try_from(url.host_str().unwrap_or_default()).map_err(|_| InvalidProxy(setting))?;
         Ok(Self { url })
     }
 

@@ -28,7 +28,7 @@ plugin() {
     local api=client.authentication.k8s.io/v1
     echo "{\"status\": {${2:-}}, \"apiVersion\": \"$api\", \"kind\": \"ExecCredential\"}" >credential
     program login "$1; cat credential"
-    user="exec: {apiVersion: $api, command: ./login, interactiveMode: Never, provideClusterInfo: true,
+    user="exec: {apiVersion: $api, command: ./login, interactiveMode: IfAvailable, provideClusterInfo: true,
       args: [--client-secret=$MARKER], env: [{name: CLOUD_KEY, value: $MARKER}]}"
 }
 

@@ -72,7 +72,7 @@ const OF_VAULT: &[Row] = &[
     ("export HTTPS_PROXY=socks5://me:$MARKER@127.0.0.1:1", "does not answer"),
     (r#"export VAULT_HEADERS="\"$MARKER\"""#, "VAULT_HEADERS"),
     (r#"export VAULT_HEADERS="{\"Cookie: $MARKER\": \"\"}""#, "VAULT_HEADERS"),
-    ("helper 'echo $MARKER; exit 3'", "exit status: 3"),
+    ("helper 'echo $MARKER; echo $MARKER >&2; exit 3'", "exit status: 3"),
     ("helper 'echo Note; echo $MARKER'", "line break"),
     (r#"helper :; echo "token_helper = \"/missing --key=$MARKER\"" >.vault"#, "/missing"),
     ("export VAULT_CLIENT_CERT=admin.crt VAULT_CLIENT_KEY=$MARKER", "VAULT_CLIENT_KEY"),

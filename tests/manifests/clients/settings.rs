@@ -34,6 +34,9 @@ const CLUSTER_WORKS: &[&str] = &[
     r#"plugin 'test "$1" = --client-secret=$CLOUD_KEY || exit' "\"token\": \"$TOKEN\"""#,
     r#"plugin 'echo $KUBERNETES_EXEC_INFO | grep -q $SERVER || exit' "$(token $TOKEN 50)""#,
     r#"plugin : "\"clientCertificateData\": $(jq -Rs <admin.crt), \"clientKeyData\": $(jq -Rs <admin.key)""#,
+    "echo $TOKEN >token; user='token: stale, tokenFile: token'",
+    r#"user="token: $TOKEN, client-key: admin.key""#,
+    r#"plugin : "\"token\": \"$TOKEN\", \"expirationTimestamp\": \"0001-01-01T00:00:00Z\"""#,
     // Impersonation
     "flags=(--as jane --as-group a --as-group system:masters --as-uid 7)",
     r#"user="token: $TOKEN, as: jane"; flags=(--as system:serviceaccount:default:clients)"#,
@@ -41,6 +44,7 @@ const CLUSTER_WORKS: &[&str] = &[
     "version_1 cluster-issuer.pem",
     "served $SERVER >cluster-ca.crt",
     "cluster='insecure-skip-tls-verify: true'",
+    r#"cluster='insecure-skip-tls-verify: true, certificate-authority: ""'"#,
     "cluster=; export SSL_CERT_FILE=cluster-ca.crt",
 ];
 
@@ -70,7 +74,10 @@ const VAULT_WORKS: &[&str] = &[
     "export HTTPS_PROXY=socks5://$PROXY",
     "export VAULT_PROXY_ADDR=socks5://me:p%40ss@$PROXY VAULT_ADDR=http://inside.test:$VAULT_FORWARD",
     "export VAULT_HTTP_PROXY=http://$PROXY NO_PROXY='*' VAULT_ADDR=http://127.0.0.1:$VAULT_FORWARD",
+    "export ALL_PROXY=socks://$PROXY/",
     // Headers
+    "export VAULT_HEADERS=null",
+    r#"export VAULT_HEADERS='{"x-vault-other": "a"}'"#,
     r#"export HTTP_PROXY=http://$PROXY VAULT_ADDR=$PLAIN VAULT_HEADERS='{"X-Gateway": "a b"}'"#,
     "export HTTP_PROXY=http://$PROXY VAULT_ADDR=http://me:p%40ss@${PLAIN#http://}",
     // Tokens
@@ -85,12 +92,19 @@ const VAULT_WORKS: &[&str] = &[
 ];
 
 const VAULT_FAILS: &[&str] = &[
-    "export VAULT_HEADERS='X-Gateway: a'",
-    r#"export VAULT_HEADERS='{"X-Vault-Wrap-TTL": "1m"}'"#,
     "unset VAULT_CACERT",
     "VAULT_CACERT=cluster-ca.crt; export SSL_CERT_FILE=vault-ca.crt",
     "served $VAULT_ADDR >vault-ca.crt; export VAULT_TLS_SERVER_NAME=other.test",
     "VAULT_ADDR=$STRICT",
+];
+
+/// These have worked with 0.7.0, whatever vault or bao makes of them.
+const STILL_WORKS: &[&str] = &[
+    "export VAULT_HEADERS='X-Gateway: a'",
+    r#"export VAULT_HEADERS='{"X-Vault-Wrap-TTL": "1m"}'"#,
+    "export HTTPS_PROXY=' '",
+    r#"export HTTPS_PROXY='""'"#,
+    "echo $VAULT_TOKEN >.vault-token; export BAO_ADDR=$VAULT_ADDR VAULT_TOKEN_PATH=other; unset VAULT_TOKEN",
 ];
 
 /// `make test` has no bao to compare with.
@@ -125,7 +139,9 @@ pub(super) async fn compare(bed: &Testbed) -> Result<()> {
         }
     }
 
-    for (row, ours) in BAO_WORKS.iter().map(|row| (*row, ASK_VAULT)).chain([(EXPIRED_LOGIN, ASK_CLUSTER)]) {
+    for (row, ours) in
+        BAO_WORKS.iter().chain(STILL_WORKS).map(|row| (*row, ASK_VAULT)).chain([(EXPIRED_LOGIN, ASK_CLUSTER)])
+    {
         let (outcome, output) = home.run(row, ours).await?;
         if !outcome.works {
             failures.push(format!("row: {row}\n{output}"));

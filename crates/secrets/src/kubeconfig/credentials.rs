@@ -27,6 +27,16 @@ impl Credentials {
     /// Removes the token file and the plugin from `user`, so that kube does not use them too.
     pub(super) async fn take_from(user: &mut AuthInfo) -> Result<Self, Error> {
         let (path, plugin) = (user.token_file.take(), user.exec.take());
+
+        // kubectl prefers the file, and takes `token` only if it cannot read that.
+        if let Some(path) = path.clone().filter(|_| user.token.is_some())
+            && let Ok(token) = read("tokenFile", &path)
+            && !token.trim_ascii().is_empty()
+        {
+            user.token = None;
+            return Ok(Self::TokenFile { path, token });
+        }
+
         let has_password = user.username.is_some() && user.password.is_some();
         if has_password || user.token.is_some() || user.auth_provider.is_some() {
             return Ok(Self::Fixed);
@@ -55,8 +65,8 @@ impl Credentials {
 
         match (certificate, key) {
             (Some(certificate), Some(key)) => Ok([certificate.as_slice(), &key].join(&b'\n').into()),
-            (None, None) => Ok(Secret::default()),
-            _ => Err(Error::HalfIdentity),
+            (None, _) => Ok(Secret::default()),
+            (Some(_), None) => Err(Error::HalfIdentity),
         }
     }
 
@@ -84,7 +94,9 @@ impl Credentials {
 
 fn has_expired(login: &Login) -> bool {
     let soon_seconds = (SystemClock.now().0 / 1_000 + EXPIRY_MARGIN.as_secs()).cast_signed();
-    login.expiration_timestamp.as_ref().is_some_and(|expiry| expiry.0.as_second() <= soon_seconds)
+
+    // Go writes "no expiry" as a time in the year 1.
+    login.expiration_timestamp.as_ref().is_some_and(|expiry| (0..=soon_seconds).contains(&expiry.0.as_second()))
 }
 
 fn bearer(token: &[u8]) -> Result<Option<HeaderValue>, Error> {

@@ -40,8 +40,13 @@ impl Vault {
         }
 
         let mut address = settings.address();
+        if settings.socket().is_some() {
+            address = "http://localhost".to_owned();
+        }
+
         let Some(mut url) = parse_url(&address).filter(|url| ["http", "https"].contains(&url.scheme())) else {
-            let why = "it must be a URL with https:// or http://, and a password in it must be percent-encoded";
+            let why =
+                "it must be a URL with https://, http:// or unix://, and a password in it must be percent-encoded";
             return Err(Error::VaultSetting("VAULT_ADDR", why.into()));
         };
 
@@ -78,6 +83,11 @@ impl Settings<'_> {
         address.as_deref().unwrap_or(DEFAULT_ADDRESS).trim().trim_end_matches('/').to_owned()
     }
 
+    /// An agent may listen on a Unix socket.
+    fn socket(&self) -> Option<PathBuf> {
+        self.address().strip_prefix("unix://").map(PathBuf::from)
+    }
+
     fn proxy(&self, vault: &Url) -> Result<Option<Proxy>, InvalidProxy> {
         // The user has named this proxy for Vault, so it also applies to loopback.
         if let Some(text) = self.get("PROXY_ADDR").or_else(|| self.get("HTTP_PROXY")) {
@@ -86,14 +96,21 @@ impl Settings<'_> {
 
         // vault ignores ALL_PROXY, but 0.7.0 has used it. It stays where the proxy cannot read the token.
         let names: &[_] = if vault.scheme() == "https" { &["HTTPS_PROXY", "ALL_PROXY"] } else { &["HTTP_PROXY"] };
-        Proxy::of_environment(names, vault, self.variable)
+
+        // 0.7.0 connects directly in this case, and these variables are often meant for other programs.
+        Proxy::of_environment(names, vault, self.variable).or_else(|error| {
+            eprintln!("Warning: Vault is asked without a proxy: {error}.");
+            Ok(None)
+        })
     }
 
     fn client(&self, vault: &Url) -> Result<reqwest::Client, Error> {
         // A redirect could take the token to another server, and so could reqwest's own choice of a proxy.
         let mut builder = reqwest::Client::builder().redirect(reqwest::redirect::Policy::none()).no_proxy();
 
-        if let Some(proxy) = self.proxy(vault).map_err(|error| Error::VaultSetting("the proxy", error.into()))? {
+        if let Some(path) = self.socket() {
+            builder = builder.unix_socket(path);
+        } else if let Some(proxy) = self.proxy(vault).map_err(|error| Error::VaultSetting("the proxy", error.into()))? {
             let proxy = reqwest::Proxy::all(proxy.url)
                 .map_err(|error| Error::VaultSetting("the proxy", error.without_url().into()))?;
             builder = builder.proxy(proxy);

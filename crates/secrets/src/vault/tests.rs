@@ -115,3 +115,22 @@ async fn refusal_shows_vaults_clock() {
     let in_vault = now_millis() / 1_000 + answers.clock_lead_seconds.unwrap();
     assert!((0..60).contains(&(in_vault - 4_102_444_800)), "{in_vault}");
 }
+
+#[tokio::test]
+async fn agent_may_listen_on_a_unix_socket() {
+    let home = tempfile::tempdir().unwrap();
+    let path = home.path().join("socket");
+    let listener = tokio::net::UnixListener::bind(&path).unwrap();
+    tokio::spawn(async move {
+        let (mut stream, _) = listener.accept().await.unwrap();
+        BufReader::new(&mut stream).lines().next_line().await.unwrap();
+        stream.write_all(b"HTTP/1.0 403 Forbidden\r\n\r\n").await.unwrap();
+    });
+
+    let address = format!("unix://{}", path.display());
+    let all = [("VAULT_AGENT_ADDR", address.as_str())];
+    let vault = Vault::find(&Settings { variable: &variables(&all), home: home.path().into() }).await.unwrap().unwrap();
+
+    let answers = vault.ask([references::parse("kv/a").unwrap().source].into(), Scope::Kv).await;
+    assert_eq!(answers.by_source["kv/a"].content, Content::Denied);
+}

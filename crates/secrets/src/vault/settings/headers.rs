@@ -12,7 +12,11 @@ use crate::error::{Cause, Error};
 impl Settings<'_> {
     pub(super) fn headers(&self, token: &[u8], namespace: &str) -> Result<HeaderMap, Error> {
         let mut headers = match self.get("HEADERS").map(Zeroizing::new) {
-            Some(json) => parse(&json).map_err(|cause| Error::VaultSetting("VAULT_HEADERS", cause))?,
+            Some(json) => parse(&json).unwrap_or_else(|cause| {
+                // 0.7.0 works with any value, so this is no error.
+                eprintln!("Warning: VAULT_HEADERS is ignored: {cause}.");
+                HeaderMap::new()
+            }),
             None => HeaderMap::new(),
         };
 
@@ -29,11 +33,11 @@ impl Settings<'_> {
 }
 
 fn parse(json: &str) -> Result<HeaderMap, Cause> {
-    let object: BTreeMap<String, SecretString> =
+    let object: Option<BTreeMap<String, SecretString>> =
         serde_json::from_str(json).map_err(|_| "it must be a JSON object whose values are strings")?;
 
     let mut headers = HeaderMap::new();
-    for (name, value) in object {
+    for (name, value) in object.unwrap_or_default() {
         let name = HeaderName::try_from(name)?;
         // Such a header could change the namespace, or make Vault create a wrapping token.
         if name.as_str().starts_with("x-vault-") {

@@ -2,9 +2,10 @@
 
 use std::io;
 use std::path::{Path, PathBuf};
+use std::process::Stdio;
 use std::time::Duration;
 
-use kubeconfig::program_name;
+use kubeconfig::{has_terminal, program_name};
 use serde_json::Value;
 use tokio::process::Command;
 use zeroize::Zeroizing;
@@ -33,7 +34,7 @@ impl Settings<'_> {
 
     /// vault has no such variable.
     fn token_path(&self) -> Option<PathBuf> {
-        self.get("TOKEN_PATH").filter(|_| self.is_for_bao()).map(PathBuf::from)
+        self.exact("BAO_TOKEN_PATH").filter(|_| self.is_for_bao()).map(PathBuf::from)
     }
 
     fn token_of_file(&self) -> Result<Token, Error> {
@@ -57,6 +58,9 @@ impl Settings<'_> {
     async fn run_helper(&self, helper: &str) -> io::Result<Token> {
         let mut command = Command::new(helper);
         command.arg("get");
+        if !has_terminal() {
+            command.stderr(Stdio::null());
+        }
 
         // A helper keeps a token for each server, and may know only one of the two variables.
         if let Some(address) = self.get("ADDR") {
