@@ -25,6 +25,9 @@ pub struct Summary {
     /// The sidecar has checked its leases for this [`refresh_mark`].
     #[serde(default, skip_serializing_if = "is_default")]
     pub refresh: Option<u32>,
+    /// This stands for [`Origin::read_seconds`] of all sources.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub read_seconds: Option<i64>,
 }
 
 /// One source, as the pod's volumes have it.
@@ -66,7 +69,7 @@ pub struct Origin {
     /// The `last_vault_rotation` of a static role.
     #[serde(default, skip_serializing_if = "is_default")]
     pub rotated_micros: Option<i64>,
-    /// Vault has returned these values, or has confirmed their lease, at this time or later. A versioned secret needs
+    /// Vault has returned these values at this time or later. A versioned secret needs
     /// no time, and the termination message has little room.
     #[serde(default, skip_serializing_if = "is_default")]
     pub read_seconds: Option<i64>,
@@ -146,10 +149,22 @@ impl Summary {
         format!("{PREFIX}{}", serde_json::to_string(self).expect("strings and numbers can be encoded"))
     }
 
+    /// Keeps only the earliest time of all reads, because the termination message has little room.
+    pub fn merge_read_times(&mut self) {
+        let unversioned = self.sources.iter_mut().filter(|secret| secret.origin.kind != Kind::Versioned);
+
+        self.read_seconds = unversioned.map(|secret| secret.origin.read_seconds.take()).min().flatten();
+    }
+
     /// An earlier summary never stands in for an incomplete one.
     pub fn last_in(text: &str) -> Option<Result<Self, Incomplete>> {
         let json = text.lines().rev().find_map(|line| line.strip_prefix(PREFIX))?;
-        Some(serde_json::from_str(json).map_err(|_| Incomplete))
+        let Ok(mut summary) = serde_json::from_str::<Self>(json) else { return Some(Err(Incomplete)) };
+
+        for secret in &mut summary.sources {
+            secret.origin.read_seconds = secret.origin.read_seconds.or(summary.read_seconds);
+        }
+        Some(Ok(summary))
     }
 }
 

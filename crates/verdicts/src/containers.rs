@@ -54,8 +54,7 @@ pub(crate) enum Holding {
 }
 
 impl Containers {
-    pub(crate) fn of(pod: &PodObject, init: &ContainerStatus) -> Self {
-        let sidecar = pod.our_sidecar();
+    pub(crate) fn of(pod: &PodObject, init: &ContainerStatus, sidecar: Option<&ContainerSpec>) -> Self {
         let ours = [Some(&init.name), sidecar.map(|sidecar| &sidecar.name)];
         let own = pod.containers().filter(|one| !ours.contains(&Some(&one.name)));
         let (exiting, lasting): (Vec<_>, Vec<_>) = own.partition(|one| exits(pod, one));

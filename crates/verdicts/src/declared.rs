@@ -20,21 +20,21 @@ pub(crate) struct Declared {
 }
 
 impl Declared {
-    pub(crate) fn of<'a>(pod: &PodObject, view: &PodView<'a>, init: &ContainerView<'a>) -> Self {
+    pub(crate) fn of<'a>(pod: &PodObject, view: &PodView<'a>, ours: &ContainerView<'a>) -> Self {
         if !view.reads_secrets() {
             return Self::default();
         }
 
-        let has_env_from = pod.containers().any(|one| one.name == init.name && !one.env_from.is_empty());
+        let has_env_from = pod.containers().any(|one| one.name == ours.name && !one.env_from.is_empty());
         let mut declared =
-            Self { resolves_objects: view.text_of(init, "SECRET_RESOLVE") != Some(""), ..Self::default() };
+            Self { resolves_objects: view.text_of(ours, "SECRET_RESOLVE") != Some(""), ..Self::default() };
 
         for (name, target) in [("SECRET_ENV", line::variable as TargetParser), ("SECRET_FILES", line::file)] {
-            match view.text_of(init, name) {
+            match view.text_of(ours, name) {
                 Some(text) => declared.add(text, target),
                 None => declared.has_hidden_lines = true,
             }
-            if has_env_from && init.variable(name).is_none() {
+            if has_env_from && ours.variable(name).is_none() {
                 declared.has_hidden_lines = true;
             }
         }
@@ -45,6 +45,15 @@ impl Declared {
     /// Whether only the pod's summary can name all its sources.
     pub(crate) fn is_incomplete(&self) -> bool {
         self.has_hidden_lines || self.resolves_objects
+    }
+
+    /// Returns the sources of the lines that the sidecar of a hand-written pod does not have.
+    pub(crate) fn missing_in(&self, of_sidecar: &Self) -> Vec<Source> {
+        if of_sidecar.has_hidden_lines || self.lines == of_sidecar.lines {
+            return Vec::new();
+        }
+
+        self.lines.iter().filter(|line| !of_sidecar.lines.contains(line)).map(|line| line.source.clone()).collect()
     }
 
     fn add(&mut self, text: &str, target: TargetParser) {

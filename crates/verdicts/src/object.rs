@@ -44,6 +44,7 @@ pub(crate) struct Spec {
 #[serde(default, rename_all = "camelCase")]
 pub(crate) struct ContainerSpec {
     pub(crate) name: String,
+    image: String,
     pub(crate) command: Vec<String>,
     pub(crate) args: Vec<String>,
     pub(crate) env: Vec<Variable>,
@@ -157,11 +158,14 @@ impl PodObject {
         self.spec.init_containers.iter().chain(&self.spec.containers)
     }
 
-    pub(crate) fn our_sidecar(&self) -> Option<&ContainerSpec> {
+    /// `init` is the name of our init container.
+    pub(crate) fn our_sidecar(&self, init: &str) -> Option<&ContainerSpec> {
+        let init = self.spec.init_containers.iter().find(|one| one.name == init)?;
         let with_keep = self.containers().filter(|one| one.words().last().is_some_and(|word| word == "keep"));
 
         // With `envFrom`, the spec does not show the variables. A container that shows them comes first.
-        let candidates = with_keep.filter(|one| one.has_secret_variable() || !one.env_from.is_empty());
+        let candidates =
+            with_keep.filter(|one| one.has_secret_variable() || !one.env_from.is_empty() && one.image == init.image);
         candidates.min_by_key(|one| !one.has_secret_variable())
     }
 

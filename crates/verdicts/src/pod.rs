@@ -1,5 +1,7 @@
 //! What the spec and the status of one pod say about its secrets.
 
+use std::collections::BTreeSet;
+
 use references::Source;
 use references::pod::PodView;
 use references::summary::{Incomplete, Kind, Secret, Summary};
@@ -20,6 +22,9 @@ pub struct Pod {
     pub has_only_token: bool,
     pub(crate) unresolved: Vec<Verdict>,
     pub(crate) declared: Declared,
+    missing_in_sidecar: Vec<Source>,
+    /// A hand-written pod may have an init container of ours for each of several roles.
+    pub(crate) other_summaries: Vec<Result<Summary, Incomplete>>,
     /// The init container has published this. It is empty if it has not.
     pub(crate) at_start: Summary,
     /// The run of the init container, on the node's clock.
@@ -69,7 +74,13 @@ impl Pod {
             unresolved.push(Verdict::new(State::Unresolved, detail, Advice::InitLog));
         }
 
-        let sidecar = object.our_sidecar();
+        let declared = init.map(|init| Declared::of(object, &view, init)).unwrap_or_default();
+        let sidecar = init.and_then(|init| object.our_sidecar(init.name));
+        let of_sidecar = sidecar.map(|sidecar| Declared::of(object, &view, &object.container_view(sidecar)));
+
+        let others = view.init_containers.iter().filter(|one| init.is_some_and(|init| init.name != one.name));
+        let other_summaries = others.filter_map(|one| Summary::last_in(one.termination_message)).collect();
+
         let evidence = if object.spec.node_name.is_empty() && end.is_none() && status.state.running.is_none() {
             Evidence::NoNode
         } else {
@@ -85,13 +96,15 @@ impl Pod {
             node: object.spec.node_name.clone(),
             has_only_token: init.is_some() && !view.reads_secrets(),
             unresolved,
-            declared: init.map(|init| Declared::of(object, &view, init)).unwrap_or_default(),
+            missing_in_sidecar: of_sidecar.map(|lines| declared.missing_in(&lines)).unwrap_or_default(),
+            declared,
+            other_summaries,
             at_start,
             init_started_millis: end.and_then(StateDetails::started_millis),
             init_finished_millis: end.and_then(StateDetails::finished_millis),
             evidence,
             sidecar: sidecar.map(|sidecar| sidecar.name.clone()),
-            containers: Containers::of(object, &status),
+            containers: Containers::of(object, &status, sidecar),
             refresh: references::summary::refresh_mark(view.option("refresh").as_bytes()),
             vault_address: setting(&view, "VAULT_ADDR"),
             vault_namespace: setting(&view, "VAULT_NAMESPACE"),
@@ -140,14 +153,10 @@ impl Pod {
 
     /// Returns each selected source with what the pod has published about it.
     pub(crate) fn sources(&self, selection: &Selection) -> Vec<(Source, Option<&Secret>)> {
-        let mut all = Vec::new();
-        for secret in &self.summary().sources {
-            if let Ok(reference) = references::parse(&secret.source) {
-                all.push((reference.source, Some(secret)));
-            }
-        }
+        let published = parsed(&self.summary().sources).into_iter();
+        let mut all: Vec<_> = published.map(|(source, secret)| (source, Some(secret))).collect();
 
-        if all.is_empty() || !self.has_summary() {
+        if self.at_start.sources.is_empty() || !self.has_summary() {
             for line in &self.declared.lines {
                 if !all.iter().any(|(source, _)| is_same(source, &line.source)) {
                     all.push((line.source.clone(), None));
@@ -159,11 +168,28 @@ impl Pod {
         all
     }
 
+    /// Returns the selected sources that an init container has written, and that the sidecar's summary does not cover.
+    pub(crate) fn other_sources(&self, selection: &Selection) -> Vec<(Source, &Secret)> {
+        let covered: BTreeSet<&String> = self.summary().sources.iter().map(|secret| &secret.source).collect();
+
+        let mut all = parsed(&self.at_start.sources);
+        all.retain(|(source, secret)| {
+            !covered.contains(&secret.source) || self.missing_in_sidecar.iter().any(|other| is_same(source, other))
+        });
+        for summary in self.other_summaries.iter().flatten() {
+            all.extend(parsed(&summary.sources));
+        }
+
+        all.retain(|(source, _)| selection.includes(source, self.shown_vault_namespace()));
+        all
+    }
+
     /// Vault must be asked about these sources.
     pub fn questions(&self, selection: &Selection, times: Times) -> Vec<Source> {
         let mut questions = Vec::new();
+        let others = self.other_sources(selection).into_iter().map(|(source, secret)| (source, Some(secret)));
 
-        for (source, secret) in self.sources(selection) {
+        for (source, secret) in self.sources(selection).into_iter().chain(others) {
             let kind = secret.map_or(Kind::Unknown, |secret| secret.origin.kind);
             // A stated time needs Vault's clock, which each response has, even a refusal.
             if matches!(kind, Kind::Versioned | Kind::StaticRole | Kind::Unknown) || times.changed_seconds.is_some() {
@@ -173,6 +199,14 @@ impl Pod {
 
         questions
     }
+}
+
+fn parsed(secrets: &[Secret]) -> Vec<(Source, &Secret)> {
+    secrets.iter().filter_map(|secret| Some((references::parse(&secret.source).ok()?.source, secret))).collect()
+}
+
+pub(crate) fn cut_list() -> Verdict {
+    Verdict::new(State::Unknown, "the kubelet has cut the pod's list of versions", Advice::CutList)
 }
 
 /// The spec has the parameters of a certificate before the pod's name is put in.
@@ -208,7 +242,7 @@ fn evidence(
         (Some(sidecar), _) if sidecar.state.running.is_some() => Evidence::InLog,
         (Some(sidecar), _) => not_working("the sidecar", &sidecar, Advice::SidecarLog),
         (None, Some(Ok(_))) => Evidence::AtStart,
-        (None, Some(Err(Incomplete))) => unknown("the kubelet has cut the pod's list of versions", Advice::CutList),
+        (None, Some(Err(Incomplete))) => Evidence::Lacking(cut_list()),
         (None, None) => Evidence::OlderRelease {
             expires_seconds: wire::report::parse_expiry(&end.message).and_then(|seconds| seconds.try_into().ok()),
         },

@@ -95,6 +95,7 @@ pub enum Advice {
     Unpin,
     RestartAfterTime,
     RefreshAfterTime,
+    ReplaceLease,
     InitLog,
     SidecarLog,
     Starting,
@@ -140,11 +141,14 @@ impl Advice {
                 "The sidecar reads the secret within its refresh interval. To make it read now, give the pods' annotation pod.boostport.com/vault-refresh a new value."
             }
             Self::Unpin => {
-                "If the pin is not intended, change ?version= to the newest version, or remove it, and replace the pods."
+                "If the pin is not intended, change ?version= to the newest version, or remove it, and replace the pods. If that version is deleted, write a new one first."
             }
             Self::RestartAfterTime => "Restart the pods once that time has passed, as with kubectl rollout restart.",
             Self::RefreshAfterTime => {
                 "Once that time has passed, give the pods' annotation pod.boostport.com/vault-refresh a new value. Restart the pods that ignore it."
+            }
+            Self::ReplaceLease => {
+                "Once that time has passed, give the pods' annotation pod.boostport.com/vault-refresh a new value, which replaces a revoked lease. If the lease stays, check that your revocation has succeeded, and restart the pods."
             }
             Self::InitLog => "kubectl describe pod and the log of vault-init have the cause and the remedy.",
             Self::SidecarLog => "The log of vault-keep has the cause and the remedy.",

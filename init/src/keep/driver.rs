@@ -22,7 +22,7 @@ use super::secrets::container_starts::ContainerStarts;
 use super::secrets::driver::{Finished, SecretDriver};
 use super::secrets::edits::Edits;
 use super::secrets::refresh::Refresh;
-use super::secrets::schedule::{LeaseId, Outcome, SecretAction, SecretEvent, SecretNotice, SourceId};
+use super::secrets::schedule::{Outcome, SecretAction, SecretEvent, SecretNotice};
 use super::token::requests::{self, Role, TokenRequest};
 use super::token::store::TokenStore;
 use super::token::vault_ca;
@@ -201,23 +201,7 @@ impl Driver {
             }
         }
 
-        if let SecretEvent::Renewed(source, lease, _) | SecretEvent::Checked(source, lease, _) = finished.event
-            && let Some(seconds) = finished.valid_seconds
-        {
-            self.on_valid_lease(source, lease, seconds);
-        }
-
         Event::Secret(finished.event)
-    }
-
-    fn on_valid_lease(&self, source: SourceId, lease: LeaseId, seconds: i64) {
-        let Some(secrets) = &self.secrets else { return };
-        let is_in_files = self.machine.secrets().records()[source].current.is_some_and(|current| current.id == lease);
-
-        // The lease of a certificate outlasts the revocation of that certificate, and of its issuer.
-        if is_in_files && !secrets.volumes().plan.sources[source].looks_issued() {
-            secrets.histories().set_read_time(source, Some(seconds));
-        }
     }
 
     fn handle(&mut self, event: Event) -> End {

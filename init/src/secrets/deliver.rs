@@ -212,7 +212,10 @@ fn summarize(context: &Context, plan: &Plan, answers: &[Fetched], login: &LoginA
     };
     let start_files = plan.resolved.as_ref().and_then(|resolved| resolved.start_files.as_ref());
     let has_unresolved = context.unresolved.is_some() || start_files.is_some_and(|files| files.without_key.is_some());
-    Summary { sources: answers.iter().map(secret).collect(), has_unresolved, ..Summary::default() }
+
+    let mut summary = Summary { sources: answers.iter().map(secret).collect(), has_unresolved, ..Summary::default() };
+    summary.merge_read_times();
+    summary
 }
 
 /// Returns when the secret stops working without `keep`.

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use references::summary::{Summary, TAIL_LINES};
+use references::summary::{Secret, Summary, TAIL_LINES};
 
 use crate::support::fake_vault::Answer;
 use crate::support::harness::sandboxed_test;
@@ -31,8 +31,8 @@ fn with_dates(path: &str, n: usize, value: usize) -> Answer {
 }
 
 /// The time of each request is subtracted, and a case takes at most a minute.
-fn was_read_at(summary: &Summary, second: i64) -> bool {
-    summary.sources.iter().all(|one| one.origin.read_seconds.is_some_and(|read| (second - 60..=second).contains(&read)))
+fn was_read_at(sources: &[Secret], second: i64) -> bool {
+    sources.iter().all(|one| one.origin.read_seconds.is_some_and(|read| (second - 60..=second).contains(&read)))
 }
 
 sandboxed_test!(summary_ends_the_termination_message, async {
@@ -79,12 +79,17 @@ sandboxed_test!(refresh_publishes_its_reads_by_vaults_clock, async {
 
     let end = rig.pod.init(&rig.volumes.variables(&env)).end().await;
     let at_start = end.summary.unwrap();
-    assert!(was_read_at(&at_start, FIRST_SECOND), "{at_start:?}");
+    assert!(at_start.read_seconds.is_some() && was_read_at(&at_start.sources, FIRST_SECOND), "{at_start:?}");
     assert_eq!(at_start.sources[0].origin.rotated_micros, Some(1_000_002));
 
     std::fs::write(Path::new(&rig.pod.token_path).with_file_name("refresh"), "1").unwrap();
     let mut keep = rig.keep(end.directory, &env);
-    let refreshed = keep.wait_for_summary(|summary| was_read_at(summary, LATER_SECOND)).await;
+    let refreshed = keep
+        .wait_for_summary(|summary| summary.refresh.is_some() && was_read_at(&summary.sources[..2], LATER_SECOND))
+        .await;
+
+    // A lease that is still valid may be the leaked one, whose revocation has failed.
+    assert!(was_read_at(&refreshed.sources[2..], FIRST_SECOND), "{refreshed:?}");
     assert_eq!((refreshed.sources.len(), rig.reads(CREDS)), (3, 1));
 });
 

@@ -208,6 +208,9 @@ impl Run<'_> {
             return Ok(());
         }
         if !self.applied.insert((pod.name(), remedy.to_owned())) {
+            if remedy.contains("If the lease stays") {
+                self.replace(pod).await?;
+            }
             return Ok(());
         }
 

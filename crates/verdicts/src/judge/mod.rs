@@ -7,7 +7,7 @@ use references::line::{Line, Target};
 use references::summary::{Change, Kind, Place, Secret, Version};
 
 use crate::containers::Holding;
-use crate::pod::{Evidence, Pod, is_same};
+use crate::pod::{Evidence, Pod, cut_list, is_same};
 use crate::selection::Selection;
 use crate::times::Times;
 use crate::vault::{Answer, Answers};
@@ -22,7 +22,7 @@ impl Pod {
 
         for (source, secret) in self.sources(selection) {
             let answer = answers.about(&selection.for_user(&source, namespace));
-            let case = Case { pod: self, source: &source, answer, answers, times };
+            let case = Case { pod: self, source: &source, answer, answers, times, has_sidecar: self.sidecar.is_some() };
 
             let mut verdict = match secret {
                 Some(secret) if self.has_summary() => case.with_evidence(secret),
@@ -34,6 +34,15 @@ impl Pod {
             verdicts.push(verdict.about(&source));
         }
 
+        for (source, secret) in self.other_sources(selection) {
+            let answer = answers.about(&selection.for_user(&source, namespace));
+            let case = Case { pod: self, source: &source, answer, answers, times, has_sidecar: false };
+            verdicts.push(case.as_first_written(secret).about(&source));
+        }
+
+        if self.other_summaries.iter().any(Result::is_err) {
+            verdicts.push(cut_list());
+        }
         if self.declared.is_incomplete() && !self.has_summary() && self.at_start.sources.is_empty() {
             verdicts.push(self.lack_of_evidence());
         }
@@ -65,6 +74,8 @@ struct Case<'a> {
     answer: &'a Answer,
     answers: &'a Answers,
     times: Times,
+    /// Whether a sidecar is known to update this source.
+    has_sidecar: bool,
 }
 
 impl Case<'_> {
@@ -76,7 +87,7 @@ impl Case<'_> {
         }
 
         let latest = in_vault.ok().or(secret.origin.version);
-        let renewal = if self.pod.sidecar.is_some() { Advice::SidecarLog } else { Advice::Restart };
+        let renewal = if self.has_sidecar { Advice::SidecarLog } else { Advice::Restart };
 
         let mut all = Vec::new();
         if secret.is_held_back {
@@ -94,6 +105,20 @@ impl Case<'_> {
 
         // Of two with the same state, the later one says more. Only the first can be proven, so a doubt wins.
         all.into_iter().max_by_key(|verdict| verdict.state).expect("each kind has a verdict")
+    }
+
+    /// Judges a source of a hand-written pod of which only an init container has told.
+    fn as_first_written(&self, secret: &Secret) -> Verdict {
+        let mut verdict = expired(secret.expires_seconds, self.times.now_seconds, Advice::Restart)
+            .unwrap_or_else(|| self.by_kind(secret, &self.in_vault(Some(secret))));
+
+        // Another sidecar may have updated or renewed it.
+        if self.pod.sidecar.is_some() && matches!(verdict.state, State::Outdated | State::Expired) {
+            let detail = "the first value is old, and the sidecar does not list each use of this secret";
+            verdict = Verdict::new(State::Unknown, detail, Advice::Restart);
+        }
+
+        verdict
     }
 
     fn without_evidence(&self, at_start: Option<&Secret>) -> Verdict {
@@ -189,13 +214,15 @@ impl Case<'_> {
 
     /// Returns what brings Vault's latest value to the pod's volumes.
     fn update(&self, secret: &Secret) -> Advice {
-        match &self.pod.sidecar {
-            // The sidecar never reads a pinned version again.
-            Some(_) if self.source.version().is_some() => Advice::Restart,
-            Some(_) if secret.failure.is_some() => Advice::SidecarLog,
-            Some(_) if secret.is_held_back => Advice::AwaitReaction,
-            Some(_) => Advice::Refresh,
-            None => Advice::Restart,
+        // The sidecar never reads a pinned version again.
+        if !self.has_sidecar || self.source.version().is_some() {
+            Advice::Restart
+        } else if secret.failure.is_some() {
+            Advice::SidecarLog
+        } else if secret.is_held_back {
+            Advice::AwaitReaction
+        } else {
+            Advice::Refresh
         }
     }
 

@@ -32,10 +32,11 @@ impl Case<'_> {
         }
     }
 
-    /// Judges a lease, a certificate or a token. Vault does not tell this command of their revocation.
+    /// Judges a lease, a certificate or a token. Vault does not tell this command of their revocation, and
+    /// even reports success for a misspelt prefix. So older credentials that are still valid prove nothing.
     pub(super) fn of_credentials(&self, secret: &Secret) -> Verdict {
         let pod = self.pod;
-        let is_checked = pod.sidecar.is_some() && secret.origin.kind != Kind::Expiring;
+        let is_checked = self.has_sidecar && secret.origin.kind != Kind::Expiring;
 
         if is_checked && pod.refresh.is_some() && pod.refresh != pod.summary().refresh {
             let detail = "the sidecar has not checked for a revocation since vault-refresh";
@@ -60,7 +61,7 @@ impl Case<'_> {
 
         // A pod of 0.7.0 does not say which rotation it has.
         let is_older = self.pod.init_finished_millis.is_some_and(|end| end / 1_000 + CLOCK_ERROR_SECONDS < rotated);
-        if is_older && self.pod.sidecar.is_none() {
+        if is_older && !self.has_sidecar {
             return outdated;
         }
 
@@ -78,12 +79,12 @@ impl Case<'_> {
         }
 
         // A refresh replaces no valid certificate or token, and does not notice that an issuer is revoked.
-        let is_issued = match secret.origin.kind {
-            Kind::Lease => self.source.looks_issued(),
-            kind => matches!(kind, Kind::Certificate | Kind::Expiring),
+        let advice = match secret.origin.kind {
+            _ if !self.has_sidecar || secret.origin.read_seconds.is_none() => Advice::RestartAfterTime,
+            Kind::Unversioned | Kind::StaticRole => Advice::RefreshAfterTime,
+            Kind::Lease if !self.source.looks_issued() => Advice::ReplaceLease,
+            _ => Advice::RestartAfterTime,
         };
-        let can_refresh = self.pod.sidecar.is_some() && secret.origin.read_seconds.is_some() && !is_issued;
-        let advice = if can_refresh { Advice::RefreshAfterTime } else { Advice::RestartAfterTime };
 
         Verdict::new(unproven, format!("no read of {} is known since {}", self.name(), printed(counts_from)), advice)
     }

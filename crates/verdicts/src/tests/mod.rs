@@ -24,6 +24,10 @@ fn with(mut object: Value, field: &str, value: Value) -> Value {
     object
 }
 
+fn push(list: &mut Value, item: Value) {
+    list.as_array_mut().unwrap().push(item);
+}
+
 fn line(secret: &Value) -> String {
     format!("secrets={}", json!({"sources": [secret]}))
 }

@@ -86,10 +86,6 @@ fn new_file_needs_a_reload_of_each_container() {
     }
 }
 
-fn push(list: &mut Value, item: Value) {
-    list.as_array_mut().unwrap().push(item);
-}
-
 #[test]
 fn value_passes_through_a_chain_of_init_containers() {
     for (main, expected) in [
@@ -117,7 +113,7 @@ fn read_after_the_stated_change_is_evidence() {
     for (kind, unproven, of_sidecar) in [
         ("unversioned", Unknown, Advice::RefreshAfterTime),
         ("staticRole", Unknown, Advice::RefreshAfterTime),
-        ("lease", Current, Advice::RefreshAfterTime),
+        ("lease", Current, Advice::ReplaceLease),
         ("certificate", Current, Advice::RestartAfterTime),
         ("expiring", Current, Advice::RestartAfterTime),
     ] {
@@ -141,6 +137,13 @@ fn wrong_clock_of_the_user_proves_nothing() {
         assert_eq!(since(last_proven, lead, &pod, ""), PROVEN);
         assert_eq!(since(last_proven + 1, lead, &pod, "").0, Unknown);
     }
+}
+
+#[test]
+fn termination_message_has_one_time_for_all_reads() {
+    let summary = json!({"sources": [{"source": "secret/db", "kind": "unversioned"}], "readSeconds": 500});
+
+    assert_eq!(since(497, Some(0), &pod(&format!("secrets={summary}")), ""), PROVEN);
 }
 
 #[test]

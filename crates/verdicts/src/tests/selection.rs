@@ -94,3 +94,41 @@ fn empty_list_of_files_names_no_secret() {
         assert_eq!(verdicts(&pod, "", &Selection::default(), &Answers::default(), None), []);
     }
 }
+
+#[test]
+fn application_with_the_word_keep_is_no_sidecar() {
+    let mut pod = pod(&line(&kv(1)));
+    let app = &mut pod["spec"]["containers"][0];
+    app["image"] = json!("app");
+    app["args"] = json!(["--on-conflict", "keep"]);
+    app["envFrom"] = json!([{}]);
+
+    assert_eq!(state(&pod, ""), Outdated);
+}
+
+#[test]
+fn variable_that_the_sidecar_lacks_stays_old() {
+    for path in ["secret/db", "secret/other"] {
+        let mut pod = with_sidecar(0, 101);
+        pod["spec"]["initContainers"][1]["env"] = json!([{"name": "SECRET_FILES", "value": format!("a={path}#k")}]);
+
+        let log = line(&with(kv(2), "source", json!(path)));
+        let selection = Selection::new(wanted("", "secret/db"), "", true);
+        let verdicts = verdicts(&pod, &log, &selection, &answers("secret/db", present(2, 2, "k")), None);
+
+        let worst = verdicts.into_iter().max().unwrap();
+        assert_eq!((worst.state, worst.advice), (Unknown, Some(crate::Advice::Restart)), "{path}");
+    }
+}
+
+#[test]
+fn second_init_container_of_ours_counts() {
+    for (message, expected) in [(line(&kv(2)), Current), (line(&kv(1)), Outdated), ("secrets={".to_owned(), Unknown)] {
+        let mut pod = pod(&line(&kv(2)));
+        let status = json!({"name": "second", "state": {"terminated": {"message": message}}});
+        push(&mut pod["spec"]["initContainers"], json!({"name": "second"}));
+        push(&mut pod["status"]["initContainerStatuses"], status);
+
+        assert_eq!(state(&pod, ""), expected);
+    }
+}

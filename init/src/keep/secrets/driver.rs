@@ -35,8 +35,6 @@ pub(crate) struct Finished {
     /// The secret has changed, and these references are `null`.
     pub(crate) null_references: BTreeSet<String>,
     pub(crate) expired_certificates: BTreeSet<String>,
-    /// Vault has found the event's lease valid at this time.
-    pub(crate) valid_seconds: Option<i64>,
 }
 
 impl Finished {
@@ -48,7 +46,6 @@ impl Finished {
             is_rolled_back: false,
             null_references: BTreeSet::new(),
             expired_certificates: BTreeSet::new(),
-            valid_seconds: None,
         }
     }
 }
@@ -158,21 +155,12 @@ impl SecretDriver {
                 let outcome = if is_written { Outcome::Delivered } else { Outcome::Unwritable };
                 let event = SecretEvent::Read(source, outcome(self.leases.register(lifetime)));
                 let is_rolled_back = version.is_some_and(|version| self.record_version(source, version));
-                Finished {
-                    event,
-                    observation,
-                    is_unchanged,
-                    is_rolled_back,
-                    null_references,
-                    expired_certificates,
-                    valid_seconds: None,
-                }
+                Finished { event, observation, is_unchanged, is_rolled_back, null_references, expired_certificates }
             }
             Completed::Certificate(check, answer) => {
                 let is_revoked = self.revocations.on_answer(&check, answer, Clocks::read().boot);
                 Finished::with(SecretEvent::CertificateChecked { source: check.source, is_revoked })
             }
-            Completed::Lease(event, valid_seconds) => Finished { valid_seconds, ..Finished::with(event) },
             Completed::Other(event) => Finished::with(event),
         }))
     }
@@ -207,8 +195,7 @@ impl SecretDriver {
         let id = self.lease_id(lease);
         let shared = Arc::clone(&self.shared);
         self.requests.spawn(Box::pin(async move {
-            let (answer, seconds) = shared.renew(source, &id, &request).await;
-            Completed::Lease(SecretEvent::Renewed(source, lease, answer), seconds)
+            Completed::Other(SecretEvent::Renewed(source, lease, shared.renew(source, &id, &request).await))
         }));
     }
 
@@ -216,8 +203,7 @@ impl SecretDriver {
         let id = self.lease_id(lease);
         let shared = Arc::clone(&self.shared);
         self.requests.spawn(Box::pin(async move {
-            let (answer, seconds) = shared.check(source, &id, &request).await;
-            Completed::Lease(SecretEvent::Checked(source, lease, answer), seconds)
+            Completed::Other(SecretEvent::Checked(source, lease, shared.check(source, &id, &request).await))
         }));
     }
 

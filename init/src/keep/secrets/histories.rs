@@ -72,7 +72,7 @@ impl Histories {
     }
 
     /// This makes no new revision. Otherwise each read would write the state file and a summary of all sources.
-    pub(crate) fn set_read_time(&self, source: usize, seconds: Option<i64>) {
+    fn set_read_time(&self, source: usize, seconds: Option<i64>) {
         let mut inner = self.lock();
 
         if inner.all[source].set_read_time(seconds) {

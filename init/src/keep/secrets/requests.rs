@@ -54,8 +54,6 @@ pub(super) enum Completed {
         expired_certificates: BTreeSet<String>,
     },
     Certificate(Check, Result<bool, Answer>),
-    /// A renewal or a check, with the time at which Vault has found the lease valid.
-    Lease(SecretEvent, Option<i64>),
     Other(SecretEvent),
 }
 
@@ -174,25 +172,20 @@ impl Shared {
         Ok(())
     }
 
-    /// Also returns the time at which the lease was valid.
-    pub(super) async fn renew(&self, id: SourceId, lease_id: &str, request: &TokenRequest) -> (Answer, Option<i64>) {
+    pub(super) async fn renew(&self, id: SourceId, lease_id: &str, request: &TokenRequest) -> Answer {
         let source = &self.plan.sources[id];
         let lease = request.about_lease(source.namespace(), lease_id);
-        let renewed = async {
-            let mut vault = request.vault()?;
-            vault.renew_lease(&lease).await.map(|granted| (granted, vault.asked_seconds))
-        };
-
+        let renewed = async { request.vault()?.renew_lease(&lease).await };
         let error = match renewed.await {
-            Ok((granted, seconds)) => {
+            Ok(granted) => {
                 log::debug(&format!("Renewed the lease of {source} for {} s.", granted.as_secs()));
-                return (Answer::Renewed { granted, is_capped: false }, seconds);
+                return Answer::Renewed { granted, is_capped: false };
             }
             Err(error) => error,
         };
         let permission = format!("The token needs the permission `update` on {}sys/leases/renew.", source.namespace());
         let answer = failed(&format!("renew the lease of {source}"), &error, &permission);
-        if error.contains(&LEASE_IS_UNKNOWN) { (Answer::Unknown, None) } else { (answer, None) }
+        if error.contains(&LEASE_IS_UNKNOWN) { Answer::Unknown } else { answer }
     }
 
     pub(super) async fn revoke(&self, id: SourceId, lease_id: &str, request: &TokenRequest) {
@@ -220,28 +213,21 @@ impl Shared {
         checked.await.map_err(|error| failed(&operation, &error, "Let pods reach cert/ on its mount."))
     }
 
-    /// Also returns the time at which the lease was valid.
-    pub(super) async fn check(&self, id: SourceId, lease_id: &str, request: &TokenRequest) -> (Answer, Option<i64>) {
+    pub(super) async fn check(&self, id: SourceId, lease_id: &str, request: &TokenRequest) -> Answer {
         if request.role.has_limited_uses() {
-            return (Answer::Valid(None), None);
+            return Answer::Valid(None);
         }
-
         let source = &self.plan.sources[id];
         let lease = request.about_lease(source.namespace(), lease_id);
-        let checked = async {
-            let mut vault = request.vault()?;
-            vault.check_lease(&lease).await.map(|is_valid| (is_valid, vault.asked_seconds))
-        };
-
-        let answer = match checked.await {
-            Ok((true, seconds)) => return (Answer::Valid(None), seconds),
-            Ok((false, _)) => Answer::Unknown,
+        let checked = async { request.vault()?.check_lease(&lease).await };
+        match checked.await {
+            Ok(true) => Answer::Valid(None),
+            Ok(false) => Answer::Unknown,
             Err(error) if error.contains(&LEASE_IS_UNKNOWN) => Answer::Unknown,
             // A renewal follows, and logs its own error.
             Err(error) if classify(&error) == Answer::Forbidden => Answer::Forbidden,
             Err(error) => failed(&format!("check the lease of {source}"), &error, ""),
-        };
-        (answer, None)
+        }
     }
 }
 
