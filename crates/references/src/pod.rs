@@ -79,11 +79,12 @@ impl<'a> PodView<'a> {
     /// Whether our init container may read secrets. Otherwise the pod gets only a token.
     pub fn reads_secrets(&self) -> bool {
         let Some(init) = self.our_init_container() else { return false };
-        if init.summary().is_some_and(|summary| !summary.sources.is_empty()) {
+        if SECRET_VARIABLES.iter().any(|name| self.text_of(init, name).is_none_or(has_entry)) {
             return true;
         }
 
-        SECRET_VARIABLES.iter().any(|name| self.text_of(init, name).is_none_or(has_entry))
+        // `envFrom` may hide those variables.
+        init.summary().is_some_and(|summary| !summary.sources.is_empty())
     }
 
     /// Whether the user has said that a reference may stay text.
@@ -118,7 +119,7 @@ impl<'a> ContainerView<'a> {
         self.variables.iter().rfind(|(own, _)| *own == name).map(|(_, value)| *value)
     }
 
-    fn has_secret_variable(&self) -> bool {
+    pub fn has_secret_variable(&self) -> bool {
         SECRET_VARIABLES.iter().any(|name| self.variable(name).is_some())
     }
 

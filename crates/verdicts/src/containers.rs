@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 use std::path::{Component, Path, PathBuf};
 
+use references::pod::{ContainerView, PodView};
 use references::summary::{Change, Period, Place};
 
 use crate::object::{ContainerSpec, ContainerStatus, Mount, PodObject, StateDetails};
@@ -54,11 +55,16 @@ pub(crate) enum Holding {
 }
 
 impl Containers {
-    pub(crate) fn of(pod: &PodObject, init: &ContainerStatus, sidecar: Option<&ContainerSpec>) -> Self {
+    pub(crate) fn of<'a>(
+        pod: &'a PodObject,
+        view: &PodView<'a>,
+        init: &ContainerStatus,
+        sidecar: Option<&'a ContainerSpec>,
+    ) -> Self {
         let ours = [Some(&init.name), sidecar.map(|sidecar| &sidecar.name)];
         let own = pod.containers().filter(|one| !ours.contains(&Some(&one.name)));
         let (exiting, lasting): (Vec<_>, Vec<_>) = own.partition(|one| exits(pod, one));
-        let reload_port = sidecar.and_then(|sidecar| reload_port(pod, sidecar));
+        let reload_port = sidecar.and_then(|sidecar| reload_port(view, &pod.container_view(sidecar)));
 
         let mut all = Vec::new();
         for spec in &lasting {
@@ -177,8 +183,8 @@ fn exits(pod: &PodObject, container: &ContainerSpec) -> bool {
     container.restart_policy != "Always" && pod.spec.init_containers.iter().any(|init| init.name == container.name)
 }
 
-fn reload_port(pod: &PodObject, sidecar: &ContainerSpec) -> Option<u16> {
-    let on_change = pod.view().text_of(&pod.container_view(sidecar), "ON_CHANGE")?;
+fn reload_port<'a>(view: &PodView<'a>, sidecar: &ContainerView<'a>) -> Option<u16> {
+    let on_change = view.text_of(sidecar, "ON_CHANGE")?;
 
     url::Url::parse(on_change).ok()?.port_or_known_default()
 }

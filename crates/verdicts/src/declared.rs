@@ -2,7 +2,7 @@
 
 use references::Source;
 use references::line::{self, Line, TargetParser};
-use references::pod::{ContainerView, PodView};
+use references::pod::PodView;
 use references::text::{self, Piece};
 use references::variable::is_reference;
 
@@ -20,12 +20,8 @@ pub(crate) struct Declared {
 }
 
 impl Declared {
-    pub(crate) fn of<'a>(pod: &PodObject, view: &PodView<'a>, ours: &ContainerView<'a>) -> Self {
-        if !view.reads_secrets() {
-            return Self::default();
-        }
-
-        let has_env_from = pod.containers().any(|one| one.name == ours.name && !one.env_from.is_empty());
+    pub(crate) fn of<'a>(pod: &'a PodObject, view: &PodView<'a>, container: &'a ContainerSpec) -> Self {
+        let ours = &pod.container_view(container);
         let mut declared =
             Self { resolves_objects: view.text_of(ours, "SECRET_RESOLVE") != Some(""), ..Self::default() };
 
@@ -34,9 +30,14 @@ impl Declared {
                 Some(text) => declared.add(text, target),
                 None => declared.has_hidden_lines = true,
             }
-            if has_env_from && ours.variable(name).is_none() {
+            if !container.env_from.is_empty() && ours.variable(name).is_none() {
                 declared.has_hidden_lines = true;
             }
+        }
+
+        if declared.lines.iter().any(has_expansion) {
+            declared.lines.retain(|line| !has_expansion(line));
+            declared.has_hidden_lines = true;
         }
 
         declared
@@ -49,7 +50,7 @@ impl Declared {
 
     /// Returns the sources of the lines that the sidecar of a hand-written pod does not have.
     pub(crate) fn missing_in(&self, of_sidecar: &Self) -> Vec<Source> {
-        if of_sidecar.has_hidden_lines || self.lines == of_sidecar.lines {
+        if of_sidecar.has_hidden_lines {
             return Vec::new();
         }
 
@@ -59,9 +60,8 @@ impl Declared {
     fn add(&mut self, text: &str, target: TargetParser) {
         for text in line::split(text) {
             match Line::parse(text, target, &|name| Some(name.to_owned())) {
-                Ok(None) => {}
-                Ok(Some(line)) if !has_expansion(&line) => self.lines.push(line),
-                _ => self.has_hidden_lines = true,
+                Ok(line) => self.lines.extend(line),
+                Err(_) => self.has_hidden_lines = true,
             }
         }
     }

@@ -1,10 +1,9 @@
 //! The fields of a pod that matter here. The types have no `Debug`, because a variable may have a password.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use references::pod::{ContainerView, PREFIX, PodView, SECRET_VARIABLES, Value};
 use serde::Deserialize;
-use serde::de::IgnoredAny;
 
 #[derive(Default, Deserialize)]
 #[serde(default)]
@@ -48,7 +47,7 @@ pub(crate) struct ContainerSpec {
     pub(crate) command: Vec<String>,
     pub(crate) args: Vec<String>,
     pub(crate) env: Vec<Variable>,
-    pub(crate) env_from: Vec<IgnoredAny>,
+    pub(crate) env_from: Vec<serde_json::Value>,
     pub(crate) volume_mounts: Vec<Mount>,
     pub(crate) ports: Vec<Port>,
     pub(crate) restart_policy: String,
@@ -60,7 +59,7 @@ pub(crate) struct Port {
     pub(crate) container_port: u16,
 }
 
-#[derive(Default, Deserialize)]
+#[derive(Default, PartialEq, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub(crate) struct Variable {
     pub(crate) name: String,
@@ -68,20 +67,22 @@ pub(crate) struct Variable {
     pub(crate) value_from: Option<ValueFrom>,
 }
 
-#[derive(Default, Deserialize)]
+#[derive(Default, PartialEq, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub(crate) struct ValueFrom {
     pub(crate) file_key_ref: Option<FileKey>,
     field_ref: Option<Field>,
+    config_map_key_ref: Option<serde_json::Value>,
+    secret_key_ref: Option<serde_json::Value>,
 }
 
-#[derive(Default, Deserialize)]
+#[derive(Default, PartialEq, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 struct Field {
     field_path: String,
 }
 
-#[derive(Default, Deserialize)]
+#[derive(Default, PartialEq, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub(crate) struct FileKey {
     pub(crate) volume_name: String,
@@ -158,15 +159,19 @@ impl PodObject {
         self.spec.init_containers.iter().chain(&self.spec.containers)
     }
 
-    /// `init` is the name of our init container.
-    pub(crate) fn our_sidecar(&self, init: &str) -> Option<&ContainerSpec> {
-        let init = self.spec.init_containers.iter().find(|one| one.name == init)?;
-        let with_keep = self.containers().filter(|one| one.words().last().is_some_and(|word| word == "keep"));
+    pub(crate) fn container(&self, name: &str) -> Option<&ContainerSpec> {
+        self.containers().find(|one| one.name == name)
+    }
 
-        // With `envFrom`, the spec does not show the variables. A container that shows them comes first.
-        let candidates =
-            with_keep.filter(|one| one.has_secret_variable() || !one.env_from.is_empty() && one.image == init.image);
-        candidates.min_by_key(|one| !one.has_secret_variable())
+    pub(crate) fn our_sidecar(&self, init: &ContainerSpec) -> Option<&ContainerSpec> {
+        let with_keep: Vec<_> =
+            self.containers().filter(|one| one.words().last().is_some_and(|word| word == "keep")).collect();
+        if let Some(found) = with_keep.iter().find(|one| self.container_view(one).has_secret_variable()) {
+            return Some(found);
+        }
+
+        // With `envFrom`, the spec does not show the variables.
+        with_keep.into_iter().find(|one| !one.env_from.is_empty() && one.image == init.image)
     }
 
     pub(crate) fn status_of(&self, container: &str) -> ContainerStatus {
@@ -190,8 +195,25 @@ impl ContainerSpec {
         self.volume_mounts.iter().map(|mount| &mount.name).chain(of_variables)
     }
 
-    fn has_secret_variable(&self) -> bool {
-        self.env.iter().any(|variable| SECRET_VARIABLES.contains(&variable.name.as_str()))
+    /// Whether both containers get the same lists of secrets, even if the spec does not show their lines.
+    pub(crate) fn has_same_secret_settings(&self, other: &Self) -> bool {
+        self.env_from == other.env_from && self.secret_settings() == other.secret_settings()
+    }
+
+    /// Returns the variables with the lists, and each one that the kubelet puts into them for `$(NAME)`.
+    fn secret_settings(&self) -> BTreeMap<&str, &Variable> {
+        let mut wanted = BTreeSet::from(SECRET_VARIABLES);
+        let mut found = BTreeMap::new();
+
+        // A variable can use only earlier ones.
+        for variable in self.env.iter().rev() {
+            if wanted.remove(variable.name.as_str()) {
+                found.entry(variable.name.as_str()).or_insert(variable);
+                wanted.extend(variable.value.split("$(").skip(1).filter_map(|rest| rest.split(')').next()));
+            }
+        }
+
+        found
     }
 }
 

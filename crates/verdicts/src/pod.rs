@@ -23,6 +23,8 @@ pub struct Pod {
     pub(crate) unresolved: Vec<Verdict>,
     pub(crate) declared: Declared,
     missing_in_sidecar: Vec<Source>,
+    /// The sidecar has other settings than the init container, and the spec does not show what they contain.
+    pub(crate) sidecar_may_lack_lines: bool,
     /// A hand-written pod may have an init container of ours for each of several roles.
     pub(crate) other_summaries: Vec<Result<Summary, Incomplete>>,
     /// The init container has published this. It is empty if it has not.
@@ -59,13 +61,13 @@ impl Pod {
     /// Returns `None` if the pod has nothing to do with us.
     pub fn of(object: &PodObject) -> Option<Self> {
         let view = object.view();
-        let init = view.our_init_container();
+        let init = view.our_init_container().and_then(|init| object.container(init.name));
         let mut unresolved = declared::unresolved(object, &view);
         if init.is_none() && unresolved.is_empty() {
             return None;
         }
 
-        let status = init.map(|init| object.status_of(init.name)).unwrap_or_default();
+        let status = init.map(|init| object.status_of(&init.name)).unwrap_or_default();
         let end = status.state.terminated.as_ref();
         let summary = end.and_then(|end| Summary::last_in(&end.message));
         let at_start = summary.clone().and_then(Result::ok).unwrap_or_default();
@@ -74,9 +76,21 @@ impl Pod {
             unresolved.push(Verdict::new(State::Unresolved, detail, Advice::InitLog));
         }
 
-        let declared = init.map(|init| Declared::of(object, &view, init)).unwrap_or_default();
-        let sidecar = init.and_then(|init| object.our_sidecar(init.name));
-        let of_sidecar = sidecar.map(|sidecar| Declared::of(object, &view, &object.container_view(sidecar)));
+        let reads_secrets = view.reads_secrets();
+        let sidecar = init.and_then(|init| object.our_sidecar(init));
+        let mut declared = Declared::default();
+        let mut missing_in_sidecar = Vec::new();
+        let mut sidecar_may_lack_lines = false;
+
+        if let Some(init) = init.filter(|_| reads_secrets) {
+            declared = Declared::of(object, &view, init);
+
+            if let Some(sidecar) = sidecar.filter(|sidecar| !sidecar.has_same_secret_settings(init)) {
+                let of_sidecar = Declared::of(object, &view, sidecar);
+                missing_in_sidecar = declared.missing_in(&of_sidecar);
+                sidecar_may_lack_lines = declared.is_incomplete() || of_sidecar.has_hidden_lines;
+            }
+        }
 
         let others = view.init_containers.iter().filter(|one| init.is_some_and(|init| init.name != one.name));
         let other_summaries = others.filter_map(|one| Summary::last_in(one.termination_message)).collect();
@@ -94,9 +108,10 @@ impl Pod {
             workload: workload(object).unwrap_or_else(|| name.clone()),
             name,
             node: object.spec.node_name.clone(),
-            has_only_token: init.is_some() && !view.reads_secrets(),
+            has_only_token: init.is_some() && !reads_secrets,
             unresolved,
-            missing_in_sidecar: of_sidecar.map(|lines| declared.missing_in(&lines)).unwrap_or_default(),
+            missing_in_sidecar,
+            sidecar_may_lack_lines,
             declared,
             other_summaries,
             at_start,
@@ -104,7 +119,7 @@ impl Pod {
             init_finished_millis: end.and_then(StateDetails::finished_millis),
             evidence,
             sidecar: sidecar.map(|sidecar| sidecar.name.clone()),
-            containers: Containers::of(object, &status, sidecar),
+            containers: Containers::of(object, &view, &status, sidecar),
             refresh: references::summary::refresh_mark(view.option("refresh").as_bytes()),
             vault_address: setting(&view, "VAULT_ADDR"),
             vault_namespace: setting(&view, "VAULT_NAMESPACE"),
@@ -156,11 +171,12 @@ impl Pod {
         let published = parsed(&self.summary().sources).into_iter();
         let mut all: Vec<_> = published.map(|(source, secret)| (source, Some(secret))).collect();
 
-        if self.at_start.sources.is_empty() || !self.has_summary() {
-            for line in &self.declared.lines {
-                if !all.iter().any(|(source, _)| is_same(source, &line.source)) {
-                    all.push((line.source.clone(), None));
-                }
+        // `other_sources` has those that only the init container lists.
+        let at_start = parsed(&self.at_start.sources);
+        for line in &self.declared.lines {
+            let mut listed = all.iter().map(|(source, _)| source).chain(at_start.iter().map(|(source, _)| source));
+            if !listed.any(|source| is_same(source, &line.source)) {
+                all.push((line.source.clone(), None));
             }
         }
 
@@ -205,8 +221,8 @@ fn parsed(secrets: &[Secret]) -> Vec<(Source, &Secret)> {
     secrets.iter().filter_map(|secret| Some((references::parse(&secret.source).ok()?.source, secret))).collect()
 }
 
-pub(crate) fn cut_list() -> Verdict {
-    Verdict::new(State::Unknown, "the kubelet has cut the pod's list of versions", Advice::CutList)
+pub(crate) fn cut_list(advice: Advice) -> Verdict {
+    Verdict::new(State::Unknown, "the kubelet has cut the pod's list of versions", advice)
 }
 
 /// The spec has the parameters of a certificate before the pod's name is put in.
@@ -242,7 +258,7 @@ fn evidence(
         (Some(sidecar), _) if sidecar.state.running.is_some() => Evidence::InLog,
         (Some(sidecar), _) => not_working("the sidecar", &sidecar, Advice::SidecarLog),
         (None, Some(Ok(_))) => Evidence::AtStart,
-        (None, Some(Err(Incomplete))) => Evidence::Lacking(cut_list()),
+        (None, Some(Err(Incomplete))) => Evidence::Lacking(cut_list(Advice::CutList)),
         (None, None) => Evidence::OlderRelease {
             expires_seconds: wire::report::parse_expiry(&end.message).and_then(|seconds| seconds.try_into().ok()),
         },

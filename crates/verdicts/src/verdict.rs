@@ -102,6 +102,8 @@ pub enum Advice {
     OlderRelease,
     NewerRelease,
     CutList,
+    CutOtherList,
+    SameSettings,
     RotatedLog,
     LogAccess,
     NoVault,
@@ -159,6 +161,12 @@ impl Advice {
             Self::NewerRelease => "Use this command in the version of the pods.",
             Self::CutList => {
                 "The sidecar's log has room for the whole list: add the annotation pod.boostport.com/vault-keep: \"true\"."
+            }
+            Self::CutOtherList => {
+                "Move some of these references to our first init container and its sidecar, whose log has room for the whole list."
+            }
+            Self::SameSettings => {
+                "Give the sidecar the same SECRET_ENV, SECRET_FILES, SECRET_RESOLVE and envFrom as the init container, and replace the pods."
             }
             Self::RotatedLog => {
                 "The sidecar repeats its summary within five minutes, or after a new value of the annotation pod.boostport.com/vault-refresh."

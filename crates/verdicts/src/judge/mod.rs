@@ -41,7 +41,7 @@ impl Pod {
         }
 
         if self.other_summaries.iter().any(Result::is_err) {
-            verdicts.push(cut_list());
+            verdicts.push(cut_list(Advice::CutOtherList));
         }
         if self.declared.is_incomplete() && !self.has_summary() && self.at_start.sources.is_empty() {
             verdicts.push(self.lack_of_evidence());
@@ -61,6 +61,10 @@ impl Pod {
             Evidence::Lacking(verdict) => verdict.clone(),
             Evidence::NoNode => {
                 Verdict { detail: "the pod has no node, so it holds nothing".to_owned(), ..Verdict::PROVEN }
+            }
+            // A user has added a line to the annotation of a running pod.
+            _ if self.has_summary() => {
+                Verdict::new(State::Unknown, "the pod has not read this secret", Advice::Restart)
             }
             _ => Verdict::new(State::Unknown, "the pod publishes no versions", Advice::OlderRelease),
         }
@@ -93,8 +97,14 @@ impl Case<'_> {
         if secret.is_held_back {
             all.push(Verdict::new(State::Outdated, "new values wait for the restart", Advice::AwaitReaction));
         }
+        let may_have_first_value =
+            of_kind.is_proven() && self.pod.sidecar_may_lack_lines && !self.is_first_value_proven(secret);
         all.push(of_kind);
         all.extend(secret.failure.as_ref().map(|why| Verdict::new(State::Failing, why, Advice::SidecarLog)));
+        if may_have_first_value {
+            all.push(Verdict::doubt("the sidecar may not update each use of this secret", Advice::SameSettings));
+        }
+
         for verdict in &mut all {
             verdict.version = secret.origin.version.map(|version| version.number);
             verdict.expires_seconds = secret.expires_seconds;
@@ -105,6 +115,16 @@ impl Case<'_> {
 
         // Of two with the same state, the later one says more. Only the first can be proven, so a doubt wins.
         all.into_iter().max_by_key(|verdict| verdict.state).expect("each kind has a verdict")
+    }
+
+    fn is_first_value_proven(&self, secret: &Secret) -> bool {
+        let at_start = &self.pod.at_start.sources;
+
+        match at_start.iter().find(|first| first.source == secret.source) {
+            Some(first) => self.as_first_written(first).is_proven(),
+            // The init container has not read it, unless its list is missing.
+            None => !at_start.is_empty(),
+        }
     }
 
     /// Judges a source of a hand-written pod of which only an init container has told.

@@ -50,7 +50,8 @@ fn path_matches_from_another_vault_namespace() {
 
 #[test]
 fn pod_of_the_parent_namespace_is_outdated() {
-    let pod = pod(&line(&with(kv(1), "source", json!("secret/db?namespace=shop"))));
+    let mut pod = pod(&line(&with(kv(1), "source", json!("secret/db?namespace=shop"))));
+    pod["spec"]["initContainers"][0]["env"][0]["value"] = json!("app/PASSWORD=secret/db?namespace=shop#k");
     let selection = Selection::new(wanted("", "secret/db"), "shop", false);
 
     assert_eq!(parse(&pod).unwrap().questions(&selection, Times::default()), [source("secret/db")]);
@@ -131,4 +132,58 @@ fn second_init_container_of_ours_counts() {
 
         assert_eq!(state(&pod, ""), expected);
     }
+}
+
+#[test]
+fn cut_list_of_a_second_init_container_has_a_remedy() {
+    let mut pod = pod(&line(&kv(2)));
+    let status = json!({"name": "second", "state": {"terminated": {"message": "secrets={"}}});
+    push(&mut pod["spec"]["initContainers"], json!({"name": "second"}));
+    push(&mut pod["status"]["initContainerStatuses"], status);
+
+    let advice = verdict(&pod, "", present(2, 2, "k")).advice.unwrap().text();
+    assert!(advice.contains("first init container"), "{advice}");
+}
+
+#[test]
+fn hidden_lines_must_be_the_same_in_the_sidecar() {
+    let settings: [fn(&str) -> Value; 4] = [
+        |name| json!({"envFrom": [{"configMapRef": {"name": name}}], "env": []}),
+        |name| json!({"env": [{"name": "SECRET_ENV", "valueFrom": {"configMapKeyRef": {"name": name}}}]}),
+        |name| json!({"env": [{"name": "LINES", "value": name}, {"name": "SECRET_ENV", "value": "$(LINES)"}]}),
+        |name| json!({"env": [{"name": "SECRET_RESOLVE", "value": name}]}),
+    ];
+
+    for setting in settings {
+        for (of_sidecar, first_version, is_proven) in [("a", 1, true), ("b", 1, false), ("b", 2, true)] {
+            let mut pod = with_sidecar(0, 101);
+            pod["status"]["initContainerStatuses"][0]["state"]["terminated"]["message"] =
+                json!(line(&kv(first_version)));
+            for (index, name) in [(0, "a"), (1, of_sidecar)] {
+                let container = pod["spec"]["initContainers"][index].as_object_mut().unwrap();
+                container.append(setting(name).as_object_mut().unwrap());
+            }
+
+            let verdict = verdict(&pod, &line(&kv(2)), present(2, 2, "k"));
+            assert_eq!((verdict.state, verdict.is_proven()), (Current, is_proven), "{}", pod["spec"]);
+        }
+    }
+}
+
+#[test]
+fn line_that_was_added_to_a_running_pod_is_unknown() {
+    let field = json!({"fieldRef": {"fieldPath": "metadata.annotations['files']"}});
+    let mut pod = pod(&line(&kv(2)));
+    pod["metadata"]["annotations"]["files"] = json!("a=secret/new#k");
+    push(&mut pod["spec"]["initContainers"][0]["env"], json!({"name": "SECRET_FILES", "valueFrom": field}));
+
+    let verdict = verdict(&pod, "", present(2, 2, "k"));
+    assert_eq!((verdict.state, verdict.advice), (Unknown, Some(crate::Advice::Restart)));
+}
+
+#[test]
+fn unlabelled_pod_with_an_expansion_is_unresolved() {
+    let annotations = json!({"pod.boostport.com/vault-secret-files": "a=secret/$(STAGE)#k"});
+
+    assert_eq!(state(&json!({"metadata": {"annotations": annotations}}), ""), Unresolved);
 }
