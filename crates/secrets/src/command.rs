@@ -12,9 +12,10 @@ use util::causes::with_causes;
 use util::print::{out, pretty};
 use verdicts::{Answers, Rows, Selection, State, Times};
 
+use crate::clock::now_seconds;
 use crate::cluster::Cluster;
 use crate::error::Error;
-use crate::flags::{Flags, Format, now_seconds};
+use crate::flags::{Flags, Format};
 use crate::output::{Report, is_done};
 use crate::vault::{Scope, Settings, Vault};
 

@@ -4,9 +4,9 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::ValueEnum;
-use util::clock::{Clock as _, SystemClock};
 use verdicts::{CLOCK_ERROR_SECONDS, SecretPath};
 
+use crate::clock::now_seconds;
 use crate::kubeconfig::KubeconfigFlags;
 
 pub const AFTER_HELP: &str = "\
@@ -105,10 +105,6 @@ fn past_time(text: &str) -> Result<i64, &'static str> {
         Ok(seconds) if seconds >= CHANGED_AT_MIN => Ok(seconds),
         _ => Err("write the output of `date +%s`, or a time with its zone, such as 2027-01-31T14:05:00Z"),
     }
-}
-
-pub(crate) fn now_seconds() -> i64 {
-    (SystemClock.now().0 / 1_000).cast_signed()
 }
 
 #[cfg(test)]

@@ -12,6 +12,7 @@
 //!
 //! Must never happen: a request for a value, or the token at an address that the user has not named.
 
+mod clock;
 mod cluster;
 mod command;
 mod error;

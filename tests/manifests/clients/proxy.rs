@@ -82,7 +82,8 @@ async fn socks(mut client: Client, seen: Seen) -> Result<()> {
     if field(&mut client).await?.as_bytes().contains(&SOCKS_PASSWORD) {
         client.write_all(&[SOCKS_VERSION, SOCKS_PASSWORD]).await?;
         let version = client.read_u8().await?;
-        let (user, password) = (field(&mut client).await?, field(&mut client).await?);
+        let user = field(&mut client).await?;
+        let password = field(&mut client).await?;
         seen.lock().insert(format!("{user}:{password}"));
         client.write_all(&[version, 0]).await?;
     } else {

@@ -7,10 +7,10 @@ use http::HeaderValue;
 use kube::config::{AuthInfo, ExecConfig};
 use kubeconfig::Error;
 use secrecy::ExposeSecret;
-use util::clock::{Clock as _, SystemClock};
 use zeroize::Zeroizing;
 
 use super::plugin::{self, Login};
+use crate::clock::now_seconds;
 
 /// A token must still be valid when the request arrives, by the server's clock.
 const EXPIRY_MARGIN: Duration = Duration::from_secs(10);
@@ -26,7 +26,8 @@ pub(super) enum Credentials {
 impl Credentials {
     /// Removes the token file and the plugin from `user`, so that kube does not use them too.
     pub(super) async fn take_from(user: &mut AuthInfo) -> Result<Self, Error> {
-        let (path, plugin) = (user.token_file.take(), user.exec.take());
+        let path = user.token_file.take();
+        let plugin = user.exec.take();
 
         // kubectl prefers the file, and takes `token` only if it cannot read that.
         if let Some(path) = path.clone().filter(|_| user.token.is_some())
@@ -93,7 +94,7 @@ impl Credentials {
 }
 
 fn has_expired(login: &Login) -> bool {
-    let soon_seconds = (SystemClock.now().0 / 1_000 + EXPIRY_MARGIN.as_secs()).cast_signed();
+    let soon_seconds = now_seconds() + EXPIRY_MARGIN.as_secs().cast_signed();
 
     // Go writes "no expiry" as a time in the year 1.
     login.expiration_timestamp.as_ref().is_some_and(|expiry| (0..=soon_seconds).contains(&expiry.0.as_second()))

@@ -17,10 +17,10 @@ use references::key::DEPTH_MAX;
 use references::mount::{self, Engine};
 use references::{Source, encode};
 use serde_json::Value;
-use util::clock::{Clock as _, SystemClock};
 use verdicts::{Answer, Answers, Content};
 
 pub(crate) use self::settings::Settings;
+use crate::clock::now_millis;
 use crate::request;
 
 /// Vault answers within milliseconds. If it does not, this time passes once.
@@ -198,10 +198,6 @@ impl Round<'_> {
             _ => Err(Content::Unavailable(format!("Vault answers {}", reply.status))),
         }
     }
-}
-
-fn now_millis() -> i64 {
-    SystemClock.now().0.cast_signed()
 }
 
 fn parse_mount(data: &Value, source: &Source) -> Option<Mount> {
