@@ -57,10 +57,7 @@ impl<'a> PodView<'a> {
             return Some(named);
         }
 
-        // A hand-written pod with the service account login needs no annotation, and `envFrom` may hide its variables.
-        self.init_containers.iter().find(|one| {
-            one.variable("VAULT_AUTH_ROLE").is_some() && one.has_secret_variable() || one.summary().is_some()
-        })
+        self.init_containers.iter().find(|one| one.is_ours())
     }
 
     /// Returns the value of a variable, or `None` if the pod does not show it. A missing variable is empty.
@@ -83,8 +80,12 @@ impl<'a> PodView<'a> {
             return true;
         }
 
-        // `envFrom` may hide those variables.
-        init.summary().is_some_and(|summary| !summary.sources.is_empty())
+        // `envFrom` may hide those variables. Only a long list is cut.
+        match Summary::last_in(init.termination_message) {
+            Some(Ok(summary)) => !summary.sources.is_empty(),
+            Some(Err(_)) => true,
+            None => false,
+        }
     }
 
     /// Whether the user has said that a reference may stay text.
@@ -123,8 +124,10 @@ impl<'a> ContainerView<'a> {
         SECRET_VARIABLES.iter().any(|name| self.variable(name).is_some())
     }
 
-    fn summary(&self) -> Option<Summary> {
-        Summary::last_in(self.termination_message)?.ok()
+    /// A hand-written pod with the service account login needs no annotation, and `envFrom` may hide its variables.
+    pub fn is_ours(&self) -> bool {
+        self.variable("VAULT_AUTH_ROLE").is_some() && self.has_secret_variable()
+            || Summary::is_in(self.termination_message)
     }
 }
 

@@ -156,6 +156,11 @@ impl Summary {
         self.read_seconds = unversioned.map(|secret| secret.origin.read_seconds.take()).min().flatten();
     }
 
+    /// Whether the text has a summary, even an incomplete one.
+    pub fn is_in(text: &str) -> bool {
+        text.lines().any(|line| line.strip_prefix(PREFIX).is_some_and(|json| json.starts_with('{')))
+    }
+
     /// An earlier summary never stands in for an incomplete one.
     pub fn last_in(text: &str) -> Option<Result<Self, Incomplete>> {
         let json = text.lines().rev().find_map(|line| line.strip_prefix(PREFIX))?;

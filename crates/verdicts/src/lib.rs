@@ -3,6 +3,7 @@
 //! | module | job |
 //! |---|---|
 //! | `object.rs`, `pod.rs`, `declared.rs` | the fields of a pod, what they say about its containers, and its references |
+//! | `hand_written.rs` | a sidecar with other lines, and further init containers of ours |
 //! | `vault.rs` | what Vault says about a secret |
 //! | `selection.rs`, `times.rs` | the path and the time that the user has named |
 //! | `judge/`, `release.rs` | the verdicts for one pod, and for manifests |
@@ -13,6 +14,7 @@
 
 mod containers;
 mod declared;
+mod hand_written;
 mod judge;
 mod object;
 mod pod;

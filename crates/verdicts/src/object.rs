@@ -164,8 +164,7 @@ impl PodObject {
     }
 
     pub(crate) fn our_sidecar(&self, init: &ContainerSpec) -> Option<&ContainerSpec> {
-        let with_keep: Vec<_> =
-            self.containers().filter(|one| one.words().last().is_some_and(|word| word == "keep")).collect();
+        let with_keep: Vec<_> = self.containers().filter(|one| one.runs_keep()).collect();
         if let Some(found) = with_keep.iter().find(|one| self.container_view(one).has_secret_variable()) {
             return Some(found);
         }
@@ -187,6 +186,10 @@ impl PodObject {
 impl ContainerSpec {
     pub(crate) fn words(&self) -> impl Iterator<Item = &String> {
         self.command.iter().chain(&self.args)
+    }
+
+    pub(crate) fn runs_keep(&self) -> bool {
+        self.words().last().is_some_and(|word| word == "keep")
     }
 
     /// A container needs no mount to take a variable from a volume.

@@ -8,6 +8,7 @@ use references::summary::{Incomplete, Kind, Secret, Summary};
 
 use crate::containers::Containers;
 use crate::declared::{self, Declared};
+use crate::hand_written::{HandWritten, OtherInit};
 use crate::object::{ContainerStatus, PodObject, StateDetails};
 use crate::selection::Selection;
 use crate::times::Times;
@@ -22,11 +23,7 @@ pub struct Pod {
     pub has_only_token: bool,
     pub(crate) unresolved: Vec<Verdict>,
     pub(crate) declared: Declared,
-    missing_in_sidecar: Vec<Source>,
-    /// The sidecar has other settings than the init container, and the spec does not show what they contain.
-    pub(crate) sidecar_may_lack_lines: bool,
-    /// A hand-written pod may have an init container of ours for each of several roles.
-    pub(crate) other_summaries: Vec<Result<Summary, Incomplete>>,
+    pub(crate) hand_written: HandWritten,
     /// The init container has published this. It is empty if it has not.
     pub(crate) at_start: Summary,
     /// The run of the init container, on the node's clock.
@@ -76,25 +73,7 @@ impl Pod {
             unresolved.push(Verdict::new(State::Unresolved, detail, Advice::InitLog));
         }
 
-        let reads_secrets = view.reads_secrets();
         let sidecar = init.and_then(|init| object.our_sidecar(init));
-        let mut declared = Declared::default();
-        let mut missing_in_sidecar = Vec::new();
-        let mut sidecar_may_lack_lines = false;
-
-        if let Some(init) = init.filter(|_| reads_secrets) {
-            declared = Declared::of(object, &view, init);
-
-            if let Some(sidecar) = sidecar.filter(|sidecar| !sidecar.has_same_secret_settings(init)) {
-                let of_sidecar = Declared::of(object, &view, sidecar);
-                missing_in_sidecar = declared.missing_in(&of_sidecar);
-                sidecar_may_lack_lines = declared.is_incomplete() || of_sidecar.has_hidden_lines;
-            }
-        }
-
-        let others = view.init_containers.iter().filter(|one| init.is_some_and(|init| init.name != one.name));
-        let other_summaries = others.filter_map(|one| Summary::last_in(one.termination_message)).collect();
-
         let evidence = if object.spec.node_name.is_empty() && end.is_none() && status.state.running.is_none() {
             Evidence::NoNode
         } else {
@@ -108,12 +87,10 @@ impl Pod {
             workload: workload(object).unwrap_or_else(|| name.clone()),
             name,
             node: object.spec.node_name.clone(),
-            has_only_token: init.is_some() && !reads_secrets,
+            has_only_token: init.is_some() && !view.reads_secrets(),
             unresolved,
-            missing_in_sidecar,
-            sidecar_may_lack_lines,
-            declared,
-            other_summaries,
+            declared: init.map(|init| Declared::of(object, &view, init)).unwrap_or_default(),
+            hand_written: init.map(|init| HandWritten::of(object, &view, init, sidecar)).unwrap_or_default(),
             at_start,
             init_started_millis: end.and_then(StateDetails::started_millis),
             init_finished_millis: end.and_then(StateDetails::finished_millis),
@@ -132,7 +109,7 @@ impl Pod {
 
     /// Returns the container whose log has the evidence, unless the pod cannot have a selected secret.
     pub fn log_to_read(&self, selection: &Selection) -> Option<&str> {
-        if self.has_only_token || !matches!(self.evidence, Evidence::InLog) {
+        if !matches!(self.evidence, Evidence::InLog) {
             return None;
         }
 
@@ -152,6 +129,9 @@ impl Pod {
             Ok(_) => unknown("the sidecar's log has no complete summary", Advice::RotatedLog),
             Err(why) => unknown(&format!("the sidecar's log cannot be read: {why}"), Advice::LogAccess),
         };
+
+        // After a restart in place, the log may be the only sign of a secret.
+        self.has_only_token &= self.summary().sources.is_empty();
     }
 
     pub(crate) fn summary(&self) -> &Summary {
@@ -185,25 +165,34 @@ impl Pod {
     }
 
     /// Returns the selected sources that an init container has written, and that the sidecar's summary does not cover.
-    pub(crate) fn other_sources(&self, selection: &Selection) -> Vec<(Source, &Secret)> {
+    /// Each has its init container, unless that is our first one.
+    pub(crate) fn other_sources(&self, selection: &Selection) -> Vec<(Source, &Secret, Option<&OtherInit>)> {
         let covered: BTreeSet<&String> = self.summary().sources.iter().map(|secret| &secret.source).collect();
+        let mut all = Vec::new();
 
-        let mut all = parsed(&self.at_start.sources);
-        all.retain(|(source, secret)| {
-            !covered.contains(&secret.source) || self.missing_in_sidecar.iter().any(|other| is_same(source, other))
-        });
-        for summary in self.other_summaries.iter().flatten() {
-            all.extend(parsed(&summary.sources));
+        for (source, secret) in parsed(&self.at_start.sources) {
+            if !covered.contains(&secret.source) || self.is_missing_in_sidecar(&source) {
+                all.push((source, secret, None));
+            }
         }
 
-        all.retain(|(source, _)| selection.includes(source, self.shown_vault_namespace()));
+        for init in &self.hand_written.other_inits {
+            let Some(summary) = &init.summary else { continue };
+            all.extend(parsed(&summary.sources).into_iter().map(|(source, secret)| (source, secret, Some(init))));
+        }
+
+        all.retain(|(source, ..)| selection.includes(source, self.shown_vault_namespace()));
         all
+    }
+
+    pub(crate) fn is_missing_in_sidecar(&self, source: &Source) -> bool {
+        self.hand_written.missing_in_sidecar.iter().any(|other| is_same(source, other))
     }
 
     /// Vault must be asked about these sources.
     pub fn questions(&self, selection: &Selection, times: Times) -> Vec<Source> {
         let mut questions = Vec::new();
-        let others = self.other_sources(selection).into_iter().map(|(source, secret)| (source, Some(secret)));
+        let others = self.other_sources(selection).into_iter().map(|(source, secret, _)| (source, Some(secret)));
 
         for (source, secret) in self.sources(selection).into_iter().chain(others) {
             let kind = secret.map_or(Kind::Unknown, |secret| secret.origin.kind);
@@ -219,10 +208,6 @@ impl Pod {
 
 fn parsed(secrets: &[Secret]) -> Vec<(Source, &Secret)> {
     secrets.iter().filter_map(|secret| Some((references::parse(&secret.source).ok()?.source, secret))).collect()
-}
-
-pub(crate) fn cut_list(advice: Advice) -> Verdict {
-    Verdict::new(State::Unknown, "the kubelet has cut the pod's list of versions", advice)
 }
 
 /// The spec has the parameters of a certificate before the pod's name is put in.
@@ -258,7 +243,7 @@ fn evidence(
         (Some(sidecar), _) if sidecar.state.running.is_some() => Evidence::InLog,
         (Some(sidecar), _) => not_working("the sidecar", &sidecar, Advice::SidecarLog),
         (None, Some(Ok(_))) => Evidence::AtStart,
-        (None, Some(Err(Incomplete))) => Evidence::Lacking(cut_list(Advice::CutList)),
+        (None, Some(Err(Incomplete))) => unknown("the kubelet has cut the pod's list of versions", Advice::CutList),
         (None, None) => Evidence::OlderRelease {
             expires_seconds: wire::report::parse_expiry(&end.message).and_then(|seconds| seconds.try_into().ok()),
         },

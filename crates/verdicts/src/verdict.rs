@@ -102,7 +102,7 @@ pub enum Advice {
     OlderRelease,
     NewerRelease,
     CutList,
-    CutOtherList,
+    OtherInitList,
     SameSettings,
     RotatedLog,
     LogAccess,
@@ -162,8 +162,8 @@ impl Advice {
             Self::CutList => {
                 "The sidecar's log has room for the whole list: add the annotation pod.boostport.com/vault-keep: \"true\"."
             }
-            Self::CutOtherList => {
-                "Move some of these references to our first init container and its sidecar, whose log has room for the whole list."
+            Self::OtherInitList => {
+                "Restart the pods with an image of 0.7.0 or later. If this stays, the list is too long: move some references to our first init container and its sidecar."
             }
             Self::SameSettings => {
                 "Give the sidecar the same SECRET_ENV, SECRET_FILES, SECRET_RESOLVE and envFrom as the init container, and replace the pods."

@@ -1,5 +1,6 @@
 //! The verdicts for one pod. Each check may object to a secret, and the worst objection counts.
 
+mod hand_written;
 mod unversioned;
 
 use references::Source;
@@ -7,7 +8,8 @@ use references::line::{Line, Target};
 use references::summary::{Change, Kind, Place, Secret, Version};
 
 use crate::containers::Holding;
-use crate::pod::{Evidence, Pod, cut_list, is_same};
+use crate::declared::Declared;
+use crate::pod::{Evidence, Pod, is_same};
 use crate::selection::Selection;
 use crate::times::Times;
 use crate::vault::{Answer, Answers};
@@ -17,12 +19,15 @@ impl Pod {
     /// Returns the verdicts that may concern a selected secret.
     pub fn verdicts(&self, selection: &Selection, answers: &Answers, times: Times) -> Vec<Verdict> {
         let namespace = self.shown_vault_namespace();
+        let has_sidecar = self.sidecar.is_some();
+
         let mut verdicts = self.unresolved.clone();
         verdicts.retain(|verdict| verdict.path.as_ref().is_none_or(|path| selection.includes_path(path, namespace)));
 
         for (source, secret) in self.sources(selection) {
             let answer = answers.about(&selection.for_user(&source, namespace));
-            let case = Case { pod: self, source: &source, answer, answers, times, has_sidecar: self.sidecar.is_some() };
+            let case =
+                Case { pod: self, declared: &self.declared, source: &source, answer, answers, times, has_sidecar };
 
             let mut verdict = match secret {
                 Some(secret) if self.has_summary() => case.with_evidence(secret),
@@ -34,16 +39,10 @@ impl Pod {
             verdicts.push(verdict.about(&source));
         }
 
-        for (source, secret) in self.other_sources(selection) {
-            let answer = answers.about(&selection.for_user(&source, namespace));
-            let case = Case { pod: self, source: &source, answer, answers, times, has_sidecar: false };
-            verdicts.push(case.as_first_written(secret).about(&source));
-        }
+        verdicts.extend(self.of_other_sources(selection, answers, times));
 
-        if self.other_summaries.iter().any(Result::is_err) {
-            verdicts.push(cut_list(Advice::CutOtherList));
-        }
-        if self.declared.is_incomplete() && !self.has_summary() && self.at_start.sources.is_empty() {
+        let has_no_list = !self.has_summary() && self.at_start.sources.is_empty();
+        if has_no_list && self.declared.is_incomplete() && !self.has_only_token {
             verdicts.push(self.lack_of_evidence());
         }
         if self.summary().sources.iter().any(|secret| references::parse(&secret.source).is_err()) {
@@ -74,6 +73,8 @@ impl Pod {
 /// One source of one pod.
 struct Case<'a> {
     pod: &'a Pod,
+    /// The lines of the init container that has read this source.
+    declared: &'a Declared,
     source: &'a Source,
     answer: &'a Answer,
     answers: &'a Answers,
@@ -97,8 +98,7 @@ impl Case<'_> {
         if secret.is_held_back {
             all.push(Verdict::new(State::Outdated, "new values wait for the restart", Advice::AwaitReaction));
         }
-        let may_have_first_value =
-            of_kind.is_proven() && self.pod.sidecar_may_lack_lines && !self.is_first_value_proven(secret);
+        let may_have_first_value = of_kind.is_proven() && self.may_have_older_first_value(secret);
         all.push(of_kind);
         all.extend(secret.failure.as_ref().map(|why| Verdict::new(State::Failing, why, Advice::SidecarLog)));
         if may_have_first_value {
@@ -115,30 +115,6 @@ impl Case<'_> {
 
         // Of two with the same state, the later one says more. Only the first can be proven, so a doubt wins.
         all.into_iter().max_by_key(|verdict| verdict.state).expect("each kind has a verdict")
-    }
-
-    fn is_first_value_proven(&self, secret: &Secret) -> bool {
-        let at_start = &self.pod.at_start.sources;
-
-        match at_start.iter().find(|first| first.source == secret.source) {
-            Some(first) => self.as_first_written(first).is_proven(),
-            // The init container has not read it, unless its list is missing.
-            None => !at_start.is_empty(),
-        }
-    }
-
-    /// Judges a source of a hand-written pod of which only an init container has told.
-    fn as_first_written(&self, secret: &Secret) -> Verdict {
-        let mut verdict = expired(secret.expires_seconds, self.times.now_seconds, Advice::Restart)
-            .unwrap_or_else(|| self.by_kind(secret, &self.in_vault(Some(secret))));
-
-        // Another sidecar may have updated or renewed it.
-        if self.pod.sidecar.is_some() && matches!(verdict.state, State::Outdated | State::Expired) {
-            let detail = "the first value is old, and the sidecar does not list each use of this secret";
-            verdict = Verdict::new(State::Unknown, detail, Advice::Restart);
-        }
-
-        verdict
     }
 
     fn without_evidence(&self, at_start: Option<&Secret>) -> Verdict {
@@ -163,7 +139,7 @@ impl Case<'_> {
     }
 
     fn lines(&self) -> impl Iterator<Item = &Line> {
-        self.pod.declared.lines.iter().filter(|line| is_same(&line.source, self.source))
+        self.declared.lines.iter().filter(|line| is_same(&line.source, self.source))
     }
 
     /// Whether no container has the secret any more.
@@ -173,7 +149,7 @@ impl Case<'_> {
             _ => false,
         };
 
-        let shows_all_uses = secret.keys.is_empty() && !self.pod.declared.has_hidden_lines;
+        let shows_all_uses = secret.keys.is_empty() && !self.declared.has_hidden_lines;
         shows_all_uses && self.lines().next().is_some() && self.lines().all(is_gone)
     }
 

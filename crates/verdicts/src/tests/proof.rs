@@ -3,9 +3,9 @@
 use super::*;
 use crate::{Advice, ReleaseCheck, Rows, of_release};
 
-const PROVEN: (State, Option<Advice>) = (Current, None);
+pub(super) const PROVEN: (State, Option<Advice>) = (Current, None);
 
-fn outcome(object: &Value, log: &str) -> (State, Option<Advice>) {
+pub(super) fn outcome(object: &Value, log: &str) -> (State, Option<Advice>) {
     let verdict = verdict(object, log, present(2, 2, "k"));
     (verdict.state, verdict.advice)
 }

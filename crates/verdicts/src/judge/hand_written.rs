@@ -1,0 +1,60 @@
+//! Judges what an init container has written, and what our sidecar may not update.
+
+use references::summary::Secret;
+
+use super::Case;
+use crate::pod::Pod;
+use crate::selection::Selection;
+use crate::times::Times;
+use crate::vault::Answers;
+use crate::verdict::{Advice, State, Verdict};
+
+impl Pod {
+    pub(super) fn of_other_sources(&self, selection: &Selection, answers: &Answers, times: Times) -> Vec<Verdict> {
+        let mut verdicts = Vec::new();
+
+        for (source, secret, init) in self.other_sources(selection) {
+            let answer = answers.about(&selection.for_user(&source, self.shown_vault_namespace()));
+            let declared = init.map_or(&self.declared, |init| &init.declared);
+            let case = Case { pod: self, declared, source: &source, answer, answers, times, has_sidecar: false };
+            let mut verdict = case.with_evidence(secret);
+
+            // Another sidecar may have updated or renewed it. That is usual for a further init container.
+            if self.sidecar.is_some() && matches!(verdict.state, State::Outdated | State::Expired) {
+                let detail = "the first value is old, and the sidecar does not list each use of this secret";
+                verdict = match init {
+                    Some(_) => Verdict::doubt(detail, Advice::UncertainStart),
+                    None => Verdict::new(State::Unknown, detail, Advice::Restart),
+                };
+            }
+            verdicts.push(verdict.about(&source));
+        }
+
+        if self.has_node() && self.hand_written.other_inits.iter().any(|init| init.summary.is_none()) {
+            verdicts.push(Verdict::doubt("a further init container has no list of versions", Advice::OtherInitList));
+        }
+
+        verdicts
+    }
+}
+
+impl Case<'_> {
+    /// Whether a variable or a file may still have the init container's value, although the sidecar has a newer one.
+    pub(super) fn may_have_older_first_value(&self, secret: &Secret) -> bool {
+        let pod = self.pod;
+        if !self.has_sidecar {
+            return false;
+        }
+
+        let may_lack_lines = pod.hand_written.sidecar_may_lack_lines;
+        if pod.at_start.sources.is_empty() {
+            return may_lack_lines || pod.is_missing_in_sidecar(self.source);
+        }
+        if !may_lack_lines {
+            return false;
+        }
+
+        let first = pod.at_start.sources.iter().find(|first| first.source == secret.source);
+        first.is_some_and(|first| !Case { has_sidecar: false, ..*self }.with_evidence(first).is_proven())
+    }
+}

@@ -1,0 +1,189 @@
+//! Pods that the policy has not written, or that a user has edited.
+
+use super::proof::{PROVEN, outcome};
+use super::selection::wanted;
+use super::*;
+use crate::Advice;
+
+fn set_message(pod: &mut Value, message: &str) {
+    pod["status"]["initContainerStatuses"][0]["state"]["terminated"]["message"] = json!(message);
+}
+
+fn add_finished(pod: &mut Value, container: Value, message: &str) {
+    let status = json!({"name": container["name"], "state": {"terminated": {"message": message}}});
+
+    push(&mut pod["spec"]["initContainers"], container);
+    push(&mut pod["status"]["initContainerStatuses"], status);
+}
+
+fn second_init(line: &str) -> Value {
+    json!({"name": "second", "env": [{"name": "VAULT_AUTH_ROLE"}, {"name": "SECRET_ENV", "value": line}]})
+}
+
+#[test]
+fn summary_decides_for_a_hand_written_pod() {
+    let selection = Selection::new(wanted("", "secret/"), "", false);
+    let answers = answers("secret/db", present(2, 2, "k"));
+
+    for env in [
+        json!([{"name": "SECRET_ENV", "value": "app/PASSWORD=secret/$(STAGE)#k"}]),
+        json!([{"name": "SECRET_ENV", "value": "app/PASSWORD=secret/db#$(KEY)"}]),
+        json!([{"name": "SECRET_ENV", "value": "$(LINES)"}]),
+        json!([{"name": "SECRET_ENV", "valueFrom": {"configMapKeyRef": {}}}]),
+        json!([]),
+    ] {
+        let mut pod = with_sidecar(0, 101);
+        pod["metadata"]["annotations"] = json!({});
+        for container in pod["spec"]["initContainers"].as_array_mut().unwrap() {
+            container["env"] = env.clone();
+            container["envFrom"] = json!([{}]);
+        }
+
+        let verdicts = verdicts(&pod, &line(&kv(2)), &selection, &answers, None);
+        assert!(verdicts.len() == 1 && verdicts[0].is_proven(), "{env}: {verdicts:?}");
+    }
+}
+
+#[test]
+fn empty_list_of_files_names_no_secret() {
+    for (variable, message) in [
+        (json!({"value": "\n# none\n"}), ""),
+        (json!({"valueFrom": {"fieldRef": {"fieldPath": "metadata.annotations['absent']"}}}), ""),
+        (json!({"valueFrom": {"configMapKeyRef": {}}}), r#"secrets={"sources":[]}"#),
+    ] {
+        let mut pod = pod(message);
+        pod["spec"]["initContainers"][0]["env"] = json!([with(variable, "name", json!("SECRET_FILES"))]);
+
+        assert_eq!(verdicts(&pod, "", &Selection::default(), &Answers::default(), None), []);
+    }
+}
+
+#[test]
+fn application_with_the_word_keep_is_no_sidecar() {
+    let mut pod = pod(&line(&kv(1)));
+    let app = &mut pod["spec"]["containers"][0];
+    app["image"] = json!("app");
+    app["args"] = json!(["--on-conflict", "keep"]);
+    app["envFrom"] = json!([{}]);
+
+    assert_eq!(state(&pod, ""), Outdated);
+}
+
+#[test]
+fn variable_that_the_sidecar_lacks_stays_old() {
+    for path in ["secret/db", "secret/other"] {
+        let mut pod = with_sidecar(0, 101);
+        pod["spec"]["initContainers"][1]["env"] = json!([{"name": "SECRET_FILES", "value": format!("a={path}#k")}]);
+
+        let log = line(&with(kv(2), "source", json!(path)));
+        let selection = Selection::new(wanted("", "secret/db"), "", true);
+        let verdicts = verdicts(&pod, &log, &selection, &answers("secret/db", present(2, 2, "k")), None);
+
+        let worst = verdicts.into_iter().max().unwrap();
+        assert_eq!((worst.state, worst.advice), (Unknown, Some(Advice::Restart)), "{path}");
+    }
+}
+
+#[test]
+fn second_init_container_of_ours_counts() {
+    let plain = json!({"name": "second"});
+    let unlisted = (Current, Some(Advice::OtherInitList));
+
+    for (container, message, expected) in [
+        (&plain, line(&kv(2)).as_str(), PROVEN),
+        (&plain, &line(&kv(1)), (Outdated, Some(Advice::Restart))),
+        (&plain, "secrets={", unlisted),
+        (&plain, "secrets=3 checked", PROVEN),
+        (&second_init("app/B=secret/db#k"), "", unlisted),
+    ] {
+        let mut pod = pod(&line(&kv(2)));
+        add_finished(&mut pod, container.clone(), message);
+
+        assert_eq!(outcome(&pod, ""), expected, "{message}");
+    }
+}
+
+#[test]
+fn lease_of_a_second_init_container_may_expire() {
+    let lease = line(&json!({"source": "db/creds/a", "kind": "lease", "expiresSeconds": 200}));
+    let variable = json!({"valueFrom": {"fileKeyRef": {"path": "migrate.env", "key": "B"}}});
+
+    for (mut pod, reader, expected) in [
+        (pod(&line(&kv(2))), "app", (Expired, Some(Advice::Restart))),
+        (pod(&line(&kv(2))), "migrate", PROVEN),
+        (with_sidecar(0, 101), "app", (Current, Some(Advice::UncertainStart))),
+    ] {
+        add_finished(&mut pod, second_init(&format!("{reader}/B=db/creds/a#k")), &lease);
+        add_finished(&mut pod, json!({"name": "migrate", "env": [variable]}), "");
+
+        assert_eq!(outcome(&pod, &line(&kv(2))), expected);
+    }
+}
+
+#[test]
+fn log_counts_if_nothing_else_shows_a_secret() {
+    for message in ["", "secrets={"] {
+        let mut pod = with_sidecar(0, 101);
+        set_message(&mut pod, message);
+        for container in pod["spec"]["initContainers"].as_array_mut().unwrap() {
+            container["env"] = json!([]);
+            container["envFrom"] = json!([{}]);
+        }
+
+        assert_eq!(state(&pod, &line(&kv(1))), Outdated);
+
+        let with_empty_log = verdicts(&pod, "", &Selection::default(), &Answers::default(), None);
+        assert_eq!(with_empty_log.is_empty(), message.is_empty());
+    }
+}
+
+#[test]
+fn variable_that_the_sidecar_lacks_needs_a_summary() {
+    let mut pod = with_sidecar(0, 101);
+    set_message(&mut pod, "");
+    pod["spec"]["initContainers"][1]["env"] = json!([{"name": "SECRET_FILES", "value": "a=secret/db#k"}]);
+
+    assert_eq!(outcome(&pod, &line(&kv(2))), (Current, Some(Advice::SameSettings)));
+}
+
+#[test]
+fn hidden_lines_must_be_the_same_in_the_sidecar() {
+    let settings: [fn(&str) -> Value; 4] = [
+        |name| json!({"envFrom": [{"configMapRef": {"name": name}}], "env": []}),
+        |name| json!({"env": [{"name": "SECRET_ENV", "valueFrom": {"configMapKeyRef": {"name": name}}}]}),
+        |name| json!({"env": [{"name": "LINES", "value": name}, {"name": "SECRET_ENV", "value": "$(LINES)"}]}),
+        |name| json!({"env": [{"name": "SECRET_RESOLVE", "value": name}]}),
+    ];
+
+    for setting in settings {
+        for (of_sidecar, first_version, is_proven) in [("a", 1, true), ("b", 1, false), ("b", 2, true)] {
+            let mut pod = with_sidecar(0, 101);
+            set_message(&mut pod, &line(&kv(first_version)));
+            for (index, name) in [(0, "a"), (1, of_sidecar)] {
+                let container = pod["spec"]["initContainers"][index].as_object_mut().unwrap();
+                container.append(setting(name).as_object_mut().unwrap());
+            }
+
+            let verdict = verdict(&pod, &line(&kv(2)), present(2, 2, "k"));
+            assert_eq!((verdict.state, verdict.is_proven()), (Current, is_proven), "{}", pod["spec"]);
+        }
+    }
+}
+
+#[test]
+fn line_that_was_added_to_a_running_pod_is_unknown() {
+    let field = json!({"fieldRef": {"fieldPath": "metadata.annotations['files']"}});
+    let mut pod = pod(&line(&kv(2)));
+    pod["metadata"]["annotations"]["files"] = json!("a=secret/new#k");
+    push(&mut pod["spec"]["initContainers"][0]["env"], json!({"name": "SECRET_FILES", "valueFrom": field}));
+
+    let verdict = verdict(&pod, "", present(2, 2, "k"));
+    assert_eq!((verdict.state, verdict.advice), (Unknown, Some(Advice::Restart)));
+}
+
+#[test]
+fn unlabelled_pod_with_an_expansion_is_unresolved() {
+    let annotations = json!({"pod.boostport.com/vault-secret-files": "a=secret/$(STAGE)#k"});
+
+    assert_eq!(state(&json!({"metadata": {"annotations": annotations}}), ""), Unresolved);
+}
