@@ -1,7 +1,7 @@
 //! `keep` updates the files of KV secrets and certificates.
 
 use std::fs;
-use std::net::{Ipv4Addr, TcpListener};
+use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 
 use anyhow::{Context as _, Result, ensure};
@@ -107,7 +107,7 @@ async fn a_server_that_watches_its_files_follows_each_change(cluster: Arc<Cluste
     let pod = SecretPod::new(&setup, "web", "tls/=secret/reload/tls")?.env("SECRET_REFRESH_INTERVAL", "1s");
     let pod = pod.create_with_keep().await?;
     pod.running().await?;
-    let address = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?.local_addr()?;
+    let address = SocketAddr::from((Ipv4Addr::LOCALHOST, support::ports::unused()));
     let mut server = Command::new(testbed::locate()?.scheduler);
     server.args(["--master=http://127.0.0.1:1", "--leader-elect=false", "--bind-address=127.0.0.1"]);
     server.arg(format!("--secure-port={}", address.port()));

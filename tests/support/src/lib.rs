@@ -24,6 +24,7 @@ pub mod installation;
 pub mod kubeconfig;
 pub mod pages;
 pub mod paths;
+pub mod ports;
 pub mod postgres;
 pub mod process;
 pub mod programs;

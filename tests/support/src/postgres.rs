@@ -1,6 +1,5 @@
 //! A real PostgreSQL server behind Vault's database engine.
 
-use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 use std::{env, fs};
 
@@ -47,7 +46,7 @@ impl Postgres {
         initdb.args(["--no-sync", "--no-locale", "--auth=scram-sha-256", "-U", ADMIN, "--pwfile"]).arg(&password);
         Process::start(initdb)?.wait().await?.expect(0, &[])?;
         fs::write(data.join("pg_hba.conf"), "host all all all scram-sha-256\n")?;
-        let port = TcpListener::bind((BRIDGE_IP, 0))?.local_addr()?.port();
+        let port = crate::ports::unused();
         let mut postgres = command("postgres");
         postgres.args(["-h", &BRIDGE_IP.to_string(), "-p", &port.to_string()]).args(SETTINGS);
         let mut server = Process::start(postgres)?;
