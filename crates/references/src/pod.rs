@@ -21,6 +21,9 @@ pub struct PodView<'a> {
 
 pub struct ContainerView<'a> {
     pub name: &'a str,
+    pub image: &'a str,
+    /// It is a native sidecar with `envFrom`, and its only argument is `keep`.
+    pub is_keep_with_env_from: bool,
     pub variables: Vec<(&'a str, Value<'a>)>,
     pub termination_message: &'a str,
 }
@@ -57,7 +60,11 @@ impl<'a> PodView<'a> {
             return Some(named);
         }
 
-        self.init_containers.iter().find(|one| one.is_ours())
+        // A restart in place leaves no summary. If `envFrom` hides the variables too, only the sidecar shows our image.
+        let sidecar = self.init_containers.iter().find(|one| one.is_keep_with_env_from);
+        let image = sidecar.map(|sidecar| sidecar.image);
+
+        self.init_containers.iter().find(|one| one.is_ours() || Some(one.image) == image && !one.is_keep_with_env_from)
     }
 
     /// Returns the value of a variable, or `None` if the pod does not show it. A missing variable is empty.
@@ -128,6 +135,15 @@ impl<'a> ContainerView<'a> {
     pub fn is_ours(&self) -> bool {
         self.variable("VAULT_AUTH_ROLE").is_some() && self.has_secret_variable()
             || Summary::is_in(self.termination_message)
+    }
+}
+
+/// Whether these are the command and the arguments of our sidecar, and nothing else.
+pub fn is_keep_command(command: &[String], arguments: &[String]) -> bool {
+    match [command, arguments].concat().as_slice() {
+        [word] => word == "keep",
+        [program, word] => program.ends_with("kubernetes-vault-init") && word == "keep",
+        _ => false,
     }
 }
 

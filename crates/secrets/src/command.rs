@@ -10,7 +10,7 @@ use references::Source;
 use tokio::time::{Instant, sleep_until, timeout_at};
 use util::causes::with_causes;
 use util::print::{out, pretty};
-use verdicts::{Answers, Rows, Selection, State, Times};
+use verdicts::{Answers, Rows, Selection, State, Times, Verdict};
 
 use crate::clock::now_seconds;
 use crate::cluster::Cluster;
@@ -109,8 +109,11 @@ impl Command<'_> {
         let mut is_empty = true;
         for pod in &pods {
             for verdict in pod.verdicts(&self.selection, &answers, times) {
+                // A doubt about the whole pod does not show that the pod has the selected secret.
+                let names_no_secret = verdict.path.is_none() && verdict.state == State::Current;
+                is_empty &= !pod.has_node() || names_no_secret;
+
                 rows.add(if self.flags.pods { &pod.name } else { &pod.workload }, Some(&pod.name.name), verdict);
-                is_empty &= !pod.has_node();
             }
         }
 
@@ -121,7 +124,7 @@ impl Command<'_> {
                 "No selected pod has a reference to {secret}, so nothing was checked. Check the namespace, the labels \
                  and the path. -A looks at all namespaces."
             ));
-        } else if is_empty {
+        } else if is_empty && report.verdicts().all(Verdict::is_proven) {
             report.notes.push("No selected pod has a node, so no container was checked.".to_owned());
         }
 

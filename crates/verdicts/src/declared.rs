@@ -2,7 +2,7 @@
 
 use references::Source;
 use references::line::{self, Line, TargetParser};
-use references::pod::PodView;
+use references::pod::{PodView, Value};
 use references::text::{self, Piece};
 use references::variable::is_reference;
 
@@ -15,6 +15,8 @@ pub(crate) struct Declared {
     pub(crate) lines: Vec<Line>,
     /// The spec does not show each line of SECRET_ENV and SECRET_FILES as the init container gets it.
     pub(crate) has_hidden_lines: bool,
+    /// A list comes from an annotation, which a user may have edited since the container has read it.
+    pub(crate) is_editable: bool,
     /// A Secret or ConfigMap may have more references.
     resolves_objects: bool,
 }
@@ -30,8 +32,11 @@ impl Declared {
                 Some(text) => declared.add(text, target),
                 None => declared.has_hidden_lines = true,
             }
-            if !container.env_from.is_empty() && ours.variable(name).is_none() {
-                declared.has_hidden_lines = true;
+
+            match ours.variable(name) {
+                None => declared.has_hidden_lines |= !container.env_from.is_empty(),
+                Some(Value::Field(_)) => declared.is_editable = true,
+                Some(_) => {}
             }
         }
 

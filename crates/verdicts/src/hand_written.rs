@@ -13,6 +13,8 @@ pub(crate) struct HandWritten {
     pub(crate) missing_in_sidecar: Vec<Source>,
     /// The sidecar has other settings than the init container, and the spec does not show what they contain.
     pub(crate) sidecar_may_lack_lines: bool,
+    /// The sidecar has other settings than the init container, and they may name a secret.
+    pub(crate) sidecar_may_have_own_lines: bool,
     /// A pod needs one for each further role.
     pub(crate) other_inits: Vec<OtherInit>,
 }
@@ -27,16 +29,17 @@ impl HandWritten {
         pod: &'a PodObject,
         view: &PodView<'a>,
         init: &'a ContainerSpec,
+        of_init: &Declared,
         sidecar: Option<&'a ContainerSpec>,
     ) -> Self {
         let mut found = Self::default();
 
         if let Some(sidecar) = sidecar.filter(|sidecar| !sidecar.has_same_secret_settings(init)) {
-            let of_init = Declared::of(pod, view, init);
             let of_sidecar = Declared::of(pod, view, sidecar);
 
             found.missing_in_sidecar = of_init.missing_in(&of_sidecar);
             found.sidecar_may_lack_lines = of_init.is_incomplete() || of_sidecar.has_hidden_lines;
+            found.sidecar_may_have_own_lines = of_sidecar.is_incomplete() || !of_sidecar.lines.is_empty();
         }
 
         for (spec, container) in pod.spec.init_containers.iter().zip(&view.init_containers) {

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use references::pod::{ContainerView, PREFIX, PodView, SECRET_VARIABLES, Value};
+use references::pod::{ContainerView, PREFIX, PodView, SECRET_VARIABLES, Value, is_keep_command};
 use serde::Deserialize;
 
 #[derive(Default, Deserialize)]
@@ -146,6 +146,10 @@ impl PodObject {
 
         ContainerView {
             name: &container.name,
+            image: &container.image,
+            is_keep_with_env_from: container.restart_policy == "Always"
+                && !container.env_from.is_empty()
+                && is_keep_command(&container.command, &container.args),
             variables: container.env.iter().map(|variable| (variable.name.as_str(), variable.view())).collect(),
             termination_message: end.map_or("", |end| &end.message),
         }

@@ -1,5 +1,6 @@
 //! What the spec and the status of one pod say about its secrets.
 
+use std::cell::OnceCell;
 use std::collections::BTreeSet;
 
 use references::Source;
@@ -21,6 +22,8 @@ pub struct Pod {
     pub node: String,
     /// The application gets a token, and may read any secret with it.
     pub has_only_token: bool,
+    /// The spec shows no secret, but only a summary can rule one out.
+    pub(crate) may_hide_secrets: bool,
     pub(crate) unresolved: Vec<Verdict>,
     pub(crate) declared: Declared,
     pub(crate) hand_written: HandWritten,
@@ -74,11 +77,27 @@ impl Pod {
         }
 
         let sidecar = init.and_then(|init| object.our_sidecar(init));
-        let evidence = if object.spec.node_name.is_empty() && end.is_none() && status.state.running.is_none() {
+        let declared = init.map(|init| Declared::of(object, &view, init)).unwrap_or_default();
+        let hand_written =
+            init.map(|init| HandWritten::of(object, &view, init, &declared, sidecar)).unwrap_or_default();
+
+        let mut evidence = if object.spec.node_name.is_empty() && end.is_none() && status.state.running.is_none() {
             Evidence::NoNode
         } else {
             evidence(&status, summary.as_ref(), sidecar.map(|sidecar| object.status_of(&sidecar.name)))
         };
+
+        // A sidecar without secrets publishes nothing.
+        let has_empty_summary = summary == Some(Ok(Summary::default()));
+        if matches!(evidence, Evidence::InLog) && has_empty_summary && !hand_written.sidecar_may_have_own_lines {
+            evidence = Evidence::AtStart;
+        }
+
+        // A restart in place, which needs the sidecar, leaves no summary in the termination message.
+        let shows_no_secret = init.is_some() && !view.reads_secrets();
+        let needs_summary = declared.has_hidden_lines || declared.is_editable && sidecar.is_some();
+        let may_hide_secrets =
+            shows_no_secret && (needs_summary && summary.is_none() || hand_written.sidecar_may_have_own_lines);
 
         let metadata = &object.metadata;
         let name = Name { namespace: metadata.namespace.clone(), kind: "Pod".to_owned(), name: metadata.name.clone() };
@@ -87,10 +106,11 @@ impl Pod {
             workload: workload(object).unwrap_or_else(|| name.clone()),
             name,
             node: object.spec.node_name.clone(),
-            has_only_token: init.is_some() && !view.reads_secrets(),
+            has_only_token: shows_no_secret && !may_hide_secrets,
+            may_hide_secrets,
             unresolved,
-            declared: init.map(|init| Declared::of(object, &view, init)).unwrap_or_default(),
-            hand_written: init.map(|init| HandWritten::of(object, &view, init, sidecar)).unwrap_or_default(),
+            declared,
+            hand_written,
             at_start,
             init_started_millis: end.and_then(StateDetails::started_millis),
             init_finished_millis: end.and_then(StateDetails::finished_millis),
@@ -114,8 +134,10 @@ impl Pod {
         }
 
         // After a restart in place only the spec names the sources, and a user may have edited its annotations.
-        let may_have_any =
-            selection.includes_all() || self.declared.is_incomplete() || self.at_start.sources.is_empty();
+        let may_have_any = selection.includes_all()
+            || self.declared.is_incomplete()
+            || self.hand_written.sidecar_may_have_own_lines
+            || self.at_start.sources.is_empty();
         self.sidecar.as_deref().filter(|_| may_have_any || !self.sources(selection).is_empty())
     }
 
@@ -150,12 +172,16 @@ impl Pod {
     pub(crate) fn sources(&self, selection: &Selection) -> Vec<(Source, Option<&Secret>)> {
         let published = parsed(&self.summary().sources).into_iter();
         let mut all: Vec<_> = published.map(|(source, secret)| (source, Some(secret))).collect();
+        let at_start = OnceCell::new();
 
-        // `other_sources` has those that only the init container lists.
-        let at_start = parsed(&self.at_start.sources);
         for line in &self.declared.lines {
-            let mut listed = all.iter().map(|(source, _)| source).chain(at_start.iter().map(|(source, _)| source));
-            if !listed.any(|source| is_same(source, &line.source)) {
+            if all.iter().any(|(source, _)| is_same(source, &line.source)) {
+                continue;
+            }
+
+            // `other_sources` has those that only the init container lists.
+            let at_start = at_start.get_or_init(|| parsed(&self.at_start.sources));
+            if !at_start.iter().any(|(source, _)| is_same(source, &line.source)) {
                 all.push((line.source.clone(), None));
             }
         }
@@ -236,10 +262,6 @@ fn evidence(
         return not_working("the init container", init, Advice::InitLog);
     };
     match (sidecar, summary) {
-        // A sidecar without secrets publishes nothing.
-        (Some(sidecar), Some(Ok(summary))) if sidecar.state.running.is_some() && *summary == Summary::default() => {
-            Evidence::AtStart
-        }
         (Some(sidecar), _) if sidecar.state.running.is_some() => Evidence::InLog,
         (Some(sidecar), _) => not_working("the sidecar", &sidecar, Advice::SidecarLog),
         (None, Some(Ok(_))) => Evidence::AtStart,

@@ -104,6 +104,7 @@ pub enum Advice {
     CutList,
     OtherInitList,
     SameSettings,
+    HiddenLines,
     RotatedLog,
     LogAccess,
     NoVault,
@@ -167,6 +168,9 @@ impl Advice {
             }
             Self::SameSettings => {
                 "Give the sidecar the same SECRET_ENV, SECRET_FILES, SECRET_RESOLVE and envFrom as the init container, and replace the pods."
+            }
+            Self::HiddenLines => {
+                "Restart the pods with an image of 0.7.0 or later. If they get only a token, give our containers an empty SECRET_ENV and an empty SECRET_FILES in env."
             }
             Self::RotatedLog => {
                 "The sidecar repeats its summary within five minutes, or after a new value of the annotation pod.boostport.com/vault-refresh."

@@ -42,7 +42,9 @@ impl Pod {
         verdicts.extend(self.of_other_sources(selection, answers, times));
 
         let has_no_list = !self.has_summary() && self.at_start.sources.is_empty();
-        if has_no_list && self.declared.is_incomplete() && !self.has_only_token {
+        if has_no_list && self.may_hide_secrets {
+            verdicts.extend(self.of_hidden_lines());
+        } else if has_no_list && self.declared.is_incomplete() && !self.has_only_token {
             verdicts.push(self.lack_of_evidence());
         }
         if self.summary().sources.iter().any(|secret| references::parse(&secret.source).is_err()) {
@@ -85,14 +87,34 @@ struct Case<'a> {
 
 impl Case<'_> {
     fn with_evidence(&self, secret: &Secret) -> Verdict {
-        let in_vault = self.in_vault(Some(secret));
-        let of_kind = self.by_kind(secret, &in_vault);
-        if of_kind.state != State::Missing && self.is_gone(secret) {
+        let verdict = self.by_values(secret);
+        if verdict.state != State::Missing && self.is_gone(secret) {
+            return self.of_finished_init(verdict);
+        }
+
+        let renewal = if self.has_sidecar { Advice::SidecarLog } else { Advice::Restart };
+        match expired(secret.expires_seconds, self.times.now_seconds, renewal) {
+            Some(expired) if expired.state >= verdict.state => expired,
+            _ => verdict,
+        }
+    }
+
+    /// Judges a secret whose lines are all for finished init containers. `if_held` applies if a container still has it.
+    fn of_finished_init(&self, if_held: Verdict) -> Verdict {
+        if if_held.is_proven() || !self.declared.is_editable {
             return Verdict { detail: "only a finished init container has used it".to_owned(), ..Verdict::PROVEN };
         }
 
+        // Most such pods have never had that file, so this is only a doubt.
+        let detail = format!("an edit of the annotation may hide a file with this secret, and {}", if_held.detail);
+        Verdict { state: State::Current, detail, expires_seconds: None, ..if_held }
+    }
+
+    /// Judges what the volumes and the containers have, apart from the expiry of the newest value.
+    fn by_values(&self, secret: &Secret) -> Verdict {
+        let in_vault = self.in_vault(Some(secret));
+        let of_kind = self.by_kind(secret, &in_vault);
         let latest = in_vault.ok().or(secret.origin.version);
-        let renewal = if self.has_sidecar { Advice::SidecarLog } else { Advice::Restart };
 
         let mut all = Vec::new();
         if secret.is_held_back {
@@ -111,7 +133,6 @@ impl Case<'_> {
         }
 
         all.extend(secret.changes.iter().filter_map(|change| self.by_containers(secret, change, latest)));
-        all.extend(expired(secret.expires_seconds, self.times.now_seconds, renewal));
 
         // Of two with the same state, the later one says more. Only the first can be proven, so a doubt wins.
         all.into_iter().max_by_key(|verdict| verdict.state).expect("each kind has a verdict")
@@ -142,7 +163,7 @@ impl Case<'_> {
         self.declared.lines.iter().filter(|line| is_same(&line.source, self.source))
     }
 
-    /// Whether no container has the secret any more.
+    /// Whether the spec shows no container that still has the secret.
     fn is_gone(&self, secret: &Secret) -> bool {
         let is_gone = |line: &Line| match &line.target {
             Target::Variable { container, name } => self.pod.containers.is_variable_gone(container, name),

@@ -67,6 +67,11 @@ fn application_with_the_word_keep_is_no_sidecar() {
     app["envFrom"] = json!([{}]);
 
     assert_eq!(state(&pod, ""), Outdated);
+
+    let app = pod["spec"]["containers"][0].clone();
+    let migration = json!({"name": "migrate", "image": "app", "envFrom": [{}]});
+    let sidecar = with(app, "restartPolicy", json!("Always"));
+    assert!(parse(&json!({"spec": {"initContainers": [migration, sidecar]}})).is_none());
 }
 
 #[test]
@@ -132,8 +137,74 @@ fn log_counts_if_nothing_else_shows_a_secret() {
 
         assert_eq!(state(&pod, &line(&kv(1))), Outdated);
 
-        let with_empty_log = verdicts(&pod, "", &Selection::default(), &Answers::default(), None);
-        assert_eq!(with_empty_log.is_empty(), message.is_empty());
+        pod["metadata"]["annotations"] = json!({});
+        pod["spec"]["initContainers"][1]["restartPolicy"] = json!("Always");
+        assert_eq!(state(&pod, &line(&kv(1))), Outdated);
+    }
+}
+
+#[test]
+fn hidden_lines_without_a_summary_are_a_doubt() {
+    let of_token = json!([{"name": "SECRET_ENV"}, {"name": "SECRET_FILES"}]);
+    let hidden = [(Current, Some(Advice::HiddenLines))];
+
+    for mut object in [pod(""), with_sidecar(0, 101)] {
+        for (env, message, expected) in
+            [(&json!([]), "", &hidden[..]), (&of_token, "", &[]), (&json!([]), r#"secrets={"sources":[]}"#, &[])]
+        {
+            set_message(&mut object, message);
+            for container in object["spec"]["initContainers"].as_array_mut().unwrap() {
+                container["env"] = env.clone();
+                container["envFrom"] = json!([{}]);
+            }
+
+            for log in [Ok(""), Ok("secrets={"), Err("500")] {
+                let mut pod = parse(&object).unwrap();
+                if pod.log_to_read(&Selection::default()).is_some() {
+                    pod.set_log(log);
+                }
+
+                let verdicts = pod.verdicts(&Selection::default(), &Answers::default(), Times::default());
+                let outcomes = Vec::from_iter(verdicts.iter().map(|verdict| (verdict.state, verdict.advice)));
+                assert_eq!(outcomes, expected, "{env} {message} {log:?}");
+            }
+        }
+    }
+}
+
+#[test]
+fn sidecar_may_have_a_secret_of_its_own() {
+    let mut pod = with_sidecar(0, 101);
+    set_message(&mut pod, r#"secrets={"sources":[]}"#);
+    pod["spec"]["initContainers"][0]["env"] = json!([{"name": "SECRET_ENV"}]);
+
+    assert_eq!(state(&pod, &line(&kv(1))), Outdated);
+    assert_eq!(outcome(&pod, ""), (Current, Some(Advice::HiddenLines)));
+}
+
+#[test]
+fn removed_line_may_have_left_a_file() {
+    let field = json!({"fieldRef": {"fieldPath": "metadata.annotations['files']"}});
+    let lease = json!({"source": "secret/db", "kind": "lease", "expiresSeconds": 200, "readSeconds": 100});
+
+    for (secret, changed, of_annotation) in [
+        (kv(1), None, Some(Advice::Restart)),
+        (kv(2), None, None),
+        (lease.clone(), None, Some(Advice::UnseenRevocation)),
+        (lease, Some(50), None),
+    ] {
+        for (files, expected) in [(json!({"value": ""}), None), (json!({"valueFrom": field}), of_annotation)] {
+            let mut pod = pod(&line(&secret));
+            let migration = pod["spec"]["containers"][0].clone();
+            pod["spec"]["containers"] = json!([{"name": "main"}]);
+            pod["status"]["containerStatuses"][0]["name"] = json!("main");
+            add_finished(&mut pod, migration, "");
+            push(&mut pod["spec"]["initContainers"][0]["env"], with(files, "name", json!("SECRET_FILES")));
+
+            let answers = answers("secret/db", present(2, 2, "k"));
+            let verdict = verdicts(&pod, "", &Selection::default(), &answers, changed).remove(0);
+            assert_eq!((verdict.state, verdict.advice), (Current, expected), "{secret}");
+        }
     }
 }
 
