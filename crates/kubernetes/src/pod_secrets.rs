@@ -73,6 +73,7 @@ fn container_view<'a>(pod: &'a Pod, container: &'a Container) -> ContainerView<'
         is_keep_with_env_from: container.restart_policy.as_deref() == Some("Always")
             && container.env_from.is_some()
             && is_keep_command(command, container.args.as_deref().unwrap_or_default()),
+        volumes: container.volume_mounts.iter().flatten().map(|mount| mount.name.as_str()).collect(),
         variables: container.env.iter().flatten().map(|variable| (variable.name.as_str(), value(variable))).collect(),
         termination_message: end.and_then(|end| end.message.as_deref()).unwrap_or_default(),
     }

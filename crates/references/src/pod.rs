@@ -24,6 +24,7 @@ pub struct ContainerView<'a> {
     pub image: &'a str,
     /// It is a native sidecar with `envFrom`, and its only argument is `keep`.
     pub is_keep_with_env_from: bool,
+    pub volumes: BTreeSet<&'a str>,
     pub variables: Vec<(&'a str, Value<'a>)>,
     pub termination_message: &'a str,
 }
@@ -60,11 +61,16 @@ impl<'a> PodView<'a> {
             return Some(named);
         }
 
-        // A restart in place leaves no summary. If `envFrom` hides the variables too, only the sidecar shows our image.
-        let sidecar = self.init_containers.iter().find(|one| one.is_keep_with_env_from);
-        let image = sidecar.map(|sidecar| sidecar.image);
+        self.init_of_sidecar().or_else(|| self.init_containers.iter().find(|one| one.is_ours()))
+    }
 
-        self.init_containers.iter().find(|one| one.is_ours() || Some(one.image) == image && !one.is_keep_with_env_from)
+    /// A restart in place leaves no summary. If `envFrom` hides the variables too, only the sidecar shows our image.
+    fn init_of_sidecar(&self) -> Option<&ContainerView<'a>> {
+        let position = self.init_containers.iter().position(|one| one.is_keep_with_env_from)?;
+        let sidecar = &self.init_containers[position];
+
+        let ours = self.init_containers[..position].iter().filter(|one| is_same_repository(one.image, sidecar.image));
+        ours.min_by_key(|one| sidecar.volumes.difference(&one.volumes).count())
     }
 
     /// Returns the value of a variable, or `None` if the pod does not show it. A missing variable is empty.
@@ -147,6 +153,22 @@ pub fn is_keep_command(command: &[String], arguments: &[String]) -> bool {
     }
 }
 
-fn has_entry(text: &str) -> bool {
+/// Whether two images differ at most in their tags and digests.
+pub fn is_same_repository(one: &str, other: &str) -> bool {
+    repository(one) == repository(other)
+}
+
+fn repository(image: &str) -> &str {
+    let name = image.split_once('@').map_or(image, |(name, _)| name);
+
+    match name.rsplit_once(':') {
+        // A colon before a slash starts the port of a registry.
+        Some((repository, tag)) if !tag.contains('/') => repository,
+        _ => name,
+    }
+}
+
+/// Whether a list of references has more than comments.
+pub fn has_entry(text: &str) -> bool {
     crate::line::split(text).map(str::trim).any(|line| !line.is_empty() && !line.starts_with('#'))
 }

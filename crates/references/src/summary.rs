@@ -9,6 +9,9 @@ use serde::{Deserialize, Serialize};
 
 const PREFIX: &str = "secrets=";
 
+/// Each release writes this field first.
+const START: &str = r#"{"sources":"#;
+
 /// The sidecar keeps its latest summary within this many lines from the end of its log.
 pub const TAIL_LINES: u32 = 100;
 
@@ -158,7 +161,9 @@ impl Summary {
 
     /// Whether the text has a summary, even an incomplete one.
     pub fn is_in(text: &str) -> bool {
-        text.lines().any(|line| line.strip_prefix(PREFIX).is_some_and(|json| json.starts_with('{')))
+        let mut found = text.lines().filter_map(|line| line.strip_prefix(PREFIX));
+
+        found.any(|json| json.starts_with(START) || !json.is_empty() && START.starts_with(json))
     }
 
     /// An earlier summary never stands in for an incomplete one.

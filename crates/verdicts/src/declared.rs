@@ -2,7 +2,7 @@
 
 use references::Source;
 use references::line::{self, Line, TargetParser};
-use references::pod::{PodView, Value};
+use references::pod::{PodView, Value, has_entry};
 use references::text::{self, Piece};
 use references::variable::is_reference;
 
@@ -17,6 +17,8 @@ pub(crate) struct Declared {
     pub(crate) has_hidden_lines: bool,
     /// A list comes from an annotation, which a user may have edited since the container has read it.
     pub(crate) is_editable: bool,
+    /// That annotation is empty now.
+    pub(crate) has_empty_annotation: bool,
     /// A Secret or ConfigMap may have more references.
     resolves_objects: bool,
 }
@@ -35,7 +37,10 @@ impl Declared {
 
             match ours.variable(name) {
                 None => declared.has_hidden_lines |= !container.env_from.is_empty(),
-                Some(Value::Field(_)) => declared.is_editable = true,
+                Some(Value::Field(_)) => {
+                    declared.is_editable = true;
+                    declared.has_empty_annotation |= !view.text_of(ours, name).is_some_and(has_entry);
+                }
                 Some(_) => {}
             }
         }

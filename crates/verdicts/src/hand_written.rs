@@ -43,7 +43,9 @@ impl HandWritten {
         }
 
         for (spec, container) in pod.spec.init_containers.iter().zip(&view.init_containers) {
-            if spec.name == init.name || spec.runs_keep() || !container.is_ours() {
+            // After a restart in place, such a container has no summary.
+            let looks_like_ours = spec.may_be_like(init) && spec.words().eq(init.words());
+            if spec.name == init.name || spec.runs_keep() || !(container.is_ours() || looks_like_ours) {
                 continue;
             }
 

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use references::pod::{ContainerView, PREFIX, PodView, SECRET_VARIABLES, Value, is_keep_command};
+use references::pod::{ContainerView, PREFIX, PodView, SECRET_VARIABLES, Value, is_keep_command, is_same_repository};
 use serde::Deserialize;
 
 #[derive(Default, Deserialize)]
@@ -113,6 +113,7 @@ pub(crate) struct ContainerStatus {
     pub(crate) name: String,
     pub(crate) state: ContainerState,
     pub(crate) last_state: ContainerState,
+    pub(crate) restart_count: u32,
 }
 
 #[derive(Clone, Default, Deserialize)]
@@ -150,6 +151,7 @@ impl PodObject {
             is_keep_with_env_from: container.restart_policy == "Always"
                 && !container.env_from.is_empty()
                 && is_keep_command(&container.command, &container.args),
+            volumes: container.volume_mounts.iter().map(|mount| mount.name.as_str()).collect(),
             variables: container.env.iter().map(|variable| (variable.name.as_str(), variable.view())).collect(),
             termination_message: end.map_or("", |end| &end.message),
         }
@@ -174,7 +176,7 @@ impl PodObject {
         }
 
         // With `envFrom`, the spec does not show the variables.
-        with_keep.into_iter().find(|one| !one.env_from.is_empty() && one.image == init.image)
+        with_keep.into_iter().find(|one| one.may_be_like(init))
     }
 
     pub(crate) fn status_of(&self, container: &str) -> ContainerStatus {
@@ -194,6 +196,11 @@ impl ContainerSpec {
 
     pub(crate) fn runs_keep(&self) -> bool {
         self.words().last().is_some_and(|word| word == "keep")
+    }
+
+    /// Whether it has the image of our container, and `envFrom` may hide the same kind of settings.
+    pub(crate) fn may_be_like(&self, ours: &Self) -> bool {
+        !self.env_from.is_empty() && is_same_repository(&self.image, &ours.image)
     }
 
     /// A container needs no mount to take a variable from a volume.

@@ -24,6 +24,8 @@ pub struct Pod {
     pub has_only_token: bool,
     /// The spec shows no secret, but only a summary can rule one out.
     pub(crate) may_hide_secrets: bool,
+    /// One of our containers has started again, and has then read the annotations as they were at that time.
+    pub(crate) has_restarted: bool,
     pub(crate) unresolved: Vec<Verdict>,
     pub(crate) declared: Declared,
     pub(crate) hand_written: HandWritten,
@@ -81,12 +83,10 @@ impl Pod {
         let hand_written =
             init.map(|init| HandWritten::of(object, &view, init, &declared, sidecar)).unwrap_or_default();
 
-        let mut evidence = if object.spec.node_name.is_empty() && end.is_none() && status.state.running.is_none() {
-            Evidence::NoNode
-        } else {
-            evidence(&status, summary.as_ref(), sidecar.map(|sidecar| object.status_of(&sidecar.name)))
-        };
+        let sidecar_status = sidecar.map(|sidecar| object.status_of(&sidecar.name));
+        let has_restarted = sidecar_status.iter().chain([&status]).any(|status| status.restart_count > 0);
 
+        let mut evidence = evidence(object, &status, summary.as_ref(), sidecar_status);
         // A sidecar without secrets publishes nothing.
         let has_empty_summary = summary == Some(Ok(Summary::default()));
         if matches!(evidence, Evidence::InLog) && has_empty_summary && !hand_written.sidecar_may_have_own_lines {
@@ -108,6 +108,7 @@ impl Pod {
             node: object.spec.node_name.clone(),
             has_only_token: shows_no_secret && !may_hide_secrets,
             may_hide_secrets,
+            has_restarted,
             unresolved,
             declared,
             hand_written,
@@ -254,13 +255,18 @@ fn unknown(detail: &str, advice: Advice) -> Evidence {
 }
 
 fn evidence(
+    pod: &PodObject,
     init: &ContainerStatus,
     summary: Option<&Result<Summary, Incomplete>>,
     sidecar: Option<ContainerStatus>,
 ) -> Evidence {
+    if pod.spec.node_name.is_empty() && init.state.terminated.is_none() && init.state.running.is_none() {
+        return Evidence::NoNode;
+    }
     let Some(end) = init.state.terminated.as_ref().filter(|end| end.exit_code == 0) else {
         return not_working("the init container", init, Advice::InitLog);
     };
+
     match (sidecar, summary) {
         (Some(sidecar), _) if sidecar.state.running.is_some() => Evidence::InLog,
         (Some(sidecar), _) => not_working("the sidecar", &sidecar, Advice::SidecarLog),

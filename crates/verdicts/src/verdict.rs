@@ -164,7 +164,7 @@ impl Advice {
                 "The sidecar's log has room for the whole list: add the annotation pod.boostport.com/vault-keep: \"true\"."
             }
             Self::OtherInitList => {
-                "Restart the pods with an image of 0.7.0 or later. If this stays, the list is too long: move some references to our first init container and its sidecar."
+                "Restart the pods with an image of 0.8.0 or later. If this stays, give a container that gets only a token an empty SECRET_FILES. Otherwise the list is too long: move some references to our first init container and its sidecar."
             }
             Self::SameSettings => {
                 "Give the sidecar the same SECRET_ENV, SECRET_FILES, SECRET_RESOLVE and envFrom as the init container, and replace the pods."

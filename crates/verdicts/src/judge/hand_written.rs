@@ -3,7 +3,7 @@
 use references::summary::Secret;
 
 use super::Case;
-use crate::pod::{Evidence, Pod};
+use crate::pod::Pod;
 use crate::selection::Selection;
 use crate::times::Times;
 use crate::vault::Answers;
@@ -35,19 +35,6 @@ impl Pod {
         }
 
         verdicts
-    }
-
-    /// The pod has no summary, and its spec does not show whether it reads a secret. Most such pods get only a token.
-    pub(super) fn of_hidden_lines(&self) -> Option<Verdict> {
-        if !self.has_node() {
-            return None;
-        }
-
-        let advice = match &self.evidence {
-            Evidence::Lacking(verdict) if verdict.advice == Some(Advice::Starting) => Advice::Starting,
-            _ => Advice::HiddenLines,
-        };
-        Some(Verdict::doubt("neither the spec nor a summary shows the pod's secrets", advice))
     }
 }
 

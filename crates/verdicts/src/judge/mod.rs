@@ -1,6 +1,7 @@
 //! The verdicts for one pod. Each check may object to a secret, and the worst objection counts.
 
 mod hand_written;
+mod unseen;
 mod unversioned;
 
 use references::Source;
@@ -41,12 +42,8 @@ impl Pod {
 
         verdicts.extend(self.of_other_sources(selection, answers, times));
 
-        let has_no_list = !self.has_summary() && self.at_start.sources.is_empty();
-        if has_no_list && self.may_hide_secrets {
-            verdicts.extend(self.of_hidden_lines());
-        } else if has_no_list && self.declared.is_incomplete() && !self.has_only_token {
-            verdicts.push(self.lack_of_evidence());
-        }
+        verdicts.extend(self.of_unseen_sources(!verdicts.is_empty()));
+
         if self.summary().sources.iter().any(|secret| references::parse(&secret.source).is_err()) {
             verdicts.push(Verdict::new(State::Unknown, "a reference has an unknown form", Advice::NewerRelease));
         }
@@ -101,12 +98,12 @@ impl Case<'_> {
 
     /// Judges a secret whose lines are all for finished init containers. `if_held` applies if a container still has it.
     fn of_finished_init(&self, if_held: Verdict) -> Verdict {
-        if if_held.is_proven() || !self.declared.is_editable {
+        if if_held.is_proven() || !(self.declared.is_editable || self.declared.has_hidden_lines) {
             return Verdict { detail: "only a finished init container has used it".to_owned(), ..Verdict::PROVEN };
         }
 
-        // Most such pods have never had that file, so this is only a doubt.
-        let detail = format!("an edit of the annotation may hide a file with this secret, and {}", if_held.detail);
+        // Most such pods have no other use, so this is only a doubt.
+        let detail = format!("the spec may not show each use of this secret, and {}", if_held.detail);
         Verdict { state: State::Current, detail, expires_seconds: None, ..if_held }
     }
 
@@ -170,8 +167,7 @@ impl Case<'_> {
             _ => false,
         };
 
-        let shows_all_uses = secret.keys.is_empty() && !self.declared.has_hidden_lines;
-        shows_all_uses && self.lines().next().is_some() && self.lines().all(is_gone)
+        secret.keys.is_empty() && self.lines().next().is_some() && self.lines().all(is_gone)
     }
 
     fn in_vault(&self, secret: Option<&Secret>) -> Result<Version, Verdict> {
@@ -266,7 +262,14 @@ impl Case<'_> {
             Place::File { path, .. } => path,
         };
         let awaits_reaction = pod.summary().awaits_reaction;
-        let advice = if awaits_reaction { Advice::AwaitReaction } else { Advice::Restart };
+        let advice = if pod.hand_written.sidecar_may_lack_lines || pod.is_missing_in_sidecar(self.source) {
+            // A sidecar notes a place that it has no line for as changed, also in a new pod.
+            Advice::SameSettings
+        } else if awaits_reaction {
+            Advice::AwaitReaction
+        } else {
+            Advice::Restart
+        };
         let unread = format!("{name} is new, and the application may not have read it");
 
         let verdict = match pod.containers.holding(change, awaits_reaction) {

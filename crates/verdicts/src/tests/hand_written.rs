@@ -20,6 +20,34 @@ fn second_init(line: &str) -> Value {
     json!({"name": "second", "env": [{"name": "VAULT_AUTH_ROLE"}, {"name": "SECRET_ENV", "value": line}]})
 }
 
+/// The annotation is `files`.
+fn files_of_annotation() -> Value {
+    json!({"name": "SECRET_FILES", "valueFrom": {"fieldRef": {"fieldPath": "metadata.annotations['files']"}}})
+}
+
+/// Both of our containers have only `envFrom`.
+fn with_env_from() -> Value {
+    let mut pod = with_sidecar(0, 101);
+    pod["spec"]["initContainers"][1]["restartPolicy"] = json!("Always");
+
+    for container in pod["spec"]["initContainers"].as_array_mut().unwrap() {
+        container["image"] = json!("registry:5000/init:0.8.0");
+        container["env"] = json!([]);
+        container["envFrom"] = json!([{}]);
+    }
+    pod
+}
+
+fn outcomes(object: &Value, log: Result<&str, &str>, selection: &Selection) -> Vec<(State, Option<Advice>)> {
+    let mut pod = parse(object).unwrap();
+    if pod.log_to_read(selection).is_some() {
+        pod.set_log(log);
+    }
+
+    let verdicts = pod.verdicts(selection, &Answers::default(), Times::default());
+    verdicts.iter().map(|verdict| (verdict.state, verdict.advice)).collect()
+}
+
 #[test]
 fn summary_decides_for_a_hand_written_pod() {
     let selection = Selection::new(wanted("", "secret/"), "", false);
@@ -99,6 +127,7 @@ fn second_init_container_of_ours_counts() {
         (&plain, &line(&kv(1)), (Outdated, Some(Advice::Restart))),
         (&plain, "secrets={", unlisted),
         (&plain, "secrets=3 checked", PROVEN),
+        (&plain, "secrets={'db': 'ok'}", PROVEN),
         (&second_init("app/B=secret/db#k"), "", unlisted),
     ] {
         let mut pod = pod(&line(&kv(2)));
@@ -158,18 +187,72 @@ fn hidden_lines_without_a_summary_are_a_doubt() {
                 container["envFrom"] = json!([{}]);
             }
 
-            for log in [Ok(""), Ok("secrets={"), Err("500")] {
-                let mut pod = parse(&object).unwrap();
-                if pod.log_to_read(&Selection::default()).is_some() {
-                    pod.set_log(log);
-                }
-
-                let verdicts = pod.verdicts(&Selection::default(), &Answers::default(), Times::default());
-                let outcomes = Vec::from_iter(verdicts.iter().map(|verdict| (verdict.state, verdict.advice)));
-                assert_eq!(outcomes, expected, "{env} {message} {log:?}");
-            }
+            assert_eq!(outcomes(&object, Ok(""), &Selection::default()), expected, "{env} {message}");
         }
     }
+}
+
+#[test]
+fn doubt_about_hidden_lines_names_the_cause() {
+    let mut pod = with_env_from();
+    set_message(&mut pod, "");
+    let all = Selection::default();
+
+    assert_eq!(outcomes(&pod, Err("403"), &all), [(Current, Some(Advice::LogAccess))]);
+    assert_eq!(outcomes(&pod, Ok("secrets={"), &all), [(Current, Some(Advice::RotatedLog))]);
+
+    pod["status"]["initContainerStatuses"][0]["state"] = json!({"terminated": {"exitCode": 1}});
+    assert_eq!(outcomes(&pod, Ok(""), &all), [(Current, Some(Advice::InitLog))]);
+}
+
+#[test]
+fn sidecar_belongs_to_the_container_with_its_volumes() {
+    let mut pod = with_env_from();
+    pod["metadata"]["annotations"] = json!({});
+    pod["spec"]["initContainers"][0]["volumeMounts"] = json!([{"name": "files"}]);
+    pod["spec"]["initContainers"][1]["image"] = json!("registry:5000/init:0.8.1@sha256:1");
+
+    let token = json!({"name": "token", "image": "registry:5000/init:0.8.0", "envFrom": [{"prefix": "A"}]});
+    pod["spec"]["initContainers"].as_array_mut().unwrap().insert(0, token);
+    let status = json!({"name": "token", "state": {"terminated": {"message": r#"secrets={"sources":[]}"#}}});
+    push(&mut pod["status"]["initContainerStatuses"], status);
+
+    for message in [line(&kv(1)).as_str(), ""] {
+        set_message(&mut pod, message);
+        assert_eq!(outcome(&pod, &line(&kv(2))), PROVEN);
+    }
+}
+
+#[test]
+fn second_pair_that_has_restarted_in_place_counts() {
+    let mut pod = with_env_from();
+    let second = with(pod["spec"]["initContainers"][0].clone(), "name", json!("second"));
+    add_finished(&mut pod, second, "");
+
+    assert_eq!(outcome(&pod, &line(&kv(2))), (Current, Some(Advice::OtherInitList)));
+}
+
+#[test]
+fn removed_annotation_may_have_left_its_files() {
+    for (restarts, expected) in [(0, PROVEN), (1, (Current, Some(Advice::UncertainStart)))] {
+        let mut pod = pod(&line(&kv(2)));
+        push(&mut pod["spec"]["initContainers"][0]["env"], files_of_annotation());
+        pod["status"]["initContainerStatuses"][0]["restartCount"] = json!(restarts);
+
+        assert_eq!(outcome(&pod, ""), expected);
+    }
+}
+
+#[test]
+fn path_of_a_removed_line_needs_a_summary() {
+    let selection = Selection::new(wanted("", "secret/removed"), "", true);
+    let mut pod = pod("secrets={");
+    pod["metadata"]["annotations"]["files"] = json!("a=secret/db#k");
+    push(&mut pod["spec"]["initContainers"][0]["env"], files_of_annotation());
+    assert_eq!(outcomes(&pod, Ok(""), &selection), [(Current, Some(Advice::CutList))]);
+
+    pod["status"]["initContainerStatuses"][0]["state"] = json!({"running": {}});
+    assert_eq!(outcomes(&pod, Ok(""), &selection), []);
 }
 
 #[test]
@@ -193,7 +276,11 @@ fn removed_line_may_have_left_a_file() {
         (lease.clone(), None, Some(Advice::UnseenRevocation)),
         (lease, Some(50), None),
     ] {
-        for (files, expected) in [(json!({"value": ""}), None), (json!({"valueFrom": field}), of_annotation)] {
+        for (files, expected) in [
+            (json!({"value": ""}), None),
+            (json!({"valueFrom": field}), of_annotation),
+            (json!({"valueFrom": {"configMapKeyRef": {}}}), of_annotation),
+        ] {
             let mut pod = pod(&line(&secret));
             let migration = pod["spec"]["containers"][0].clone();
             pod["spec"]["containers"] = json!([{"name": "main"}]);
@@ -215,6 +302,15 @@ fn variable_that_the_sidecar_lacks_needs_a_summary() {
     pod["spec"]["initContainers"][1]["env"] = json!([{"name": "SECRET_FILES", "value": "a=secret/db#k"}]);
 
     assert_eq!(outcome(&pod, &line(&kv(2))), (Current, Some(Advice::SameSettings)));
+}
+
+#[test]
+fn restart_does_not_help_a_sidecar_with_other_lines() {
+    let mut pod = with_env_from();
+    pod["spec"]["initContainers"][1]["envFrom"] = json!([{"prefix": "A"}]);
+
+    let log = line(&changed(&variable(), [true, false]));
+    assert_eq!(outcome(&pod, &log), (Outdated, Some(Advice::SameSettings)));
 }
 
 #[test]
