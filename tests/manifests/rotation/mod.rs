@@ -4,6 +4,7 @@ pub(crate) mod cache;
 mod containers;
 pub(crate) mod database;
 mod guard;
+mod hand_written;
 mod leak;
 mod proof_pods;
 mod proofs;
@@ -36,6 +37,7 @@ testbed::cases! {
     #[slow] Cluster: secrets_agrees_with_the_containers = verdicts::seeded,
     #[pages("docs/find-old-secrets.md")]
     #[slow] Cluster: secrets_proves_only_the_latest_values = proofs::seeded,
+    #[slow] Cluster: secrets_proves_pods_with_hidden_lines = hand_written::remedies,
     #[pages("docs/find-old-secrets.md")]
     #[gate] Cluster: secrets_reports_each_state = states::each,
     #[slow] ApiServer: rotation_model_has_the_real_rollouts = rollouts::are_as_in_the_model,
