@@ -167,8 +167,12 @@ impl Summary {
     }
 
     /// An earlier summary never stands in for an incomplete one.
+    pub fn last_line_in(text: &str) -> Option<&str> {
+        text.lines().rfind(|line| line.starts_with(PREFIX))
+    }
+
     pub fn last_in(text: &str) -> Option<Result<Self, Incomplete>> {
-        let json = text.lines().rev().find_map(|line| line.strip_prefix(PREFIX))?;
+        let json = Self::last_line_in(text)?.strip_prefix(PREFIX)?;
         let Ok(mut summary) = serde_json::from_str::<Self>(json) else { return Some(Err(Incomplete)) };
 
         for secret in &mut summary.sources {

@@ -1,7 +1,7 @@
 //! Finds the references in a pod's spec: those that the init container reads, and those that stay text.
 
 use references::Source;
-use references::line::{self, Line, TargetParser};
+use references::line::{self, Line, REFERENCES_MAX, TargetParser};
 use references::pod::{PodView, Value, has_entry};
 use references::text::{self, Piece};
 use references::variable::is_reference;
@@ -69,6 +69,12 @@ impl Declared {
 
     fn add(&mut self, text: &str, target: TargetParser) {
         for text in line::split(text) {
+            // The init container refuses a longer list, and the time of a verdict grows with its square.
+            if self.lines.len() > REFERENCES_MAX {
+                self.has_hidden_lines = true;
+                return;
+            }
+
             match Line::parse(text, target, &|name| Some(name.to_owned())) {
                 Ok(line) => self.lines.extend(line),
                 Err(_) => self.has_hidden_lines = true,

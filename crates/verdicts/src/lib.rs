@@ -2,13 +2,14 @@
 //!
 //! | module | job |
 //! |---|---|
-//! | `object.rs`, `pod.rs`, `declared.rs` | the fields of a pod, what they say about its containers, and its references |
+//! | `object.rs`, `volume.rs`, `pod.rs`, `declared.rs` | the fields of a pod, what they say about its containers, and its references |
 //! | `hand_written.rs` | a sidecar with other lines, and further init containers of ours |
 //! | `vault.rs` | what Vault says about a secret |
 //! | `selection.rs`, `times.rs` | the path and the time that the user has named |
 //! | `judge/`, `release.rs` | the verdicts for one pod, and for manifests |
 //! | `containers.rs` | which value each container has got, after a change |
 //! | `verdict.rs`, `workloads.rs` | states and remedies, and the rows that group them |
+//! | `status.rs`, `refresh.rs` | for the watcher: one state for each pod, and whether its sidecar must refresh |
 //!
 //! Must never happen: `current` without evidence, or a proof while a container may have an older value.
 
@@ -18,19 +19,23 @@ mod hand_written;
 mod judge;
 mod object;
 mod pod;
+mod refresh;
 mod release;
 mod selection;
+mod status;
 #[cfg(test)]
 mod tests;
 mod times;
 mod vault;
 mod verdict;
+mod volume;
 mod workloads;
 
 pub use self::object::PodObject;
 pub use self::pod::Pod;
 pub use self::release::{ReleaseCheck, of_release};
 pub use self::selection::{SecretPath, Selection, path_of};
+pub use self::status::Status;
 pub use self::times::{CLOCK_ERROR_SECONDS, Times};
 pub use self::vault::{Answer, Answers, Content};
 pub use self::verdict::{Advice, State, Verdict};

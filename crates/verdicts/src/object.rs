@@ -5,6 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use references::pod::{ContainerView, PREFIX, PodView, SECRET_VARIABLES, Value, is_keep_command, is_same_repository};
 use serde::Deserialize;
 
+use crate::volume::{Field, Volume};
+
 #[derive(Default, Deserialize)]
 #[serde(default)]
 pub struct PodObject {
@@ -18,6 +20,9 @@ pub struct PodObject {
 pub(crate) struct Metadata {
     pub(crate) namespace: String,
     pub(crate) name: String,
+    pub(crate) uid: String,
+    pub(crate) resource_version: String,
+    pub(crate) deletion_timestamp: Option<String>,
     pub(crate) labels: BTreeMap<String, String>,
     pub(crate) annotations: BTreeMap<String, String>,
     pub(crate) owner_references: Vec<Owner>,
@@ -37,6 +42,7 @@ pub(crate) struct Spec {
     pub(crate) node_name: String,
     pub(crate) init_containers: Vec<ContainerSpec>,
     pub(crate) containers: Vec<ContainerSpec>,
+    volumes: Vec<Volume>,
 }
 
 #[derive(Default, Deserialize)]
@@ -74,12 +80,6 @@ pub(crate) struct ValueFrom {
     field_ref: Option<Field>,
     config_map_key_ref: Option<serde_json::Value>,
     secret_key_ref: Option<serde_json::Value>,
-}
-
-#[derive(Default, PartialEq, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
-struct Field {
-    field_path: String,
 }
 
 #[derive(Default, PartialEq, Deserialize)]
@@ -134,6 +134,21 @@ pub(crate) struct StateDetails {
 }
 
 impl PodObject {
+    pub fn namespace(&self) -> &str {
+        &self.metadata.namespace
+    }
+
+    pub fn name(&self) -> &str {
+        &self.metadata.name
+    }
+
+    /// Whether a sidecar of ours gets the annotation `vault-refresh` as a file. It may keep only a token.
+    pub(crate) fn follows_refresh(&self) -> bool {
+        let mut mounts = self.containers().filter(|one| one.runs_keep()).flat_map(|one| &one.volume_mounts);
+
+        mounts.any(|mount| self.spec.volumes.iter().any(|volume| volume.name == mount.name && volume.has_refresh()))
+    }
+
     pub(crate) fn view(&self) -> PodView<'_> {
         PodView {
             annotations: &self.metadata.annotations,

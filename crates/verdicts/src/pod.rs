@@ -18,8 +18,13 @@ use crate::workloads::Name;
 
 pub struct Pod {
     pub name: Name,
+    pub uid: String,
+    pub resource_version: String,
     pub workload: Name,
     pub node: String,
+    /// The kubelet no longer updates its volumes.
+    pub is_terminating: bool,
+    pub follows_refresh: bool,
     /// The application gets a token, and may read any secret with it.
     pub has_only_token: bool,
     /// The spec shows no secret, but only a summary can rule one out.
@@ -105,7 +110,11 @@ impl Pod {
         Some(Self {
             workload: workload(object).unwrap_or_else(|| name.clone()),
             name,
+            uid: metadata.uid.clone(),
+            resource_version: metadata.resource_version.clone(),
             node: object.spec.node_name.clone(),
+            is_terminating: metadata.deletion_timestamp.is_some(),
+            follows_refresh: object.follows_refresh(),
             has_only_token: shows_no_secret && !may_hide_secrets,
             may_hide_secrets,
             has_restarted,
@@ -126,6 +135,10 @@ impl Pod {
 
     pub fn has_node(&self) -> bool {
         !matches!(self.evidence, Evidence::NoNode)
+    }
+
+    pub fn has_sidecar(&self) -> bool {
+        self.sidecar.is_some()
     }
 
     /// Returns the container whose log has the evidence, unless the pod cannot have a selected secret.

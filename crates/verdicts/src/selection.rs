@@ -26,7 +26,7 @@ impl Selection {
         Self { wanted, user_namespace: normalized(user_namespace), is_for_proof }
     }
 
-    pub(crate) fn includes_all(&self) -> bool {
+    pub fn includes_all(&self) -> bool {
         self.wanted.is_none()
     }
 

@@ -41,6 +41,9 @@ pub struct Verdict {
     /// Each pod has its own, so a row shows the earliest.
     #[serde(skip)]
     pub expires_seconds: Option<i64>,
+    /// The earliest expiry that nothing will renew.
+    #[serde(skip)]
+    pub final_expiry_seconds: Option<i64>,
 }
 
 impl Verdict {
@@ -52,6 +55,7 @@ impl Verdict {
         version: None,
         vault_version: None,
         expires_seconds: None,
+        final_expiry_seconds: None,
     };
 
     pub fn new(state: State, detail: impl Into<String>, advice: Advice) -> Self {
@@ -141,17 +145,17 @@ impl Advice {
                 "The pods have asked for a restart or a reload. If none comes, read their Events and the sidecar's log."
             }
             Self::Refresh => {
-                "The sidecar reads the secret within its refresh interval. To make it read now, give the pods' annotation pod.boostport.com/vault-refresh a new value."
+                "The sidecar reads the secret within its refresh interval. To make it read now, run this with --refresh, which gives the pods' annotation pod.boostport.com/vault-refresh a new value."
             }
             Self::Unpin => {
                 "If the pin is not intended, change ?version= to the newest version, or remove it, and replace the pods. If that version is deleted, write a new one first."
             }
             Self::RestartAfterTime => "Restart the pods once that time has passed, as with kubectl rollout restart.",
             Self::RefreshAfterTime => {
-                "Once that time has passed, give the pods' annotation pod.boostport.com/vault-refresh a new value. Restart the pods that ignore it."
+                "Once that time has passed, run this with --refresh, which gives the pods' annotation pod.boostport.com/vault-refresh a new value. Restart the pods that ignore it."
             }
             Self::ReplaceLease => {
-                "Once that time has passed, give the pods' annotation pod.boostport.com/vault-refresh a new value, which replaces a revoked lease. If the lease stays, check that your revocation has succeeded, and restart the pods."
+                "Once that time has passed, run this with --refresh, which gives the pods' annotation pod.boostport.com/vault-refresh a new value. That replaces a revoked lease. If the lease stays, check that your revocation has succeeded, and restart the pods."
             }
             Self::InitLog => "kubectl describe pod and the log of vault-init have the cause and the remedy.",
             Self::SidecarLog => "The log of vault-keep has the cause and the remedy.",

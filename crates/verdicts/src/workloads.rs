@@ -52,7 +52,10 @@ struct Group {
 impl Rows {
     /// A release that is not installed has no `pod`.
     pub fn add(&mut self, workload: &Name, pod: Option<&str>, mut verdict: Verdict) {
+        // Times differ between pods, and must not split a group.
         let expires_seconds = verdict.expires_seconds.take();
+        verdict.final_expiry_seconds = None;
+
         let group = self.0.entry(workload.clone()).or_default().entry(verdict).or_default();
 
         group.pods.extend(pod.map(str::to_owned));

@@ -27,6 +27,9 @@ impl Pod {
                     None => Verdict::new(State::Unknown, detail, Advice::Restart),
                 };
             }
+            if self.sidecar.is_some() && init.is_some() {
+                verdict.final_expiry_seconds = None;
+            }
             verdicts.push(verdict.about(&source));
         }
 

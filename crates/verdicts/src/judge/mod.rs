@@ -6,7 +6,7 @@ mod unversioned;
 
 use references::Source;
 use references::line::{Line, Target};
-use references::summary::{Change, Kind, Place, Secret, Version};
+use references::summary::{Change, Kind, Origin, Place, Secret, Version};
 
 use crate::containers::Holding;
 use crate::declared::Declared;
@@ -54,6 +54,17 @@ impl Pod {
         verdicts
     }
 
+    pub(crate) fn uses_other_vault(&self, origin: Option<&Origin>, answer: &Answer, answers: &Answers) -> bool {
+        match (origin.and_then(|origin| origin.mount.as_ref()), &answer.mount) {
+            (Some(own), Some(asked)) => own != asked,
+            (None, Some(_)) => {
+                differs(self.vault_address.as_deref(), &answers.address)
+                    || differs(self.vault_namespace.as_deref(), &answers.namespace)
+            }
+            (_, None) => false,
+        }
+    }
+
     fn lack_of_evidence(&self) -> Verdict {
         match &self.evidence {
             Evidence::Lacking(verdict) => verdict.clone(),
@@ -91,7 +102,9 @@ impl Case<'_> {
 
         let renewal = if self.has_sidecar { Advice::SidecarLog } else { Advice::Restart };
         match expired(secret.expires_seconds, self.times.now_seconds, renewal) {
-            Some(expired) if expired.state >= verdict.state => expired,
+            Some(expired) if expired.state >= verdict.state => {
+                Verdict { final_expiry_seconds: verdict.final_expiry_seconds, ..expired }
+            }
             _ => verdict,
         }
     }
@@ -104,7 +117,7 @@ impl Case<'_> {
 
         // Most such pods have no other use, so this is only a doubt.
         let detail = format!("the spec may not show each use of this secret, and {}", if_held.detail);
-        Verdict { state: State::Current, detail, expires_seconds: None, ..if_held }
+        Verdict { state: State::Current, detail, expires_seconds: None, final_expiry_seconds: None, ..if_held }
     }
 
     /// Judges what the volumes and the containers have, apart from the expiry of the newest value.
@@ -131,8 +144,14 @@ impl Case<'_> {
 
         all.extend(secret.changes.iter().filter_map(|change| self.by_containers(secret, change, latest)));
 
+        let is_renewed = self.has_sidecar && secret.failure.is_none() && !secret.is_held_back;
+        let of_older_values = all.iter().filter_map(|verdict| verdict.final_expiry_seconds);
+        let final_expiry_seconds = of_older_values.chain(secret.expires_seconds.filter(|_| !is_renewed)).min();
+
         // Of two with the same state, the later one says more. Only the first can be proven, so a doubt wins.
-        all.into_iter().max_by_key(|verdict| verdict.state).expect("each kind has a verdict")
+        let worst = all.into_iter().max_by_key(|verdict| verdict.state).expect("each kind has a verdict");
+
+        Verdict { final_expiry_seconds, ..worst }
     }
 
     fn without_evidence(&self, at_start: Option<&Secret>) -> Verdict {
@@ -189,19 +208,7 @@ impl Case<'_> {
     }
 
     fn is_other_vault(&self, secret: Option<&Secret>) -> bool {
-        match (secret.and_then(|secret| secret.origin.mount.as_ref()), &self.answer.mount) {
-            (Some(own), Some(asked)) => own != asked,
-            (None, Some(_)) => self.names_other_vault(),
-            (_, None) => false,
-        }
-    }
-
-    fn names_other_vault(&self) -> bool {
-        let differs = |own: &Option<String>, asked: &str| {
-            own.as_ref().is_some_and(|own| own.trim_matches('/') != asked.trim_matches('/'))
-        };
-        differs(&self.pod.vault_address, &self.answers.address)
-            || differs(&self.pod.vault_namespace, &self.answers.namespace)
+        self.pod.uses_other_vault(secret.map(|secret| &secret.origin), self.answer, self.answers)
     }
 
     /// Judges the values in the pod's volumes.
@@ -299,13 +306,18 @@ impl Case<'_> {
                 let outdated = Verdict::new(State::Outdated, has_older(name, version, latest), advice);
                 let verdict = expired(expires_seconds, self.times.now_seconds, advice).unwrap_or(outdated);
 
-                return Some(Verdict { version, expires_seconds, ..verdict });
+                return Some(Verdict { version, expires_seconds, final_expiry_seconds: expires_seconds, ..verdict });
             }
         };
 
         let version = secret.origin.version.filter(|_| verdict.state == State::Current).map(|version| version.number);
         Some(Verdict { version, expires_seconds: secret.expires_seconds, ..verdict })
     }
+}
+
+/// Compares a setting of the pod with that of the user. A pod without one may use the same Vault.
+fn differs(own: Option<&str>, asked: &str) -> bool {
+    own.is_some_and(|own| own.trim_matches('/') != asked.trim_matches('/'))
 }
 
 fn has_older(name: &str, own: Option<i64>, latest: Option<Version>) -> String {

@@ -3,6 +3,7 @@
 mod hand_written;
 mod proof;
 mod selection;
+mod watcher;
 
 use references::summary::Version;
 use serde_json::{Value, json};

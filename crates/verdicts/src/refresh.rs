@@ -1,0 +1,81 @@
+//! Decides whether a refresh would bring a sidecar a newer value.
+//!
+//! Must never happen: a refresh for a pin, or for a version that is older than the pod's, as after a restore of Vault.
+
+use jiff::Timestamp;
+use references::Source;
+use references::summary::{Kind, Origin, refresh_mark};
+
+use crate::pod::{Evidence, Pod};
+use crate::selection::Selection;
+use crate::vault::{Answer, Answers, Content};
+
+impl Pod {
+    /// Returns the KV secrets and static roles that the sidecar reads again at a refresh, as Vault must be asked for them.
+    pub fn refreshed_sources(&self, selection: &Selection) -> Vec<Source> {
+        self.refreshed(selection).into_iter().map(|(source, _)| source).collect()
+    }
+
+    /// Returns the value for `vault-refresh`, if the sidecar has an older version and the pod lacks that value.
+    ///
+    /// The value is the time of the latest change in Vault. So the pod itself records which change it was told of.
+    pub fn wanted_refresh(&self, selection: &Selection, answers: &Answers) -> Option<String> {
+        let mut is_behind = false;
+        let mut latest = i64::MIN;
+
+        for (source, origin) in self.refreshed(selection) {
+            let answer = answers.about(&source);
+            // The value would change with the missing answer, and the pod would get a second patch.
+            if answer.content == Content::NotAsked {
+                return None;
+            }
+
+            let own = changed_in_pod(origin)?;
+            latest = latest.max(own);
+            if let Some(in_vault) = changed_in_vault(answer)
+                && !self.uses_other_vault(Some(origin), answer, answers)
+            {
+                is_behind |= in_vault > own;
+                latest = latest.max(in_vault);
+            }
+        }
+
+        let value = format!("{:.6}", Timestamp::from_microsecond(latest).ok()?);
+        (is_behind && refresh_mark(value.as_bytes()) != self.refresh).then_some(value)
+    }
+
+    fn refreshed(&self, selection: &Selection) -> Vec<(Source, &Origin)> {
+        if !self.follows_refresh || self.is_terminating || !matches!(self.evidence, Evidence::OfSidecar(_)) {
+            return Vec::new();
+        }
+
+        let mut found = Vec::new();
+        for (source, secret) in self.sources(selection) {
+            if let Some(secret) = secret
+                && source.version().is_none()
+                && changed_in_pod(&secret.origin).is_some()
+            {
+                found.push((selection.for_user(&source, self.shown_vault_namespace()), &secret.origin));
+            }
+        }
+
+        found
+    }
+}
+
+/// A sidecar of 0.7.0 does not say which rotation of a static role it has.
+fn changed_in_pod(origin: &Origin) -> Option<i64> {
+    match origin.kind {
+        Kind::Versioned => origin.version.map(|version| version.created_micros),
+        Kind::StaticRole => origin.rotated_micros,
+        _ => None,
+    }
+}
+
+fn changed_in_vault(answer: &Answer) -> Option<i64> {
+    match answer.content {
+        Content::Present { version, .. } => Some(version.created_micros),
+        Content::StaticRole { rotated_micros } => Some(rotated_micros),
+        _ => None,
+    }
+}

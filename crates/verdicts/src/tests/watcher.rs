@@ -1,0 +1,124 @@
+//! What the watcher needs beyond the verdicts: a pod's status, and the value of its refresh.
+
+use super::*;
+use crate::Status;
+
+fn refreshable() -> Value {
+    let field = json!({"fieldPath": "metadata.annotations['pod.boostport.com/vault-refresh']"});
+    let source = json!({"downwardAPI": {"items": [{"path": "refresh", "fieldRef": field}]}});
+
+    let mut pod = with_sidecar(0, 101);
+    pod["spec"]["volumes"] = json!([{"name": "login", "projected": {"sources": [{}, source]}}]);
+    push(&mut pod["spec"]["initContainers"][1]["volumeMounts"], json!({"name": "login", "mountPath": "/login"}));
+    pod
+}
+
+fn with_log(object: &Value, secrets: &[Value]) -> Pod {
+    let mut pod = parse(object).unwrap();
+    if pod.log_to_read(&Selection::default()).is_some() {
+        pod.set_log(Ok(&format!("secrets={}", json!({"sources": secrets}))));
+    }
+    pod
+}
+
+fn refresh(object: &Value, secrets: &[Value], answers: &Answers) -> Option<String> {
+    with_log(object, secrets).wanted_refresh(&Selection::default(), answers)
+}
+
+fn status(object: &Value, secret: Value, content: Content) -> Status {
+    let times = Times { now_seconds: NOW, changed_seconds: None };
+
+    with_log(object, &[secret]).status(&Selection::default(), &answers("secret/db", content), times).unwrap()
+}
+
+#[test]
+fn only_a_later_version_needs_a_refresh() {
+    let role = json!({"source": "secret/db", "kind": "staticRole", "mount": "kv_1", "rotatedMicros": 4});
+
+    for (secret, content, is_wanted) in [
+        (kv(4), present(5, 5, "k"), true),
+        (kv(4), present(1, 5, "k"), true),
+        (kv(4), present(4, 4, "k"), false),
+        (kv(4), present(3, 3, "k"), false),
+        (kv(4), Content::Gone(String::new()), false),
+        (with(kv(4), "mount", json!("other")), present(5, 5, "k"), false),
+        (role.clone(), Content::StaticRole { rotated_micros: 5 }, true),
+        (role.clone(), Content::StaticRole { rotated_micros: 3 }, false),
+        (with(role, "rotatedMicros", Value::Null), Content::StaticRole { rotated_micros: 5 }, false),
+    ] {
+        let value = refresh(&refreshable(), std::slice::from_ref(&secret), &answers("secret/db", content.clone()));
+        assert_eq!(value.as_deref(), is_wanted.then_some("1970-01-01T00:00:00.000005Z"), "{secret} {content:?}");
+    }
+}
+
+#[test]
+fn pin_needs_no_refresh() {
+    let source = "secret/db?version=4";
+    let pinned = with(kv(4), "source", json!(source));
+
+    assert_eq!(refresh(&refreshable(), &[pinned], &answers(source, present(4, 5, "k"))), None);
+}
+
+#[test]
+fn refresh_needs_a_pod_that_follows_it() {
+    let answers = answers("secret/db", present(5, 5, "k"));
+
+    for (pointer, value) in [
+        ("/spec/volumes/0/name", json!("not-mounted")),
+        ("/spec/volumes/0/projected/sources/1/downwardAPI/items/0/path", json!("other")),
+        ("/spec/volumes/0/projected/sources/1/downwardAPI/items/0/fieldRef/fieldPath", json!("metadata.name")),
+        ("/metadata", with(refreshable()["metadata"].take(), "deletionTimestamp", json!(time(1)))),
+    ] {
+        let mut pod = refreshable();
+        *pod.pointer_mut(pointer).unwrap() = value;
+
+        assert_eq!(refresh(&pod, &[kv(4)], &answers), None, "{pointer}");
+    }
+}
+
+#[test]
+fn annotation_records_the_latest_change() {
+    let other = |number| with(kv(number), "source", json!("secret/other"));
+    let mut all = answers("secret/db", present(5, 5, "k"));
+    let mut pod = refreshable();
+    assert_eq!(refresh(&pod, &[kv(4), other(6)], &all), None);
+
+    all.by_source.extend(answers("secret/other", present(7, 7, "k")).by_source);
+    let value = refresh(&pod, &[kv(4), other(6)], &all).unwrap();
+    pod["metadata"]["annotations"]["pod.boostport.com/vault-refresh"] = json!(value);
+
+    // The sidecar has read only one of the two secrets, which is then deleted.
+    assert_eq!(refresh(&pod, &[kv(4), other(7)], &all), None);
+    all.by_source.extend(answers("secret/other", Content::Gone(String::new())).by_source);
+    assert_eq!(refresh(&pod, &[kv(4), other(7)], &all), None);
+}
+
+#[test]
+fn expiry_is_final_if_nothing_renews_it() {
+    let lease = json!({"source": "secret/db", "kind": "lease", "expiresSeconds": NOW + 9});
+    let changes = changed(&variable(), [true, false])["changes"].take();
+    let replaced = with(with(lease.clone(), "changes", changes), "replacedExpiresSeconds", json!(NOW + 5));
+
+    for (pod, secret, expected) in [
+        (pod(&line(&lease)), &lease, Some(NOW + 9)),
+        (pod(&format!("expires={}", NOW + 9)), &lease, Some(NOW + 9)),
+        (with_sidecar(0, 101), &lease, None),
+        (with_sidecar(0, 101), &with(lease.clone(), "failure", json!("sealed")), Some(NOW + 9)),
+        (with_sidecar(0, 101), &replaced, Some(NOW + 5)),
+        (with_sidecar(201, 202), &replaced, None),
+    ] {
+        assert_eq!(status(&pod, secret.clone(), Content::Denied).final_expiry_seconds, expected, "{secret}");
+    }
+}
+
+#[test]
+fn fault_stays_while_evidence_is_lacking() {
+    let pod = pod(&line(&kv(1)));
+    let outdated = status(&pod, kv(1), present(2, 2, "k"));
+    let current = status(&pod, kv(1), present(1, 1, "k"));
+    let sealed = status(&pod, kv(1), Content::Unavailable(String::new()));
+
+    assert_eq!(sealed.after(Some(outdated)).state, Outdated);
+    assert_eq!(sealed.after(Some(current)).state, Unknown);
+    assert_eq!(current.after(Some(sealed.after(Some(outdated)))).state, Current);
+}
