@@ -10,7 +10,7 @@ use clap::error::ErrorKind;
 use clap::{Arg, CommandFactory, Parser, Subcommand};
 
 pub use self::pod::{PodArgument, PodArgumentError};
-use config::{DEFAULT_PATH, Format, IMAGE_PATH, Level, Source};
+use config::{DEFAULT_PATH, Format, IMAGE_PATH, Level, ListenAddr, Source};
 use domain::ids::{NodeId, RoleName};
 use domain::pod_name::is_namespace;
 use manifests::one_of;
@@ -60,7 +60,7 @@ pub struct Cli {
     #[arg(long, global = true, value_name = "FORMAT", value_parser = one_of(&Format::ALL))]
     pub log_format: Option<Format>,
 
-    /// For explain, check and secrets, the namespace of the pods. For the other commands, the controller's namespace.
+    /// For explain, check, secrets and watch, the namespace of the pods. For the other commands, the controller's namespace.
     #[arg(short, long, global = true, value_name = "NAME", value_parser = namespace)]
     pub namespace: Option<String>,
 
@@ -144,6 +144,16 @@ pub enum Command {
     ///
     /// Needs no controller, and never reads a value. It runs with your kubeconfig and your Vault token.
     Secrets(Box<secrets::Flags>),
+    /// Keep the verdicts of `secrets` up to date, and serve them as metrics.
+    ///
+    /// Needs no controller, and never reads a value. With --refresh, it brings a change in Vault to the sidecars in seconds.
+    Watch {
+        /// Serve /metrics and the health probes at this address, such as :9090 or 127.0.0.1:9090.
+        #[arg(long, value_name = "ADDRESS", value_parser = listen_address)]
+        listen: ListenAddr,
+        #[command(flatten)]
+        flags: Box<secrets::watch::Flags>,
+    },
 }
 
 #[derive(clap::Args, Clone, PartialEq, Eq, Debug, Default)]
@@ -211,6 +221,7 @@ fn with_help(command: clap::Command) -> clap::Command {
     let (after_help, namespace_help) = match command.get_name() {
         "lint" => (lint::AFTER_HELP, "The namespace of objects that name none"),
         "secrets" => (secrets::AFTER_HELP, "The namespace of the pods [default: that of the context]"),
+        "watch" => return command.after_help(secrets::watch::AFTER_HELP),
         _ => return command.after_help(EXIT_CODES),
     };
     // These replace the global options in the help. Both accept those of the controller, but they have no effect.
@@ -226,6 +237,10 @@ fn with_help(command: clap::Command) -> clap::Command {
 
 fn namespace(text: &str) -> Result<String, &'static str> {
     is_namespace(text).then(|| text.to_owned()).ok_or("a namespace has up to 63 lower-case letters, digits and hyphens")
+}
+
+fn listen_address(text: &str) -> Result<ListenAddr, &'static str> {
+    text.parse().map_err(|()| "write :PORT, IPv4:PORT or [IPv6]:PORT")
 }
 
 /// Parses the id of a voter, as `recover` prints it.

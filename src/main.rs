@@ -7,9 +7,9 @@
 use std::process::ExitCode;
 use std::time::Duration;
 
-use config::{self, Config, Diagnostic, Source};
+use config::{self, Config, Diagnostic, Format, Level, ListenAddr, Source};
 use kubernetes_vault::cli::{self, Cli, Command};
-use kubernetes_vault::{app, commands, logging};
+use kubernetes_vault::{app, commands, logging, watcher};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tls::crypto;
 use tokio::signal::unix::{SignalKind, signal};
@@ -37,6 +37,7 @@ fn main() -> ExitCode {
         None | Some(Command::Run) => run_controller(&cli),
         Some(Command::Lint(flags)) => ExitCode::from(lint::run(flags, cli.namespace.as_deref())),
         Some(Command::Secrets(flags)) => ExitCode::from(secrets::run(flags, cli.namespace.as_deref())),
+        Some(Command::Watch { listen, flags }) => run_watcher(*listen, flags, &cli),
         Some(command) => run_command(command, &cli),
     }
 }
@@ -72,12 +73,36 @@ fn source(cli: &Cli) -> Source {
     cli.source(std::env::var_os(config::LOCAL_CONFIG))
 }
 
-fn run_controller(cli: &Cli) -> ExitCode {
-    // No core dumps: memory contains secrets such as vault.token. A limit of one byte is too small for any file. Linux
-    // ignores a limit of 0 if dumps are piped to a program such as systemd-coredump, but respects 1. If this fails, a
-    // stricter limit is already set.
+/// Memory contains secrets such as vault.token.
+fn forbid_core_dumps() {
+    // A limit of one byte is too small for any file. Linux ignores a limit of 0 if dumps are piped to a program such as
+    // systemd-coredump, but respects 1. If this fails, a stricter limit is already set.
     let one_byte = Rlimit { current: Some(1), maximum: Some(1) };
     let _ = setrlimit(Resource::Core, one_byte);
+}
+
+fn run_watcher(address: ListenAddr, flags: &secrets::watch::Flags, cli: &Cli) -> ExitCode {
+    forbid_core_dumps();
+    if let Err(error) = logging::start(cli.log_level.unwrap_or(Level::Info), cli.log_format.unwrap_or(Format::Text)) {
+        return fail(&format!("logs cannot be written: {error}"), cli::EXIT_FAILURE);
+    }
+    let runtime = match tokio::runtime::Builder::new_current_thread().enable_all().build() {
+        Ok(runtime) => runtime,
+        Err(error) => return fail(&format!("the async runtime cannot be started: {error}"), cli::EXIT_FAILURE),
+    };
+
+    let stop = CancellationToken::new();
+    runtime.spawn(stop_on_signal(stop.clone()));
+    let result = runtime.block_on(watcher::run(address, flags, cli.namespace.as_deref(), stop));
+    runtime.shutdown_timeout(RUNTIME_SHUTDOWN_TIMEOUT);
+
+    let Err(error) = result else { return ExitCode::SUCCESS };
+    let code = if matches!(error, watcher::Error::Start(_)) { cli::EXIT_USAGE } else { cli::EXIT_FAILURE };
+    fail(&format!("{:#}", anyhow::Error::from(error)), code)
+}
+
+fn run_controller(cli: &Cli) -> ExitCode {
+    forbid_core_dumps();
     let (config, warnings) = match Config::load(&source(cli)) {
         Ok(loaded) => loaded,
         Err(error) => return fail(&error.to_string(), cli::EXIT_USAGE),

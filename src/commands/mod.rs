@@ -80,7 +80,9 @@ pub async fn run(command: &Command, context: &Context, paint: Paint) -> Result<C
     };
     let (request, view) = match command {
         // `main` runs these.
-        Command::Run | Command::Lint(_) | Command::Secrets(_) => return Ok(CommandOutput::ok(String::new())),
+        Command::Run | Command::Lint(_) | Command::Secrets(_) | Command::Watch { .. } => {
+            return Ok(CommandOutput::ok(String::new()));
+        }
         Command::Manifests(flags) => return Ok(manifests::run(flags)?),
         Command::Version { output } => return Ok(version::output(view(output))),
         Command::Check { flags, output } => return Ok(check::run(context, flags, view(output)).await),

@@ -11,6 +11,8 @@ use std::io;
 use std::sync::Arc;
 
 use axum::Router;
+use tokio::net::TcpListener;
+use tokio_util::sync::CancellationToken;
 
 pub(crate) use self::endpoints::{Endpoints, ProbeError};
 use self::endpoints::{health_routes, metrics_routes};
@@ -48,6 +50,13 @@ pub(crate) async fn start(
         listen(address, "prometheus.address", routes, options, &later).await;
     });
     Ok(())
+}
+
+/// For the watcher, which has no TLS and so needs no second port.
+pub(crate) async fn serve_on_one_port(listener: TcpListener, endpoints: Arc<dyn Endpoints>, stop: CancellationToken) {
+    let routes = health_routes(endpoints.clone()).merge(metrics_routes(endpoints));
+
+    serve(listener, routes, Options::default(), stop).await;
 }
 
 /// An address that cannot be bound is only a warning: pods still get their secrets.

@@ -22,6 +22,7 @@ pub enum Section {
     Kubernetes,
     Certificates,
     Process,
+    Watcher,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

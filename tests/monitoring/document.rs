@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 
 use kubernetes_vault::metrics::catalogue::{Description, Label, Section, Values};
 
-use crate::helpers::{metrics, path, read};
+use crate::helpers::{descriptions, metrics, path, read};
 
 const FILE: &str = "docs/metrics.md";
 
@@ -25,6 +25,7 @@ Start with `oldest_waiting_pod_seconds`: near 0, no pod waits for a `secret_id`.
   with their first event. A response stays under 72 KiB: peers and AppRoles beyond that are counted together.
 - **Go** marks metrics that the Go version has, too, with the same name, type, labels and meaning.
 - A label's values follow the first metric that has it.
+- [The watcher](watcher.md) serves only the metrics of its own section. Its response grows with the number of workloads.
 ";
 
 fn title(section: Section) -> &'static str {
@@ -35,6 +36,7 @@ fn title(section: Section) -> &'static str {
         Section::Kubernetes => "Kubernetes",
         Section::Certificates => "Certificates",
         Section::Process => "The process",
+        Section::Watcher => "The watcher",
     }
 }
 
@@ -71,7 +73,7 @@ fn value_lines(label: &Label) -> String {
 
 #[test]
 fn the_metrics_documentation_matches_the_code() {
-    let rendered = render(metrics().descriptions());
+    let rendered = render(&descriptions());
     if std::env::var_os(UPDATE).is_some() {
         std::fs::write(path(FILE), &rendered).unwrap();
     }

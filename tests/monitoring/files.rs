@@ -6,7 +6,7 @@ use kubernetes_vault::commands::status::WAITS_TOO_LONG;
 use kubernetes_vault::metrics::catalogue::Kind;
 use serde_yaml::Value;
 
-use crate::helpers::{metrics, path, promtool, read};
+use crate::helpers::{descriptions, path, promtool, read};
 
 const RULES: &str = "deploy/monitoring/rules.yaml";
 const CASES: &str = "deploy/monitoring/rules-test.yaml";
@@ -31,8 +31,7 @@ fn names_in(text: &str) -> BTreeSet<&str> {
 
 /// The names of all our series.
 fn queryable() -> BTreeSet<String> {
-    let metrics = metrics();
-    let names = metrics.descriptions().iter().flat_map(|one| {
+    let names = descriptions().into_iter().flat_map(|one| {
         let parts: &[&str] = if one.kind == Kind::Histogram { &["_bucket", "_sum", "_count"] } else { &[""] };
         parts.iter().map(|part| format!("{}{part}", one.name)).collect::<Vec<_>>()
     });
@@ -98,7 +97,7 @@ fn alerts_and_runbook_sections_match() {
 #[test]
 fn alerts_dashboard_and_docs_use_existing_metrics() {
     let there_are = queryable();
-    let descriptions: BTreeSet<String> = metrics().descriptions().iter().map(|one| one.name.clone()).collect();
+    let descriptions: BTreeSet<String> = descriptions().into_iter().map(|one| one.name).collect();
     for file in [RULES, CASES, DASHBOARD, RUNBOOKS, "docs/authentication.md", "docs/upgrading.md"] {
         let content = read(file);
         let used = names_in(&content);

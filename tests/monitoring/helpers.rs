@@ -6,11 +6,18 @@ use std::process::{Command, Stdio};
 use std::sync::Arc;
 
 use kubernetes_vault::metrics::Metrics;
+use kubernetes_vault::metrics::catalogue::Description;
+use kubernetes_vault::metrics::watcher::WatcherMetrics;
 use support::paths::repository;
 use util::clock::SystemClock;
 
 pub(crate) fn metrics() -> Metrics {
     Metrics::new(Arc::new(SystemClock)).unwrap()
+}
+
+/// Those of the controller and of the watcher.
+pub(crate) fn descriptions() -> Vec<Description> {
+    [metrics().descriptions(), WatcherMetrics::new().unwrap().descriptions()].concat()
 }
 
 pub(crate) fn path(relative: &str) -> PathBuf {

@@ -1,23 +1,26 @@
-//! Lists the pods, and reads the logs of their sidecars. The role `view` allows both.
+//! Lists the pods. The role `view` allows that, and also their events and their logs.
 
-use std::cell::{Cell, OnceCell};
-use std::collections::BTreeMap;
+mod events;
+mod logs;
+mod refresh;
+
 use std::time::Duration;
 
-use futures::{StreamExt as _, stream};
+use http::header::CONTENT_TYPE;
+use http::{Method, Request, Response, StatusCode};
 use kube::Client;
 use kube::client::Body;
 use references::encode;
-use references::summary::TAIL_LINES;
 use serde::Deserialize;
 use serde_json::Value;
-use tokio::time::Instant;
-use verdicts::{Pod, PodObject, Selection};
+use verdicts::{Pod, PodObject};
 
+pub(crate) use self::events::{PodEvent, WatchError};
+pub(crate) use self::logs::{LOGS_PER_NODE, Log, NODES_AT_ONCE, Node};
+pub(crate) use self::refresh::{PATCHES_AT_ONCE, PatchError, PodReference};
 use crate::error::Error;
-use crate::flags::Flags;
 use crate::kubeconfig;
-use crate::request::{self, Reply, RequestError};
+use crate::request::{self, Limits, Reply, RequestError};
 
 /// One page is in memory at a time, with about 10 kB for each pod.
 const PAGE_PODS: usize = 250;
@@ -25,25 +28,16 @@ const PAGE_PODS: usize = 250;
 const PODS_MAX: usize = 150_000;
 /// The API server itself gives up after a minute.
 const PAGE_LIMIT: Duration = Duration::from_secs(60);
-/// A kubelet answers within milliseconds. A node that does not answer costs this time once.
-const LOG_LIMIT: Duration = Duration::from_secs(8);
-/// Each node has its own requests, so that a silent one delays no other.
-const NODES_AT_ONCE: usize = 16;
-const LOGS_PER_NODE: usize = 3;
+/// For a request about one pod. An admission webhook has ten seconds by default.
+const ONE_POD_LIMIT: Duration = Duration::from_secs(15);
 
 const NOT_FINISHED: &str = "status.phase!=Succeeded,status.phase!=Failed";
 
 pub(crate) struct Cluster {
     client: Client,
-    /// This is the path and the selectors of the list.
+    /// This is the path of the list, with its field selector.
     list: String,
-}
-
-/// What the requests for the logs of one node have shown.
-struct Node {
-    /// The last response of its kubelet, or the first request.
-    last_sign: Cell<Instant>,
-    outage: OnceCell<String>,
+    labels: String,
 }
 
 #[derive(Deserialize)]
@@ -53,30 +47,36 @@ struct Page {
 }
 
 impl Cluster {
-    pub(crate) async fn connect(flags: &Flags, namespace: Option<&str>) -> Result<Self, Error> {
-        let client = kubeconfig::client(&flags.kubeconfig).await?;
-        let namespace = namespace.unwrap_or(client.default_namespace());
-        if namespace.is_empty() || !namespace.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-') {
-            return Err(Error::Namespace(namespace.to_owned()));
-        }
-        let scope = if flags.all_namespaces { String::new() } else { format!("namespaces/{namespace}/") };
-        let labels = encode(flags.selector.as_deref().unwrap_or_default());
-        let list = format!("/api/v1/{scope}pods?fieldSelector={}&labelSelector={labels}", encode(NOT_FINISHED));
-        Ok(Self { client, list })
+    /// Without a namespace, it has the pods of all.
+    pub(crate) fn new(client: &Client, namespace: Option<&str>, labels: Option<&str>) -> Result<Self, Error> {
+        let scope = match namespace {
+            None => String::new(),
+            Some(name) if !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-') => {
+                format!("namespaces/{name}/")
+            }
+            Some(name) => return Err(Error::Namespace(name.to_owned())),
+        };
+
+        let list = format!("/api/v1/{scope}pods?fieldSelector={}", encode(NOT_FINISHED));
+        Ok(Self { client: client.clone(), list, labels: encode(labels.unwrap_or_default()).to_string() })
     }
 
     /// Returns the pods that have to do with us. A pod that is being deleted still has its secrets, so it counts.
     pub(crate) async fn pods(&self) -> Result<Vec<Pod>, Error> {
+        Ok(self.pods_and_version().await?.0)
+    }
+
+    /// A watch starts at that resource version.
+    pub(crate) async fn pods_and_version(&self) -> Result<(Vec<Pod>, String), Error> {
         let mut pods = Vec::new();
         let mut next = String::new();
         let mut page_size = PAGE_PODS;
         let mut seen = 0;
         while seen <= PODS_MAX {
-            let reply = match self
-                .get(&format!("{}&limit={page_size}&continue={}", self.list, encode(&next)), PAGE_LIMIT)
-                .await
-            {
-                Err(RequestError::TooLarge) if page_size > 1 => {
+            let path =
+                format!("{}&labelSelector={}&limit={page_size}&continue={}", self.list, self.labels, encode(&next));
+            let reply = match self.get(&path, Limits::time(PAGE_LIMIT)).await {
+                Err(RequestError::TooLarge(_)) if page_size > 1 => {
                     page_size /= 2;
                     continue;
                 }
@@ -91,58 +91,32 @@ impl Cluster {
             seen += page_size;
             next = page.metadata["continue"].as_str().unwrap_or_default().to_owned();
             if next.is_empty() {
-                return Ok(pods);
+                return Ok((pods, page.metadata["resourceVersion"].as_str().unwrap_or_default().to_owned()));
             }
         }
         Err(Error::List(format!("there are more than {PODS_MAX}, so choose some with -n or -l")))
     }
 
-    pub(crate) async fn read_logs(&self, pods: &mut [Pod], selection: &Selection) {
-        let mut by_node: BTreeMap<String, Vec<&mut Pod>> = BTreeMap::new();
-        for pod in pods.iter_mut().filter(|pod| pod.log_to_read(selection).is_some()) {
-            by_node.entry(pod.node.clone()).or_default().push(pod);
-        }
-        let read_node = async |pods: Vec<&mut Pod>| {
-            let node = Node { last_sign: Cell::new(Instant::now()), outage: OnceCell::new() };
-            stream::iter(pods).for_each_concurrent(LOGS_PER_NODE, |pod| self.read_log(pod, &node)).await;
-        };
-        stream::iter(by_node.into_values()).for_each_concurrent(NODES_AT_ONCE, read_node).await;
+    /// Returns the API server's message if it refuses this selector. Any other failure shows later.
+    pub(crate) async fn selector_error(&self, selector: &str) -> Option<String> {
+        let path = format!("{}&limit=1&labelSelector={}", self.list, encode(selector));
+        let reply = self.get(&path, Limits::time(ONE_POD_LIMIT)).await.ok()?;
+
+        (reply.status == StatusCode::BAD_REQUEST).then(|| refusal(&reply))
     }
 
-    async fn read_log(&self, pod: &mut Pod, node: &Node) {
-        if let Some(why) = node.outage.get() {
-            return pod.set_log(Err(why));
-        }
-
-        let container = pod.log_to_read(&Selection::default()).unwrap_or_default();
-        let path = format!("/api/v1/namespaces/{}/pods/{}/log", pod.name.namespace, pod.name.name);
-        let result = self.get(&format!("{path}?container={container}&tailLines={TAIL_LINES}"), LOG_LIMIT).await;
-
-        let has_answered = match &result {
-            Ok(reply) => !reply.status.is_server_error() && reply.status != 429,
-            Err(error) => matches!(error, RequestError::TooLarge),
-        };
-        if has_answered {
-            node.last_sign.set(Instant::now());
-        }
-
-        let why = match result {
-            Ok(reply) if reply.status.is_success() => return pod.set_log(Ok(&String::from_utf8_lossy(&reply.body))),
-            Ok(reply) => reply.status.to_string(),
-            Err(error) => error.to_string(),
-        };
-
-        // One log can fail on a healthy node. So a node counts as silent only if none has come for the whole time.
-        if node.last_sign.get().elapsed() >= LOG_LIMIT {
-            node.outage.get_or_init(|| format!("the node {} does not answer ({why})", pod.node));
-        }
-        pod.set_log(Err(node.outage.get().unwrap_or(&why)));
+    async fn get(&self, path: &str, limits: Limits) -> Result<Reply, RequestError> {
+        request::send(limits, async || self.start(Method::GET, path, "").await).await
     }
 
-    async fn get(&self, path: &str, limit: Duration) -> Result<Reply, RequestError> {
-        let request = || http::Request::get(path).body(Body::empty()).map_err(kube::Error::HttpError);
-        let start = async || self.client.send(request()?).await;
-        request::send(limit, async || start().await.map_err(kubeconfig::safe_error)).await
+    async fn start(&self, method: Method, path: &str, patch: &str) -> Result<Response<Body>, ::kubeconfig::Error> {
+        let mut request = Request::builder().method(method).uri(path);
+        if !patch.is_empty() {
+            request = request.header(CONTENT_TYPE, "application/merge-patch+json");
+        }
+
+        let request = request.body(Body::from(patch.as_bytes().to_vec())).map_err(kube::Error::HttpError);
+        self.client.send(request.map_err(kubeconfig::safe_error)?).await.map_err(kubeconfig::safe_error)
     }
 }
 

@@ -1,5 +1,6 @@
 //! Gathers the facts once, or in rounds for `--wait`, and chooses the exit code.
 
+mod refresh;
 mod release;
 
 use std::collections::BTreeSet;
@@ -16,6 +17,7 @@ use crate::clock::now_seconds;
 use crate::cluster::Cluster;
 use crate::error::Error;
 use crate::flags::{Flags, Format};
+use crate::kubeconfig;
 use crate::output::{Report, is_done};
 use crate::vault::{Scope, Settings, Vault};
 
@@ -51,7 +53,7 @@ pub fn run(flags: &Flags, namespace: Option<&str>) -> u8 {
     }
     match result.inspect_err(|error| eprintln!("{}", printable(&with_causes(error)))) {
         Ok(report) if has_passed(&report, flags) => EXIT_OK,
-        Ok(_) | Err(Error::List(_) | Error::Runtime(_)) => EXIT_FAILURE,
+        Ok(_) | Err(Error::List(_) | Error::Refresh(..) | Error::Runtime(_)) => EXIT_FAILURE,
         Err(_) => EXIT_USAGE,
     }
 }
@@ -74,26 +76,38 @@ fn has_passed(report: &Report, flags: &Flags) -> bool {
 }
 
 async fn report(flags: &Flags, namespace: Option<&str>) -> Result<Report, Error> {
-    let settings =
-        Settings { variable: &|name| std::env::var(name).ok(), home: std::env::home_dir().unwrap_or_default() };
-    let vault = Vault::find(&settings).await?;
+    let vault = Vault::find(&Settings::of_process()).await?;
     let selection = Selection::new(flags.path.clone(), vault.as_ref().map_or("", Vault::namespace), flags.prove);
     let command = Command { flags, vault, selection };
 
     if !flags.files.is_empty() {
         return command.of_release(namespace).await;
     }
-    let cluster = Cluster::connect(flags, namespace).await?;
-    match flags.wait {
-        Some(limit) => command.wait(&cluster, Instant::now() + limit).await,
-        None => command.of_cluster(&cluster).await,
+
+    let client = kubeconfig::client(&flags.kubeconfig).await?;
+    let namespace = namespace.unwrap_or(client.default_namespace());
+    let cluster = Cluster::new(&client, (!flags.all_namespaces).then_some(namespace), flags.selector.as_deref())?;
+
+    let mut notes = Vec::new();
+    if flags.refresh {
+        notes = refresh::ask_sidecars(&cluster, &command.selection).await?;
     }
+
+    let mut report = match flags.wait {
+        Some(limit) => command.wait(&cluster, Instant::now() + limit).await?,
+        // The sidecars need some seconds, so the states would only show what is about to end.
+        None if flags.refresh && !flags.prove && !flags.strict => Report::new(Vec::new(), true),
+        None => command.of_cluster(&cluster).await?,
+    };
+
+    report.notes.splice(..0, notes);
+    Ok(report)
 }
 
 impl Command<'_> {
     async fn ask_vault(&self, sources: BTreeSet<Source>, scope: Scope) -> Answers {
         let Some(vault) = &self.vault else { return Answers::default() };
-        vault.ask(sources, scope).await
+        vault.ask(sources, scope, &mut Vec::new()).await
     }
 
     /// Vault is asked last, so a change during the round cannot make an old pod look current.

@@ -14,6 +14,12 @@ pub(crate) enum Error {
     Namespace(String),
     #[error("cannot list the pods: {0}. `kubectl get pods` must work with the same options")]
     List(String),
+    #[error("{0} is not a valid label selector: {1}")]
+    Selector(&'static str, String),
+    #[error("cannot ask {0} of the sidecars to refresh. You need the permission patch on pods. The first error: {1}")]
+    Refresh(usize, String),
+    #[error("the watcher needs a login to Vault. Pass --vault-role, or set VAULT_TOKEN")]
+    NoLogin,
     #[error(transparent)]
     Release(#[from] lint::ReleaseError),
     #[error("cannot read {0}, which a setting for Vault names")]

@@ -16,10 +16,12 @@ permission read on MOUNT/subkeys/PATH, and on MOUNT/static-roles/NAME.
 Examples:
   kubernetes-vault secrets -n shop
   kubernetes-vault secrets -A secret/shop/db --prove --wait 5m
+  kubernetes-vault secrets -n shop -l app=web --refresh
 
 Exit codes:
   0  each workload is current or unknown
-  1  a workload has another state, or the cluster does not answer.
+  1  a workload has another state, or the cluster does not answer
+     or refuses a refresh.
      With --strict or --wait, unknown counts too.
      With --prove, so do a doubt and an empty selection
   2  the command line, a file or a setting is invalid";
@@ -57,6 +59,10 @@ pub struct Flags {
     /// silent nodes make it take longer.
     #[arg(long, value_name = "TIME", value_parser = duration)]
     pub(crate) wait: Option<Duration>,
+    /// First ask the selected sidecars to read their secrets and check their leases now. Needs the permission patch on
+    /// pods. Without --wait, --prove or --strict, the command then exits.
+    #[arg(long, conflicts_with = "files")]
+    pub(crate) refresh: bool,
     /// Check that the KV secrets, versions and keys of these manifests exist. Needs no cluster. Can be repeated.
     #[arg(short, long = "filename", value_name = "FILE", conflicts_with_all = ["all_namespaces", "selector", "pods", "wait"])]
     pub(crate) files: Vec<PathBuf>,

@@ -12,7 +12,7 @@ use tokio::time::{sleep, timeout};
 use util::causes::with_causes;
 
 /// A page of pods has a few MiB. One pod has at most 9 MiB as JSON.
-const BODY_BYTES_MAX: usize = 16 << 20;
+pub(crate) const BODY_BYTES_MAX: usize = 16 << 20;
 
 /// The waits for one request add up to at most this time. A user is waiting for the result.
 const WAITS_MAX: Duration = Duration::from_secs(60);
@@ -25,21 +25,43 @@ pub(crate) struct Reply {
     pub(crate) body: Vec<u8>,
     /// The time on the server's clock.
     pub(crate) date: Option<Timestamp>,
+    /// The server is still busy, and has asked for this pause.
+    pub(crate) retry_after: Option<Duration>,
+}
+
+/// These apply to each try.
+#[derive(Clone, Copy)]
+pub(crate) struct Limits {
+    pub(crate) time: Duration,
+    pub(crate) bytes: usize,
 }
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum RequestError {
     #[error("no response within {} s", .0.as_secs())]
     Timeout(Duration),
-    #[error("the response has more than {} MiB", BODY_BYTES_MAX >> 20)]
-    TooLarge,
+    #[error("the response has more than {} MiB", .0 >> 20)]
+    TooLarge(usize),
     #[error("{0}")]
     Connection(String),
 }
 
-/// Each try has the time `limit`.
+impl Limits {
+    pub(crate) const fn time(time: Duration) -> Self {
+        Self { time, bytes: BODY_BYTES_MAX }
+    }
+
+    fn error(self, error: &(dyn Error + 'static)) -> RequestError {
+        if error.is::<LengthLimitError>() {
+            return RequestError::TooLarge(self.bytes);
+        }
+
+        RequestError::Connection(with_causes(error))
+    }
+}
+
 pub(crate) async fn send<B, E>(
-    limit: Duration,
+    limits: Limits,
     start: impl AsyncFn() -> Result<Response<B>, E>,
 ) -> Result<Reply, RequestError>
 where
@@ -49,25 +71,23 @@ where
     let mut waited = Duration::ZERO;
     loop {
         let one_try = async {
-            let (head, body) = start().await.map_err(|error| failed(&error))?.into_parts();
-            let body = Limited::new(body, BODY_BYTES_MAX).collect().await.map_err(|error| failed(&*error))?;
+            let (head, body) = start().await.map_err(|error| limits.error(&error))?.into_parts();
+            let body = Limited::new(body, limits.bytes).collect().await.map_err(|error| limits.error(&*error))?;
             Ok((head, body.to_bytes()))
         };
-        let (head, body) = timeout(limit, one_try).await.map_err(|_| RequestError::Timeout(limit))??;
+        let (head, body) = timeout(limits.time, one_try).await.map_err(|_| RequestError::Timeout(limits.time))??;
+
         let asked = head.headers.get(RETRY_AFTER).and_then(|seconds| seconds.to_str().ok()?.parse().ok());
         let wait = Duration::from_secs(asked.unwrap_or(0)).max(WAIT_MIN);
         waited = waited.saturating_add(wait);
+
         let is_busy = head.status == StatusCode::TOO_MANY_REQUESTS || head.status.is_server_error() && asked.is_some();
         if !is_busy || waited > WAITS_MAX {
             let date = head.headers.get(DATE).and_then(|date| DateTimeParser::new().parse_timestamp(date).ok());
-            return Ok(Reply { status: head.status, body: body.into(), date });
+            return Ok(Reply { status: head.status, body: body.into(), date, retry_after: is_busy.then_some(wait) });
         }
         sleep(wait).await;
     }
-}
-
-fn failed(error: &(dyn Error + 'static)) -> RequestError {
-    if error.is::<LengthLimitError>() { RequestError::TooLarge } else { RequestError::Connection(with_causes(error)) }
 }
 
 #[expect(deprecated, reason = "ring has no post-quantum algorithms, but it is our one provider: see deny.toml")]

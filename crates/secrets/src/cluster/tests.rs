@@ -1,11 +1,11 @@
 use std::convert::Infallible;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use http::Response;
 use serde_json::json;
 use tokio::time::Instant;
-use verdicts::{Answers, State, Times};
+use verdicts::{Answers, Selection, State, Times};
 
+use super::logs::LOG_LIMIT;
 use super::*;
 
 const SUMMARY: &str = r#"secrets={"sources":[{"source":"db/creds/a","kind":"lease"}]}"#;
@@ -20,7 +20,7 @@ fn cluster(script: fn(&str, usize) -> Option<Response<String>>) -> Cluster {
             Ok::<_, Infallible>(response.map(|body| Body::from(body.into_bytes())))
         }
     });
-    Cluster { client: Client::new(service, "shop"), list: "/pods?".to_owned() }
+    Cluster { client: Client::new(service, "shop"), list: "/pods?".to_owned(), labels: String::new() }
 }
 
 fn page(nodes: &[&str], next: &str) -> Response<String> {
@@ -91,4 +91,49 @@ async fn failed_log_concerns_one_pod() {
     cluster.read_logs(&mut pods, &Selection::default()).await;
 
     assert_eq!(pods.iter().filter(|pod| state(pod) == State::Unknown).count(), 2);
+}
+
+async fn events_of(script: fn(&str, usize) -> Option<Response<String>>) -> (Vec<String>, Result<String, WatchError>) {
+    let mut seen = Vec::new();
+    let result = cluster(script)
+        .watch("1", |event| {
+            seen.push(match event {
+                PodEvent::Changed(pod) => format!("changed {}", pod.name()),
+                PodEvent::Deleted(pod) => format!("deleted {}", pod.name()),
+                PodEvent::Bookmark => "bookmark".to_owned(),
+            });
+        })
+        .await;
+
+    (seen, result)
+}
+
+#[tokio::test]
+async fn watch_returns_the_last_version() {
+    const LINES: &str = r#"{"type": "ADDED", "object": {"metadata": {"name": "a", "resourceVersion": "2"}}}
+        {"type": "DELETED", "object": {"metadata": {"name": "a", "resourceVersion": "3"}}}
+        {"type": "BOOKMARK", "object": {"metadata": {"resourceVersion": "4"}, "spec": {"containers": null}}}
+"#;
+
+    let (seen, result) = events_of(|_, _| Some(Response::new(LINES.to_owned()))).await;
+    assert_eq!(seen, ["changed a", "deleted a", "bookmark"]);
+    assert_eq!(result.unwrap(), "4");
+}
+
+#[tokio::test(start_paused = true)]
+async fn watch_that_may_have_lost_an_event_is_an_error() {
+    const EXPIRED: &str = "{\"type\": \"ERROR\", \"object\": {\"status\": \"Failure\", \"code\": 410}}\n";
+
+    let (_, expired) = events_of(|_, _| Some(Response::new(EXPIRED.to_owned()))).await;
+    assert!(matches!(expired, Err(WatchError::Expired)));
+
+    for (_, result) in [
+        events_of(|_, _| Some(Response::new(EXPIRED.replace("410", "500")))).await,
+        events_of(|_, _| Some(Response::new("{\"type\": \"ADD".to_owned()))).await,
+        events_of(|_, _| Some(Response::new(" ".repeat(17 << 20)))).await,
+        events_of(|_, _| Some(busy())).await,
+        events_of(|_, _| None).await,
+    ] {
+        assert!(matches!(result, Err(WatchError::Failed(_))));
+    }
 }

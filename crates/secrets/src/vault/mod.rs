@@ -1,7 +1,8 @@
 //! Asks Vault for the mount of each path, the versions and keys of each KV secret, and the rotation of each static role.
 //!
-//! Must never happen: a request other than those of [`Question`]. Another path could return a value, or create one.
+//! Must never happen: a request other than those of [`Question`] and `login.rs`. Another path could return a value, or create one.
 
+mod login;
 mod responses;
 mod settings;
 #[cfg(test)]
@@ -9,19 +10,22 @@ mod tests;
 
 use std::cell::{Cell, OnceCell};
 use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
 use std::time::Duration;
 
 use futures::{StreamExt as _, stream};
-use http::HeaderMap;
+use http::{HeaderMap, Method};
 use references::key::DEPTH_MAX;
 use references::mount::{self, Engine};
 use references::{Source, encode};
 use serde_json::Value;
 use verdicts::{Answer, Answers, Content};
 
-pub(crate) use self::settings::Settings;
+pub(crate) use self::login::LoginError;
+pub(crate) use self::settings::{Settings, Token};
 use crate::clock::now_millis;
-use crate::request;
+use crate::rate_limit::RateLimit;
+use crate::request::{self, Limits, Reply, RequestError};
 
 /// Vault answers within milliseconds. If it does not, this time passes once.
 const REQUEST_LIMIT: Duration = Duration::from_secs(10);
@@ -33,10 +37,12 @@ pub(crate) struct Vault {
     address: String,
     namespace: String,
     headers: HeaderMap,
+    /// Only the watcher has one.
+    pub(crate) rate_limit: Option<Rc<RateLimit>>,
 }
 
 #[derive(Clone)]
-struct Mount {
+pub(crate) struct Mount {
     namespace: String,
     /// This is the start of a source's path, with a slash at its end.
     path: String,
@@ -71,15 +77,19 @@ impl Vault {
         &self.namespace
     }
 
-    pub(crate) async fn ask(&self, sources: BTreeSet<Source>, scope: Scope) -> Answers {
+    pub(crate) fn address(&self) -> &str {
+        &self.address
+    }
+
+    /// `mounts` has those that earlier rounds have found, and gets the new ones.
+    pub(crate) async fn ask(&self, sources: BTreeSet<Source>, scope: Scope, mounts: &mut Vec<Mount>) -> Answers {
         let round = &Round { vault: self, outage: OnceCell::new(), clock_lead_millis: Cell::new(None) };
         let mut by_source = BTreeMap::new();
-        let mut mounts = Vec::new();
         let mut unknown_mounts = BTreeMap::new();
         let mut questions: BTreeMap<Question, Vec<(Source, Mount)>> = BTreeMap::new();
 
         for source in sources {
-            let mount = match round.mount_of(&source, &mut mounts, &mut unknown_mounts).await {
+            let mount = match round.mount_of(&source, mounts, &mut unknown_mounts).await {
                 Ok(mount) => mount,
                 Err(content) => {
                     by_source.insert(source.to_string(), Answer::only(content));
@@ -106,6 +116,26 @@ impl Vault {
 
         let clock_lead_seconds = round.clock_lead_millis.get().map(|millis| (millis + 999).div_euclid(1_000));
         Answers { address: self.address.clone(), namespace: self.namespace.clone(), by_source, clock_lead_seconds }
+    }
+
+    async fn send(&self, method: Method, url: &str, body: &[u8]) -> Result<Reply, RequestError> {
+        if let Some(limit) = &self.rate_limit {
+            limit.wait().await;
+        }
+
+        let start = async || {
+            let mut request = self.client.request(method.clone(), url).headers(self.headers.clone());
+            if !body.is_empty() {
+                request = request.body(body.to_vec());
+            }
+            request.send().await.map(http::Response::<reqwest::Body>::from).map_err(reqwest::Error::without_url)
+        };
+        let reply = request::send(Limits::time(REQUEST_LIMIT), start).await?;
+
+        if let (Some(limit), Some(pause)) = (&self.rate_limit, reply.retry_after) {
+            limit.pause(pause);
+        }
+        Ok(reply)
     }
 }
 
@@ -175,15 +205,10 @@ impl Round<'_> {
         if let Some(why) = self.outage.get() {
             return Err(Content::Unavailable(why.clone()));
         }
-        let Vault { client, address, headers, .. } = self.vault;
-        let start = async || {
-            let response = client.get(format!("{address}/v1/{path}")).headers(headers.clone()).send().await;
-            response.map(http::Response::<reqwest::Body>::from).map_err(reqwest::Error::without_url)
-        };
+
         let outage = |why: String| Content::Unavailable(self.outage.get_or_init(|| why).clone());
-        let reply = request::send(REQUEST_LIMIT, start)
-            .await
-            .map_err(|error| outage(format!("Vault does not answer: {error}")))?;
+        let reply = self.vault.send(Method::GET, &format!("{}/v1/{path}", self.vault.address), &[]).await;
+        let reply = reply.map_err(|error| outage(format!("Vault does not answer: {error}")))?;
 
         // A date is rounded down, and has taken some time to arrive. So the largest lead is the best.
         let lead = reply.date.map(|date| date.as_millisecond() - now_millis());

@@ -18,6 +18,7 @@ use url::Url;
 use wire::verifier::{Verifier, certificates};
 use zeroize::Zeroizing;
 
+pub(crate) use self::token::Token;
 use super::Vault;
 use crate::error::{Cause, Error};
 use crate::proxy::{InvalidProxy, Proxy, parse_url};
@@ -39,6 +40,11 @@ impl Vault {
             return Ok(None);
         }
 
+        Self::with_token(settings, &token).map(Some)
+    }
+
+    /// The token may be empty.
+    pub(crate) fn with_token(settings: &Settings<'_>, token: &[u8]) -> Result<Self, Error> {
         let mut address = settings.address();
         if settings.socket().is_some() {
             address = "http://localhost".to_owned();
@@ -51,17 +57,21 @@ impl Vault {
         };
 
         let namespace = settings.get("NAMESPACE").unwrap_or_default();
-        let mut headers = settings.headers(&token, &namespace)?;
+        let mut headers = settings.headers(token, &namespace)?;
         if let Some(user) = UserInfo::take_from(&mut url) {
             headers.entry(AUTHORIZATION).or_insert(user.basic());
             address = url.as_str().trim_end_matches('/').to_owned();
         }
 
-        Ok(Some(Self { client: settings.client(&url)?, address, namespace, headers }))
+        Ok(Self { client: settings.client(&url)?, address, namespace, headers, rate_limit: None })
     }
 }
 
 impl Settings<'_> {
+    pub(crate) fn of_process() -> Self {
+        Settings { variable: &|name| std::env::var(name).ok(), home: std::env::home_dir().unwrap_or_default() }
+    }
+
     /// A user of both programs must not send the token of one to the server of the other.
     fn is_for_bao(&self) -> bool {
         self.exact("BAO_ADDR").is_some() || self.exact("VAULT_ADDR").is_none()

@@ -28,7 +28,11 @@ async fn ask(sources: &[&str], script: fn(&str) -> (&str, &str)) -> (Answers, Ve
     let vault =
         Vault::find(&Settings { variable: &variables(&all), home: "/nonexistent".into() }).await.unwrap().unwrap();
     let answers = vault
-        .ask(sources.iter().map(|text| references::parse(text).unwrap().source).collect(), Scope::KvAndStaticRoles)
+        .ask(
+            sources.iter().map(|text| references::parse(text).unwrap().source).collect(),
+            Scope::KvAndStaticRoles,
+            &mut Vec::new(),
+        )
         .await;
     let mut seen = seen.lock().unwrap().clone();
     seen.sort();
@@ -131,6 +135,6 @@ async fn agent_may_listen_on_a_unix_socket() {
     let all = [("VAULT_AGENT_ADDR", address.as_str())];
     let vault = Vault::find(&Settings { variable: &variables(&all), home: home.path().into() }).await.unwrap().unwrap();
 
-    let answers = vault.ask([references::parse("kv/a").unwrap().source].into(), Scope::Kv).await;
+    let answers = vault.ask([references::parse("kv/a").unwrap().source].into(), Scope::Kv, &mut Vec::new()).await;
     assert_eq!(answers.by_source["kv/a"].content, Content::Denied);
 }

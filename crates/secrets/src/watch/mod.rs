@@ -1,0 +1,116 @@
+//! The command `watch`: keeps the verdicts of `secrets` up to date, and refreshes sidecars that have an older version.
+//!
+//! One task runs all loops, which share [`state::State`]. They never hold it while they wait.
+//!
+//! | module | job |
+//! |---|---|
+//! | `flags.rs` | the command line |
+//! | `pods.rs`, `logs.rs`, `vault.rs` | the loops that bring facts |
+//! | `refresh.rs` | the loop that patches pods |
+//! | `state.rs`, `entry.rs` | what is known of all pods and of one, and what is due for it |
+//! | `questions.rs`, `patches.rs` | when Vault is asked for a path, and when a pod is patched again |
+//! | `snapshot.rs` | what the metrics and the probes show |
+//!
+//! Must never happen: a pod counts as current while the watcher cannot see its namespace or Vault.
+
+mod entry;
+mod flags;
+mod logs;
+mod patches;
+mod pods;
+mod questions;
+mod refresh;
+mod snapshot;
+mod state;
+#[cfg(test)]
+mod tests;
+mod vault;
+
+use std::cell::RefCell;
+use std::convert::Infallible;
+use std::time::Duration;
+
+use futures::future::join_all;
+use tokio::sync::watch;
+use tokio::time::{Instant, sleep};
+pub use verdicts::{Name, State as PodState};
+
+pub use self::flags::{AFTER_HELP, Flags};
+pub use self::patches::Outcome;
+pub use self::snapshot::{Snapshot, Workload};
+use self::state::State;
+use self::vault::Session;
+use crate::clock::now_seconds;
+use crate::cluster::Cluster;
+use crate::error::Error;
+use crate::kubeconfig;
+
+/// Each loop looks this often for work that is due. A change passes three loops before its patch.
+const TICK: Duration = Duration::from_millis(200);
+
+/// A snapshot visits each pod, and no Prometheus scrapes more often.
+const SNAPSHOT_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The first pause after a failure of the API server or Vault. It doubles up to the second one.
+const RETRY_MIN: Duration = Duration::from_secs(1);
+const RETRY_MAX: Duration = Duration::from_secs(30);
+
+/// A setting is invalid, so a retry does not help.
+#[derive(Debug, thiserror::Error)]
+#[error(transparent)]
+pub struct StartError(#[from] Error);
+
+/// Runs until its future is dropped.
+///
+/// # Errors
+/// A flag, the kubeconfig or a setting for Vault is invalid.
+pub async fn run(
+    flags: &Flags,
+    namespace: Option<&str>,
+    snapshots: watch::Sender<Snapshot>,
+) -> Result<Infallible, StartError> {
+    let session = Session::new(flags).await?;
+    let client = kubeconfig::client(&flags.kubeconfig).await?;
+
+    let mut clusters = Vec::new();
+    for scope in flags.scopes(namespace, client.default_namespace()) {
+        clusters.push((Cluster::new(&client, scope.as_deref(), flags.selector.as_deref())?, scope));
+    }
+
+    // Only lists and watches depend on the namespace.
+    let (cluster, _) = &clusters[0];
+    for (flag, selector) in [("--selector", &flags.selector), ("--refresh-selector", &flags.refresh_selector)] {
+        if let Some(selector) = selector
+            && let Some(message) = cluster.selector_error(selector).await
+        {
+            return Err(Error::Selector(flag, message).into());
+        }
+    }
+
+    let scopes = clusters.iter().map(|(_, scope)| scope.clone());
+    let state = &RefCell::new(State::new(scopes, session.no_answers(), flags.refresh));
+    let pods = join_all(clusters.iter().map(|(cluster, scope)| pods::follow(cluster, scope.as_deref(), state)));
+
+    tokio::select! {
+        _ = pods => unreachable!("there is a namespace, and its loop never ends"),
+        never = logs::follow(cluster, state) => Ok(never),
+        never = session.follow(state) => Ok(never),
+        never = refresh::follow(cluster, flags.refresh_selector.as_deref(), state), if flags.refresh => Ok(never),
+        never = judge(state) => Ok(never),
+        never = publish(state, &snapshots) => Ok(never),
+    }
+}
+
+async fn judge(state: &RefCell<State>) -> Infallible {
+    loop {
+        state.borrow_mut().judge(Instant::now(), now_seconds());
+        sleep(TICK).await;
+    }
+}
+
+async fn publish(state: &RefCell<State>, snapshots: &watch::Sender<Snapshot>) -> Infallible {
+    loop {
+        snapshots.send_replace(Snapshot::of(&state.borrow(), Instant::now()));
+        sleep(SNAPSHOT_INTERVAL).await;
+    }
+}

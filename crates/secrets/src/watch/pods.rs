@@ -1,0 +1,79 @@
+//! Lists and watches the pods of one namespace, or of all.
+
+use std::cell::RefCell;
+use std::convert::Infallible;
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep, sleep_until};
+use util::causes::with_causes;
+use util::log_limit::LogLimit;
+use verdicts::Pod;
+
+use super::state::State;
+use super::{RETRY_MAX, RETRY_MIN};
+use crate::clock::now_seconds;
+use crate::cluster::{Cluster, PodEvent, WatchError};
+
+/// After a restore of etcd, a watch can stay quiet at a resource version of the future. Only a list ends that.
+const LIST_INTERVAL: Duration = Duration::from_secs(1_800);
+
+pub(super) async fn follow(cluster: &Cluster, scope: Option<&str>, state: &RefCell<State>) -> Infallible {
+    let warnings = LogLimit::<()>::default();
+    let mut pause = RETRY_MIN;
+
+    loop {
+        let begin = Instant::now();
+        if let Err(problem) = list_and_watch(cluster, scope, state).await {
+            if warnings.admit(()).is_some() {
+                tracing::warn!(namespace = scope, "{problem}. These pods count as unknown until it works again");
+            }
+            state.borrow_mut().contact_with(scope).fail();
+        }
+
+        // A list is expensive, also if it works and only the watch fails.
+        pause = if begin.elapsed() > RETRY_MAX { RETRY_MIN } else { (pause * 2).min(RETRY_MAX) };
+        sleep(pause).await;
+    }
+}
+
+/// Returns when a new list is needed.
+async fn list_and_watch(cluster: &Cluster, scope: Option<&str>, state: &RefCell<State>) -> Result<(), String> {
+    let (pods, mut version) = cluster.pods_and_version().await.map_err(|error| with_causes(&error))?;
+    let listed_at = Instant::now();
+
+    state.borrow_mut().replace_pods(scope, pods, listed_at);
+    if state.borrow_mut().contact_with(scope).succeed(listed_at, now_seconds()) {
+        tracing::info!(namespace = scope, "watching the pods");
+    }
+
+    while listed_at.elapsed() < LIST_INTERVAL {
+        let begin = Instant::now();
+        version = match cluster.watch(&version, |event| apply(&mut state.borrow_mut(), scope, &event)).await {
+            Ok(version) => version,
+            Err(WatchError::Expired) => return Ok(()),
+            Err(error) => return Err(error.to_string()),
+        };
+
+        // A proxy that ends each watch at once shows no change of a pod.
+        if begin.elapsed() > RETRY_MIN {
+            state.borrow_mut().contact_with(scope).succeed(Instant::now(), now_seconds());
+        }
+        sleep_until(begin + RETRY_MIN).await;
+    }
+
+    Ok(())
+}
+
+fn apply(state: &mut State, scope: Option<&str>, event: &PodEvent<'_>) {
+    let now = Instant::now();
+    state.contact_with(scope).succeed(now, now_seconds());
+
+    match event {
+        PodEvent::Changed(object) => match Pod::of(object) {
+            Some(pod) => state.set_pod(pod, now),
+            None => state.remove_pod(object.namespace(), object.name()),
+        },
+        PodEvent::Deleted(object) => state.remove_pod(object.namespace(), object.name()),
+        PodEvent::Bookmark => {}
+    }
+}

@@ -1,0 +1,118 @@
+//! Decides when Vault is asked for each path. Namespaces take turns, because each pod chooses its own paths.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use references::Source;
+use tokio::time::Instant;
+
+/// For the paths that a refresh would update. With the mount and the login, one costs under 15 requests a minute.
+const SHORT_INTERVAL: Duration = Duration::from_secs(5);
+/// For all other paths. Their alerts wait for minutes anyway.
+const LONG_INTERVAL: Duration = Duration::from_secs(60);
+
+/// If the rate limit delays a path for this long, its last answer is no evidence.
+const ANSWER_AGE_MAX: Duration = Duration::from_secs(600);
+
+/// At the default rate, a round over this many paths takes four minutes. Further ones stay unknown.
+const PATHS_PER_NAMESPACE_MAX: usize = 5_000;
+
+#[derive(Default)]
+pub(super) struct Questions {
+    /// Each source says whether a refresh would update it.
+    by_namespace: BTreeMap<String, BTreeMap<Source, bool>>,
+    histories: BTreeMap<Source, History>,
+}
+
+struct History {
+    wanted_at: Instant,
+    asked_at: Option<Instant>,
+    is_denied: bool,
+    /// A pod has disagreed with the answer, and may have seen Vault later than we have.
+    may_be_old: bool,
+}
+
+impl Questions {
+    /// Takes all sources of all pods, each with its namespace and whether a refresh would update it.
+    pub(super) fn set<'a>(&mut self, all: impl Iterator<Item = (&'a str, &'a Source, bool)>, now: Instant) {
+        let mut wanted: BTreeMap<&str, BTreeMap<&Source, bool>> = BTreeMap::new();
+        for (namespace, source, is_refreshed) in all {
+            let sources = wanted.entry(namespace).or_default();
+            if sources.len() < PATHS_PER_NAMESPACE_MAX || sources.contains_key(source) {
+                *sources.entry(source).or_default() |= is_refreshed;
+            }
+        }
+
+        let mut earlier = std::mem::take(&mut self.histories);
+        self.by_namespace.clear();
+
+        for (namespace, sources) in wanted {
+            let own = self.by_namespace.entry(namespace.to_owned()).or_default();
+            for (source, is_refreshed) in sources {
+                own.insert(source.clone(), is_refreshed);
+                self.histories
+                    .entry(source.clone())
+                    .or_insert_with(|| earlier.remove(source).unwrap_or(History::new(now)));
+            }
+        }
+    }
+
+    /// Returns the most overdue source of each namespace that has one.
+    pub(super) fn turns(&self, now: Instant) -> BTreeSet<Source> {
+        let due = self.first_of_each_namespace().filter(|(due_at, _)| *due_at <= now);
+
+        due.map(|(_, source)| source.clone()).collect()
+    }
+
+    /// Returns how long the most overdue source has waited for its turn.
+    pub(super) fn delay(&self, now: Instant) -> Duration {
+        let first = self.first_of_each_namespace().map(|(due_at, _)| due_at).min();
+
+        first.map_or(Duration::ZERO, |due_at| now.saturating_duration_since(due_at))
+    }
+
+    fn first_of_each_namespace(&self) -> impl Iterator<Item = (Instant, &Source)> {
+        self.by_namespace.values().filter_map(|sources| {
+            sources.iter().map(|(source, is_refreshed)| (self.histories[source].due_at(*is_refreshed), source)).min()
+        })
+    }
+
+    /// Returns the sources whose answers still count.
+    pub(super) fn answered(&self, now: Instant) -> impl Iterator<Item = &Source> {
+        let is_recent = move |history: &History| history.asked_at.is_some_and(|at| now < at + ANSWER_AGE_MAX);
+
+        self.histories.iter().filter(move |(_, history)| is_recent(history)).map(|(source, _)| source)
+    }
+
+    pub(super) fn note_answer(&mut self, source: &Source, is_denied: bool, asked_at: Instant) {
+        if let Some(history) = self.histories.get_mut(source) {
+            *history = History { asked_at: Some(asked_at), is_denied, may_be_old: false, ..*history };
+        }
+    }
+
+    /// A pod has shown a version at `seen_at`. An answer from before that time must not blame it for long.
+    pub(super) fn ask_again(&mut self, source: &Source, seen_at: Instant) {
+        if let Some(history) = self.histories.get_mut(source) {
+            history.may_be_old |= history.asked_at.is_some_and(|at| at <= seen_at);
+        }
+    }
+
+    pub(super) fn ask_all_again(&mut self, now: Instant) {
+        for history in self.histories.values_mut().filter(|history| history.asked_at.is_some()) {
+            *history = History::new(now);
+        }
+    }
+}
+
+impl History {
+    fn new(wanted_at: Instant) -> Self {
+        Self { wanted_at, asked_at: None, is_denied: false, may_be_old: false }
+    }
+
+    fn due_at(&self, is_refreshed: bool) -> Instant {
+        let Some(asked_at) = self.asked_at else { return self.wanted_at };
+        let is_urgent = (is_refreshed || self.may_be_old) && !self.is_denied;
+
+        asked_at + if is_urgent { SHORT_INTERVAL } else { LONG_INTERVAL }
+    }
+}

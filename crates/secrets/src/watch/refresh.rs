@@ -1,0 +1,83 @@
+//! Sets `vault-refresh` on the pods that need it.
+//!
+//! Must never happen: a patch while no admission policy limits this user to that annotation.
+
+use std::cell::RefCell;
+use std::convert::Infallible;
+use std::num::NonZeroU32;
+
+use futures::{StreamExt as _, stream};
+use tokio::time::{Instant, sleep};
+use util::log_limit::LogLimit;
+
+use super::TICK;
+use super::patches::Outcome;
+use super::state::State;
+use crate::cluster::{Cluster, PATCHES_AT_ONCE, PatchError, PodReference};
+use crate::rate_limit::RateLimit;
+
+/// Each patch makes a sidecar read all its paths. At this rate, 100 pods take two seconds, and 5,000 take 100.
+const PATCHES_PER_SECOND: NonZeroU32 = NonZeroU32::new(50).expect("it is not zero");
+
+struct Refresher<'a> {
+    cluster: &'a Cluster,
+    selector: Option<&'a str>,
+    state: &'a RefCell<State>,
+    rate_limit: RateLimit,
+    warnings: LogLimit<String>,
+}
+
+pub(super) async fn follow(cluster: &Cluster, selector: Option<&str>, state: &RefCell<State>) -> Infallible {
+    let rate_limit = RateLimit::per_second(PATCHES_PER_SECOND);
+    let refresher = Refresher { cluster, selector, state, rate_limit, warnings: LogLimit::default() };
+
+    loop {
+        let due = state.borrow().due_refreshes(Instant::now());
+        if due.is_empty() {
+            sleep(TICK).await;
+        }
+
+        stream::iter(&due).for_each_concurrent(PATCHES_AT_ONCE, |(pod, value)| refresher.refresh(pod, value)).await;
+    }
+}
+
+impl Refresher<'_> {
+    async fn refresh(&self, pod: &PodReference, value: &str) {
+        self.rate_limit.wait().await;
+
+        let outcome = match self.patch(pod, value).await {
+            Ok(outcome) => outcome,
+            Err(PatchError::Gone) => Outcome::Skipped,
+            Err(error) => {
+                self.warn(pod, &format!("cannot set vault-refresh: {error}"));
+                Outcome::Refused
+            }
+        };
+
+        match self.state.borrow_mut().note_refresh(pod, value, outcome, Instant::now()) {
+            Outcome::Patched => {
+                tracing::info!(namespace = pod.namespace, pod = pod.name, "asked the sidecar to refresh")
+            }
+            Outcome::Repeated => self.warn(pod, "another client has changed vault-refresh, so it was set again"),
+            Outcome::Refused | Outcome::Skipped => {}
+        }
+    }
+
+    async fn patch(&self, pod: &PodReference, value: &str) -> Result<Outcome, PatchError> {
+        if let Some(selector) = self.selector
+            && !self.cluster.has_labels(pod, selector).await?
+        {
+            return Ok(Outcome::Skipped);
+        }
+
+        self.cluster.check_policy(pod).await?;
+        self.cluster.set_refresh(pod, value).await?;
+        Ok(Outcome::Patched)
+    }
+
+    fn warn(&self, pod: &PodReference, text: &str) {
+        if let Some(omitted) = self.warnings.admit(&pod.namespace) {
+            tracing::warn!(namespace = pod.namespace, pod = pod.name, omitted, "{text}");
+        }
+    }
+}
