@@ -42,7 +42,33 @@ restarts:
   # Also restarts Argo Rollouts. Their controller evicts a pod before it starts the next.
   rollouts: false
 
-# false installs only the policies of serviceAccountLogin, and no pod.
+# A Deployment that compares the pods with Vault, and serves the result as metrics. It reads no value: docs/watcher.md.
+watcher:
+  enabled: false
+  # Required: a list of names, or "*". The watcher may read the logs of all pods there.
+  namespaces: []
+  # Tells each sidecar of a change within seconds. An admission policy limits the watcher to one annotation.
+  refresh: false
+  # Refreshes only the pods with these labels, such as "tier!=database".
+  refreshSelector: ""
+  # Its login with its service account. vault/install.sh --watcher creates the role.
+  vault:
+    # Vault's JWT auth or Kubernetes auth. If empty, that of the controller, or else that of serviceAccountLogin.
+    mount: ""
+    role: kubernetes-vault-watcher
+    audience: kubernetes-vault-login
+    requestsPerSecond: 20
+  # More variables, such as [{name: VAULT_NAMESPACE, value: platform}].
+  env: []
+  podAnnotations: {}
+  resources:
+    requests:
+      cpu: 20m
+      memory: 64Mi
+    limits:
+      memory: 512Mi
+
+# false installs no controller: only the policies of serviceAccountLogin, and the watcher.
 controller:
   enabled: true
 

@@ -88,7 +88,8 @@ fn queries() -> Result<Vec<(String, String)>> {
             let query = target["expr"].as_str().context("no expr")?;
             // Filters that hide zero.
             let query = query.strip_suffix(" > 0").or_else(|| query.strip_suffix(" == 1")).unwrap_or(query);
-            if ABSENT.iter().any(|metric| query.contains(metric)) {
+            // The case `watcher_alerts_name_each_bad_workload` has the panels of the watcher.
+            if query.contains("$watcher") || ABSENT.iter().any(|metric| query.contains(metric)) {
                 continue;
             }
             let replaced = [("$__rate_interval", "1m"), ("$__range", "1h"), ("$job", ".*"), ("$namespace", ".*")]

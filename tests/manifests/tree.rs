@@ -16,7 +16,7 @@ use crate::helpers::helm::chart;
 const HOW: &str = "update it with\n\n    make generate\n";
 /// Maintained by hand: Vault's scripts and policies, the Terraform module, the Kustomize components, the applications'
 /// NetworkPolicy, and the sources of the dashboard and the alerts.
-const BY_HAND: [&str; 7] = [
+const BY_HAND: [&str; 9] = [
     "vault",
     "terraform",
     "components",
@@ -24,13 +24,16 @@ const BY_HAND: [&str; 7] = [
     "monitoring/dashboard.json",
     "monitoring/rules.yaml",
     "monitoring/rules-test.yaml",
+    "monitoring/watcher-rules.yaml",
+    "monitoring/watcher-rules-test.yaml",
 ];
 
 /// Paths from `deploy/`, and their copies in the chart, which also has all of `vault/` and the policies. Flux drops
 /// symbolic links.
-const COPIES: [(&str, &str); 3] = [
+const COPIES: [(&str, &str); 4] = [
     ("monitoring/dashboard.json", "monitoring/dashboard.json"),
     ("monitoring/rules.yaml", "monitoring/rules.yaml"),
+    ("monitoring/watcher-rules.yaml", "monitoring/watcher-rules.yaml"),
     ("sample-app/token/deployment.yaml", "examples/sample-app.yaml"),
 ];
 

@@ -10,6 +10,8 @@ use crate::helpers::{descriptions, path, promtool, read};
 
 const RULES: &str = "deploy/monitoring/rules.yaml";
 const CASES: &str = "deploy/monitoring/rules-test.yaml";
+const WATCHER_RULES: &str = "deploy/monitoring/watcher-rules.yaml";
+const WATCHER_CASES: &str = "deploy/monitoring/watcher-rules-test.yaml";
 const DASHBOARD: &str = "deploy/monitoring/dashboard.json";
 const RUNBOOKS: &str = "docs/runbooks.md";
 
@@ -17,9 +19,14 @@ fn text<'a>(value: &'a Value, key: &str) -> &'a str {
     value[key].as_str().unwrap_or_else(|| panic!("no {key} in {value:?}"))
 }
 
+/// The items of a list at the top of each of these files.
+fn items(files: [&str; 2], list: &str) -> Vec<Value> {
+    let parsed = files.map(|file| serde_yaml::from_str::<Value>(&read(file)).unwrap());
+    parsed.iter().flat_map(|file| file[list].as_sequence().unwrap().clone()).collect()
+}
+
 fn rules() -> Vec<Value> {
-    let file: Value = serde_yaml::from_str(&read(RULES)).unwrap();
-    let groups = file["groups"].as_sequence().unwrap();
+    let groups = items([RULES, WATCHER_RULES], "groups");
     groups.iter().flat_map(|group| group["rules"].as_sequence().unwrap().clone()).collect()
 }
 
@@ -40,9 +47,9 @@ fn queryable() -> BTreeSet<String> {
 
 #[test]
 fn promtool_accepts_the_rules_and_their_tests() {
-    let rules = path(RULES);
-    let cases = path(CASES);
-    for arguments in [["check", "rules", rules.to_str().unwrap()], ["test", "rules", cases.to_str().unwrap()]] {
+    for (command, file) in [("check", RULES), ("test", CASES), ("check", WATCHER_RULES), ("test", WATCHER_CASES)] {
+        let file = path(file);
+        let arguments = [command, "rules", file.to_str().unwrap()];
         let (content, output) = promtool(&arguments, b"");
         assert!(content, "promtool {arguments:?}:\n{output}");
     }
@@ -50,9 +57,8 @@ fn promtool_accepts_the_rules_and_their_tests() {
 
 #[test]
 fn each_alert_has_a_firing_and_a_silent_test() {
-    let cases: Value = serde_yaml::from_str(&read(CASES)).unwrap();
     let (mut fires, mut is_quiet) = (BTreeSet::new(), BTreeSet::new());
-    for case in cases["tests"].as_sequence().unwrap() {
+    for case in items([CASES, WATCHER_CASES], "tests") {
         for expected in case["alert_rule_test"].as_sequence().unwrap() {
             let firing = !expected["exp_alerts"].as_sequence().unwrap().is_empty();
             let kind = if firing { &mut fires } else { &mut is_quiet };
@@ -98,7 +104,8 @@ fn alerts_and_runbook_sections_match() {
 fn alerts_dashboard_and_docs_use_existing_metrics() {
     let there_are = queryable();
     let descriptions: BTreeSet<String> = descriptions().into_iter().map(|one| one.name).collect();
-    for file in [RULES, CASES, DASHBOARD, RUNBOOKS, "docs/authentication.md", "docs/upgrading.md"] {
+    let pages = ["docs/authentication.md", "docs/upgrading.md", "docs/watcher.md"];
+    for file in [RULES, CASES, WATCHER_RULES, WATCHER_CASES, DASHBOARD, RUNBOOKS].into_iter().chain(pages) {
         let content = read(file);
         let used = names_in(&content);
         let known = |name: &str| there_are.contains(name) || descriptions.contains(name);
@@ -137,7 +144,9 @@ fn each_dashboard_panel_has_a_description() {
         }
         for target in panel["targets"].as_sequence().unwrap() {
             let expression = text(target, "expr");
-            let narrowed = expression.contains(r#"job=~"$job",namespace=~"$namespace""#);
+            let narrowed = [r#"job=~"$job",namespace=~"$namespace""#, r#"job=~"$watcher""#]
+                .iter()
+                .any(|filter| expression.contains(filter));
             assert!(narrowed, "{title} shows all installations: {expression}");
             asked.push(in_an_hour(expression));
         }

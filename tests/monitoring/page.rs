@@ -8,7 +8,9 @@ use domain::delivery::Answer;
 use domain::ids::RoleName;
 use domain::report::Counts;
 use domain::vault_error::VaultError;
+use kubernetes_vault::metrics::watcher::WatcherMetrics;
 use kubernetes_vault::metrics::{Metrics, RaftSample, Sample, StorageSpace, TlsUse};
+use secrets::watch::{Name, PodState, Snapshot, Workload};
 use tls::x509::Validity;
 use vault::Meter as _;
 
@@ -57,6 +59,24 @@ fn promtool_accepts_all_but_the_go_versions_names() {
     let found: BTreeSet<&str> = output.lines().filter(|line| !line.trim().is_empty()).collect();
     let excepted: Vec<String> = EXCEPTED.iter().map(|(name, lint)| format!("{name} {lint}")).collect();
     assert_eq!(found, excepted.iter().map(String::as_str).collect());
+}
+
+#[test]
+fn watcher_has_its_own_names_and_forgets_workloads() {
+    let watcher = WatcherMetrics::new().unwrap();
+    let name = Name { namespace: "shop".into(), kind: "A\"\n".into(), name: "web".into() };
+    let workload = Workload { pods: [(PodState::Outdated, 2)].into(), expiry_seconds: Some(1) };
+
+    let page = watcher.encode(&Snapshot { workloads: vec![(name, workload)], ..Snapshot::default() });
+    assert_eq!(promtool(&["check", "metrics"], &page), (true, String::new()));
+
+    let page = String::from_utf8(page).unwrap();
+    assert!(page.contains(r#"namespace="shop",state="outdated",workload="web"} 2"#), "{page}");
+    for metric in watcher.descriptions() {
+        assert!(page.contains(&metric.name) && metrics().descriptions().iter().all(|other| other.name != metric.name));
+    }
+
+    assert!(!String::from_utf8(watcher.encode(&Snapshot::default())).unwrap().contains("shop"));
 }
 
 #[test]

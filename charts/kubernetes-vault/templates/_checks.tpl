@@ -62,7 +62,7 @@
 {{- end -}}
 {{- if include "kubernetes-vault.hasController" . -}}
 {{- include "kubernetes-vault.checkOwners" . -}}
-{{- else if not (.Values.serviceAccountLogin).enabled -}}
+{{- else if not (or (.Values.serviceAccountLogin).enabled (.Values.watcher).enabled) -}}
 {{- fail "controller.enabled=false leaves nothing to install: set serviceAccountLogin.enabled=true" -}}
 {{- else -}}
 {{- range $key := list "calls" "injection" "restarts" -}}

@@ -123,10 +123,8 @@ annotations:
 {{- if or $config.vault.token ($config.raft).secrets ($config.raft).tls }}true{{ end -}}
 {{- end }}
 
-{{/* What the replicas and the pod of `helm test` have in common. `volumes` and `volumeMounts` come last, so that the
-StatefulSet can add one. */}}
-{{- define "kubernetes-vault.pod" -}}
-serviceAccountName: {{ include "kubernetes-vault.account" . }}
+{{/* Where each of our pods runs, and how it gets the image. */}}
+{{- define "kubernetes-vault.placement" -}}
 {{- $pullSecrets := .Values.imagePullSecrets | default list }}
 {{- range (.Values.global).imagePullSecrets }}
 {{- $pullSecrets = append $pullSecrets (kindIs "string" . | ternary (dict "name" .) .) | uniq }}
@@ -143,6 +141,13 @@ nodeSelector:
 tolerations:
   {{- toYaml . | nindent 2 }}
 {{- end }}
+{{- end }}
+
+{{/* What the replicas and the pod of `helm test` have in common. `volumes` and `volumeMounts` come last, so that the
+StatefulSet can add one. */}}
+{{- define "kubernetes-vault.pod" -}}
+serviceAccountName: {{ include "kubernetes-vault.account" . }}
+{{- include "kubernetes-vault.placement" . }}
 volumes:
   - name: config
     configMap:

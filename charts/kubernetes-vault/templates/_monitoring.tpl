@@ -7,6 +7,28 @@
 {{- end -}}
 {{- end }}
 
+{{/* What the endpoints of both ServiceMonitors have. */}}
+{{- define "kubernetes-vault.scrapeOptions" -}}
+{{- $monitor := .Values.serviceMonitor -}}
+# The dashboard names replicas by their pods.
+relabelings:
+  - sourceLabels: [__meta_kubernetes_pod_name]
+    targetLabel: instance
+  {{- with $monitor.relabelings }}
+  {{- toYaml . | nindent 2 }}
+  {{- end }}
+{{- with $monitor.metricRelabelings }}
+metricRelabelings:
+  {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- with $monitor.interval }}
+interval: {{ . }}
+{{- end }}
+{{- with $monitor.scrapeTimeout }}
+scrapeTimeout: {{ . }}
+{{- end }}
+{{- end }}
+
 {{/* The seconds of a duration such as 1m30s. */}}
 {{- define "kubernetes-vault.seconds" -}}
 {{- toDate "2006 -07" "1970 +00" | mustDateModify . | unixEpoch -}}
@@ -40,16 +62,15 @@
 {{- end -}}
 {{- end }}
 
-{{/* The groups of monitoring/rules.yaml, with the changes that the values ask for. */}}
+{{/* From the root and a file of rules: its groups, with the changes that the values ask for. */}}
 {{- define "kubernetes-vault.rules" -}}
-{{- $values := .Values.prometheusRule -}}
+{{- $root := first . -}}
+{{- $values := $root.Values.prometheusRule -}}
 {{- $disabled := $values.disabled | default dict -}}
 {{- $groups := list -}}
-{{- $names := list -}}
-{{- range $group := (.Files.Get "monitoring/rules.yaml" | fromYaml).groups -}}
+{{- range $group := ($root.Files.Get (last .) | fromYaml).groups -}}
 {{- $rules := list -}}
 {{- range $rule := $group.rules -}}
-{{- $names = append $names $rule.alert -}}
 {{- range $label, $value := $values.additionalRuleLabels -}}
 {{- if hasKey $rule.labels $label -}}
 {{- fail (printf "prometheusRule.additionalRuleLabels: %s already has the label %s; choose another name" $rule.alert $label) -}}
@@ -66,6 +87,10 @@
 {{- if $rules -}}
 {{- $groups = append $groups (set $group "rules" $rules) -}}
 {{- end -}}
+{{- end -}}
+{{- $names := list -}}
+{{- range $file := list "monitoring/rules.yaml" "monitoring/watcher-rules.yaml" -}}
+{{- range ($root.Files.Get $file | fromYaml).groups }}{{ range .rules }}{{ $names = append $names .alert }}{{ end }}{{ end -}}
 {{- end -}}
 {{- range $name, $_ := $disabled -}}
 {{- if not (has $name $names) -}}

@@ -16,12 +16,6 @@ spec:
   {{- end }}
   endpoints:
     - port: metrics
-      {{- with $monitor.interval }}
-      interval: {{ . }}
-      {{- end }}
-      {{- with $monitor.scrapeTimeout }}
-      scrapeTimeout: {{ . }}
-      {{- end }}
       {{- with $scraperSecret }}
       scheme: https
       tlsConfig:
@@ -31,17 +25,7 @@ spec:
         cert: { secret: { name: {{ quote . }}, key: tls.crt } }
         keySecret: { name: {{ quote . }}, key: tls.key }
       {{- end }}
-      # The dashboard names replicas by their pods.
-      relabelings:
-        - sourceLabels: [__meta_kubernetes_pod_name]
-          targetLabel: instance
-        {{- with $monitor.relabelings }}
-        {{- toYaml . | nindent 8 }}
-        {{- end }}
-      {{- with $monitor.metricRelabelings }}
-      metricRelabelings:
-        {{- toYaml . | nindent 8 }}
-      {{- end }}
+      {{- include "kubernetes-vault.scrapeOptions" . | nindent 6 }}
 {{- end }}
 {{- if ($monitor.certManager).enabled }}
 ---
@@ -71,9 +55,10 @@ kind: PrometheusRule
 metadata:
   {{- include "kubernetes-vault.metadata" (dict "root" . "labels" .Values.prometheusRule.labels) | nindent 2 }}
 spec:
-  {{- include "kubernetes-vault.rules" . | nindent 2 }}
+  {{- include "kubernetes-vault.rules" (list . "monitoring/rules.yaml") | nindent 2 }}
 {{- end }}
-{{- if .Values.grafanaDashboard.enabled }}
+{{- end }}
+{{- if and .Values.grafanaDashboard.enabled (or (include "kubernetes-vault.hasController" .) (.Values.watcher).enabled) }}
 ---
 apiVersion: v1
 kind: ConfigMap
@@ -82,5 +67,4 @@ metadata:
 data:
   # Grafana's sidecar writes the keys of all ConfigMaps into one directory.
   kubernetes-vault.json: {{ .Files.Get "monitoring/dashboard.json" | toJson }}
-{{- end }}
 {{- end }}

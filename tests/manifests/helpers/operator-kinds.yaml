@@ -36,6 +36,7 @@ spec:
                     properties:
                       port: {type: string}
                       scheme: {type: string, enum: [http, https]}
+                      honorLabels: {type: boolean}
                       interval: &duration {type: string, pattern: '^(0|(([0-9]+)y)?(([0-9]+)w)?(([0-9]+)d)?(([0-9]+)h)?(([0-9]+)m)?(([0-9]+)s)?(([0-9]+)ms)?)$'}
                       scrapeTimeout: *duration
                       relabelings: &relabelings
@@ -113,5 +114,6 @@ spec:
                               anyOf: [{type: integer}, {type: string}]
                               x-kubernetes-int-or-string: true
                             for: {type: string, pattern: '^(0|(([0-9]+)y)?(([0-9]+)w)?(([0-9]+)d)?(([0-9]+)h)?(([0-9]+)m)?(([0-9]+)s)?(([0-9]+)ms)?)$'}
+                            keep_firing_for: {type: string, minLength: 1}
                             labels: {type: object, additionalProperties: {type: string}}
                             annotations: {type: object, additionalProperties: {type: string}}

@@ -1,0 +1,69 @@
+{{/* The defaults of values.yaml are repeated here, for `helm upgrade --reuse-values` from a chart without them. */}}
+
+{{/* The controller's Service, peers, budget and policies select by the name label, so the watcher has another name. */}}
+{{- define "kubernetes-vault.watcher.name" -}}
+{{ .Values.fullnameOverride }}-watcher
+{{- end }}
+
+{{- define "kubernetes-vault.watcher.selector" -}}
+app.kubernetes.io/name: {{ include "kubernetes-vault.watcher.name" . }}
+{{- end }}
+
+{{/* From `root`, and if they differ from most of the watcher's objects': `name`, `namespace` and `labels`. */}}
+{{- define "kubernetes-vault.watcher.metadata" -}}
+{{- $name := include "kubernetes-vault.watcher.name" .root -}}
+{{- $metadata := include "kubernetes-vault.metadata" (set . "name" (.name | default $name)) | fromYaml -}}
+{{- $_ := set $metadata.labels "app.kubernetes.io/name" $name -}}
+{{- /* YAML reads a name such as 2024 as a number. */ -}}
+{{- with .namespace }}{{ $_ := set $metadata "namespace" . }}{{ end -}}
+{{- toYaml $metadata -}}
+{{- end }}
+
+{{/* The names with commas between them, or "*". */}}
+{{- define "kubernetes-vault.watcher.namespaces" -}}
+{{- $given := .Values.watcher.namespaces | default list -}}
+{{- $names := kindIs "string" $given | ternary (list $given) $given | uniq -}}
+{{- if not $names -}}
+{{- fail "watcher.namespaces is missing: the watcher may read the logs of all pods there, so name the namespaces, such as --set 'watcher.namespaces={shop,blog}', or all with --set 'watcher.namespaces=*'" -}}
+{{- else if and (has "*" $names) (gt (len $names) 1) -}}
+{{- fail "watcher.namespaces: * stands for all namespaces; remove it, or the names" -}}
+{{- end -}}
+{{- join "," $names -}}
+{{- end }}
+
+{{/* The auth mount: that of the controller, or else that of the pods, or else that of vault/install.sh. */}}
+{{- define "kubernetes-vault.watcher.mount" -}}
+{{- $login := .Values.serviceAccountLogin | default dict -}}
+{{- $ofPods := and $login.enabled ($login.mount | default "kubernetes") -}}
+{{- $ofController := ((.Values.config.vault).kubernetesAuth).mount -}}
+{{- coalesce (.Values.watcher.vault).mount $ofController $ofPods "kubernetes-vault-jwt" -}}
+{{- end }}
+
+{{/* The name of the ConfigMap with Vault's CA, if the watcher needs the one that the pods use. */}}
+{{- define "kubernetes-vault.watcher.caConfigMap" -}}
+{{- if not .Values.vault.caCert }}{{ ((.Values.serviceAccountLogin).caConfigMap).name }}{{ end -}}
+{{- end }}
+
+{{- define "kubernetes-vault.watcher.env" -}}
+{{- $variables := dict
+  "VAULT_ADDR" .Values.vault.addr
+  "VAULT_NAMESPACE" (.Values.config.vault).namespace
+  "VAULT_CACERT_BYTES" (.Values.vault.caCert | replace "$" "$$") -}}
+{{- if include "kubernetes-vault.watcher.caConfigMap" . -}}
+{{- $_ := set $variables "VAULT_CACERT" "/var/run/secrets/vault-login/vault-ca.crt" -}}
+{{- end -}}
+
+{{- $env := .Values.watcher.env | default list -}}
+{{- range $env -}}
+{{- if and .value (regexMatch "TOKEN|SECRET|PASSWORD" (upper .name)) -}}
+{{- fail (printf "watcher.env: Helm would store the value of %s in the cluster; use valueFrom.secretKeyRef" .name) -}}
+{{- end -}}
+{{- $_ := unset $variables .name -}}
+{{- end -}}
+
+{{- if and (hasKey $variables "VAULT_ADDR") (not .Values.vault.addr) -}}
+{{- fail "vault.addr is missing: the watcher does not read the controller's Secret, and needs Vault's address" -}}
+{{- end -}}
+{{- range $name, $value := $variables }}{{ if $value }}{{ $env = append $env (dict "name" $name "value" (toString $value)) }}{{ end }}{{ end -}}
+{{- toYaml $env -}}
+{{- end }}

@@ -1,0 +1,226 @@
+# Each alert of watcher-rules.yaml has cases in which it fires, and cases in which it does not.
+# Run them with `promtool test rules watcher-rules-test.yaml`. `make test` runs them too.
+rule_files:
+  - watcher-rules.yaml
+evaluation_interval: 1m
+tests:
+  - name: "KubernetesVaultSecretUnusable fires: a secret is deleted"
+    interval: 1m
+    input_series:
+      - series: 'kubernetesvault_workload_pods{namespace="shop",job="watcher",instance="a",kind="Deployment",workload="web",state="missing"}'
+        values: '1x60'
+    alert_rule_test:
+      - alertname: KubernetesVaultSecretUnusable
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {job: watcher, namespace: shop, kind: Deployment, workload: web, state: missing, severity: warning}
+            exp_annotations:
+              summary: A workload has a secret that is expired, missing or unresolved.
+              description: Deployment/web in shop has a secret that is missing.
+              runbook_url: docs/runbooks.md#kubernetesvaultsecretunusable
+  - name: "KubernetesVaultSecretUnusable fires: it stays while the watcher restarts"
+    interval: 1m
+    input_series:
+      - series: 'kubernetesvault_workload_pods{namespace="shop",job="watcher",instance="a",kind="Deployment",workload="web",state="missing"}'
+        values: '1x10 stale _x1 1x60'
+    alert_rule_test:
+      - alertname: KubernetesVaultSecretUnusable
+        eval_time: 13m
+        exp_alerts:
+          - exp_labels: {job: watcher, namespace: shop, kind: Deployment, workload: web, state: missing, severity: warning}
+            exp_annotations:
+              summary: A workload has a secret that is expired, missing or unresolved.
+              description: Deployment/web in shop has a secret that is missing.
+              runbook_url: docs/runbooks.md#kubernetesvaultsecretunusable
+  - name: "KubernetesVaultSecretUnusable does not fire: a rollout replaces revoked credentials"
+    interval: 1m
+    input_series:
+      - series: 'kubernetesvault_workload_pods{namespace="shop",job="watcher",instance="a",kind="Deployment",workload="web",state="expired"}'
+        values: '3x3 stale'
+    alert_rule_test:
+      - alertname: KubernetesVaultSecretUnusable
+        eval_time: 6m
+        exp_alerts: []
+  - name: "KubernetesVaultSecretUnusable does not fire: the cause is gone"
+    interval: 1m
+    input_series:
+      - series: 'kubernetesvault_workload_pods{namespace="shop",job="watcher",instance="a",kind="Deployment",workload="web",state="missing"}'
+        values: '1x10 stale'
+    alert_rule_test:
+      - alertname: KubernetesVaultSecretUnusable
+        eval_time: 18m
+        exp_alerts: []
+  - name: "KubernetesVaultSecretFailing fires: the init container keeps failing"
+    interval: 1m
+    input_series:
+      - series: 'kubernetesvault_workload_pods{namespace="shop",job="watcher",instance="a",kind="Deployment",workload="web",state="failing"}'
+        values: '1x60'
+    alert_rule_test:
+      - alertname: KubernetesVaultSecretFailing
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {job: watcher, namespace: shop, kind: Deployment, workload: web, severity: warning}
+            exp_annotations:
+              summary: A workload cannot read its secrets.
+              description: The init container or the sidecar of Deployment/web in shop fails.
+              runbook_url: docs/runbooks.md#kubernetesvaultsecretfailing
+  - name: "KubernetesVaultSecretFailing does not fire: Vault was down for some minutes"
+    interval: 1m
+    input_series:
+      - series: 'kubernetesvault_workload_pods{namespace="shop",job="watcher",instance="a",kind="Deployment",workload="web",state="failing"}'
+        values: '1x9 stale'
+    alert_rule_test:
+      - alertname: KubernetesVaultSecretFailing
+        eval_time: 16m
+        exp_alerts: []
+  - name: "KubernetesVaultSecretOutdated fires: nothing restarts the pods"
+    interval: 1m
+    input_series:
+      - series: 'kubernetesvault_workload_pods{namespace="shop",job="watcher",instance="a",kind="Deployment",workload="web",state="outdated"}'
+        values: '2x60'
+    alert_rule_test:
+      - alertname: KubernetesVaultSecretOutdated
+        eval_time: 31m
+        exp_alerts:
+          - exp_labels: {job: watcher, namespace: shop, kind: Deployment, workload: web, severity: warning}
+            exp_annotations:
+              summary: A workload has had an old secret for half an hour.
+              description: Deployment/web in shop has an older value than Vault.
+              runbook_url: docs/runbooks.md#kubernetesvaultsecretoutdated
+  - name: "KubernetesVaultSecretOutdated does not fire: a refresh and a rollout take 20 minutes"
+    interval: 1m
+    input_series:
+      - series: 'kubernetesvault_workload_pods{namespace="shop",job="watcher",instance="a",kind="Deployment",workload="web",state="outdated"}'
+        values: '2x20 stale'
+    alert_rule_test:
+      - alertname: KubernetesVaultSecretOutdated
+        eval_time: 31m
+        exp_alerts: []
+  - name: "KubernetesVaultSecretExpiresSoon fires: a lease has no sidecar"
+    interval: 1m
+    input_series:
+      - series: 'kubernetesvault_workload_expiry_timestamp_seconds{namespace="shop",job="watcher",instance="a",kind="Deployment",workload="web"}'
+        values: '3600x60'
+    alert_rule_test:
+      - alertname: KubernetesVaultSecretExpiresSoon
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {job: watcher, namespace: shop, kind: Deployment, workload: web, severity: warning}
+            exp_annotations:
+              summary: A workload's credentials expire within a day, and nothing renews them.
+              description: The credentials of Deployment/web in shop expire in 40m 0s.
+              runbook_url: docs/runbooks.md#kubernetesvaultsecretexpiressoon
+  - name: "KubernetesVaultSecretExpiresSoon does not fire: a certificate has two days left"
+    interval: 1m
+    input_series:
+      - series: 'kubernetesvault_workload_expiry_timestamp_seconds{namespace="shop",job="watcher",instance="a",kind="Deployment",workload="web"}'
+        values: '172800x60'
+    alert_rule_test:
+      - alertname: KubernetesVaultSecretExpiresSoon
+        eval_time: 20m
+        exp_alerts: []
+  - name: "KubernetesVaultSecretExpiresSoon does not fire: a Job has a lease"
+    interval: 1m
+    input_series:
+      - series: 'kubernetesvault_workload_expiry_timestamp_seconds{namespace="shop",job="watcher",instance="a",kind="Job",workload="web"}'
+        values: '3600x60'
+    alert_rule_test:
+      - alertname: KubernetesVaultSecretExpiresSoon
+        eval_time: 20m
+        exp_alerts: []
+  - name: "KubernetesVaultSecretExpiresSoon does not fire: the credentials have expired, which has its own alert"
+    interval: 1m
+    input_series:
+      - series: 'kubernetesvault_workload_expiry_timestamp_seconds{namespace="shop",job="watcher",instance="a",kind="Deployment",workload="web"}'
+        values: '60x60'
+    alert_rule_test:
+      - alertname: KubernetesVaultSecretExpiresSoon
+        eval_time: 20m
+        exp_alerts: []
+  - name: "KubernetesVaultSecretUnknown fires: the watcher's policy lacks a mount"
+    interval: 1m
+    input_series:
+      - series: 'kubernetesvault_workload_pods{namespace="shop",job="watcher",instance="a",kind="Deployment",workload="web",state="unknown"}'
+        values: '1x90'
+      - series: 'kubernetesvault_watcher_last_success_timestamp_seconds{namespace="vault",job="watcher",instance="a",server="vault"}'
+        values: '0+60x90'
+    alert_rule_test:
+      - alertname: KubernetesVaultSecretUnknown
+        eval_time: 61m
+        exp_alerts:
+          - exp_labels: {job: watcher, namespace: shop, kind: Deployment, workload: web, severity: info}
+            exp_annotations:
+              summary: The watcher cannot tell whether a workload's secrets are current.
+              description: An old secret of Deployment/web in shop would raise no alert.
+              runbook_url: docs/runbooks.md#kubernetesvaultsecretunknown
+  - name: "KubernetesVaultSecretUnknown does not fire: the watcher is blind"
+    interval: 1m
+    input_series:
+      - series: 'kubernetesvault_workload_pods{namespace="shop",job="watcher",instance="a",kind="Deployment",workload="web",state="unknown"}'
+        values: '1x90'
+      - series: 'kubernetesvault_watcher_last_success_timestamp_seconds{namespace="vault",job="watcher",instance="a",server="vault"}'
+        values: '0x90'
+    alert_rule_test:
+      - alertname: KubernetesVaultSecretUnknown
+        eval_time: 61m
+        exp_alerts: []
+  - name: "KubernetesVaultWatcherBlind fires: Vault is sealed"
+    interval: 1m
+    input_series:
+      - series: 'kubernetesvault_watcher_last_success_timestamp_seconds{namespace="vault",job="watcher",instance="a",server="vault"}'
+        values: '0+60x10 600x60'
+    alert_rule_test:
+      - alertname: KubernetesVaultWatcherBlind
+        eval_time: 17m
+        exp_alerts:
+          - exp_labels: {job: watcher, namespace: vault, server: vault, severity: warning}
+            exp_annotations:
+              summary: The watcher is blind, so an old secret raises no alert.
+              description: The watcher in vault has had no success with the server "vault" for five minutes.
+              runbook_url: docs/runbooks.md#kubernetesvaultwatcherblind
+  - name: "KubernetesVaultWatcherBlind fires: the watcher is gone"
+    interval: 1m
+    input_series:
+      - series: 'kubernetesvault_watcher_last_success_timestamp_seconds{namespace="vault",job="watcher",instance="a",server="vault"}'
+        values: '0+60x10 stale'
+    alert_rule_test:
+      - alertname: KubernetesVaultWatcherBlind
+        eval_time: 27m
+        exp_alerts:
+          - exp_labels: {job: watcher, namespace: vault, server: vault, severity: warning}
+            exp_annotations:
+              summary: The watcher is blind, so an old secret raises no alert.
+              description: The watcher in vault has had no success with the server "vault" for five minutes.
+              runbook_url: docs/runbooks.md#kubernetesvaultwatcherblind
+  - name: "KubernetesVaultWatcherBlind does not fire: the watcher restarts"
+    interval: 1m
+    input_series:
+      - series: 'kubernetesvault_watcher_last_success_timestamp_seconds{namespace="vault",job="watcher",instance="a",server="vault"}'
+        values: '0+60x10 stale 0 780+60x30'
+    alert_rule_test:
+      - alertname: KubernetesVaultWatcherBlind
+        eval_time: 14m
+        exp_alerts: []
+  - name: "KubernetesVaultWatcherAbsent fires: the watcher is gone"
+    interval: 1m
+    input_series:
+      - series: 'kubernetesvault_watcher_last_success_timestamp_seconds{namespace="vault",job="watcher",instance="a",server="vault"}'
+        values: '0+60x10 stale'
+    alert_rule_test:
+      - alertname: KubernetesVaultWatcherAbsent
+        eval_time: 27m
+        exp_alerts:
+          - exp_labels: {severity: warning}
+            exp_annotations:
+              summary: Prometheus scrapes no watcher, so an old secret raises no alert.
+              description: If the watcher runs, only scraping fails.
+              runbook_url: docs/runbooks.md#kubernetesvaultwatcherabsent
+  - name: "KubernetesVaultWatcherAbsent does not fire: the watcher restarts"
+    interval: 1m
+    input_series:
+      - series: 'kubernetesvault_watcher_last_success_timestamp_seconds{namespace="vault",job="watcher",instance="a",server="vault"}'
+        values: '0+60x10 stale _x2 840+60x30'
+    alert_rule_test:
+      - alertname: KubernetesVaultWatcherAbsent
+        eval_time: 18m
+        exp_alerts: []
