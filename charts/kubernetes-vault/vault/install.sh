@@ -5,7 +5,7 @@ set -eu
 
 usage() {
   cat <<EOF
-usage: sh $0 [--apply] [--jwks-url URL] [--replace-keys] [--service-account-login]
+usage: sh $0 [--apply] [--jwks-url URL] [--replace-keys] [--service-account-login] [--watcher]
 
 Sets up Vault for one cluster: an AppRole mount for applications, and the controller's policy, JWT login and PKI. It also
 enables a KV store if there is none. It reads the cluster's public keys with kubectl, and changes nothing in the cluster.
@@ -16,6 +16,8 @@ enables a KV store if there is none. It reads the cluster's public keys with kub
   --service-account-login
                    also create the role "applications", for the label vault-role. With it, each pod may read
                    KV_MOUNT/NAMESPACE/SERVICEACCOUNT and below, without any binding
+  --watcher        also create the role of the watcher. It can read the versions in each KV store of version 2, and the
+                   rotations in each database, but no value. Run this again after you add such a mount
 
   VAULT_ADDR       Vault's address
   VAULT_TOKEN      a token that may administer Vault
@@ -33,12 +35,14 @@ apply=
 jwks_url=
 replace_keys=
 service_account_login=
+watcher=
 while [ $# != 0 ]; do
   case $1 in
     --apply) apply=yes ;;
     --jwks-url) jwks_url=${2:-missing} && { [ $# = 1 ] || shift; } ;;
     --replace-keys) replace_keys=yes ;;
     --service-account-login) service_account_login=yes ;;
+    --watcher) watcher=yes ;;
     -h | --help) usage && exit ;;
     *) echo "$(basename "$0"): unknown option $1" >&2 && usage >&2 && exit 2 ;;
   esac
@@ -47,6 +51,7 @@ done
 
 here=$(dirname "$0")
 . "$here/common.sh"
+. "$here/watcher.sh"
 [ -n "$apply" ] || dry_run=yes
 read_installation
 jwt=$installation-jwt
@@ -156,6 +161,7 @@ write_applications_role() {
     token_policies="$installation-applications" token_ttl=1h token_max_ttl=24h
 }
 [ -z "$service_account_login" ] || write_applications_role
+[ -z "$watcher" ] || write_watcher_role
 
 # Prints the roles of Vault's Kubernetes auth that accept a token with any audience. What it may not read is left out.
 roles_without_audience() {
@@ -195,6 +201,11 @@ EOF
   vault.pkiMount=$pki
   config.vault.approleMount=$installation
   config.vault.kubernetesAuth.mount=$jwt
+EOF
+[ -z "$watcher" ] || cat <<EOF
+  watcher.enabled=true
+  watcher.vault.mount=$jwt
+  watcher.namespaces: the namespaces to watch, or *
 EOF
 [ -z "$service_account_login" ] || cat <<EOF
   serviceAccountLogin.enabled=true

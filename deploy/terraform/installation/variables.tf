@@ -47,11 +47,37 @@ variable "service_account_login" {
 }
 
 variable "kv_mount" {
-  description = "For service_account_login: the applications' KV store, which must have version 2."
+  description = "For service_account_login and watcher: the applications' KV store, which must have version 2."
   type        = string
   default     = "secret"
   validation {
     condition     = can(regex("^\\w[-\\w.]*(/\\w[-\\w.]*)*$", var.kv_mount))
     error_message = "It must be a path of letters, digits, '_', '-' and '.', such as secret."
+  }
+}
+
+variable "watcher" {
+  description = "Creates the role of the watcher, which can read versions and no value."
+  type        = bool
+  default     = false
+}
+
+variable "watcher_kv_mounts" {
+  description = "For watcher: the KV stores, which must exist and have version 2. The default is kv_mount."
+  type        = list(string)
+  default     = null
+  validation {
+    condition     = alltrue([for mount in coalesce(var.watcher_kv_mounts, []) : can(regex("^\\w[-\\w.]*(/\\w[-\\w.]*)*$", mount))])
+    error_message = "Each must be a path of letters, digits, '_', '-' and '.', such as secret."
+  }
+}
+
+variable "watcher_database_mounts" {
+  description = "For watcher: the database secrets engines with static roles, which must exist."
+  type        = list(string)
+  default     = []
+  validation {
+    condition     = alltrue([for mount in var.watcher_database_mounts : can(regex("^\\w[-\\w.]*(/\\w[-\\w.]*)*$", mount))])
+    error_message = "Each must be a path of letters, digits, '_', '-' and '.', such as database."
   }
 }

@@ -13,7 +13,7 @@ use crate::helpers::clusters::file;
 use crate::helpers::pages::steps;
 
 const TOFU: &str = "tofu -chdir=\"$REPO/terraform/example\"";
-const OBJECTS: [&str; 14] = [
+const OBJECTS: [&str; 16] = [
     "sys/auth/kubernetes-vault/tune",
     "sys/auth/kubernetes-vault-jwt/tune",
     "sys/mounts/kubernetes-vault-pki/tune",
@@ -21,6 +21,8 @@ const OBJECTS: [&str; 14] = [
     "auth/kubernetes-vault-jwt/role/kubernetes-vault",
     "auth/kubernetes-vault-jwt/role/applications",
     "sys/policies/acl/kubernetes-vault-applications",
+    "auth/kubernetes-vault-jwt/role/kubernetes-vault-watcher",
+    "sys/policies/acl/kubernetes-vault-watcher",
     "kubernetes-vault-pki/roles/kubernetes-vault-metrics",
     "kubernetes-vault-pki/roles/kubernetes-vault-peer",
     "kubernetes-vault-pki/roles/prometheus",
@@ -57,6 +59,13 @@ async fn read_objects(bed: &Testbed) -> Result<Vec<Value>> {
     Ok(objects)
 }
 
+/// Returns the command that turns on both optional roles, and adds this input.
+fn with_options(input: &str) -> String {
+    let module = format!("module \"installation\" {{\nservice_account_login = true\nwatcher = true\n{input}\n}}");
+
+    format!("echo '{module}' > \"$REPO/terraform/example/override.tf\"")
+}
+
 pub(super) async fn same(bed: &Testbed) -> Result<()> {
     let (tools, shell) = (tools()?, shell(bed).await?);
     let mirror = format!("provider_installation {{\n  filesystem_mirror {{ path = \"{tools}/providers\" }}\n}}\n");
@@ -64,8 +73,10 @@ pub(super) async fn same(bed: &Testbed) -> Result<()> {
     shell.one(&format!("PATH='{tools}':$PATH TF_CLI_CONFIG_FILE='{mirror}' TF_CLI_ARGS_apply=-auto-approve")).await?;
 
     shell.all(&steps(PAGE, "terraform")?).await?;
-    let option = "module \"installation\" { service_account_login = true }";
-    shell.one(&format!("echo '{option}' > \"$REPO/terraform/example/override.tf\" && {TOFU} apply")).await?;
+    shell.one("vault secrets enable -path=secret kv-v2 && vault secrets enable -path=old kv && vault secrets enable database").await?;
+    shell.one(&with_options(r#"watcher_kv_mounts = ["old"]"#)).await?;
+    fails(&shell, &format!("{TOFU} plan"), "must be a KV store of version 2").await?;
+    shell.one(&format!("{} && {TOFU} apply", with_options(r#"watcher_database_mounts = ["database"]"#))).await?;
     shell.one(&format!("{TOFU} plan -detailed-exitcode")).await.context("the second plan is not empty")?;
     shell.one("kubectl get namespace shop || kubectl create namespace shop").await?;
     let apply = "kubectl apply --dry-run=server -f \"$REPO/shop-role-ids.yaml\" -o jsonpath='{.data}'";
@@ -80,13 +91,14 @@ pub(super) async fn same(bed: &Testbed) -> Result<()> {
     let paths = "--read database/creds/orders --read 'secret/shared/*' --issue pki/issue/orders";
     shell
         .one(&format!(
-            "{INSTALL} --apply --service-account-login && {ADD} --apply shop web && {ADD} --apply {paths} shop orders"
+            "{INSTALL} --apply --service-account-login --watcher && {ADD} --apply shop web && {ADD} --apply {paths} shop orders"
         ))
         .await?;
     let from_scripts = read_objects(bed).await?;
     shell
         .one("kubectl delete namespace shop && vault policy delete shop.web && vault policy delete shop.orders")
         .await?;
+    shell.one("vault secrets disable old && vault secrets disable database").await?;
     let mut differences = Vec::new();
     for ((path, module), script) in OBJECTS.iter().zip(from_modules).zip(from_scripts) {
         let keys: BTreeSet<&String> =

@@ -60,7 +60,7 @@ pub(crate) const DOCUMENTED: [(&str, &[&str]); 11] = [
 ];
 
 /// What our scripts and manifests create, apart from namespaces.
-pub(crate) const IN_VAULT: [&str; 12] = [
+pub(crate) const IN_VAULT: [&str; 13] = [
     "sys/auth/approle",
     "sys/mounts/pki",
     "sys/mounts/secret",
@@ -73,6 +73,7 @@ pub(crate) const IN_VAULT: [&str; 12] = [
     "sys/mounts/kubernetes-vault-pki",
     "sys/policies/acl/kubernetes-vault-controller",
     "sys/policies/acl/kubernetes-vault-applications",
+    "sys/policies/acl/kubernetes-vault-watcher",
 ];
 const IN_CLUSTER: &str = "kubectl delete --ignore-not-found namespace kubernetes-vault team-a vault-system &&
     kubectl delete --ignore-not-found -k deploy/production &&
