@@ -35,6 +35,7 @@ mod setup;
 mod tree;
 mod upgrade;
 mod vault_faults;
+mod watcher;
 
 use std::process::ExitCode;
 
@@ -62,6 +63,7 @@ fn main() -> ExitCode {
     let with_argo = Pool::new(1, 1, argo::start_cluster);
     let parts = [
         rotation::ALL,
+        watcher::ALL,
         vault_faults::ALL,
         manual::ALL,
         install::ALL,

@@ -40,7 +40,7 @@ pub(super) async fn recover(bed: &Testbed) -> Result<()> {
     result.await.and(bed.vault()?.delete("sys/mounts/database").await)
 }
 
-pub(super) async fn add_static_role(shell: &Shell, postgres: &Postgres) -> Result<()> {
+pub(crate) async fn add_static_role(shell: &Shell, postgres: &Postgres) -> Result<()> {
     let psql = postgres.programs.join("psql");
     let commands = format!(
         "PGPASSWORD={ADMIN_PASSWORD} {} -h {BRIDGE_IP} -p {} -U {ADMIN} postgres -c 'CREATE ROLE fixed LOGIN' &&

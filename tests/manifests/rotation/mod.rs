@@ -1,7 +1,7 @@
 //! `vault-on-change` with the chart, the real controller manager and a real PostgreSQL server.
 
 pub(crate) mod cache;
-mod containers;
+pub(crate) mod containers;
 pub(crate) mod database;
 mod guard;
 mod hand_written;

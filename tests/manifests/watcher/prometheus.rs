@@ -1,0 +1,86 @@
+//! A real Prometheus with the chart's ServiceMonitor and alerts. Each minute of an alert's wait takes a second.
+
+use std::collections::BTreeSet;
+
+use anyhow::{Context as _, Result, ensure};
+use serde_json::{Value, json};
+use support::ports;
+use support::process::Process;
+use testbed::Testbed;
+use tokio::process::Command;
+
+use super::{NAME, get};
+use crate::chart_values::objects;
+use crate::helpers::LIMIT;
+use crate::helpers::clusters::file;
+use crate::helpers::helm::MONITORING;
+
+pub(super) struct Prometheus {
+    address: String,
+    _process: Process,
+}
+
+impl Prometheus {
+    /// Debian's Prometheus has no discovery for Kubernetes, so the target has the labels that the operator would add.
+    pub(super) async fn start(bed: &Testbed, target: &str) -> Result<Self> {
+        let all = objects(&[MONITORING, "--set=watcher.enabled=true,watcher.namespaces=a,vault.addr=http://a"])?;
+        let spec = |kind: &str| {
+            let found = all.iter().find(|object| object["kind"] == kind && object["metadata"]["name"] == NAME);
+            found.map(|object| object["spec"].clone()).with_context(|| format!("no {kind}"))
+        };
+
+        let rules = file(bed, "watcher-rules.json", &with_short_waits(spec("PrometheusRule")?)?.to_string())?;
+        let scrape = json!({
+            "job_name": NAME,
+            "honor_labels": spec("ServiceMonitor")?["endpoints"][0]["honorLabels"] == true,
+            "static_configs": [{"targets": [target], "labels": {"namespace": "kubernetes-vault"}}],
+        });
+        let global = json!({"scrape_interval": "1s", "evaluation_interval": "1s"});
+        let config = json!({"global": global, "rule_files": [rules], "scrape_configs": [scrape]});
+
+        let address = format!("127.0.0.1:{}", ports::unused());
+        let mut command = Command::new("prometheus");
+        command.arg(format!("--config.file={}", file(bed, "prometheus.json", &config.to_string())?));
+        command.arg(format!("--storage.tsdb.path={}", bed.directory().join("watcher-prometheus").display()));
+        command.arg(format!("--web.listen-address={address}"));
+        let mut process = Process::start(command)?;
+
+        let is_ready = async || get(&address, "/-/ready").await.is_ok_and(|reply| reply.status().is_success());
+        process.wait_until("Prometheus", LIMIT, is_ready).await?;
+        Ok(Self { address, _process: process })
+    }
+
+    /// Returns the labels of each series.
+    pub(super) async fn query(&self, query: &str) -> Result<Vec<Value>> {
+        let query: String = url::form_urlencoded::byte_serialize(query.as_bytes()).collect();
+        let answer: Value = get(&self.address, &format!("/api/v1/query?query={query}")).await?.json().await?;
+        ensure!(answer["status"] == "success", "{answer}");
+
+        Ok(answer["data"]["result"].as_array().into_iter().flatten().map(|series| series["metric"].clone()).collect())
+    }
+
+    /// Returns each alert of the query as `NAMESPACE/WORKLOAD ALERT`.
+    pub(super) async fn alerts(&self, query: &str) -> Result<BTreeSet<String>> {
+        let mut alerts = BTreeSet::new();
+
+        for labels in self.query(query).await? {
+            let [namespace, workload, alert] =
+                ["namespace", "workload", "alertname"].map(|name| labels[name].as_str().unwrap_or_default());
+            alerts.insert(format!("{namespace}/{workload} {}", alert.trim_start_matches("KubernetesVault")));
+        }
+        Ok(alerts)
+    }
+}
+
+fn with_short_waits(mut rules: Value) -> Result<Value> {
+    let groups = rules["groups"].as_array_mut().context("no groups")?;
+
+    for rule in groups.iter_mut().filter_map(|group| group["rules"].as_array_mut()).flatten() {
+        for name in ["for", "keep_firing_for"] {
+            if let Some(wait) = rule[name].as_str() {
+                rule[name] = json!(wait.replace('m', "s").replace('h', "m"));
+            }
+        }
+    }
+    Ok(rules)
+}
