@@ -22,6 +22,7 @@ mod secrets;
 mod trust;
 mod vault_nodes;
 mod verdicts;
+mod watcher;
 
 use anyhow::Result;
 
@@ -34,6 +35,8 @@ use crate::helpers::sizes::{Section, Sizes};
 const SERVED: &str = "~^(tokens|random)$";
 
 fn main() -> Result<()> {
+    // Nothing can be downloaded in the sandbox.
+    testbed::helm()?;
     testbed::enter();
     testbed::block_on(run())
 }
@@ -72,6 +75,10 @@ async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Result<()> {
         Some(Section::Trust) => trust::measure(rig, sizes, report).await,
         Some(Section::VaultNodes) => Box::pin(vault_nodes::measure(rig, report)).await,
         Some(Section::Verdicts) => Box::pin(verdicts::measure(rig, report)).await,
+        Some(Section::Watcher) => {
+            rig.bed.stop().await;
+            Box::pin(watcher::measure(report)).await
+        }
         None => measure_all(rig, sizes, report).await,
     }
 }
@@ -102,6 +109,7 @@ async fn measure_all(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Result<()
     apart(false, async |rig| Box::pin(reports::measure(rig, sizes, report)).await).await?;
     apart(false, async |rig| Box::pin(vault_nodes::measure(rig, report)).await).await?;
     apart(false, async |rig| Box::pin(verdicts::measure(rig, report)).await).await?;
+    Box::pin(watcher::measure(report)).await?;
     lint::measure(report)?;
     kind::images(report);
     kind::take_over(report)

@@ -1,8 +1,8 @@
-//! The time and memory of the command `secrets`. The pods are simulated on one node, with the specs of golden pods.
+//! The time and memory of `secrets` and `watch`. The pods are simulated on one node, with the specs of golden pods.
 
 use std::process::Stdio;
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
 use futures::{TryStreamExt as _, stream};
@@ -14,6 +14,7 @@ use tokio::io::AsyncReadExt as _;
 use tokio::process::Command;
 
 use crate::helpers::controller::peak_kib;
+use crate::helpers::cpu;
 use crate::helpers::report::{Report, Target, quantile};
 use crate::helpers::rig::Rig;
 
@@ -22,6 +23,9 @@ const PODS: usize = 5_000;
 const PODS_PER_WORKLOAD: usize = 20;
 const RUNS: usize = 5;
 const CREATIONS_AT_ONCE: usize = 16;
+/// Together they cover the five minutes in which the watcher reads each log once.
+const SCRAPES: u32 = 10;
+const SCRAPE_INTERVAL: Duration = Duration::from_secs(30);
 const LOG_LINE: &str =
     "time=\"2030-01-01T00:00:00Z\" level=debug msg=\"Asking Vault at https://vault.example:8200.\"\n";
 
@@ -51,10 +55,44 @@ pub(crate) async fn measure(rig: &Rig, report: &mut Report) -> Result<()> {
         }
         medians.push(quantile(&mut seconds, 0.5)?);
     }
+    measure_watcher(rig, report).await?;
     server.abort();
     report.row("verdicts_5k_s", medians[1], "s", Target::AtMost(15.0), "-");
     report.row("verdicts_5k_peak_mib", peak_mib, "MiB", Target::AtMost(100.0), "-");
     report.row("verdicts_5k_to_500_ratio", medians[1] / medians[0], "", Target::AtMost(12.0), "-");
+    Ok(())
+}
+
+/// With `--refresh`, it reads the paths of all sidecars every five seconds.
+async fn measure_watcher(rig: &Rig, report: &mut Report) -> Result<()> {
+    let address = format!("127.0.0.1:{}", support::ports::unused());
+    let mut command = Command::new(&rig.controller);
+    command.args(["watch", "-n", NAMESPACE, "--refresh", "--listen", &address]).envs(rig.bed.variables()?);
+    let watcher = command.kill_on_drop(true).spawn()?;
+    let pid = watcher.id().context("it has exited")?;
+
+    let http = reqwest::Client::builder().no_proxy().build()?;
+    let current_workloads = async || -> Result<usize> {
+        let page = http.get(format!("http://{address}/metrics")).send().await?.text().await?;
+        Ok(page
+            .lines()
+            .filter(|line| line.contains("current") && line.ends_with(&format!("}} {PODS_PER_WORKLOAD}")))
+            .count())
+    };
+    let are_all_current =
+        async || Ok(current_workloads().await.ok().filter(|count| *count == PODS / PODS_PER_WORKLOAD));
+    testbed::poll_until("all workloads", crate::label::LIMIT, are_all_current).await?;
+
+    let (_, before_ms) = cpu::process(pid)?;
+    for _ in 0..SCRAPES {
+        tokio::time::sleep(SCRAPE_INTERVAL).await;
+        ensure!(are_all_current().await?.is_some(), "a workload is not current any more");
+    }
+    let used_ms = cpu::process(pid)?.1 - before_ms;
+
+    let percent = used_ms / 10.0 / (SCRAPE_INTERVAL * SCRAPES).as_secs_f64();
+    report.row("watcher_5k_cpu_percent", percent, "%", Target::AtMost(5.0), "-");
+    report.row("watcher_5k_peak_mib", peak_kib(pid)? / 1_024.0, "MiB", Target::AtMost(100.0), "-");
     Ok(())
 }
 

@@ -38,6 +38,7 @@ pub(crate) enum Section {
     Secrets,
     Trust,
     VaultNodes,
+    Watcher,
 }
 
 const TEN_MINUTES: Duration = Duration::from_secs(600);
@@ -80,6 +81,7 @@ impl Sizes {
                 "--logins" => sizes.only = Some(Section::Logins),
                 "--reports" => sizes.only = Some(Section::Reports),
                 "--vault-nodes" => sizes.only = Some(Section::VaultNodes),
+                "--watcher" => sizes.only = Some(Section::Watcher),
                 "--small" => {
                     sizes.deliveries /= 10;
                     sizes.burst /= 10;
@@ -92,7 +94,7 @@ impl Sizes {
                 }
                 other => bail!(
                     "unknown argument {other}; known are --full, --small, --burst, --ledger, --million, --replicas, \
-                     --lease, --life, --memory, --trust, --secrets, --label, --lint, --logins, --reports, --vault-nodes, --verdicts and --operators"
+                     --lease, --life, --memory, --trust, --secrets, --label, --lint, --logins, --reports, --vault-nodes, --verdicts, --watcher and --operators"
                 ),
             }
         }

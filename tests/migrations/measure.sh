@@ -1,5 +1,6 @@
 # shellcheck shell=bash
-# The figures of docs/benchmarks.md, for the Deployment `web`. Each tool reads its secret again every ten seconds.
+# The figures of docs/benchmarks.md, for the Deployment `web`. Without the watcher, each tool reads its secret again every
+# ten seconds.
 
 PODS=100
 STARTS=11
