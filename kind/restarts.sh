@@ -186,6 +186,7 @@ check_restarts() {
     if [[ $1 == approle ]]; then
         check_stateful_set_recovers
         check_leak
+        check_watcher
     fi
     { kubectl -n restarts get events && vault secrets disable database && kubectl delete namespace restarts; } >>"$log" 2>&1
 }
