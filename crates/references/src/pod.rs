@@ -61,7 +61,12 @@ impl<'a> PodView<'a> {
             return Some(named);
         }
 
-        self.init_of_sidecar().or_else(|| self.init_containers.iter().find(|one| one.is_ours()))
+        let ours = Vec::from_iter(self.init_containers.iter().filter(|one| one.is_ours()));
+        if let Some(first) = ours.iter().find(|one| !one.has_empty_summary()) {
+            return Some(first);
+        }
+
+        self.init_of_sidecar().or(ours.first().copied())
     }
 
     /// A restart in place leaves no summary. If `envFrom` hides the variables too, only the sidecar shows our image.
@@ -131,6 +136,10 @@ impl<'a> ContainerView<'a> {
     /// The kubelet takes the last definition of a name.
     pub fn variable(&self, name: &str) -> Option<Value<'a>> {
         self.variables.iter().rfind(|(own, _)| *own == name).map(|(_, value)| *value)
+    }
+
+    fn has_empty_summary(&self) -> bool {
+        Summary::last_in(self.termination_message) == Some(Ok(Summary::default()))
     }
 
     pub fn has_secret_variable(&self) -> bool {

@@ -185,13 +185,19 @@ impl PodObject {
     }
 
     pub(crate) fn our_sidecar(&self, init: &ContainerSpec) -> Option<&ContainerSpec> {
-        let with_keep: Vec<_> = self.containers().filter(|one| one.runs_keep()).collect();
-        if let Some(found) = with_keep.iter().find(|one| self.container_view(one).has_secret_variable()) {
-            return Some(found);
+        let mut found = Vec::new();
+        let of_init = self.container_view(init).volumes;
+
+        for container in self.containers().filter(|one| one.runs_keep()) {
+            let view = self.container_view(container);
+            // With `envFrom`, the spec does not show the variables.
+            if view.has_secret_variable() || container.may_be_like(init) {
+                found.push((view.volumes.difference(&of_init).count(), container));
+            }
         }
 
-        // With `envFrom`, the spec does not show the variables.
-        with_keep.into_iter().find(|one| one.may_be_like(init))
+        // A pod with several roles has a sidecar for each, with the volumes of its init container.
+        found.into_iter().min_by_key(|(other_volumes, _)| *other_volumes).map(|(_, container)| container)
     }
 
     pub(crate) fn status_of(&self, container: &str) -> ContainerStatus {

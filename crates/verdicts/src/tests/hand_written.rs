@@ -233,6 +233,23 @@ fn second_pair_that_has_restarted_in_place_counts() {
 }
 
 #[test]
+fn second_pair_does_not_replace_the_first() {
+    let mut pod = with_sidecar(0, 101);
+    pod["metadata"]["annotations"] = json!({});
+    push(&mut pod["spec"]["initContainers"][0]["env"], json!({"name": "VAULT_AUTH_ROLE"}));
+    pod["spec"]["initContainers"][1]["env"] = pod["spec"]["initContainers"][0]["env"].clone();
+
+    for (index, name) in ["second", "second-keep"].into_iter().enumerate() {
+        let container = with(with_env_from()["spec"]["initContainers"][index].take(), "name", json!(name));
+        add_finished(&mut pod, container, ["secrets={", ""][index]);
+    }
+    assert_eq!(outcome(&pod, &line(&kv(2))), (Current, Some(Advice::OtherInitList)));
+
+    pod["status"]["initContainerStatuses"][0]["state"] = json!({"terminated": {"exitCode": 1}});
+    assert_eq!(state(&pod, ""), Failing);
+}
+
+#[test]
 fn removed_annotation_may_have_left_its_files() {
     for (restarts, expected) in [(0, PROVEN), (1, (Current, Some(Advice::UncertainStart)))] {
         let mut pod = pod(&line(&kv(2)));
