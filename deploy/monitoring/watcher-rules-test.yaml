@@ -201,6 +201,44 @@ tests:
       - alertname: KubernetesVaultWatcherBlind
         eval_time: 14m
         exp_alerts: []
+  - name: "KubernetesVaultWatcherMissesPods fires: no log can be read"
+    interval: 1m
+    input_series:
+      - series: 'kubernetesvault_watcher_unchecked_pods{namespace="vault",job="watcher",instance="a"}'
+        values: '7x30'
+      - series: 'kubernetesvault_watcher_last_success_timestamp_seconds{namespace="vault",job="watcher",instance="a",server="vault"}'
+        values: '0+60x30'
+    alert_rule_test:
+      - alertname: KubernetesVaultWatcherMissesPods
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {job: watcher, namespace: vault, severity: warning}
+            exp_annotations:
+              summary: The watcher cannot check some pods, so their old secrets raise no alert.
+              description: The watcher in vault cannot read the log or a path of 7 pods.
+              runbook_url: docs/runbooks.md#kubernetesvaultwatchermissespods
+  - name: "KubernetesVaultWatcherMissesPods does not fire: a node is lost"
+    interval: 1m
+    input_series:
+      - series: 'kubernetesvault_watcher_unchecked_pods{namespace="vault",job="watcher",instance="a"}'
+        values: '7x8 0x20'
+      - series: 'kubernetesvault_watcher_last_success_timestamp_seconds{namespace="vault",job="watcher",instance="a",server="vault"}'
+        values: '0+60x30'
+    alert_rule_test:
+      - alertname: KubernetesVaultWatcherMissesPods
+        eval_time: 16m
+        exp_alerts: []
+  - name: "KubernetesVaultWatcherMissesPods does not fire: the watcher is blind"
+    interval: 1m
+    input_series:
+      - series: 'kubernetesvault_watcher_unchecked_pods{namespace="vault",job="watcher",instance="a"}'
+        values: '7x30'
+      - series: 'kubernetesvault_watcher_last_success_timestamp_seconds{namespace="vault",job="watcher",instance="a",server="vault"}'
+        values: '0x30'
+    alert_rule_test:
+      - alertname: KubernetesVaultWatcherMissesPods
+        eval_time: 16m
+        exp_alerts: []
   - name: "KubernetesVaultWatcherAbsent fires: the watcher is gone"
     interval: 1m
     input_series:

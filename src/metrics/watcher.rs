@@ -40,6 +40,7 @@ pub struct WatcherMetrics {
     expiry: IntGaugeVec,
     last_success: IntGaugeVec,
     vault_delay: IntGauge,
+    unchecked_pods: IntGauge,
     refreshes: IntCounterVec,
     /// Each scrape replaces all series of workloads.
     encoding: Mutex<()>,
@@ -66,11 +67,25 @@ impl WatcherMetrics {
         let help = "How long the most overdue path has waited for its request. It grows if the rate limit makes a round longer.";
         let vault_delay = metrics.gauge(metric("watcher_vault_delay_seconds", help))?;
 
+        let help =
+            "Pods whose log cannot be read, or for one of whose paths Vault has given no answer. A 403 is an answer.";
+        let unchecked_pods = metrics.gauge(metric("watcher_unchecked_pods", help))?;
+
         let help = "Tries to set vault-refresh on a pod.";
         let refreshes = metrics.counters(metric("watcher_refreshes_total", help).by(&[RESULT]))?;
 
         let (registry, described) = metrics.finish();
-        Ok(Self { registry, described, pods, expiry, last_success, vault_delay, refreshes, encoding: Mutex::new(()) })
+        Ok(Self {
+            registry,
+            described,
+            pods,
+            expiry,
+            last_success,
+            vault_delay,
+            unchecked_pods,
+            refreshes,
+            encoding: Mutex::new(()),
+        })
     }
 
     pub fn descriptions(&self) -> &[Description] {
@@ -85,6 +100,7 @@ impl WatcherMetrics {
         self.last_success.with_label_values(&["cluster"]).set(snapshot.cluster_seen_seconds);
         self.last_success.with_label_values(&["vault"]).set(snapshot.vault_accepted_seconds);
         self.vault_delay.set(whole(snapshot.vault_delay.as_secs()));
+        self.unchecked_pods.set(whole(snapshot.unchecked_pods));
         for (outcome, count) in &snapshot.refreshes {
             raise(&self.refreshes.with_label_values(&[result(*outcome)]), *count);
         }

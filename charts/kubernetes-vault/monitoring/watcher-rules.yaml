@@ -85,8 +85,21 @@ groups:
           description: The watcher in {{ $labels.namespace }} has had no success with the server "{{ $labels.server }}" for five minutes.
           runbook_url: docs/runbooks.md#kubernetesvaultwatcherblind
 
+      - alert: KubernetesVaultWatcherMissesPods
+        # The pods of a lost node are gone within ten minutes. A blind watcher has the previous alert.
+        expr: |
+          max by (job, namespace) (kubernetesvault_watcher_unchecked_pods) > 0
+          unless on (job) time() - kubernetesvault_watcher_last_success_timestamp_seconds > 300
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: The watcher cannot check some pods, so their old secrets raise no alert.
+          description: The watcher in {{ $labels.namespace }} cannot read the log or a path of {{ $value }} pods.
+          runbook_url: docs/runbooks.md#kubernetesvaultwatchermissespods
+
       - alert: KubernetesVaultWatcherAbsent
-        # It starts before the range of the previous alert ends. Like KubernetesVaultAbsent, it covers all installations.
+        # It starts before the range of KubernetesVaultWatcherBlind ends. Like KubernetesVaultAbsent, it covers all installations.
         expr: absent_over_time(kubernetesvault_watcher_last_success_timestamp_seconds[10m])
         for: 5m
         labels:

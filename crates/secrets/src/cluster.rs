@@ -31,6 +31,9 @@ const PAGE_LIMIT: Duration = Duration::from_secs(60);
 /// For a request about one pod. An admission webhook has ten seconds by default.
 const ONE_POD_LIMIT: Duration = Duration::from_secs(15);
 
+/// The refusals of RBAC and of admission policies are shorter.
+const MESSAGE_CHARS_MAX: usize = 1_000;
+
 const NOT_FINISHED: &str = "status.phase!=Succeeded,status.phase!=Failed";
 
 pub(crate) struct Cluster {
@@ -120,9 +123,14 @@ impl Cluster {
     }
 }
 
+/// Only the first line, because the refusal of a patch can go on with a diff of the pod's variables.
 fn refusal(reply: &Reply) -> String {
     let status: Value = serde_json::from_slice(&reply.body).unwrap_or_default();
-    status["message"].as_str().map_or_else(|| reply.status.to_string(), str::to_owned)
+
+    match status["message"].as_str().and_then(|message| message.lines().next()) {
+        Some(line) => line.chars().take(MESSAGE_CHARS_MAX).collect(),
+        None => reply.status.to_string(),
+    }
 }
 
 #[cfg(test)]

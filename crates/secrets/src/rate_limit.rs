@@ -6,9 +6,6 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep_until};
 
-/// A wrong Retry-After must not stop the watcher for days.
-const PAUSE_MAX: Duration = Duration::from_secs(3_600);
-
 pub(crate) struct RateLimit {
     interval: Duration,
     next_at: Cell<Instant>,
@@ -28,7 +25,7 @@ impl RateLimit {
     }
 
     pub(crate) fn pause(&self, time: Duration) {
-        self.next_at.set(self.next_at.get().max(Instant::now() + time.min(PAUSE_MAX)));
+        self.next_at.set(self.next_at.get().max(Instant::now() + time));
     }
 }
 

@@ -20,6 +20,9 @@ const WAITS_MAX: Duration = Duration::from_secs(60);
 /// Vault's rate limit sends Retry-After only if an operator has turned that on.
 const WAIT_MIN: Duration = Duration::from_secs(1);
 
+/// A wrong Retry-After must not stop the watcher for days.
+const RETRY_AFTER_MAX: Duration = Duration::from_secs(3_600);
+
 pub(crate) struct Reply {
     pub(crate) status: StatusCode,
     pub(crate) body: Vec<u8>,
@@ -29,11 +32,13 @@ pub(crate) struct Reply {
     pub(crate) retry_after: Option<Duration>,
 }
 
-/// These apply to each try.
+/// `time` and `bytes` apply to each try.
 #[derive(Clone, Copy)]
 pub(crate) struct Limits {
     pub(crate) time: Duration,
     pub(crate) bytes: usize,
+    /// The sum of the waits for a busy server.
+    pub(crate) waits: Duration,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -48,7 +53,7 @@ pub(crate) enum RequestError {
 
 impl Limits {
     pub(crate) const fn time(time: Duration) -> Self {
-        Self { time, bytes: BODY_BYTES_MAX }
+        Self { time, bytes: BODY_BYTES_MAX, waits: WAITS_MAX }
     }
 
     fn error(self, error: &(dyn Error + 'static)) -> RequestError {
@@ -82,9 +87,14 @@ where
         waited = waited.saturating_add(wait);
 
         let is_busy = head.status == StatusCode::TOO_MANY_REQUESTS || head.status.is_server_error() && asked.is_some();
-        if !is_busy || waited > WAITS_MAX {
+        if !is_busy || waited > limits.waits {
             let date = head.headers.get(DATE).and_then(|date| DateTimeParser::new().parse_timestamp(date).ok());
-            return Ok(Reply { status: head.status, body: body.into(), date, retry_after: is_busy.then_some(wait) });
+            return Ok(Reply {
+                status: head.status,
+                body: body.into(),
+                date,
+                retry_after: is_busy.then_some(wait.min(RETRY_AFTER_MAX)),
+            });
         }
         sleep(wait).await;
     }

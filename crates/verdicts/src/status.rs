@@ -1,35 +1,60 @@
 //! Sums up the verdicts of one pod for the watcher, whose metrics name no secret.
+//!
+//! Must never happen: a fault ends without evidence that it is gone. Otherwise an outage of Vault would end its alert.
+
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::pod::{Evidence, Pod};
-use crate::selection::Selection;
+use crate::selection::{Selection, path_of};
 use crate::times::Times;
-use crate::vault::Answers;
-use crate::verdict::{Advice, State, Verdict};
+use crate::vault::{Answers, Content};
+use crate::verdict::{Advice, State};
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Status {
-    /// The worst state of the pod's secrets.
+    /// The worst state of the pod's secrets, including the faults that stay for lack of evidence.
     pub state: State,
+    /// Whether the present evidence shows a fault.
+    pub shows_fault: bool,
     /// The earliest expiry that nothing will renew, on the node's clock.
     pub final_expiry_seconds: Option<i64>,
-    /// Vault, a log or the pod has not answered, so the true state may be worse.
-    pub lacks_evidence: bool,
+    /// The request for its log, or for one of its paths, has failed or is still to come. A 403 of Vault does not count.
+    pub is_unchecked: bool,
+    /// Each has the path of its secret, if that is known.
+    faults: BTreeSet<(State, Option<String>)>,
 }
 
 impl Pod {
     /// Returns `None` if the command `secrets` has no row for the pod.
-    pub fn status(&self, selection: &Selection, answers: &Answers, times: Times) -> Option<Status> {
+    pub fn status(
+        &self,
+        selection: &Selection,
+        answers: &Answers,
+        times: Times,
+        earlier: Option<&Status>,
+    ) -> Option<Status> {
         let verdicts = self.verdicts(selection, answers, times);
+        let seen_state = verdicts.iter().map(|verdict| verdict.state).max()?;
 
         let mut expiries = Vec::from_iter(verdicts.iter().filter_map(|verdict| verdict.final_expiry_seconds));
         if let Evidence::OlderRelease { expires_seconds } = self.evidence {
             expiries.extend(expires_seconds);
         }
 
+        let faulty = verdicts.into_iter().filter(|verdict| verdict.state > State::Unknown);
+        let mut faults: BTreeSet<_> = faulty.map(|verdict| (verdict.state, verdict.path)).collect();
+
+        if let Some(earlier) = earlier {
+            faults.extend(self.remaining_faults(earlier, selection, answers));
+            expiries.extend(earlier.final_expiry_seconds.filter(|_| self.is_silent()));
+        }
+
         Some(Status {
-            state: verdicts.iter().map(|verdict| verdict.state).max()?,
+            state: faults.last().map_or(seen_state, |(state, _)| *state),
+            shows_fault: seen_state > State::Unknown,
             final_expiry_seconds: expiries.into_iter().min(),
-            lacks_evidence: self.is_log_unread() || verdicts.iter().any(lacks_evidence),
+            is_unchecked: self.is_unchecked(selection, answers),
+            faults,
         })
     }
 
@@ -38,27 +63,64 @@ impl Pod {
         !self.has_summary() || self.refresh.is_some() && self.refresh != self.summary().refresh
     }
 
-    fn is_log_unread(&self) -> bool {
-        matches!(self.evidence, Evidence::InLog)
+    /// Returns the earlier faults that nothing can confirm or rule out now.
+    fn remaining_faults(
+        &self,
+        earlier: &Status,
+        selection: &Selection,
+        answers: &Answers,
+    ) -> Vec<(State, Option<String>)> {
+        if earlier.faults.is_empty() {
+            return Vec::new();
+        }
+
+        // Vault is not asked about a lease, so only the pod can end its faults.
+        let questions = BTreeSet::from_iter(self.questions(selection, Times::default()));
+        let mut lacks_answer: BTreeMap<String, bool> = BTreeMap::new();
+        let others = self.other_sources(selection).into_iter().map(|(source, ..)| source);
+        for source in self.sources(selection).into_iter().map(|(source, _)| source).chain(others) {
+            let asked = selection.for_user(&source, self.shown_vault_namespace());
+            let content = &answers.about(&asked).content;
+
+            let is_lacking = matches!(content, Content::NotAsked | Content::Unavailable(_) | Content::Denied);
+            *lacks_answer.entry(path_of(&source)).or_default() |= is_lacking && questions.contains(&asked);
+        }
+
+        let mut remaining = Vec::new();
+        for (state, path) in &earlier.faults {
+            let lacks_answer = path.as_ref().and_then(|path| lacks_answer.get(path).copied());
+            let stays = match state {
+                State::Missing => lacks_answer.unwrap_or(self.is_silent()),
+                State::Outdated => lacks_answer == Some(true) || self.is_silent(),
+                _ => self.is_silent(),
+            };
+
+            if stays {
+                remaining.push((*state, path.clone()));
+            }
+        }
+
+        remaining
     }
-}
 
-impl Status {
-    /// A fault stays until there is evidence that it is gone. Otherwise an outage of Vault would end its alert.
-    pub fn after(self, earlier: Option<Self>) -> Self {
-        let Some(earlier) = earlier.filter(|_| self.lacks_evidence) else { return self };
-
-        Self {
-            state: self.state.max(earlier.state),
-            final_expiry_seconds: self.final_expiry_seconds.or(earlier.final_expiry_seconds),
-            lacks_evidence: true,
+    /// Whether the pod does not say for now what it has.
+    fn is_silent(&self) -> bool {
+        match &self.evidence {
+            Evidence::InLog => true,
+            // These two never end.
+            Evidence::Lacking(verdict) => !matches!(verdict.advice, Some(Advice::CutList | Advice::OlderRelease)),
+            _ => false,
         }
     }
-}
 
-fn lacks_evidence(verdict: &Verdict) -> bool {
-    use Advice::{LogAccess, NoVault, RotatedLog, Starting, VaultAccess};
+    fn is_unchecked(&self, selection: &Selection, answers: &Answers) -> bool {
+        let lacks_log = match &self.evidence {
+            Evidence::Lacking(verdict) => verdict.advice == Some(Advice::LogAccess),
+            evidence => matches!(evidence, Evidence::InLog),
+        };
 
-    verdict.state == State::Unknown
-        && matches!(verdict.advice, Some(NoVault | VaultAccess | LogAccess | RotatedLog | Starting))
+        let questions = self.questions(selection, Times::default());
+        let mut contents = questions.iter().map(|source| &answers.about(source).content);
+        lacks_log || contents.any(|content| matches!(content, Content::NotAsked | Content::Unavailable(_)))
+    }
 }

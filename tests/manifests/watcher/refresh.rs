@@ -43,6 +43,7 @@ pub(super) async fn exactly_once(bed: &Testbed) -> Result<()> {
         wait_for_metric(&address(bed).await?, &[r#"state="current""#], 7.0).await?;
 
         patches_old_sidecars(bed, &shell).await?;
+        quota_delays_only_its_path(bed, &shell).await?;
         needs_its_admission_policy(bed, &shell).await?;
         user_can_ask_once(bed, &shell).await
     };
@@ -121,6 +122,24 @@ async fn patches_old_sidecars(bed: &Testbed, shell: &Shell) -> Result<()> {
     Ok(())
 }
 
+async fn quota_delays_only_its_path(bed: &Testbed, shell: &Shell) -> Result<()> {
+    let address = address(bed).await?;
+    shell.one("vault write sys/quotas/config enable_rate_limit_response_headers=true").await?;
+    shell.one("vault write sys/quotas/rate-limit/database path=database/ rate=1 interval=1h block_interval=1h").await?;
+
+    let change =
+        format!("vault kv put {SECRET} password=third && kubectl vault-secrets -n {NAMESPACE} -l app=file --wait 30s");
+    let result = async {
+        wait_for_metric(&address, &["kubernetesvault_watcher_unchecked_pods"], 1.0).await?;
+        shell.one(&change).await?;
+        wait_for_metric(&address, PATCHED, 2.0).await
+    };
+
+    let result = result.await;
+    shell.one("vault delete sys/quotas/rate-limit/database").await?;
+    result
+}
+
 async fn needs_its_admission_policy(bed: &Testbed, shell: &Shell) -> Result<()> {
     let before = annotations(bed).await?;
     shell.one(&format!("kubectl delete validatingadmissionpolicybinding kubernetes-vault-{NAME}")).await?;
@@ -147,6 +166,9 @@ async fn user_can_ask_once(bed: &Testbed, shell: &Shell) -> Result<()> {
     let after = annotations(bed).await?;
     let mut changed = after.iter().filter(|(name, value)| before.get(*name) != Some(value));
     ensure!(printed.contains("selected pods (1)") && changed.all(|(name, _)| name == "other"), "{printed}");
+
+    let printed = shell.one(&format!("{secrets} secret/typo")).await?;
+    ensure!(printed.contains("No pod is selected"), "{printed}");
 
     let printed = shell.one(&secrets).await?;
     ensure!(printed.contains("selected pods (6)") && !annotations(bed).await?.contains_key("no-sidecar"), "{printed}");

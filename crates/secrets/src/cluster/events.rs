@@ -21,6 +21,8 @@ const WATCH_LIMIT: Duration = Duration::from_secs(45);
 const GONE: u16 = 410;
 
 pub(crate) enum PodEvent<'a> {
+    /// The API server has accepted the watch.
+    Started,
     Changed(&'a PodObject),
     Deleted(&'a PodObject),
     Bookmark,
@@ -78,6 +80,8 @@ impl Cluster {
         if !response.status().is_success() {
             return Err(of_code(response.status().as_u16()));
         }
+
+        on_event(PodEvent::Started);
 
         let mut body = response.into_body();
         let mut line = Vec::new();

@@ -71,7 +71,7 @@ impl Cluster {
             return Err(why.clone());
         }
 
-        let result = self.get(&log.0, Limits { time: LOG_LIMIT, bytes: bytes_max }).await;
+        let result = self.get(&log.0, Limits { bytes: bytes_max, ..Limits::time(LOG_LIMIT) }).await;
         let has_answered = match &result {
             Ok(reply) => !reply.status.is_server_error() && reply.status != 429,
             Err(error) => matches!(error, RequestError::TooLarge(_)),

@@ -98,6 +98,7 @@ async fn events_of(script: fn(&str, usize) -> Option<Response<String>>) -> (Vec<
     let result = cluster(script)
         .watch("1", |event| {
             seen.push(match event {
+                PodEvent::Started => "started".to_owned(),
                 PodEvent::Changed(pod) => format!("changed {}", pod.name()),
                 PodEvent::Deleted(pod) => format!("deleted {}", pod.name()),
                 PodEvent::Bookmark => "bookmark".to_owned(),
@@ -116,7 +117,7 @@ async fn watch_returns_the_last_version() {
 "#;
 
     let (seen, result) = events_of(|_, _| Some(Response::new(LINES.to_owned()))).await;
-    assert_eq!(seen, ["changed a", "deleted a", "bookmark"]);
+    assert_eq!(seen, ["started", "changed a", "deleted a", "bookmark"]);
     assert_eq!(result.unwrap(), "4");
 }
 
@@ -136,4 +137,15 @@ async fn watch_that_may_have_lost_an_event_is_an_error() {
     ] {
         assert!(matches!(result, Err(WatchError::Failed(_))));
     }
+}
+
+#[tokio::test]
+async fn refused_patch_shows_no_variable() {
+    let cluster = cluster(|_, _| {
+        let status = json!({"message": "pod updates may not change fields\n- \"Value\": \"password\""});
+        Some(Response::builder().status(422).body(status.to_string()).unwrap())
+    });
+
+    let pod = PodReference { namespace: "shop".to_owned(), name: "web".to_owned(), uid: String::new() };
+    assert_eq!(cluster.set_refresh(&pod, "").await.unwrap_err().to_string(), "pod updates may not change fields");
 }

@@ -38,6 +38,10 @@ pub(super) async fn ask_sidecars(cluster: &Cluster, selection: &Selection) -> Re
     }
 
     let mut notes = vec![format!("Asked to refresh: the sidecars of the selected pods ({asked}).")];
+    if pods.is_empty() {
+        notes.push("No pod is selected. Check the namespace, the labels and the path.".to_owned());
+    }
+
     let ignoring = others.iter().filter(|pod| pod.has_sidecar()).count();
     if ignoring > 0 {
         notes.push(format!(

@@ -37,8 +37,10 @@ pub(crate) struct Vault {
     address: String,
     namespace: String,
     headers: HeaderMap,
-    /// Only the watcher has one.
+    /// Only the watcher has one. It does not wait for a busy Vault here, because a quota may concern only one mount.
     pub(crate) rate_limit: Option<Rc<RateLimit>>,
+    /// The pause that the last response has asked for.
+    pub(crate) retry_after: Cell<Option<Duration>>,
 }
 
 #[derive(Clone)]
@@ -119,8 +121,10 @@ impl Vault {
     }
 
     async fn send(&self, method: Method, url: &str, body: &[u8]) -> Result<Reply, RequestError> {
-        if let Some(limit) = &self.rate_limit {
-            limit.wait().await;
+        let mut limits = Limits::time(REQUEST_LIMIT);
+        if let Some(rate_limit) = &self.rate_limit {
+            rate_limit.wait().await;
+            limits.waits = Duration::ZERO;
         }
 
         let start = async || {
@@ -130,12 +134,10 @@ impl Vault {
             }
             request.send().await.map(http::Response::<reqwest::Body>::from).map_err(reqwest::Error::without_url)
         };
-        let reply = request::send(Limits::time(REQUEST_LIMIT), start).await?;
+        let reply = request::send(limits, start).await;
 
-        if let (Some(limit), Some(pause)) = (&self.rate_limit, reply.retry_after) {
-            limit.pause(pause);
-        }
-        Ok(reply)
+        self.retry_after.set(reply.as_ref().ok().and_then(|reply| reply.retry_after));
+        reply
     }
 }
 

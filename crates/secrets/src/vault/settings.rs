@@ -7,6 +7,7 @@ mod headers;
 mod tests;
 mod token;
 
+use std::cell::Cell;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -63,7 +64,14 @@ impl Vault {
             address = url.as_str().trim_end_matches('/').to_owned();
         }
 
-        Ok(Self { client: settings.client(&url)?, address, namespace, headers, rate_limit: None })
+        Ok(Self {
+            client: settings.client(&url)?,
+            address,
+            namespace,
+            headers,
+            rate_limit: None,
+            retry_after: Cell::new(None),
+        })
     }
 }
 

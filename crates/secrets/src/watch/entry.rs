@@ -7,7 +7,7 @@ use references::Source;
 use references::line::REFERENCES_MAX;
 use references::summary::Summary;
 use tokio::time::Instant;
-use verdicts::{Answers, Pod, Selection, State, Status, Times};
+use verdicts::{Answers, Pod, Selection, Status, Times};
 
 use super::patches::Attempt;
 
@@ -37,6 +37,7 @@ pub(super) struct Entry {
     /// While the sidecar is expected to act, its log is read again after this pause, which doubles.
     log_pause: Duration,
     awaits_sidecar: bool,
+    judged_seconds: i64,
     pub(super) has_new_facts: bool,
     pub(super) has_new_answer: bool,
 }
@@ -77,6 +78,7 @@ impl Entry {
             changed_at: now,
             log_pause: LOG_PAUSE_MIN,
             awaits_sidecar: false,
+            judged_seconds: 0,
             has_new_facts: true,
             has_new_answer: false,
         };
@@ -148,23 +150,22 @@ impl Entry {
 
     /// A pod without a log sends no sign when its credentials expire.
     pub(super) fn has_just_expired(&self, now_seconds: i64) -> bool {
-        let Some(status) = self.status.filter(|status| status.state < State::Expired && !status.lacks_evidence) else {
-            return false;
-        };
+        let expiry = self.status.as_ref().and_then(|status| status.final_expiry_seconds);
 
-        self.log.is_none() && status.final_expiry_seconds.is_some_and(|expiry| expiry <= now_seconds)
+        self.log.is_none() && expiry.is_some_and(|expiry| self.judged_seconds < expiry && expiry <= now_seconds)
     }
 
     /// Returns whether the pod disagrees with an answer of Vault.
     pub(super) fn judge(&mut self, selection: &Selection, answers: &Answers, now: Instant, now_seconds: i64) -> bool {
         // The sidecar may have renewed a lease since the log was read.
-        let now_seconds = self.log.as_ref().map_or(now_seconds, |log| log.started_seconds);
-        let status = self.pod.status(selection, answers, Times { now_seconds, changed_seconds: None });
-        let has_fault = status.is_some_and(|status| status.state > State::Unknown);
+        self.judged_seconds = self.log.as_ref().map_or(now_seconds, |log| log.started_seconds);
+        let times = Times { now_seconds: self.judged_seconds, changed_seconds: None };
 
-        self.status = status.map(|status| status.after(self.status));
+        self.status = self.pod.status(selection, answers, times, self.status.as_ref());
         self.wanted_refresh = self.pod.wanted_refresh(selection, answers);
-        self.awaits_sidecar = status.is_some() && (has_fault || self.pod.awaits_summary());
+
+        let has_fault = self.status.as_ref().is_some_and(|status| status.shows_fault);
+        self.awaits_sidecar = self.status.is_some() && (has_fault || self.pod.awaits_summary());
 
         // The sidecar may have seen the change before the watcher.
         if self.has_new_answer && (has_fault || self.wanted_refresh.is_some()) {

@@ -42,13 +42,18 @@ async fn list_and_watch(cluster: &Cluster, scope: Option<&str>, state: &RefCell<
     let listed_at = Instant::now();
 
     state.borrow_mut().replace_pods(scope, pods, listed_at);
-    if state.borrow_mut().contact_with(scope).succeed(listed_at, now_seconds()) {
-        tracing::info!(namespace = scope, "watching the pods");
-    }
+    let mut is_first = true;
 
     while listed_at.elapsed() < LIST_INTERVAL {
         let begin = Instant::now();
-        version = match cluster.watch(&version, |event| apply(&mut state.borrow_mut(), scope, &event)).await {
+        let on_event = |event: PodEvent<'_>| {
+            // A list alone is no success, because no change would follow it. Nor is a later watch that shows nothing.
+            if std::mem::take(&mut is_first) || !matches!(event, PodEvent::Started) {
+                apply(&mut state.borrow_mut(), scope, &event);
+            }
+        };
+
+        version = match cluster.watch(&version, on_event).await {
             Ok(version) => version,
             Err(WatchError::Expired) => return Ok(()),
             Err(error) => return Err(error.to_string()),
@@ -66,7 +71,9 @@ async fn list_and_watch(cluster: &Cluster, scope: Option<&str>, state: &RefCell<
 
 fn apply(state: &mut State, scope: Option<&str>, event: &PodEvent<'_>) {
     let now = Instant::now();
-    state.contact_with(scope).succeed(now, now_seconds());
+    if state.contact_with(scope).succeed(now, now_seconds()) {
+        tracing::info!(namespace = scope, "watching the pods");
+    }
 
     match event {
         PodEvent::Changed(object) => match Pod::of(object) {
@@ -74,6 +81,6 @@ fn apply(state: &mut State, scope: Option<&str>, event: &PodEvent<'_>) {
             None => state.remove_pod(object.namespace(), object.name()),
         },
         PodEvent::Deleted(object) => state.remove_pod(object.namespace(), object.name()),
-        PodEvent::Bookmark => {}
+        PodEvent::Started | PodEvent::Bookmark => {}
     }
 }

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use references::Source;
 use tokio::time::Instant;
+use verdicts::Content;
 
 /// For the paths that a refresh would update. With the mount and the login, one costs under 15 requests a minute.
 const SHORT_INTERVAL: Duration = Duration::from_secs(5);
@@ -27,7 +28,8 @@ pub(super) struct Questions {
 struct History {
     wanted_at: Instant,
     asked_at: Option<Instant>,
-    is_denied: bool,
+    /// The last answer has asked for at least this pause.
+    pause_min: Duration,
     /// A pod has disagreed with the answer, and may have seen Vault later than we have.
     may_be_old: bool,
 }
@@ -84,9 +86,19 @@ impl Questions {
         self.histories.iter().filter(move |(_, history)| is_recent(history)).map(|(source, _)| source)
     }
 
-    pub(super) fn note_answer(&mut self, source: &Source, is_denied: bool, asked_at: Instant) {
+    pub(super) fn note_answer(
+        &mut self,
+        source: &Source,
+        content: &Content,
+        asked_at: Instant,
+        retry_after: Option<Duration>,
+    ) {
+        // These answers seldom change, and a denial costs three requests.
+        let has_no_version = matches!(content, Content::Denied | Content::KvVersion1 | Content::OtherEngine);
+        let pause_min = if has_no_version { LONG_INTERVAL } else { retry_after.unwrap_or_default() };
+
         if let Some(history) = self.histories.get_mut(source) {
-            *history = History { asked_at: Some(asked_at), is_denied, may_be_old: false, ..*history };
+            *history = History { asked_at: Some(asked_at), pause_min, may_be_old: false, ..*history };
         }
     }
 
@@ -106,13 +118,13 @@ impl Questions {
 
 impl History {
     fn new(wanted_at: Instant) -> Self {
-        Self { wanted_at, asked_at: None, is_denied: false, may_be_old: false }
+        Self { wanted_at, asked_at: None, pause_min: Duration::ZERO, may_be_old: false }
     }
 
     fn due_at(&self, is_refreshed: bool) -> Instant {
         let Some(asked_at) = self.asked_at else { return self.wanted_at };
-        let is_urgent = (is_refreshed || self.may_be_old) && !self.is_denied;
+        let interval = if is_refreshed || self.may_be_old { SHORT_INTERVAL } else { LONG_INTERVAL };
 
-        asked_at + if is_urgent { SHORT_INTERVAL } else { LONG_INTERVAL }
+        asked_at + interval.max(self.pause_min)
     }
 }

@@ -3,9 +3,11 @@
 //! Must never happen: a patch while no admission policy limits this user to that annotation.
 
 use std::cell::RefCell;
+use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::num::NonZeroU32;
 
+use futures::stream::FuturesUnordered;
 use futures::{StreamExt as _, stream};
 use tokio::time::{Instant, sleep};
 use util::log_limit::LogLimit;
@@ -19,6 +21,9 @@ use crate::rate_limit::RateLimit;
 /// Each patch makes a sidecar read all its paths. At this rate, 100 pods take two seconds, and 5,000 take 100.
 const PATCHES_PER_SECOND: NonZeroU32 = NonZeroU32::new(50).expect("it is not zero");
 
+/// Each namespace has its own requests, so that a slow webhook in one delays no other.
+const NAMESPACES_AT_ONCE: usize = 16;
+
 struct Refresher<'a> {
     cluster: &'a Cluster,
     selector: Option<&'a str>,
@@ -31,17 +36,31 @@ pub(super) async fn follow(cluster: &Cluster, selector: Option<&str>, state: &Re
     let rate_limit = RateLimit::per_second(PATCHES_PER_SECOND);
     let refresher = Refresher { cluster, selector, state, rate_limit, warnings: LogLimit::default() };
 
+    let mut turns = FuturesUnordered::new();
+    let mut busy_namespaces = BTreeSet::new();
+
     loop {
-        let due = state.borrow().due_refreshes(Instant::now());
-        if due.is_empty() {
-            sleep(TICK).await;
+        let due = state.borrow().due_refreshes(Instant::now(), &busy_namespaces);
+        for (namespace, pods) in due.into_iter().take(NAMESPACES_AT_ONCE - turns.len()) {
+            busy_namespaces.insert(namespace.clone());
+            turns.push(refresher.take_turn(namespace, pods));
         }
 
-        stream::iter(&due).for_each_concurrent(PATCHES_AT_ONCE, |(pod, value)| refresher.refresh(pod, value)).await;
+        tokio::select! {
+            Some(namespace) = turns.next() => {
+                busy_namespaces.remove(&namespace);
+            }
+            () = sleep(TICK) => {}
+        }
     }
 }
 
 impl Refresher<'_> {
+    async fn take_turn(&self, namespace: String, pods: Vec<(PodReference, String)>) -> String {
+        stream::iter(&pods).for_each_concurrent(PATCHES_AT_ONCE, |(pod, value)| self.refresh(pod, value)).await;
+        namespace
+    }
+
     async fn refresh(&self, pod: &PodReference, value: &str) {
         self.rate_limit.wait().await;
 
@@ -56,7 +75,7 @@ impl Refresher<'_> {
 
         match self.state.borrow_mut().note_refresh(pod, value, outcome, Instant::now()) {
             Outcome::Patched => {
-                tracing::info!(namespace = pod.namespace, pod = pod.name, "asked the sidecar to refresh")
+                tracing::info!(namespace = pod.namespace, pod = pod.name, "asked the sidecar to refresh");
             }
             Outcome::Repeated => self.warn(pod, "another client has changed vault-refresh, so it was set again"),
             Outcome::Refused | Outcome::Skipped => {}

@@ -19,6 +19,8 @@ pub struct Snapshot {
     pub vault_accepted_seconds: i64,
     /// How long the most overdue path has waited for its request to Vault.
     pub vault_delay: Duration,
+    /// The request for the log or for a path of these pods has failed, or is still to come.
+    pub unchecked_pods: u64,
     pub refreshes: BTreeMap<Outcome, u64>,
     /// Whether the watcher sees Vault and all its namespaces.
     pub is_ready: bool,
@@ -35,12 +37,15 @@ pub struct Workload {
 impl Snapshot {
     pub(super) fn of(state: &State, now: Instant) -> Self {
         let mut workloads: BTreeMap<&Name, Workload> = BTreeMap::new();
+        let mut unchecked_pods = 0;
 
         for (name, namespace) in &state.namespaces {
             let least = if state.can_see(name, now) { PodState::Current } else { PodState::Unknown };
 
             for entry in namespace.pods.values() {
-                let Some(status) = entry.status else { continue };
+                let Some(status) = &entry.status else { continue };
+                unchecked_pods += u64::from(status.is_unchecked);
+
                 let workload = workloads.entry(&entry.pod.workload).or_default();
 
                 *workload.pods.entry(status.state.max(least)).or_default() += 1;
@@ -54,6 +59,7 @@ impl Snapshot {
             cluster_seen_seconds: cluster_seen_seconds.unwrap_or_default(),
             vault_accepted_seconds: state.vault.last_success_seconds,
             vault_delay: state.questions.delay(now),
+            unchecked_pods,
             refreshes: state.refreshes.clone(),
             is_ready: state.scopes.values().chain([&state.vault]).all(|contact| contact.works(now)),
         }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use references::Source;
 use tokio::time::Instant;
-use verdicts::{Answer, Answers, Content, Pod, Selection};
+use verdicts::{Answer, Answers, Pod, Selection};
 
 use super::entry::{Entry, LogRead};
 use super::patches::{Attempt, Outcome};
@@ -175,8 +175,14 @@ impl State {
         problem
     }
 
-    pub(super) fn set_answer(&mut self, source: &Source, answer: Answer, asked_at: Instant) {
-        self.questions.note_answer(source, answer.content == Content::Denied, asked_at);
+    pub(super) fn set_answer(
+        &mut self,
+        source: &Source,
+        answer: Answer,
+        asked_at: Instant,
+        retry_after: Option<Duration>,
+    ) {
+        self.questions.note_answer(source, &answer.content, asked_at, retry_after);
 
         if self.answers.by_source.get(&source.to_string()) != Some(&answer) {
             self.answers.by_source.insert(source.to_string(), answer);
@@ -233,14 +239,22 @@ impl State {
         }
     }
 
-    /// Returns one turn of each namespace.
-    pub(super) fn due_refreshes(&self, now: Instant) -> Vec<(PodReference, String)> {
-        let mut due = Vec::new();
+    /// Returns one turn of each namespace that needs one, with the value for each pod.
+    pub(super) fn due_refreshes(
+        &self,
+        now: Instant,
+        busy_namespaces: &BTreeSet<String>,
+    ) -> BTreeMap<String, Vec<(PodReference, String)>> {
+        let mut due: BTreeMap<String, Vec<_>> = BTreeMap::new();
 
-        for (_, namespace) in self.namespaces.iter().filter(|(name, _)| self.can_see(name, now)) {
+        for (name, namespace) in &self.namespaces {
+            if busy_namespaces.contains(name) || !self.can_see(name, now) {
+                continue;
+            }
+
             let wanted = namespace.pods.values().filter_map(|entry| Some((entry, entry.due_refresh(now)?)));
             for (entry, value) in wanted.take(PATCHES_PER_TURN) {
-                due.push((PodReference::of(&entry.pod), value.to_owned()));
+                due.entry(name.clone()).or_default().push((PodReference::of(&entry.pod), value.to_owned()));
             }
         }
 

@@ -131,14 +131,20 @@ impl World {
         let last = self.requests.len() + REQUESTS_PER_SECOND;
         while self.requests.len() < last && !self.state.questions.turns(now).is_empty() {
             for source in self.state.questions.turns(now) {
-                self.state.set_answer(&source, Answer::only(Content::Present { version, keys: None }), now);
+                let retry_after = (source.path == "kv/busy").then_some(Duration::from_secs(30));
+                self.state.set_answer(
+                    &source,
+                    Answer::only(Content::Present { version, keys: None }),
+                    now,
+                    retry_after,
+                );
                 self.requests.push((self.second, source.path));
             }
         }
     }
 
     fn patch(&mut self) {
-        for (pod, value) in self.state.due_refreshes(self.now()) {
+        for (pod, value) in self.state.due_refreshes(self.now(), &BTreeSet::new()).into_values().flatten() {
             self.state.note_refresh(&pod, &value, self.outcome, self.now());
             self.patches.push((self.second, pod.name.clone()));
 
@@ -285,6 +291,16 @@ fn forged_summary_delays_only_its_namespace() {
 
     assert_eq!(count(&world.requests, 10, "kv/honest"), 12);
     assert!(world.snapshot().vault_delay > Duration::from_secs(15));
+}
+
+#[test]
+fn retry_after_delays_only_its_path() {
+    let mut world = World::new(true);
+    world.add("busy", true, &[kv("kv/busy", 1)]);
+    world.add("other", true, &[kv("kv/other", 1)]);
+    world.run(69);
+
+    assert_eq!([count(&world.requests, 10, "kv/busy"), count(&world.requests, 10, "kv/other")], [2, 12]);
 }
 
 #[test]

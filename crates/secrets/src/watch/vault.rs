@@ -134,14 +134,23 @@ impl<'a> Session<'a> {
         let mut answers = self.vault.ask([source.clone()].into(), Scope::KvAndStaticRoles, &mut self.mounts).await;
         let (_, answer) = answers.by_source.pop_first().expect("each source gets an answer");
 
-        match answer.content {
+        let retry_after = self.vault.retry_after.take();
+
+        match &answer.content {
             Content::Present { .. } | Content::StaticRole { .. } | Content::Gone(_) => self.note_success(state),
             // A pod chooses its paths. So only the token's own check may show that all pods are concerned.
-            Content::Denied | Content::Unavailable(_) => self.check_token(state).await?,
-            Content::KvVersion1 | Content::OtherEngine | Content::NotAsked => {}
+            Content::Denied => self.check_token(state).await?,
+            Content::Unavailable(why) => {
+                self.check_token(state).await?;
+                if let Some(omitted) = self.warnings.admit("a path") {
+                    tracing::warn!(%source, omitted, "cannot read the version of a path: {why}");
+                }
+            }
+            // These needed no request, and must still take their turn.
+            Content::KvVersion1 | Content::OtherEngine | Content::NotAsked => self.rate_limit.wait().await,
         }
 
-        state.borrow_mut().set_answer(&source, answer, asked_at);
+        state.borrow_mut().set_answer(&source, answer, asked_at, retry_after);
         Ok(())
     }
 
@@ -150,6 +159,14 @@ impl<'a> Session<'a> {
             self.note_success(state);
             return Ok(());
         };
+
+        // The answers so far stay. Otherwise a low quota would let no round finish.
+        if let Some(pause) = self.follow_retry_after(&self.vault) {
+            if self.warnings.admit("busy").is_some() {
+                tracing::warn!("Vault asks for a pause of {} s. Lower --vault-requests-per-second", pause.as_secs());
+            }
+            return Ok(());
+        }
 
         if error.is_denied() {
             self.token = None;
@@ -196,7 +213,19 @@ impl<'a> Session<'a> {
         let path = &self.flags.vault_jwt_file;
         let jwt = util::files::read(path).map_err(|error| SessionError::Jwt(path.clone(), error))?;
 
-        self.connect(&[])?.log_in(&self.flags.vault_auth_mount, role, &jwt).await.map_err(SessionError::Login)
+        let vault = self.connect(&[])?;
+        let result = vault.log_in(&self.flags.vault_auth_mount, role, &jwt).await;
+
+        self.follow_retry_after(&vault);
+        result.map_err(SessionError::Login)
+    }
+
+    /// A response about the token concerns all requests.
+    fn follow_retry_after(&self, vault: &Vault) -> Option<Duration> {
+        let pause = vault.retry_after.take()?;
+
+        self.rate_limit.pause(pause);
+        Some(pause)
     }
 
     fn connect(&self, token: &[u8]) -> Result<Vault, Error> {

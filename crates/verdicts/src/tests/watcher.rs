@@ -25,10 +25,10 @@ fn refresh(object: &Value, secrets: &[Value], answers: &Answers) -> Option<Strin
     with_log(object, secrets).wanted_refresh(&Selection::default(), answers)
 }
 
-fn status(object: &Value, secret: Value, content: Content) -> Status {
+fn status(object: &Value, secrets: &[Value], answers: &Answers, earlier: Option<&Status>) -> Status {
     let times = Times { now_seconds: NOW, changed_seconds: None };
 
-    with_log(object, &[secret]).status(&Selection::default(), &answers("secret/db", content), times).unwrap()
+    with_log(object, secrets).status(&Selection::default(), answers, times, earlier).unwrap()
 }
 
 #[test]
@@ -107,18 +107,40 @@ fn expiry_is_final_if_nothing_renews_it() {
         (with_sidecar(0, 101), &replaced, Some(NOW + 5)),
         (with_sidecar(201, 202), &replaced, None),
     ] {
-        assert_eq!(status(&pod, secret.clone(), Content::Denied).final_expiry_seconds, expected, "{secret}");
+        let status = status(&pod, std::slice::from_ref(secret), &Answers::default(), None);
+        assert_eq!(status.final_expiry_seconds, expected, "{secret}");
     }
 }
 
 #[test]
-fn fault_stays_while_evidence_is_lacking() {
-    let pod = pod(&line(&kv(1)));
-    let outdated = status(&pod, kv(1), present(2, 2, "k"));
-    let current = status(&pod, kv(1), present(1, 1, "k"));
-    let sealed = status(&pod, kv(1), Content::Unavailable(String::new()));
+fn fault_stays_while_its_evidence_is_lacking() {
+    let pod = with_sidecar(0, 101);
+    let failing = with(kv(1), "failure", json!("sealed"));
+    let sealed = Content::Unavailable(String::new());
+    let gone = Content::Gone(String::new());
 
-    assert_eq!(sealed.after(Some(outdated)).state, Outdated);
-    assert_eq!(sealed.after(Some(current)).state, Unknown);
-    assert_eq!(current.after(Some(sealed.after(Some(outdated)))).state, Current);
+    for (first, secret, second, expected) in [
+        (present(1, 1, "k"), kv(1), sealed.clone(), Unknown),
+        (present(2, 2, "k"), kv(1), sealed.clone(), Outdated),
+        (present(2, 2, "k"), kv(1), Content::Denied, Outdated),
+        (present(2, 2, "k"), kv(2), present(2, 2, "k"), Current),
+        (gone.clone(), failing, sealed, Missing),
+        (gone, kv(1), present(1, 1, "k"), Current),
+    ] {
+        let earlier = status(&pod, &[kv(1)], &answers("secret/db", first), None);
+        let later = status(&pod, &[secret], &answers("secret/db", second.clone()), Some(&earlier));
+
+        assert_eq!((later.state, later.is_unchecked), (expected, matches!(second, Content::Unavailable(_))));
+    }
+}
+
+#[test]
+fn denied_path_keeps_no_fault_of_another() {
+    let pod = with_sidecar(0, 101);
+    let other = with(kv(1), "source", json!("secret/other"));
+    let mut all = answers("secret/db", present(2, 2, "k"));
+    all.by_source.extend(answers("secret/other", Content::Denied).by_source);
+
+    let earlier = status(&pod, &[kv(1), other.clone()], &all, None);
+    assert_eq!((earlier.state, status(&pod, &[kv(2), other], &all, Some(&earlier)).state), (Outdated, Unknown));
 }
