@@ -185,7 +185,7 @@ fn quiet_pods_cost_few_requests() {
         assert_eq!(world.states(), [Current, Current]);
         assert_eq!(count(&world.requests, 100, "kv/plain"), 10);
         assert_eq!(count(&world.requests, 100, "kv/sidecar"), of_sidecar);
-        assert_eq!(count(&world.reads, 0, "sidecar"), 3);
+        assert_eq!(Vec::from_iter(world.reads.iter().map(|(second, _)| *second)), [1, 301, 601]);
     }
 }
 
@@ -257,11 +257,10 @@ fn new_pod_is_not_blamed_for_an_old_answer() {
     world.run(10);
 
     world.version = 2;
-    world.pods.clear();
     world.add("second", false, &[kv("kv/a", 2)]);
     world.run(3);
 
-    assert_eq!(world.states(), [Current]);
+    assert_eq!(world.states(), [Outdated, Current]);
 }
 
 #[test]
@@ -275,7 +274,11 @@ fn lease_expires_only_if_nothing_renews_it() {
     let expiries = Vec::from_iter(world.snapshot().workloads.iter().map(|(_, workload)| workload.expiry_seconds));
     assert_eq!((world.states(), expiries), (vec![Current, Current], vec![Some(30), None]));
 
+    // A change of the pod has it judged again, before its log is read again.
     world.run(1);
+    world.pods.get_mut("sidecar").unwrap().0["metadata"]["resourceVersion"] = json!("2");
+    world.list();
+    world.state.judge(world.now(), world.second);
     assert_eq!(world.states(), [Expired, Current]);
 
     world.run(300);
