@@ -61,12 +61,15 @@ impl<'a> PodView<'a> {
             return Some(named);
         }
 
-        let ours = Vec::from_iter(self.init_containers.iter().filter(|one| one.is_ours()));
-        if let Some(first) = ours.iter().find(|one| !one.has_empty_summary()) {
-            return Some(first);
+        // One that gets only a token counts last, unless the sidecar belongs to it.
+        let of_sidecar = self.init_of_sidecar().map(|one| one.name);
+        for container in &self.init_containers {
+            if Some(container.name) == of_sidecar || container.is_ours() && !container.has_empty_summary() {
+                return Some(container);
+            }
         }
 
-        self.init_of_sidecar().or(ours.first().copied())
+        self.init_containers.iter().find(|one| one.is_ours())
     }
 
     /// A restart in place leaves no summary. If `envFrom` hides the variables too, only the sidecar shows our image.
