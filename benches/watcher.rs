@@ -7,7 +7,7 @@ use anyhow::{Result, ensure};
 use serde_json::{Value, json};
 use support::programs;
 use support::shell::Shell;
-use testbed::{Testbed, poll_until};
+use testbed::{Testbed, VaultOptions, poll_until};
 use tokio::time::{sleep, sleep_until};
 
 use crate::helpers::report::{Report, Target, quantile};
@@ -26,7 +26,8 @@ const LIMIT: Duration = Duration::from_secs(600);
 const INSTALL: &str = r#"chart=charts/kubernetes-vault && kubectl create namespace shop &&
     sh $chart/vault/install.sh --apply --service-account-login --watcher && vault kv put secret/shop/default password=1 &&
     helm install kubernetes-vault $chart -n kubernetes-vault --create-namespace --values $chart/values/no-controller.yaml \
-      --set vault.addr="$VAULT_ADDR" --set watcher.enabled=true,watcher.namespaces=shop,watcher.refresh=true \
+      --set vault.addr="$VAULT_ADDR" --set-file vault.caCert="$VAULT_CACERT" \
+      --set watcher.enabled=true,watcher.namespaces=shop,watcher.refresh=true \
       --set serviceAccountLogin.mount=kubernetes-vault-jwt,serviceAccountLogin.audience=kubernetes-vault-applications &&
     kubectl -n kubernetes-vault rollout status deployment/kubernetes-vault-watcher"#;
 
@@ -38,9 +39,10 @@ struct Run<'a> {
 
 pub(crate) async fn measure(report: &mut Report) -> Result<()> {
     report.say("the watcher, with real sidecars");
-    let bed = Box::pin(programs::testbed_with_images()?.nodes(3).start()).await?;
+    let vault = VaultOptions { tls: true, lasting: false };
+    let bed = Box::pin(programs::testbed_with_images()?.nodes(3).vault(vault).start()).await?;
 
-    let run = Run { bed: &bed, shell: Shell::new(&bed, false)?, audit_log: bed.directory().join("vault-audit.json") };
+    let run = Run { bed: &bed, shell: Shell::new(&bed, true)?, audit_log: bed.directory().join("vault-audit.json") };
     let measured = run.measure(report).await;
     bed.stop().await;
     measured
