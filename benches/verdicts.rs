@@ -55,11 +55,12 @@ pub(crate) async fn measure(rig: &Rig, report: &mut Report) -> Result<()> {
         }
         medians.push(quantile(&mut seconds, 0.5)?);
     }
-    measure_watcher(rig, report).await?;
-    server.abort();
     report.row("verdicts_5k_s", medians[1], "s", Target::AtMost(15.0), "-");
     report.row("verdicts_5k_peak_mib", peak_mib, "MiB", Target::AtMost(100.0), "-");
     report.row("verdicts_5k_to_500_ratio", medians[1] / medians[0], "", Target::AtMost(12.0), "-");
+
+    measure_watcher(rig, report).await?;
+    server.abort();
     Ok(())
 }
 
