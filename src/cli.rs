@@ -221,7 +221,7 @@ fn with_help(command: clap::Command) -> clap::Command {
     let (after_help, namespace_help) = match command.get_name() {
         "lint" => (lint::AFTER_HELP, "The namespace of objects that name none"),
         "secrets" => (secrets::AFTER_HELP, "The namespace of the pods [default: that of the context]"),
-        "watch" => return command.after_help(secrets::watch::AFTER_HELP),
+        "watch" => return with_watchers_help(command),
         _ => return command.after_help(EXIT_CODES),
     };
     // These replace the global options in the help. Both accept those of the controller, but they have no effect.
@@ -233,6 +233,16 @@ fn with_help(command: clap::Command) -> clap::Command {
         hidden("log_level", "log-level").value_parser(one_of(&Level::ALL)),
         hidden("log_format", "log-format").value_parser(one_of(&Format::ALL)),
     ])
+}
+
+/// The watcher reads no configuration file, and has another default level.
+fn with_watchers_help(command: clap::Command) -> clap::Command {
+    let config = Arg::new("config").long("config").value_parser(clap::value_parser!(PathBuf));
+    let level = Arg::new("log_level").long("log-level").value_name("LEVEL").value_parser(one_of(&Level::ALL));
+
+    command
+        .after_help(secrets::watch::AFTER_HELP)
+        .args([config.hide(true), level.help("The lowest level to log [default: info]")])
 }
 
 fn namespace(text: &str) -> Result<String, &'static str> {

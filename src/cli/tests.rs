@@ -200,7 +200,15 @@ fn every_help_text_lists_the_exit_codes() {
         secrets.contains("0  each workload is current or unknown") && !secrets.contains("--log-level"),
         "{secrets}"
     );
-    let others = command.get_subcommands().filter(|one| !["help", "lint", "secrets"].contains(&one.get_name()));
+
+    let watch = command.find_subcommand("watch").unwrap().clone().render_help().to_string();
+    for line in ["0  it was stopped", "1  it cannot listen", "2  the command line or a setting is invalid"] {
+        assert!(watch.contains(line), "{watch}");
+    }
+    assert!(!watch.contains("--config") && watch.contains("[default: info]"), "{watch}");
+
+    let others =
+        command.get_subcommands().filter(|one| !["help", "lint", "secrets", "watch"].contains(&one.get_name()));
     for one in std::iter::once(&command).chain(others) {
         let help = one.clone().render_help().to_string();
         for line in
