@@ -2,7 +2,7 @@
 
 use k8s_openapi::api::core::v1::{Container, ContainerStatus, EnvVar, Pod};
 use kube::ResourceExt;
-use references::pod::{ContainerView, PodView, Value, is_keep_command};
+use references::pod::{ContainerView, PodView, Value};
 
 use super::unserved::ROLE_ID_VARIABLE;
 use domain::explain::ConfigError;
@@ -65,14 +65,14 @@ fn view(pod: &Pod) -> PodView<'_> {
 
 fn container_view<'a>(pod: &'a Pod, container: &'a Container) -> ContainerView<'a> {
     let end = status_of(pod, container).and_then(|status| status.state.as_ref()?.terminated.as_ref());
-    let command = container.command.as_deref().unwrap_or_default();
 
     ContainerView {
         name: &container.name,
         image: container.image.as_deref().unwrap_or_default(),
-        is_keep_with_env_from: container.restart_policy.as_deref() == Some("Always")
-            && container.env_from.is_some()
-            && is_keep_command(command, container.args.as_deref().unwrap_or_default()),
+        command: container.command.as_deref().unwrap_or_default(),
+        arguments: container.args.as_deref().unwrap_or_default(),
+        is_native_sidecar: container.restart_policy.as_deref() == Some("Always"),
+        has_env_from: container.env_from.is_some(),
         volumes: container.volume_mounts.iter().flatten().map(|mount| mount.name.as_str()).collect(),
         variables: container.env.iter().flatten().map(|variable| (variable.name.as_str(), value(variable))).collect(),
         termination_message: end.and_then(|end| end.message.as_deref()).unwrap_or_default(),

@@ -22,8 +22,10 @@ pub struct PodView<'a> {
 pub struct ContainerView<'a> {
     pub name: &'a str,
     pub image: &'a str,
-    /// It is a native sidecar with `envFrom`, and its only argument is `keep`.
-    pub is_keep_with_env_from: bool,
+    pub command: &'a [String],
+    pub arguments: &'a [String],
+    pub is_native_sidecar: bool,
+    pub has_env_from: bool,
     pub volumes: BTreeSet<&'a str>,
     pub variables: Vec<(&'a str, Value<'a>)>,
     pub termination_message: &'a str,
@@ -63,7 +65,7 @@ impl<'a> PodView<'a> {
 
         // One that gets only a token counts last, unless the sidecar belongs to it.
         let of_sidecar = self.init_of_sidecar().map(|one| one.name);
-        for container in &self.init_containers {
+        for container in self.init_containers.iter().filter(|one| !one.is_native_sidecar) {
             if Some(container.name) == of_sidecar || container.is_ours() && !container.has_empty_summary() {
                 return Some(container);
             }
@@ -74,11 +76,11 @@ impl<'a> PodView<'a> {
 
     /// A restart in place leaves no summary. If `envFrom` hides the variables too, only the sidecar shows our image.
     fn init_of_sidecar(&self) -> Option<&ContainerView<'a>> {
-        let position = self.init_containers.iter().position(|one| one.is_keep_with_env_from)?;
+        let position = self.init_containers.iter().position(ContainerView::is_keep_with_env_from)?;
         let sidecar = &self.init_containers[position];
 
         let ours = self.init_containers[..position].iter().filter(|one| is_same_repository(one.image, sidecar.image));
-        ours.min_by_key(|one| sidecar.volumes.difference(&one.volumes).count())
+        ours.min_by_key(|one| sidecar.count_volumes_not_in(one))
     }
 
     /// Returns the value of a variable, or `None` if the pod does not show it. A missing variable is empty.
@@ -154,14 +156,22 @@ impl<'a> ContainerView<'a> {
         self.variable("VAULT_AUTH_ROLE").is_some() && self.has_secret_variable()
             || Summary::is_in(self.termination_message)
     }
-}
 
-/// Whether these are the command and the arguments of our sidecar, and nothing else.
-pub fn is_keep_command(command: &[String], arguments: &[String]) -> bool {
-    match [command, arguments].concat().as_slice() {
-        [word] => word == "keep",
-        [program, word] => program.ends_with("kubernetes-vault-init") && word == "keep",
-        _ => false,
+    /// A pod with several roles has a sidecar for each, with the volumes of its init container.
+    pub fn count_volumes_not_in(&self, init: &Self) -> usize {
+        self.volumes.difference(&init.volumes).count()
+    }
+
+    fn is_keep_with_env_from(&self) -> bool {
+        if !self.is_native_sidecar || !self.has_env_from {
+            return false;
+        }
+
+        match [self.command, self.arguments].concat().as_slice() {
+            [word] => word == "keep",
+            [program, word] => program.ends_with("kubernetes-vault-init") && word == "keep",
+            _ => false,
+        }
     }
 }
 

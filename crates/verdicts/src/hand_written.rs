@@ -15,6 +15,8 @@ pub(crate) struct HandWritten {
     pub(crate) sidecar_may_lack_lines: bool,
     /// The sidecar has other settings than the init container, and they may name a secret.
     pub(crate) sidecar_may_have_own_lines: bool,
+    /// The same holds for a further sidecar, whose log is not read.
+    pub(crate) other_sidecar_may_have_own_lines: bool,
     /// A pod needs one for each further role.
     pub(crate) other_inits: Vec<OtherInit>,
 }
@@ -39,20 +41,28 @@ impl HandWritten {
 
             found.missing_in_sidecar = of_init.missing_in(&of_sidecar);
             found.sidecar_may_lack_lines = of_init.is_incomplete() || of_sidecar.has_hidden_lines;
-            found.sidecar_may_have_own_lines = of_sidecar.is_incomplete() || !of_sidecar.lines.is_empty();
+            found.sidecar_may_have_own_lines = may_have_lines(&of_sidecar);
         }
 
-        for (spec, container) in pod.spec.init_containers.iter().zip(&view.init_containers) {
-            // After a restart in place, such a container has no summary.
-            let looks_like_ours = spec.may_be_like(init) && spec.words().eq(init.words());
-            if spec.name == init.name || spec.runs_keep() || !(container.is_ours() || looks_like_ours) {
-                continue;
-            }
+        let mut inits = vec![init];
+        for spec in pod.our_other_inits(init) {
+            let summary = Summary::last_in(pod.container_view(spec).termination_message).and_then(Result::ok);
 
-            let summary = Summary::last_in(container.termination_message).and_then(Result::ok);
             found.other_inits.push(OtherInit { declared: Declared::of(pod, view, spec), summary });
+            inits.push(spec);
+        }
+
+        for other in pod.all_our_sidecars(init) {
+            let is_first = sidecar.is_some_and(|sidecar| sidecar.name == other.name);
+            if !is_first && !inits.iter().any(|init| other.has_same_secret_settings(init)) {
+                found.other_sidecar_may_have_own_lines |= may_have_lines(&Declared::of(pod, view, other));
+            }
         }
 
         found
     }
+}
+
+fn may_have_lines(declared: &Declared) -> bool {
+    declared.is_incomplete() || !declared.lines.is_empty()
 }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use references::pod::{ContainerView, PREFIX, PodView, SECRET_VARIABLES, Value, is_keep_command, is_same_repository};
+use references::pod::{ContainerView, PREFIX, PodView, SECRET_VARIABLES, Value, is_same_repository};
 use serde::Deserialize;
 
 use crate::volume::{Field, Volume};
@@ -163,9 +163,10 @@ impl PodObject {
         ContainerView {
             name: &container.name,
             image: &container.image,
-            is_keep_with_env_from: container.restart_policy == "Always"
-                && !container.env_from.is_empty()
-                && is_keep_command(&container.command, &container.args),
+            command: &container.command,
+            arguments: &container.args,
+            is_native_sidecar: container.restart_policy == "Always",
+            has_env_from: !container.env_from.is_empty(),
             volumes: container.volume_mounts.iter().map(|mount| mount.name.as_str()).collect(),
             variables: container.env.iter().map(|variable| (variable.name.as_str(), variable.view())).collect(),
             termination_message: end.map_or("", |end| &end.message),
@@ -184,20 +185,41 @@ impl PodObject {
         self.containers().find(|one| one.name == name)
     }
 
+    /// Returns the sidecar that belongs to `init`.
     pub(crate) fn our_sidecar(&self, init: &ContainerSpec) -> Option<&ContainerSpec> {
+        let own = self.container_view(init);
         let mut found = Vec::new();
-        let of_init = self.container_view(init).volumes;
 
-        for container in self.containers().filter(|one| one.runs_keep()) {
-            let view = self.container_view(container);
-            // With `envFrom`, the spec does not show the variables.
-            if view.has_secret_variable() || container.may_be_like(init) {
-                found.push((view.volumes.difference(&of_init).count(), container));
+        for sidecar in self.all_our_sidecars(init) {
+            let view = self.container_view(sidecar);
+            let other_volumes = view.count_volumes_not_in(&own);
+
+            let mut others = self.our_other_inits(init).map(|other| self.container_view(other));
+            if !others.any(|other| view.count_volumes_not_in(&other) < other_volumes) {
+                found.push((other_volumes, sidecar));
             }
         }
 
-        // A pod with several roles has a sidecar for each, with the volumes of its init container.
-        found.into_iter().min_by_key(|(other_volumes, _)| *other_volumes).map(|(_, container)| container)
+        found.into_iter().min_by_key(|(other_volumes, _)| *other_volumes).map(|(_, sidecar)| sidecar)
+    }
+
+    pub(crate) fn all_our_sidecars(&self, init: &ContainerSpec) -> impl Iterator<Item = &ContainerSpec> {
+        // With `envFrom`, the spec does not show the variables.
+        self.containers().filter(move |one| {
+            one.runs_keep() && (self.container_view(one).has_secret_variable() || one.may_be_like(init))
+        })
+    }
+
+    pub(crate) fn our_other_inits(&self, init: &ContainerSpec) -> impl Iterator<Item = &ContainerSpec> {
+        self.spec.init_containers.iter().filter(move |one| {
+            if one.name == init.name || one.runs_keep() {
+                return false;
+            }
+
+            // After a restart in place, such a container has no summary.
+            let looks_like_ours = one.may_be_like(init) && one.words().eq(init.words());
+            looks_like_ours || self.container_view(one).is_ours()
+        })
     }
 
     pub(crate) fn status_of(&self, container: &str) -> ContainerStatus {

@@ -36,6 +36,9 @@ impl Pod {
         if self.has_node() && self.hand_written.other_inits.iter().any(|init| init.summary.is_none()) {
             verdicts.push(Verdict::doubt("a further init container has no list of versions", Advice::OtherInitList));
         }
+        if self.has_node() && self.hand_written.other_sidecar_may_have_own_lines {
+            verdicts.push(Verdict::doubt("a further sidecar may have secrets of its own", Advice::SameSettings));
+        }
 
         verdicts
     }

@@ -1,6 +1,7 @@
 //! The init container finishes at second 100, and the clock shows 10,000. The summaries are JSON, which fixes their format.
 
 mod hand_written;
+mod pairs;
 mod proof;
 mod selection;
 mod watcher;

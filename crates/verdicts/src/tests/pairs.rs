@@ -1,0 +1,61 @@
+//! Hand-written pods in which it is not obvious which sidecar belongs to which init container.
+
+use super::proof::{PROVEN, outcome};
+use super::*;
+use crate::Advice;
+
+const DB: &str = "f=secret/db#k";
+const NO_SECRETS: &str = r#"secrets={"sources":[]}"#;
+
+fn init(volume: &str, files: &str, message: &str) -> (Value, Value) {
+    let env = json!([{"name": "VAULT_AUTH_ROLE"}, {"name": "SECRET_FILES", "value": files}]);
+    let spec = json!({"name": volume, "image": "init", "env": env, "volumeMounts": [{"name": volume}]});
+
+    (spec, json!({"name": volume, "state": {"terminated": {"message": message}}}))
+}
+
+fn sidecar(volume: &str, files: &str) -> (Value, Value) {
+    let (mut spec, _) = init(volume, files, "");
+    spec["name"] = json!(format!("keep-{volume}"));
+    spec["args"] = json!(["keep"]);
+    spec["restartPolicy"] = json!("Always");
+
+    let status = json!({"name": spec["name"], "state": {"running": {}}});
+    (spec, status)
+}
+
+fn pod_with<const N: usize>(containers: [(Value, Value); N]) -> Value {
+    let (specs, statuses): (Vec<_>, Vec<_>) = containers.into_iter().unzip();
+
+    json!({"spec": {"nodeName": "node", "initContainers": specs}, "status": {"initContainerStatuses": statuses}})
+}
+
+#[test]
+fn sidecar_of_another_init_container_proves_nothing() {
+    let pod = pod_with([init("a", DB, &line(&kv(1))), init("b", DB, &line(&kv(2))), sidecar("b", DB)]);
+
+    assert_eq!(state(&pod, &line(&kv(2))), Outdated);
+}
+
+#[test]
+fn further_sidecar_may_have_a_secret_of_its_own() {
+    let current = line(&kv(2));
+
+    for (files, expected) in [(DB, PROVEN), ("", PROVEN), ("g=secret/x#k", (Current, Some(Advice::SameSettings)))] {
+        let pod = pod_with([init("a", DB, &current), sidecar("a", DB), init("b", DB, &current), sidecar("b", files)]);
+
+        assert_eq!(outcome(&pod, &current), expected, "{files}");
+    }
+
+    let pod = pod_with([init("a", "", NO_SECRETS), sidecar("a", ""), init("b", "", NO_SECRETS), sidecar("b", DB)]);
+    assert_eq!(outcome(&pod, ""), (Current, Some(Advice::SameSettings)));
+}
+
+#[test]
+fn sidecar_is_not_taken_for_the_init_container() {
+    let pod = pod_with([init("a", "", NO_SECRETS), sidecar("a", DB)]);
+    assert_eq!(state(&pod, &line(&kv(1))), Outdated);
+
+    let pod = pod_with([init("a", "", NO_SECRETS), sidecar("a", ""), init("b", DB, &line(&kv(1))), sidecar("b", DB)]);
+    assert_eq!(outcome(&pod, &line(&kv(2))), PROVEN);
+}
