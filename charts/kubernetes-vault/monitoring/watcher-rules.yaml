@@ -86,7 +86,7 @@ groups:
           runbook_url: docs/runbooks.md#kubernetesvaultwatcherblind
 
       - alert: KubernetesVaultWatcherMissesPods
-        # The pods of a lost node are gone within ten minutes. A blind watcher has the previous alert.
+        # The pods of a lost node are evicted within ten minutes, and then do not count. A blind watcher has the previous alert.
         expr: |
           max by (job, namespace) (kubernetesvault_watcher_unchecked_pods) > 0
           unless on (job) time() - kubernetesvault_watcher_last_success_timestamp_seconds > 300

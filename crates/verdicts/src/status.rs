@@ -4,6 +4,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use references::Source;
+
 use crate::pod::{Evidence, Pod};
 use crate::selection::{Selection, path_of};
 use crate::times::Times;
@@ -18,8 +20,11 @@ pub struct Status {
     pub shows_fault: bool,
     /// The earliest expiry that nothing will renew, on the node's clock.
     pub final_expiry_seconds: Option<i64>,
-    /// The request for its log, or for one of its paths, has failed or is still to come. A 403 of Vault does not count.
+    /// The request for its log, or for one of its paths, has failed or is still to come. A 403 of Vault does not count,
+    /// and neither does a terminating pod: on a lost node, it stays until the node is deleted.
     pub is_unchecked: bool,
+    /// The pod has published a summary, now or earlier. So it has no older release.
+    has_shown_summary: bool,
     /// Each has the path of its secret, if that is known.
     faults: BTreeSet<(State, Option<String>)>,
 }
@@ -44,16 +49,18 @@ impl Pod {
         let faulty = verdicts.into_iter().filter(|verdict| verdict.state > State::Unknown);
         let mut faults: BTreeSet<_> = faulty.map(|verdict| (verdict.state, verdict.path)).collect();
 
+        let questions = BTreeSet::from_iter(self.questions(selection, Times::default()));
         if let Some(earlier) = earlier {
-            faults.extend(self.remaining_faults(earlier, selection, answers));
-            expiries.extend(earlier.final_expiry_seconds.filter(|_| self.is_silent()));
+            faults.extend(self.remaining_faults(earlier, selection, &questions, answers));
+            expiries.extend(earlier.final_expiry_seconds.filter(|_| self.is_silent(earlier)));
         }
 
         Some(Status {
             state: faults.last().map_or(seen_state, |(state, _)| *state),
             shows_fault: seen_state > State::Unknown,
             final_expiry_seconds: expiries.into_iter().min(),
-            is_unchecked: self.is_unchecked(selection, answers),
+            is_unchecked: !self.is_terminating && self.is_unchecked(&questions, answers),
+            has_shown_summary: self.has_summary() || earlier.is_some_and(|earlier| earlier.has_shown_summary),
             faults,
         })
     }
@@ -68,6 +75,7 @@ impl Pod {
         &self,
         earlier: &Status,
         selection: &Selection,
+        questions: &BTreeSet<Source>,
         answers: &Answers,
     ) -> Vec<(State, Option<String>)> {
         if earlier.faults.is_empty() {
@@ -75,7 +83,6 @@ impl Pod {
         }
 
         // Vault is not asked about a lease, so only the pod can end its faults.
-        let questions = BTreeSet::from_iter(self.questions(selection, Times::default()));
         let mut lacks_answer: BTreeMap<String, bool> = BTreeMap::new();
         let others = self.other_sources(selection).into_iter().map(|(source, ..)| source);
         for source in self.sources(selection).into_iter().map(|(source, _)| source).chain(others) {
@@ -90,9 +97,9 @@ impl Pod {
         for (state, path) in &earlier.faults {
             let lacks_answer = path.as_ref().and_then(|path| lacks_answer.get(path).copied());
             let stays = match state {
-                State::Missing => lacks_answer.unwrap_or(self.is_silent()),
-                State::Outdated => lacks_answer == Some(true) || self.is_silent(),
-                _ => self.is_silent(),
+                State::Missing => lacks_answer.unwrap_or(self.is_silent(earlier)),
+                State::Outdated => lacks_answer == Some(true) || self.is_silent(earlier),
+                _ => self.is_silent(earlier),
             };
 
             if stays {
@@ -104,22 +111,25 @@ impl Pod {
     }
 
     /// Whether the pod does not say for now what it has.
-    fn is_silent(&self) -> bool {
+    fn is_silent(&self, earlier: &Status) -> bool {
         match &self.evidence {
             Evidence::InLog => true,
-            // These two never end.
-            Evidence::Lacking(verdict) => !matches!(verdict.advice, Some(Advice::CutList | Advice::OlderRelease)),
+            Evidence::Lacking(verdict) => match verdict.advice {
+                Some(Advice::CutList) => false,
+                // After a restart in place, a log that was just rotated looks like that of an older release.
+                Some(Advice::OlderRelease) => earlier.has_shown_summary,
+                _ => true,
+            },
             _ => false,
         }
     }
 
-    fn is_unchecked(&self, selection: &Selection, answers: &Answers) -> bool {
+    fn is_unchecked(&self, questions: &BTreeSet<Source>, answers: &Answers) -> bool {
         let lacks_log = match &self.evidence {
             Evidence::Lacking(verdict) => verdict.advice == Some(Advice::LogAccess),
             evidence => matches!(evidence, Evidence::InLog),
         };
 
-        let questions = self.questions(selection, Times::default());
         let mut contents = questions.iter().map(|source| &answers.about(source).content);
         lacks_log || contents.any(|content| matches!(content, Content::NotAsked | Content::Unavailable(_)))
     }

@@ -144,3 +144,35 @@ fn denied_path_keeps_no_fault_of_another() {
     let earlier = status(&pod, &[kv(1), other.clone()], &all, None);
     assert_eq!((earlier.state, status(&pod, &[kv(2), other], &all, Some(&earlier)).state), (Outdated, Unknown));
 }
+
+#[test]
+fn rotated_log_ends_no_fault_after_a_restart_in_place() {
+    let answers = answers("secret/db", present(2, 2, "k"));
+    let mut object = with_sidecar(0, 101);
+    object["status"]["initContainerStatuses"][0]["state"]["terminated"]["message"] = json!("");
+    let mut pod = parse(&object).unwrap();
+    pod.set_log(Ok(""));
+
+    let later =
+        |earlier: &Status| pod.status(&Selection::default(), &answers, Times::default(), Some(earlier)).unwrap();
+    let outdated = status(&object, &[kv(1)], &answers, None);
+    assert_eq!(later(&later(&outdated)).state, Outdated);
+
+    // A sidecar of an older release never has a summary, so its fault ends when it runs again.
+    object["status"]["containerStatuses"][1]["state"] = json!({"terminated": {"exitCode": 1}});
+    let failing = status(&object, &[], &answers, None);
+    assert_eq!((failing.state, later(&failing).state), (Failing, Unknown));
+}
+
+#[test]
+fn evicted_pod_of_a_lost_node_is_not_unchecked() {
+    for (deleted_at, is_unchecked) in [(Value::Null, true), (json!(time(1)), false)] {
+        let mut object = with_sidecar(0, 101);
+        object["metadata"]["deletionTimestamp"] = deleted_at;
+        let mut pod = parse(&object).unwrap();
+        pod.set_log(Err("no route to host"));
+
+        let status = pod.status(&Selection::default(), &Answers::default(), Times::default(), None).unwrap();
+        assert_eq!(status.is_unchecked, is_unchecked);
+    }
+}
