@@ -3,7 +3,7 @@
 //! Must never happen: a patch while no admission policy limits this user to that annotation.
 
 use std::cell::RefCell;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
 use std::num::NonZeroU32;
 
@@ -38,10 +38,12 @@ pub(super) async fn follow(cluster: &Cluster, selector: Option<&str>, state: &Re
 
     let mut turns = FuturesUnordered::new();
     let mut busy_namespaces = BTreeSet::new();
+    let mut last_namespace = String::new();
 
     loop {
         let due = state.borrow().due_refreshes(Instant::now(), &busy_namespaces);
-        for (namespace, pods) in due.into_iter().take(NAMESPACES_AT_ONCE - turns.len()) {
+        for (namespace, pods) in starting_after(&last_namespace, due).take(NAMESPACES_AT_ONCE - turns.len()) {
+            last_namespace.clone_from(&namespace);
             busy_namespaces.insert(namespace.clone());
             turns.push(refresher.take_turn(namespace, pods));
         }
@@ -53,6 +55,13 @@ pub(super) async fn follow(cluster: &Cluster, selector: Option<&str>, state: &Re
             () = sleep(TICK) => {}
         }
     }
+}
+
+/// Otherwise the first namespaces of the alphabet would get each free turn.
+fn starting_after<T>(last: &str, mut due: BTreeMap<String, T>) -> impl Iterator<Item = (String, T)> + use<T> {
+    let later = Vec::from_iter(due.extract_if(.., |namespace, _| namespace.as_str() > last));
+
+    later.into_iter().chain(due)
 }
 
 impl Refresher<'_> {
@@ -98,5 +107,17 @@ impl Refresher<'_> {
         if let Some(omitted) = self.warnings.admit(&pod.namespace) {
             tracing::warn!(namespace = pod.namespace, pod = pod.name, omitted, "{text}");
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn namespace_waits_for_the_others_after_its_turn() {
+        let due = BTreeMap::from(["a", "b", "c"].map(|name| (name.to_owned(), ())));
+
+        assert_eq!(String::from_iter(starting_after("b", due).map(|(name, ())| name)), "cab");
     }
 }
