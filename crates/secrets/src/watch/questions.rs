@@ -28,8 +28,8 @@ pub(super) struct Questions {
 struct History {
     wanted_at: Instant,
     asked_at: Option<Instant>,
-    /// The last answer has asked for at least this pause.
-    pause_min: Duration,
+    /// It replaces the usual interval after the last answer.
+    pause: Option<Duration>,
     /// A pod has disagreed with the answer, and may have seen Vault later than we have.
     may_be_old: bool,
 }
@@ -95,10 +95,11 @@ impl Questions {
     ) {
         // These answers seldom change, and a denial costs three requests.
         let has_no_version = matches!(content, Content::Denied | Content::KvVersion1 | Content::OtherEngine);
-        let pause_min = if has_no_version { LONG_INTERVAL } else { retry_after.unwrap_or_default() };
+        // After a 429, the usual interval would keep a path at the end of each burst, and the quota would refuse it again.
+        let pause = if has_no_version { Some(LONG_INTERVAL) } else { retry_after };
 
         if let Some(history) = self.histories.get_mut(source) {
-            *history = History { asked_at: Some(asked_at), pause_min, may_be_old: false, ..*history };
+            *history = History { asked_at: Some(asked_at), pause, may_be_old: false, ..*history };
         }
     }
 
@@ -118,13 +119,13 @@ impl Questions {
 
 impl History {
     fn new(wanted_at: Instant) -> Self {
-        Self { wanted_at, asked_at: None, pause_min: Duration::ZERO, may_be_old: false }
+        Self { wanted_at, asked_at: None, pause: None, may_be_old: false }
     }
 
     fn due_at(&self, is_refreshed: bool) -> Instant {
         let Some(asked_at) = self.asked_at else { return self.wanted_at };
         let interval = if is_refreshed || self.may_be_old { SHORT_INTERVAL } else { LONG_INTERVAL };
 
-        asked_at + interval.max(self.pause_min)
+        asked_at + self.pause.unwrap_or(interval).max(SHORT_INTERVAL)
     }
 }

@@ -307,6 +307,15 @@ fn retry_after_delays_only_its_path() {
 }
 
 #[test]
+fn refused_path_does_not_wait_for_the_next_burst() {
+    let mut world = World::new(false);
+    world.add("busy", false, &[kv("kv/busy", 1)]);
+    world.run(35);
+
+    assert_eq!(count(&world.requests, 0, "kv/busy"), 2);
+}
+
+#[test]
 fn summaries_of_a_namespace_have_a_limit() {
     let mut world = World::new(false);
     let padded = |bytes: usize| [json!({"source": "kv/a", "kind": "lease", "padding": "a".repeat(bytes)})];

@@ -143,7 +143,7 @@ impl<'a> Session<'a> {
             Content::Unavailable(why) => {
                 self.check_token(state).await?;
                 if let Some(omitted) = self.warnings.admit("a path") {
-                    tracing::warn!(%source, omitted, "cannot read the version of a path: {why}");
+                    tracing::warn!(path = source.path, omitted, "cannot read the version of a path: {why}");
                 }
             }
             // These needed no request, and must still take their turn.
@@ -161,7 +161,8 @@ impl<'a> Session<'a> {
         };
 
         // The answers so far stay. Otherwise a low quota would let no round finish.
-        if let Some(pause) = self.follow_retry_after(&self.vault) {
+        if let Some(pause) = self.vault.retry_after.take() {
+            self.rate_limit.pause(pause);
             if self.warnings.admit("busy").is_some() {
                 tracing::warn!("Vault asks for a pause of {} s. Lower --vault-requests-per-second", pause.as_secs());
             }
@@ -198,7 +199,7 @@ impl<'a> Session<'a> {
             }
             Err(error) if self.token.is_some() => {
                 tracing::warn!("{}. The old token stays in use", with_causes(&error));
-                self.login_at = Instant::now() + RETRY_MAX;
+                self.login_at = self.login_at.max(Instant::now() + RETRY_MAX);
             }
             Err(error) => return Err(error),
         }
@@ -206,7 +207,7 @@ impl<'a> Session<'a> {
         Ok(())
     }
 
-    async fn log_in(&self) -> Result<(Token, Duration), SessionError> {
+    async fn log_in(&mut self) -> Result<(Token, Duration), SessionError> {
         // An agent may have replaced the file with the user's token.
         let Some(role) = &self.flags.vault_role else { return Ok((self.settings.token().await?, Duration::ZERO)) };
 
@@ -216,16 +217,15 @@ impl<'a> Session<'a> {
         let vault = self.connect(&[])?;
         let result = vault.log_in(&self.flags.vault_auth_mount, role, &jwt).await;
 
-        self.follow_retry_after(&vault);
+        // The quota may be that of the auth mount alone, so the old token goes on reading.
+        if let Some(pause) = vault.retry_after.take() {
+            self.login_at = Instant::now() + pause;
+            if self.token.is_none() {
+                self.rate_limit.pause(pause);
+            }
+        }
+
         result.map_err(SessionError::Login)
-    }
-
-    /// A response about the token concerns all requests.
-    fn follow_retry_after(&self, vault: &Vault) -> Option<Duration> {
-        let pause = vault.retry_after.take()?;
-
-        self.rate_limit.pause(pause);
-        Some(pause)
     }
 
     fn connect(&self, token: &[u8]) -> Result<Vault, Error> {
