@@ -5,12 +5,13 @@ use std::io::Cursor;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+use super::format::Entry;
 use super::rpc::frame::{self, FrameError, MAX_BODY};
 use super::rpc::message::{Request, Response};
 use super::rpc::network::Connection;
 use super::storage::snapshot;
 use super::tests::formats::released;
-use super::types::{Entry, SnapshotMeta};
+use super::types::SnapshotMeta;
 use crate::store::marker::Marker;
 use crate::store::{Family, codec};
 use domain::format::Format;

@@ -3,6 +3,7 @@
 //! It never acknowledges unsynced data, and never answers Raft messages of another cluster. A leader starts work only
 //! after it has applied an entry of its own term.
 
+pub mod format;
 #[cfg(test)]
 mod fuzz;
 pub mod gossip;

@@ -8,17 +8,17 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use openraft::async_runtime::WatchReceiver as _;
-use openraft::raft::{SnapshotResponse, VoteRequest};
 use parking_lot::Mutex;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
+use super::format::{LogId, SnapshotMeta, Vote, VoteRequest, to_log_id};
 use super::ledger::RaftLedger;
 use super::queries::Queries;
 use super::rpc::message::{Address, MemberRequest, MemberResponse, RaftRequest, RaftResponse, Request, Response};
 use super::rpc::server::{Counts, Handler};
 use super::running::{Identity, Intent, Running, RunningNode, was_voter};
-use super::types::{LogId, Snapshot, SnapshotMeta, TypeConfig, Vote};
+use super::types::Snapshot;
 use crate::store::Store;
 use crate::store::marker::Marker;
 use domain::bootstrap::{Bootstrap, LocalNode};
@@ -98,25 +98,43 @@ impl Responder {
         if matches!(request, RaftRequest::Append(_) | RaftRequest::Transfer(_)) {
             running.note_leader_contact(source);
         }
+
+        respond(Self::pass_to_raft(running, request).await)
+    }
+
+    async fn pass_to_raft(running: &Running, request: RaftRequest) -> Result<RaftResponse, RaftFailure> {
         let raft = &running.raft;
-        let unable = |error: &dyn std::fmt::Display| Response::Unable(error.to_string());
-        let response = match request {
-            RaftRequest::Append(request) => running.acknowledged.append(raft, request).await.map(RaftResponse::Append),
-            RaftRequest::Vote(request) => raft.vote(request).await.map(RaftResponse::Vote),
-            RaftRequest::PreVote(request) => raft.pre_vote(request).await.map(RaftResponse::Vote),
+
+        match request {
+            RaftRequest::Append(request) => {
+                Ok(RaftResponse::Append(running.acknowledged.append(raft, request.try_into()?).await?.into()))
+            }
+            RaftRequest::Vote(request) => Ok(RaftResponse::Vote(raft.vote(request.into()).await?.into())),
+            RaftRequest::PreVote(request) => Ok(RaftResponse::Vote(raft.pre_vote(request.into()).await?.into())),
             // Other nodes get this message, too: it tells them that the leader gives up its lease.
             RaftRequest::Transfer(request)
-                if running.stops.is_cancelled() && *request.to_node_id() == running.identity.node =>
+                if running.stops.is_cancelled() && request.successor == running.identity.node =>
             {
                 Ok(RaftResponse::Transfer(Err("it is about to stop".to_owned())))
             }
-            RaftRequest::Transfer(request) => match raft.handle_transfer_leader(request).await {
-                Ok(taken) => Ok(RaftResponse::Transfer(taken.map_err(|error| error.to_string()))),
-                Err(error) => return unable(&error),
-            },
-            RaftRequest::Snapshot { .. } => return unable(&"a snapshot without its bytes"),
-        };
-        response.map_or_else(|error| unable(&error), |response| Response::Raft(Box::new(response)))
+            RaftRequest::Transfer(request) => {
+                let taken = raft.handle_transfer_leader(request.into()).await?;
+                Ok(RaftResponse::Transfer(taken.map_err(|error| error.to_string())))
+            }
+            RaftRequest::Snapshot { .. } => Err("a snapshot without its bytes".into()),
+        }
+    }
+
+    async fn install_snapshot(
+        running: &Running,
+        vote: Vote,
+        meta: SnapshotMeta,
+        data: Vec<u8>,
+    ) -> Result<RaftResponse, RaftFailure> {
+        let snapshot = Snapshot { meta: meta.try_into()?, snapshot: data };
+        let response = running.raft.install_full_snapshot(vote.into(), snapshot).await?;
+
+        Ok(RaftResponse::Snapshot(response.vote.into()))
     }
 
     async fn member(
@@ -150,6 +168,16 @@ impl Responder {
             MemberRequest::Forward(_) => MemberResponse::NotLeader(None),
             MemberRequest::Query(text) => MemberResponse::Answer(self.queries.answer(text).await.map_err(Into::into)),
         }
+    }
+}
+
+/// The sender only gets its text.
+type RaftFailure = Box<dyn std::error::Error + Send + Sync>;
+
+fn respond(result: Result<RaftResponse, RaftFailure>) -> Response {
+    match result {
+        Ok(response) => Response::Raft(Box::new(response)),
+        Err(error) => Response::Unable(error.to_string()),
     }
 }
 
@@ -199,10 +227,7 @@ impl Handler for Responder {
             Err(misdirected) => return misdirected.into(),
         };
         running.note_leader_contact(address.source);
-        match running.raft.install_full_snapshot(vote, Snapshot { meta, snapshot: data }).await {
-            Ok(response) => Response::Raft(Box::new(RaftResponse::Snapshot(SnapshotResponse::new(response.vote)))),
-            Err(error) => Response::Unable(error.to_string()),
-        }
+        respond(Self::install_snapshot(&running, vote, meta, data).await)
     }
 
     fn connection_closed(&self, source: NodeId) {
@@ -226,7 +251,7 @@ impl Running {
         let metrics = self.metrics();
         let membership = metrics.membership_config.membership();
         let known = membership.nodes().next().is_none() || membership.get_node(&source).is_some();
-        let has_longer_log = last > self.raft.data_metrics().borrow_watched().last_log;
+        let has_longer_log = last.map(to_log_id) > self.raft.data_metrics().borrow_watched().last_log;
         (!known && !has_longer_log).then(|| Response::NotMember {
             cluster: self.identity.cluster,
             committed: metrics.cluster_committed.map_or(0, |log_id| log_id.index()),
@@ -236,8 +261,8 @@ impl Running {
     /// FENCING: a voter that acknowledged a leader votes for no other node until the lease ends, and the leader relies
     /// on that. openraft forgets the lease when the process restarts. A transfer is allowed: the leader itself asks for
     /// it.
-    fn reject_early_vote(&self, asked: &VoteRequest<TypeConfig>) -> Option<Response> {
-        let early = !asked.leadership_transfer && Instant::now() < self.votes_from;
+    fn reject_early_vote(&self, asked: &VoteRequest) -> Option<Response> {
+        let early = !asked.is_handover && Instant::now() < self.votes_from;
         early.then(|| Response::Unable("it has just started, and may have granted a lease before".into()))
     }
 

@@ -16,6 +16,7 @@ use tokio::sync::Notify;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
+use super::format::from_log_id;
 use super::leadership::heartbeats::Acknowledged;
 use super::proposals::{self, Proposals, ProposeError};
 use super::rpc::client::Links;
@@ -32,7 +33,7 @@ use domain::format::Format;
 use domain::ids::{ClusterId, Epoch, NodeId, Term};
 use domain::ledger::{Command, Reply};
 use domain::membership::{Configuration, Member, Progress, alive_within};
-use domain::peers::{self, LogState, NodeState};
+use domain::peers::{LogState, NodeState};
 
 /// The key of the record that this node is or was a voter.
 const VOTER: &[u8] = b"voter";
@@ -256,11 +257,10 @@ impl Running {
         let ever_voter = self.ever_voter.load(Ordering::Relaxed);
         let metrics = self.metrics();
         let last = self.raft.data_metrics().borrow_watched().last_log;
-        let position = |log_id: &LogId| peers::LogId { term: term_of(log_id), index: log_id.index() };
-        let log = last
-            .as_ref()
-            .zip(metrics.membership_config.log_id().as_ref())
-            .map(|(last, configuration)| LogState { last: position(last), configuration: position(configuration) });
+        let log = last.zip(*metrics.membership_config.log_id()).map(|(last, configuration)| LogState {
+            last: from_log_id(last),
+            configuration: from_log_id(configuration),
+        });
         let committed = metrics.committed_membership_config.membership().get_node(&node).is_some();
         let standing = match (self.marked.load(Ordering::Relaxed), committed) {
             (false, _) => NodeState::Initialising,

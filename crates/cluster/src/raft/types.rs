@@ -1,11 +1,9 @@
-//! Raft's types, as this cluster uses them.
+//! openraft's types, as this cluster uses them. What is stored or sent has a type of [`super::format`].
 
-use openraft::EntryPayload;
 use openraft::impls::leader_id_std::LeaderId;
 use openraft_rt::deterministic_rng::DeterministicRng;
 use openraft_rt_tokio::TokioRuntime;
 
-use domain::format::Format;
 use domain::ids::{NodeId, Term};
 use domain::ledger::{Command, Reply};
 use domain::membership::Member;
@@ -28,6 +26,7 @@ openraft::declare_raft_types!(
 pub(super) type Entry = openraft::alias::EntryOf<TypeConfig>;
 pub(super) type LogId = openraft::alias::LogIdOf<TypeConfig>;
 pub(super) type Vote = openraft::alias::VoteOf<TypeConfig>;
+pub(super) type Membership = openraft::Membership<NodeId, Member>;
 pub(super) type StoredMembership = openraft::alias::StoredMembershipOf<TypeConfig>;
 pub(super) type SnapshotMeta = openraft::alias::SnapshotMetaOf<TypeConfig>;
 /// The data is the encoded ledger.
@@ -37,12 +36,4 @@ pub(super) type RaftMetrics = openraft::RaftMetrics<TypeConfig>;
 /// The term in which the entry was proposed.
 pub(super) fn term_of(log_id: &LogId) -> Term {
     Term(log_id.committed_leader_id().term)
-}
-
-/// The oldest format that has this entry.
-pub(super) fn format_of(entry: &Entry) -> Format {
-    match &entry.payload {
-        EntryPayload::Normal(command) => command.format(),
-        EntryPayload::Blank | EntryPayload::Membership(_) => Format::V1,
-    }
 }

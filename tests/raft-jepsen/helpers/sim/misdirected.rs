@@ -7,10 +7,10 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use cluster::raft::format::{Vote, VoteRequest};
 use cluster::raft::rpc::client::Link;
 use cluster::raft::rpc::message::{Address, RaftRequest, Request, Response};
-use domain::ids::{ClusterId, Epoch, NodeId};
-use openraft::raft::VoteRequest;
+use domain::ids::{ClusterId, Epoch, NodeId, Term};
 
 use super::node::PORT;
 use super::raft_network::SimNetwork;
@@ -30,7 +30,7 @@ struct FrameIds {
     epoch: Epoch,
     source: NodeId,
     target: NodeId,
-    term: u64,
+    term: Term,
 }
 
 /// Sends a frame for another node to a running replica.
@@ -59,7 +59,7 @@ fn other_node(sim: &Sim, n: u8) -> Option<(u8, FrameIds)> {
     let ip = sim.ip(n);
     let member = seen.members.iter().find(|member| member.member.address == ip)?;
     let (cluster, epoch, source) = (seen.cluster, seen.epoch, seen.node);
-    Some((asks, FrameIds { cluster, epoch, source, target: member.node, term: seen.term.0 }))
+    Some((asks, FrameIds { cluster, epoch, source, target: member.node, term: seen.term }))
 }
 
 fn request_vote(sim: &mut Sim, n: u8, ids: FrameIds) {
@@ -69,8 +69,7 @@ fn request_vote(sim: &mut Sim, n: u8, ids: FrameIds) {
     let Controller { env, ip: me, .. } = process.controller.clone();
     process.runtime.spawn(async move {
         let FrameIds { cluster, epoch, source, target, term } = ids;
-        let vote =
-            VoteRequest { vote: openraft::Vote::new(term, source), last_log_id: None, leadership_transfer: false };
+        let vote = VoteRequest::new(Vote { term, node: source, is_committed: false }, None);
         let request = Request::Raft(Address { cluster, epoch, source, target }, RaftRequest::Vote(vote));
         let mut link = Link::new(Arc::new(SimNetwork { ip: me, env: env.clone() }), SocketAddr::new(ip, PORT));
         if let Ok(Response::Raft(_)) = link.call(&request, LIMIT).await {

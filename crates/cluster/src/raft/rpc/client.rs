@@ -309,8 +309,8 @@ impl RaftNetworkV2<TypeConfig> for MemberLink {
         option: RPCOption,
     ) -> Result<AppendEntriesResponse<TypeConfig>, RpcError> {
         let limit = if rpc.entries.is_empty() { option.hard_ttl() } else { APPEND_LIMIT };
-        match self.call(RaftRequest::Append(rpc), RPCTypes::AppendEntries, limit).await? {
-            RaftResponse::Append(response) => Ok(response),
+        match self.call(RaftRequest::Append(rpc.into()), RPCTypes::AppendEntries, limit).await? {
+            RaftResponse::Append(response) => Ok(response.into()),
             _ => Err(unexpected().into()),
         }
     }
@@ -320,8 +320,8 @@ impl RaftNetworkV2<TypeConfig> for MemberLink {
         rpc: VoteRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RpcError> {
-        match self.elect(RaftRequest::Vote(rpc), RPCTypes::Vote, option.hard_ttl()).await? {
-            RaftResponse::Vote(response) => Ok(response),
+        match self.elect(RaftRequest::Vote(rpc.into()), RPCTypes::Vote, option.hard_ttl()).await? {
+            RaftResponse::Vote(response) => Ok(response.into()),
             _ => Err(unexpected().into()),
         }
     }
@@ -331,8 +331,8 @@ impl RaftNetworkV2<TypeConfig> for MemberLink {
         rpc: VoteRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RpcError> {
-        match self.elect(RaftRequest::PreVote(rpc), RPCTypes::Vote, option.hard_ttl()).await? {
-            RaftResponse::Vote(response) => Ok(response),
+        match self.elect(RaftRequest::PreVote(rpc.into()), RPCTypes::Vote, option.hard_ttl()).await? {
+            RaftResponse::Vote(response) => Ok(response.into()),
             _ => Err(unexpected().into()),
         }
     }
@@ -346,7 +346,8 @@ impl RaftNetworkV2<TypeConfig> for MemberLink {
     ) -> Result<SnapshotResponse<TypeConfig>, StreamingError<TypeConfig>> {
         self.update_address();
         let bytes = snapshot.snapshot.len() as u64;
-        let request = Request::Raft(self.address, RaftRequest::Snapshot { vote, meta: snapshot.meta, bytes });
+        let request = RaftRequest::Snapshot { vote: vote.into(), meta: (&snapshot.meta).into(), bytes };
+        let request = Request::Raft(self.address, request);
         let address = self.link.address;
         let answer = tokio::select! {
             closed = cancel => return Err(closed.into()),
@@ -354,7 +355,7 @@ impl RaftNetworkV2<TypeConfig> for MemberLink {
         };
         let answer = answer.unwrap_or(Err(CallError::Late(address)));
         match self.decode(answer, RPCTypes::InstallSnapshot, SNAPSHOT_LIMIT) {
-            Ok(RaftResponse::Snapshot(response)) => Ok(response),
+            Ok(RaftResponse::Snapshot(vote)) => Ok(SnapshotResponse::new(vote.into())),
             Ok(_) => Err(unexpected().into()),
             Err(RPCError::Timeout(late)) => Err(late.into()),
             Err(RPCError::Unreachable(error)) => Err(error.into()),
@@ -367,7 +368,7 @@ impl RaftNetworkV2<TypeConfig> for MemberLink {
         request: TransferLeaderRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<TransferLeaderResponse<TypeConfig>, RpcError> {
-        match self.elect(RaftRequest::Transfer(request), RPCTypes::TransferLeader, option.hard_ttl()).await? {
+        match self.elect(RaftRequest::Transfer(request.into()), RPCTypes::TransferLeader, option.hard_ttl()).await? {
             RaftResponse::Transfer(Ok(())) => Ok(Ok(())),
             RaftResponse::Transfer(Err(why)) => Err(NetworkError::new(&AnyError::error(why)).into()),
             _ => Err(unexpected().into()),

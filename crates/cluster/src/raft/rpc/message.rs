@@ -6,12 +6,11 @@
 
 use std::net::IpAddr;
 
-use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderRequest, VoteRequest, VoteResponse,
-};
 use serde::{Deserialize, Serialize};
 
-use crate::raft::types::{SnapshotMeta, TypeConfig, Vote, format_of};
+use crate::raft::format::{
+    AppendRequest, AppendResponse, Entry, SnapshotMeta, TransferRequest, Vote, VoteRequest, VoteResponse,
+};
 use domain::format::Format;
 use domain::ids::{ClusterId, Epoch, NodeId};
 use domain::ledger::{Command, Reply};
@@ -43,7 +42,7 @@ impl Request {
     pub fn format(&self) -> Format {
         match self {
             Self::Raft(_, RaftRequest::Append(append)) => {
-                append.entries.iter().map(format_of).fold(Format::V1, Ord::max)
+                append.entries.iter().map(Entry::format).fold(Format::V1, Ord::max)
             }
             _ => Format::V1,
         }
@@ -52,17 +51,17 @@ impl Request {
 
 #[derive(Debug, Serialize, Deserialize)]
 pub enum RaftRequest {
-    Append(AppendEntriesRequest<TypeConfig>),
-    Vote(VoteRequest<TypeConfig>),
+    Append(AppendRequest),
+    Vote(VoteRequest),
     /// Asks whether the node would vote for the sender.
-    PreVote(VoteRequest<TypeConfig>),
+    PreVote(VoteRequest),
     /// A snapshot. Its content follows in separate frames.
     Snapshot {
         vote: Vote,
         meta: SnapshotMeta,
         bytes: u64,
     },
-    Transfer(TransferLeaderRequest<TypeConfig>),
+    Transfer(TransferRequest),
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -100,10 +99,11 @@ pub enum Response {
 
 #[derive(Debug, Serialize, Deserialize)]
 pub enum RaftResponse {
-    Append(AppendEntriesResponse<TypeConfig>),
+    Append(AppendResponse),
     /// The answer to [`RaftRequest::Vote`] and [`RaftRequest::PreVote`].
-    Vote(VoteResponse<TypeConfig>),
-    Snapshot(SnapshotResponse<TypeConfig>),
+    Vote(VoteResponse),
+    /// The vote of the receiver.
+    Snapshot(Vote),
     /// An error is the reason why the node does not take over.
     Transfer(Result<(), String>),
 }

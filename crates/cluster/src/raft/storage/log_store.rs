@@ -10,7 +10,8 @@ use std::ops::{Bound, RangeBounds};
 use openraft::OptionalSend;
 use openraft::storage::{IOFlushed, LogState, RaftLogReader, RaftLogStorage};
 
-use crate::raft::types::{Entry, LogId, TypeConfig, Vote, format_of};
+use crate::raft::format::{self, from_log_id, to_log_id};
+use crate::raft::types::{Entry, LogId, TypeConfig, Vote};
 use crate::store::{Batch, Family, Store, codec, keys, marker};
 
 /// The number of entries in one read. openraft reads a few hundred for a message, or all entries to apply after a
@@ -33,7 +34,7 @@ impl LogStore {
 
     /// Adds to `batch` the record that the log begins after `last`.
     pub(crate) fn begin_after(&self, batch: &mut Batch, last: &LogId) -> io::Result<()> {
-        batch.put(Family::Meta, PURGED, codec::encode(last).map_err(io::Error::other)?);
+        batch.put(Family::Meta, PURGED, encode_log_id(*last)?);
         Ok(())
     }
 
@@ -45,7 +46,7 @@ impl LogStore {
     /// entry. None of these entries was acknowledged, because a sync covers all earlier writes. Damage to synced
     /// records is found by their checksums.
     pub(crate) async fn drop_after_gap(&self) -> io::Result<()> {
-        let mut next = self.read::<LogId>(PURGED)?.map_or(0, |purged| purged.index() + 1);
+        let mut next = self.read_log_id(PURGED)?.map_or(0, |purged| purged.index() + 1);
         let mut batch = Batch::default();
         loop {
             let records = self.store.scan(Family::Log, keys::log_from(next), MAX_READ).map_err(io::Error::other)?;
@@ -62,7 +63,7 @@ impl LogStore {
                 break;
             }
         }
-        if self.read::<LogId>(COMMITTED)?.is_some_and(|committed| committed.index() >= next) {
+        if self.read_log_id(COMMITTED)?.is_some_and(|committed| committed.index() >= next) {
             batch.delete(Family::Meta, COMMITTED);
         }
         if batch.0.is_empty() {
@@ -71,14 +72,22 @@ impl LogStore {
         self.store.commit(batch).await.map_err(io::Error::other)
     }
 
+    fn read_log_id(&self, key: &[u8]) -> io::Result<Option<LogId>> {
+        Ok(self.read(key)?.map(to_log_id))
+    }
+
     fn read<T: serde::de::DeserializeOwned>(&self, key: &[u8]) -> io::Result<Option<T>> {
         let Some(bytes) = self.store.get(Family::Meta, key).map_err(io::Error::other)? else { return Ok(None) };
         codec::decode(Family::Meta, key, &bytes).map(Some).map_err(io::Error::other)
     }
 }
 
+fn encode_log_id(log_id: LogId) -> io::Result<Vec<u8>> {
+    codec::encode(&from_log_id(log_id)).map_err(io::Error::other)
+}
+
 fn decode_entry(key: &[u8], value: &[u8]) -> io::Result<Entry> {
-    codec::decode(Family::Log, key, value).map_err(io::Error::other)
+    codec::decode::<format::Entry>(Family::Log, key, value).map_err(io::Error::other)?.try_into()
 }
 
 /// Converts a range of indexes to `[start, end)`.
@@ -117,7 +126,7 @@ impl RaftLogReader<TypeConfig> for LogStore {
     }
 
     async fn read_vote(&mut self) -> Result<Option<Vote>, io::Error> {
-        self.read(VOTE)
+        Ok(self.read::<format::Vote>(VOTE)?.map(Vote::from))
     }
 }
 
@@ -125,7 +134,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     type LogReader = Self;
 
     async fn get_log_state(&mut self) -> Result<LogState<TypeConfig>, io::Error> {
-        let last_purged_log_id = self.read(PURGED)?;
+        let last_purged_log_id = self.read_log_id(PURGED)?;
         let last = self.store.last(Family::Log).map_err(io::Error::other)?;
         let last_log_id = match last {
             Some((key, value)) => Some(decode_entry(&key, &value)?.log_id),
@@ -140,7 +149,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
 
     async fn save_vote(&mut self, vote: &Vote) -> Result<(), io::Error> {
         let mut batch = Batch::default();
-        batch.put(Family::Meta, VOTE, codec::encode(vote).map_err(io::Error::other)?);
+        batch.put(Family::Meta, VOTE, codec::encode(&format::Vote::from(*vote)).map_err(io::Error::other)?);
         self.store.commit(batch).await.map_err(io::Error::other)
     }
 
@@ -148,14 +157,14 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     async fn save_committed(&mut self, committed: Option<LogId>) -> Result<(), io::Error> {
         let mut batch = Batch::default();
         match committed {
-            Some(log_id) => batch.put(Family::Meta, COMMITTED, codec::encode(&log_id).map_err(io::Error::other)?),
+            Some(log_id) => batch.put(Family::Meta, COMMITTED, encode_log_id(log_id)?),
             None => batch.delete(Family::Meta, COMMITTED),
         };
         self.store.write(batch).await.map_err(io::Error::other)
     }
 
     async fn read_committed(&mut self) -> Result<Option<LogId>, io::Error> {
-        self.read(COMMITTED)
+        self.read_log_id(COMMITTED)
     }
 
     async fn append<I>(&mut self, entries: I, callback: IOFlushed<TypeConfig>) -> Result<(), io::Error>
@@ -165,10 +174,11 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     {
         let mut batch = Batch::default();
         for entry in entries {
-            let format = format_of(&entry);
+            let entry = format::Entry::from(entry);
+            let format = entry.format();
             marker::raise_format(&self.store, &mut batch, format).map_err(io::Error::other)?;
             let value = codec::encode_as(format, &entry).map_err(io::Error::other)?;
-            batch.put(Family::Log, keys::log(entry.log_id.index()), value);
+            batch.put(Family::Log, keys::log(entry.log_id.index), value);
         }
         let durable = move |result: Result<(), _>| callback.io_completed(result.map_err(io::Error::other));
         self.store.append(batch, durable).await.map_err(io::Error::other)

@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::Mutex;
 
 use super::applied::Applied;
+use crate::raft::format::{self, from_log_id};
 use crate::raft::types::{Snapshot, SnapshotMeta, TypeConfig};
 use crate::store::{Batch, Family, Store, codec, keys, marker};
 use domain::format::Format;
@@ -24,7 +25,7 @@ pub(crate) const MAX_BYTES: usize = 256 << 20;
 
 #[derive(Serialize, Deserialize)]
 struct Current {
-    meta: SnapshotMeta,
+    meta: format::SnapshotMeta,
     /// The number of this snapshot in the store, and the prefix of its pieces' keys.
     serial: u64,
     pieces: u32,
@@ -113,7 +114,7 @@ impl SnapshotStore {
             return Err(io::Error::other("Raft has stopped, and stores no more snapshots"));
         }
         let before = self.current()?;
-        if before.as_ref().is_some_and(|before| before.meta.last_log_id > meta.last_log_id) {
+        if before.as_ref().is_some_and(|before| before.meta.last_log_id > meta.last_log_id.map(from_log_id)) {
             return Ok(());
         }
         let batch = self.replacement(meta, data).await?;
@@ -133,7 +134,7 @@ impl SnapshotStore {
         // A power failure can lose an older unsynced write and keep a newer one, and the record must not exist without
         // its pieces. See `LogStore::drop_after_gap`.
         self.store.commit(Batch::default()).await.map_err(io::Error::other)?;
-        let record = Current { meta: meta.clone(), serial, pieces, bytes: data.len() as u64 };
+        let record = Current { meta: meta.into(), serial, pieces, bytes: data.len() as u64 };
         let mut batch = Batch::default();
         batch.put(Family::Meta, CURRENT, codec::encode(&record).map_err(io::Error::other)?);
         batch.delete_range(Family::Snapshot, keys::snapshots_before(serial));
@@ -154,7 +155,7 @@ impl SnapshotStore {
         if data.len() as u64 != current.bytes {
             return Err(invalid(&format!("it ends after {} of {} bytes", data.len(), current.bytes)));
         }
-        Ok(Some(Snapshot { meta: current.meta, snapshot: data }))
+        Ok(Some(Snapshot { meta: current.meta.try_into()?, snapshot: data }))
     }
 
     fn current(&self) -> io::Result<Option<Current>> {

@@ -6,15 +6,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{Debug, Write as _};
 
-use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderRequest, VoteRequest, VoteResponse,
-};
+use openraft::raft::{AppendEntriesRequest, TransferLeaderRequest, VoteRequest, VoteResponse};
 use openraft::storage::{RaftLogReader, RaftLogStorage, RaftLogStorageExt};
 use openraft::{EntryPayload, Membership};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::{blank, log_id};
+use crate::raft::format::{AppendResponse, from_log_id};
 use crate::raft::rpc::message::{Address, MemberRequest, MemberResponse, RaftRequest, RaftResponse, Request, Response};
 use crate::raft::running::{seeded, was_voter};
 use crate::raft::storage::log_store::LogStore;
@@ -262,11 +261,17 @@ fn requests() -> Vec<(&'static str, Request)> {
     };
     let from = Listed { uid: "pod-1".into(), name: "kubernetes-vault-1".into(), address: [10, 0, 0, 1].into() };
     vec![
-        ("request.append", raft(RaftRequest::Append(append))),
-        ("request.vote", raft(RaftRequest::Vote(asked(true)))),
-        ("request.pre_vote", raft(RaftRequest::PreVote(asked(false)))),
-        ("request.snapshot", raft(RaftRequest::Snapshot { vote, meta: snapshot_meta(), bytes: 300 })),
-        ("request.transfer", raft(RaftRequest::Transfer(TransferLeaderRequest::new(vote, NodeId(2), Some(log_id(9)))))),
+        ("request.append", raft(RaftRequest::Append(append.into()))),
+        ("request.vote", raft(RaftRequest::Vote(asked(true).into()))),
+        ("request.pre_vote", raft(RaftRequest::PreVote(asked(false).into()))),
+        (
+            "request.snapshot",
+            raft(RaftRequest::Snapshot { vote: vote.into(), meta: (&snapshot_meta()).into(), bytes: 300 }),
+        ),
+        (
+            "request.transfer",
+            raft(RaftRequest::Transfer(TransferLeaderRequest::new(vote, NodeId(2), Some(log_id(9))).into())),
+        ),
         ("request.present", member_request(MemberRequest::Present(member(2)))),
         (
             "request.forward",
@@ -299,15 +304,15 @@ fn responses() -> Vec<(&'static str, Response)> {
         })
     };
     vec![
-        ("response.append.success", appended(AppendEntriesResponse::Success)),
-        ("response.append.partial", appended(AppendEntriesResponse::PartialSuccess(Some(log_id(4))))),
-        ("response.append.conflict", appended(AppendEntriesResponse::Conflict)),
-        ("response.append.higher_vote", appended(AppendEntriesResponse::HigherVote(vote))),
+        ("response.append.success", appended(AppendResponse::Success)),
+        ("response.append.partial", appended(AppendResponse::PartialSuccess(Some(from_log_id(log_id(4)))))),
+        ("response.append.conflict", appended(AppendResponse::Conflict)),
+        ("response.append.higher_vote", appended(AppendResponse::HigherVote(vote.into()))),
         (
             "response.vote",
-            raft(RaftResponse::Vote(VoteResponse { vote, vote_granted: true, last_log_id: Some(log_id(9)) })),
+            raft(RaftResponse::Vote(VoteResponse { vote, vote_granted: true, last_log_id: Some(log_id(9)) }.into())),
         ),
-        ("response.snapshot", raft(RaftResponse::Snapshot(SnapshotResponse::new(vote)))),
+        ("response.snapshot", raft(RaftResponse::Snapshot(vote.into()))),
         ("response.transfer.ok", raft(RaftResponse::Transfer(Ok(())))),
         ("response.transfer.error", raft(RaftResponse::Transfer(Err("it is about to stop".to_owned())))),
         ("response.done", member_response(MemberResponse::Done)),

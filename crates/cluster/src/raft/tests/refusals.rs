@@ -4,20 +4,19 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use openraft::RaftSnapshotBuilder;
-use openraft::raft::{VoteRequest, VoteResponse};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::clusters::three;
 use super::log_id;
 use super::simulation::Simulation;
+use crate::raft::format::{Vote, VoteRequest, VoteResponse, from_log_id};
 use crate::raft::rpc::frame;
 use crate::raft::rpc::message::{Address, RaftRequest, RaftResponse, Request, Response};
 use crate::raft::rpc::network::Connection;
 use crate::raft::running::Identity;
 use crate::raft::storage::snapshot::Builder;
-use crate::raft::types::Vote;
-use domain::ids::{ClusterId, NodeId};
+use domain::ids::{ClusterId, NodeId, Term};
 use domain::peers::{NodeState, PodState};
 
 /// Everything that the other end sends until it closes the connection.
@@ -52,7 +51,7 @@ async fn invalid_frames_close_the_connection() {
     let mine = sim.replicas[&1].running().unwrap().identity;
     let (cluster, epoch, source, target) = (mine.cluster, mine.epoch, NodeId(9), mine.node);
     for cluster in [ClusterId(!cluster.0), cluster] {
-        let vote = VoteRequest { vote: Vote::new(1_000, source), last_log_id: None, leadership_transfer: false };
+        let vote = VoteRequest::new(Vote { term: Term(1_000), node: source, is_committed: false }, None);
         let request = Request::Raft(Address { cluster, epoch, source, target }, RaftRequest::Vote(vote));
         let mut peer = sim.dial(9, 1).await;
         frame::write(&mut peer, &request).await.unwrap();
@@ -77,9 +76,10 @@ async fn invalid_frames_close_the_connection() {
 }
 
 /// The answer of replica `to` to a vote request of node `source`, which has the longest log.
-async fn ask_for_vote(sim: &Simulation, to: u8, source: NodeId, leadership_transfer: bool) -> Response {
+async fn ask_for_vote(sim: &Simulation, to: u8, source: NodeId, is_handover: bool) -> Response {
     let Identity { node: target, cluster, epoch } = sim.replicas[&to].running().unwrap().identity;
-    let vote = VoteRequest { vote: Vote::new(1_000, source), last_log_id: Some(log_id(1_000)), leadership_transfer };
+    let vote = Vote { term: Term(1_000), node: source, is_committed: false };
+    let vote = VoteRequest { vote, last_log_id: Some(from_log_id(log_id(1_000))), is_handover };
     let request = Request::Raft(Address { cluster, epoch, source, target }, RaftRequest::Vote(vote));
     let mut peer = sim.dial(9, to).await;
     frame::write(&mut peer, &request).await.unwrap();
@@ -97,7 +97,7 @@ async fn restarted_voter_does_not_vote_during_a_lease() {
     sim.start(1).await;
     sim.until("it runs", |sim| sim.replicas[&1].running().is_some()).await;
     let grants = |response: &Response| match response {
-        Response::Raft(response) => matches!(**response, RaftResponse::Vote(VoteResponse { vote_granted: true, .. })),
+        Response::Raft(response) => matches!(**response, RaftResponse::Vote(VoteResponse { is_granted: true, .. })),
         _ => false,
     };
     let early = ask_for_vote(&sim, 1, candidate, false).await;
