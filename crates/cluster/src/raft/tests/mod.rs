@@ -3,6 +3,7 @@
 mod clusters;
 mod elections;
 pub(super) mod formats;
+mod handover_votes;
 mod queries;
 mod refusals;
 mod released_storage;
