@@ -25,7 +25,6 @@ pkgs.rustPlatform.buildRustPackage {
       "offline/servers"
       "rustfmt.toml"
       "src"
-      "stand-ins"
       "tests"
     ];
   };

@@ -48,7 +48,7 @@ mod tests {
             tracing::subscriber::with_default(subscriber, || {
                 tracing::warn!(target: "openraft::core::heartbeat::worker", "a heartbeat");
                 tracing::error!(target: "openraft::replication::snapshot_transmitter", "a failure");
-                // Targets that openraft 0.10.0-alpha.37 uses for a full disk.
+                // Targets that openraft uses for a full disk.
                 tracing::error!(target: "openraft::storage::callback", "an end");
                 tracing::error!(target: "openraft::core::raft_core", "an end");
                 tracing::error!(target: "openraft::raft::raft_inner", "an end");

@@ -12,6 +12,7 @@ use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use openraft::Raft;
 use openraft::errors::{ClientWriteError, Fatal};
+use openraft::raft::WriteOption;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, oneshot};
 use tokio::time::{Instant, timeout};
@@ -124,7 +125,7 @@ pub(super) async fn commit(raft: &Raft<TypeConfig, Machine>, group: Vec<Proposal
     let (commands, answers): (Vec<_>, Vec<_>) =
         group.into_iter().map(|proposal| (proposal.command, proposal.answer)).unzip();
     let fatal = |fatal| ProposeError::Fatal(Box::new(fatal));
-    let mut committed = match raft.client_write_many(commands).await.map_err(fatal) {
+    let mut committed = match raft.client_write_many(commands, WriteOption::default()).await.map_err(fatal) {
         Ok(committed) => committed,
         Err(error) => return answers.into_iter().for_each(|answer| send(answer, Err(error.clone()))),
     };

@@ -90,8 +90,7 @@ impl Responder {
 
     async fn raft(running: &Running, source: NodeId, request: RaftRequest) -> Response {
         if let RaftRequest::Vote(asked) | RaftRequest::PreVote(asked) = &request
-            && let Some(rejection) =
-                running.reject_non_member(source, asked.last_log_id).or_else(|| running.reject_early_vote(asked))
+            && let Some(rejection) = running.reject_non_member(source, asked.last_log_id)
         {
             return rejection;
         }
@@ -107,9 +106,11 @@ impl Responder {
 
         match request {
             RaftRequest::Append(request) => {
-                Ok(RaftResponse::Append(running.acknowledged.append(raft, request.try_into()?).await?.into()))
+                Ok(RaftResponse::Append(raft.append_entries(request.try_into()?).await?.into()))
             }
-            RaftRequest::Vote(request) => Ok(RaftResponse::Vote(raft.vote(request.into()).await?.into())),
+            RaftRequest::Vote(request) => {
+                Ok(RaftResponse::Vote(raft.vote(running.with_handover_leader(request).into()).await?.into()))
+            }
             RaftRequest::PreVote(request) => Ok(RaftResponse::Vote(raft.pre_vote(request.into()).await?.into())),
             // Other nodes get this message, too: it tells them that the leader gives up its lease.
             RaftRequest::Transfer(request)
@@ -258,12 +259,17 @@ impl Running {
         })
     }
 
-    /// FENCING: a voter that acknowledged a leader votes for no other node until the lease ends, and the leader relies
-    /// on that. openraft forgets the lease when the process restarts. A transfer is allowed: the leader itself asks for
-    /// it.
-    fn reject_early_vote(&self, asked: &VoteRequest) -> Option<Response> {
-        let early = !asked.is_handover && Instant::now() < self.votes_from;
-        early.then(|| Response::Unable("it has just started, and may have granted a lease before".into()))
+    /// A replica before 0.8.0 does not name the leader that has handed over to it. That leader had the term before.
+    fn with_handover_leader(&self, mut request: VoteRequest) -> VoteRequest {
+        if request.is_handover && request.handed_over_by.is_none() {
+            let own = Vote::from(self.raft.metrics().borrow_watched().vote);
+
+            if own.term.0.checked_add(1) == Some(request.vote.term.0) {
+                request.handed_over_by = Some(own);
+            }
+        }
+
+        request
     }
 
     pub(super) fn add_presented(&self, node: NodeId, member: Member, format: Format) {

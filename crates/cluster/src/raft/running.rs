@@ -9,7 +9,6 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use openraft::async_runtime::{Instant as _, WatchReceiver};
-use openraft::storage::RaftLogStorage;
 use openraft::{Raft, ServerState};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
@@ -17,7 +16,6 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use super::format::from_log_id;
-use super::leadership::heartbeats::Acknowledged;
 use super::proposals::{self, Proposals, ProposeError};
 use super::rpc::client::Links;
 use super::rpc::members::AskError;
@@ -68,12 +66,10 @@ pub(super) struct Running {
     pub(super) ever_voter: AtomicBool,
     /// Cancelled when this node is about to stop. It then accepts no leadership, and is not added as a member again.
     pub(super) stops: CancellationToken,
-    /// Until then a leader may still rely on a lease that this node granted before it restarted.
-    pub(super) votes_from: Instant,
     /// A member that acknowledged something within this time is alive.
     pub(super) alive_within: Duration,
     pub(super) snapshots: SnapshotStore,
-    pub(super) acknowledged: Acknowledged,
+    started_at: Instant,
     /// The node that last sent a message as the leader, and when.
     leader_contact: Mutex<Option<(NodeId, Instant)>>,
     /// The last term in which this node led, and since when.
@@ -109,14 +105,12 @@ impl Running {
         let config = config(identity.cluster, timings).validate().map_err(io::Error::other)?;
         let (machine, ledger) = Machine::load(store.clone())?;
         let snapshots = machine.snapshots.clone();
-        let mut log = LogStore::new(store);
+        let log = LogStore::new(store);
         log.drop_after_gap().await?;
-        // A node with an empty log has granted no lease.
-        let lease_granted = log.get_log_state().await?.last_log_id.map_or(Duration::ZERO, |_| timings.election_max);
+
         let raft = Raft::new(identity.node, Arc::new(config), links.clone(), log, machine);
         let raft = raft.await.map_err(io::Error::other)?;
-        // `ticks` sends the heartbeats.
-        raft.runtime_config().heartbeat(false);
+
         Ok(Arc::new(Self {
             raft,
             ledger,
@@ -127,10 +121,9 @@ impl Running {
             marked: AtomicBool::new(marked),
             ever_voter: AtomicBool::new(ever_voter),
             stops: CancellationToken::new(),
-            votes_from: Instant::now() + lease_granted,
             alive_within: alive_within(timings.heartbeat),
             snapshots,
-            acknowledged: Acknowledged::default(),
+            started_at: Instant::now(),
             leader_contact: Mutex::default(),
             leads_since: Mutex::default(),
             handed_over: AtomicU64::new(0),
@@ -216,7 +209,7 @@ impl Running {
     pub(super) fn is_waiting_for_voter(&self) -> bool {
         self.ever_voter.load(Ordering::Relaxed)
             && self.last_leader_contact().is_none()
-            && self.votes_from.elapsed() >= READY_WITHOUT_A_LEADER_AFTER
+            && self.started_at.elapsed() >= READY_WITHOUT_A_LEADER_AFTER
     }
 
     /// Commits `command` with this node as the leader.

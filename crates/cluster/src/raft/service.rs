@@ -15,7 +15,7 @@ use tokio::task::{JoinError, JoinSet};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
-use super::leadership::{early_election, leader, open_links, ticks};
+use super::leadership::{early_election, leader, open_links, pauses};
 use super::ledger::RaftLedger;
 use super::membership::recover_request::{PendingRecovery, RecoverError, RecoverRequest};
 use super::membership::rounds::{PeriodicLog, Rounds};
@@ -258,8 +258,8 @@ impl Service {
             failed = store.failed() => Err(failed.into()),
             why = watch_raft(running.clone(), store.clone()) => Err(Error::Raft(why)),
             end = membership.run(&mut self.recoveries) => Ok(end),
-            // Not in a separate task: if it panics, this node must not continue without elections.
-            never = ticks::run(running.clone(), timings) => match never {},
+            // Not in a separate task: if it panics, this node must not continue with a paused timer.
+            never = pauses::run(&running, timings) => match never {},
             never = running.run_proposals() => match never {},
             never = running.hand_over_while_stopping() => match never {},
             // These tasks end only with Raft, or with a panic.
@@ -277,7 +277,9 @@ impl Service {
         let node = self.options.marker.node;
         let (network, port) = (self.network.clone(), self.options.listen.port());
         let (addresses, election_links) = (MemberAddresses::default(), ElectionLinks::default());
-        Links { network, node, cluster, epoch, port, addresses, election_links }
+        let heartbeat_limit = self.options.timings.election_min;
+
+        Links { network, node, cluster, epoch, port, heartbeat_limit, addresses, election_links }
     }
 
     async fn mark(&mut self, cluster: ClusterId, epoch: Epoch) -> Result<(), Error> {

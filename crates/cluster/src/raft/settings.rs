@@ -38,7 +38,7 @@ pub(super) fn config(cluster: ClusterId, timings: Timings) -> Config {
     let millis = |duration: Duration| u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
     Config {
         cluster_name: cluster.to_string(),
-        heartbeat_interval: openraft_heartbeat_interval(millis(timings.election_min)),
+        heartbeat_interval: millis(timings.heartbeat),
         election_timeout_min: millis(timings.election_min),
         election_timeout_max: millis(timings.election_max),
         install_snapshot_timeout: millis(SNAPSHOT_LIMIT),
@@ -52,42 +52,8 @@ pub(super) fn config(cluster: ClusterId, timings: Timings) -> Config {
         // A follower whose storage was restored from a copy gets the missing entries again. Otherwise the leader would
         // panic.
         allow_log_reversion: Some(true),
-        // A restarted leader has to be elected again: only then is it known what is committed.
+        // A restarted leader would start an election without a pre-vote, and could disturb its successor.
         enable_leader_restore: Some(false),
         ..Config::default()
-    }
-}
-
-/// openraft ticks this many times ...
-const TICKS: u64 = 13;
-
-/// ... in this many of its heartbeat intervals.
-const INTERVALS: u64 = 64;
-
-/// The heartbeat interval in openraft's configuration, in milliseconds. It only sets the tick: the longest that
-/// openraft accepts, since the election timeout must be longer than an interval and a tick. That gives six ticks in the
-/// timeout.
-fn openraft_heartbeat_interval(election_min: u64) -> u64 {
-    (election_min.saturating_sub(1) * INTERVALS / (INTERVALS + TICKS)).max(1)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn openraft_accepts_the_interval_and_ticks_often() {
-        for election_min in 10..5_000 {
-            let interval = openraft_heartbeat_interval(election_min);
-            let tick = (interval * TICKS / INTERVALS).max(1);
-            assert!(tick * 5 <= election_min, "{election_min}: {tick}");
-            let config = openraft::Config {
-                heartbeat_interval: interval,
-                election_timeout_min: election_min,
-                election_timeout_max: election_min * 2,
-                ..openraft::Config::default()
-            };
-            config.validate().unwrap();
-        }
     }
 }

@@ -13,7 +13,8 @@ use domain::membership::Member;
 pub(super) type Runtime = DeterministicRng<TokioRuntime>;
 
 openraft::declare_raft_types!(
-    /// Standard Raft with one leader per term: a term identifies a leadership.
+    /// FENCING: standard Raft with one leader per term, so a term identifies a leadership. openraft's default allows
+    /// several, and a delayed vote could then elect a second one.
     pub TypeConfig:
         D = Command,
         R = Reply,

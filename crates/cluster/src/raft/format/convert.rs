@@ -12,9 +12,8 @@ use super::{
     VoteResponse,
 };
 use crate::raft::types::{self, TypeConfig};
-use domain::ids::{NodeId, Term};
+use domain::ids::Term;
 use domain::ledger::Command;
-use domain::membership::Member;
 
 impl From<types::Vote> for Vote {
     fn from(vote: types::Vote) -> Self {
@@ -72,7 +71,7 @@ impl From<types::Entry> for Entry {
 }
 
 // The compiler does not see through the alias `types::Entry` here.
-impl TryFrom<Entry> for openraft::Entry<CommittedLeaderId<u64>, EntryPayload<Command, NodeId, Member>> {
+impl TryFrom<Entry> for openraft::Entry<CommittedLeaderId<u64>, EntryPayload<Command, types::Membership>> {
     type Error = io::Error;
 
     fn try_from(entry: Entry) -> io::Result<Self> {
@@ -136,33 +135,44 @@ impl TryFrom<AppendRequest> for raft::AppendEntriesRequest<TypeConfig> {
     }
 }
 
-impl From<raft::AppendEntriesResponse<TypeConfig>> for AppendResponse {
-    fn from(response: raft::AppendEntriesResponse<TypeConfig>) -> Self {
-        match response {
-            raft::AppendEntriesResponse::Success => Self::Success,
-            raft::AppendEntriesResponse::PartialSuccess(last) => Self::PartialSuccess(last.map(from_log_id)),
-            raft::AppendEntriesResponse::Conflict => Self::Conflict,
-            raft::AppendEntriesResponse::HigherVote(vote) => Self::HigherVote(vote.into()),
+impl From<raft::AppendResult<TypeConfig>> for AppendResponse {
+    fn from(result: raft::AppendResult<TypeConfig>) -> Self {
+        match result {
+            // A follower accepts all entries of a request, or none.
+            Ok(_) => Self::Success,
+            // The format has no room for the hint. Without it, the leader needs a few more requests.
+            Err(raft::AppendError::Conflict { log_id: _, hint: _ }) => Self::Conflict,
+            Err(raft::AppendError::HigherVote(vote)) => Self::HigherVote(vote.into()),
         }
     }
 }
 
-impl From<AppendResponse> for raft::AppendEntriesResponse<TypeConfig> {
-    fn from(response: AppendResponse) -> Self {
-        match response {
-            AppendResponse::Success => Self::Success,
-            AppendResponse::PartialSuccess(last) => Self::PartialSuccess(last.map(to_log_id)),
-            AppendResponse::Conflict => Self::Conflict,
-            AppendResponse::HigherVote(vote) => Self::HigherVote(vote.into()),
+impl AppendResponse {
+    /// The two entries are those of the request. Returns `None` if this cannot be its response.
+    pub(in crate::raft) fn into_result(
+        self,
+        previous: Option<types::LogId>,
+        last: Option<types::LogId>,
+    ) -> Option<raft::AppendResult<TypeConfig>> {
+        match self {
+            Self::Success => Some(Ok(last)),
+            Self::PartialSuccess(_) => None,
+            Self::Conflict => Some(Err(raft::AppendError::Conflict { log_id: previous?, hint: None })),
+            Self::HigherVote(vote) => Some(Err(raft::AppendError::HigherVote(vote.into()))),
         }
     }
 }
 
 impl From<raft::VoteRequest<TypeConfig>> for VoteRequest {
     fn from(request: raft::VoteRequest<TypeConfig>) -> Self {
-        let raft::VoteRequest { vote, last_log_id, leadership_transfer } = request;
+        let raft::VoteRequest { vote, last_log_id, leadership_transfer_from } = request;
 
-        Self { vote: vote.into(), last_log_id: last_log_id.map(from_log_id), is_handover: leadership_transfer }
+        Self {
+            vote: vote.into(),
+            last_log_id: last_log_id.map(from_log_id),
+            is_handover: leadership_transfer_from.is_some(),
+            handed_over_by: leadership_transfer_from.map(Vote::from),
+        }
     }
 }
 
@@ -171,7 +181,7 @@ impl From<VoteRequest> for raft::VoteRequest<TypeConfig> {
         Self {
             vote: request.vote.into(),
             last_log_id: request.last_log_id.map(to_log_id),
-            leadership_transfer: request.is_handover,
+            leadership_transfer_from: request.handed_over_by.map(types::Vote::from),
         }
     }
 }

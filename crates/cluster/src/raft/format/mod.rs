@@ -7,7 +7,7 @@ mod convert;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize};
 
 use domain::format::Format;
 use domain::ids::{NodeId, Term};
@@ -83,6 +83,9 @@ pub struct VoteRequest {
     pub last_log_id: Option<LogId>,
     /// A leader has asked for this election, and has given up its lease.
     pub is_handover: bool,
+    /// That leader, since 0.8.0. It is the end of the frame, where earlier releases ignore further bytes.
+    #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "unless_absent")]
+    pub handed_over_by: Option<Vote>,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -115,8 +118,14 @@ impl Entry {
 impl VoteRequest {
     /// An ordinary election.
     pub fn new(vote: Vote, last_log_id: Option<LogId>) -> Self {
-        Self { vote, last_log_id, is_handover: false }
+        Self { vote, last_log_id, is_handover: false, handed_over_by: None }
     }
+}
+
+/// Postcard has no optional fields: it fails at the end of its input.
+#[expect(clippy::unnecessary_wraps, reason = "serde expects a result")]
+fn unless_absent<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Vote>, D::Error> {
+    Ok(Option::deserialize(deserializer).unwrap_or_default())
 }
 
 /// The released formats have an option here, which is never empty.

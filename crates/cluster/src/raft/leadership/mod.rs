@@ -1,7 +1,6 @@
 //! Heartbeats and elections, and when this node leads.
 
 pub(crate) mod early_election;
-pub(crate) mod heartbeats;
 pub(crate) mod leader;
 pub(crate) mod open_links;
-pub(crate) mod ticks;
+pub(crate) mod pauses;

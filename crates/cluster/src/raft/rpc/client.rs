@@ -11,8 +11,8 @@ use std::time::Duration;
 use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Timeout, Unreachable};
 use openraft::network::{Backoff, RPCOption, RPCTypes, RaftNetworkFactory, v2::RaftNetworkV2};
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse,
-    VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendResult, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse, VoteRequest,
+    VoteResponse,
 };
 use openraft::{AnyError, OptionalSend};
 use parking_lot::Mutex;
@@ -145,6 +145,8 @@ pub struct Links {
     pub epoch: Epoch,
     /// All members listen on the same port.
     pub port: u16,
+    /// openraft allows a heartbeat only its interval, and the round trip to a distant node may take longer.
+    pub heartbeat_limit: Duration,
     pub addresses: MemberAddresses,
     /// One link to each member, for votes and transfers of the leadership.
     pub election_links: ElectionLinks,
@@ -306,11 +308,13 @@ impl RaftNetworkV2<TypeConfig> for MemberLink {
     async fn append_entries(
         &mut self,
         rpc: AppendEntriesRequest<TypeConfig>,
-        option: RPCOption,
-    ) -> Result<AppendEntriesResponse<TypeConfig>, RpcError> {
-        let limit = if rpc.entries.is_empty() { option.hard_ttl() } else { APPEND_LIMIT };
+        _option: RPCOption,
+    ) -> Result<AppendResult<TypeConfig>, RpcError> {
+        let limit = if rpc.entries.is_empty() { self.links.heartbeat_limit } else { APPEND_LIMIT };
+        let (previous, last) = (rpc.prev_log_id, rpc.last_log_id());
+
         match self.call(RaftRequest::Append(rpc.into()), RPCTypes::AppendEntries, limit).await? {
-            RaftResponse::Append(response) => Ok(response.into()),
+            RaftResponse::Append(response) => response.into_result(previous, last).ok_or_else(|| unexpected().into()),
             _ => Err(unexpected().into()),
         }
     }

@@ -28,7 +28,7 @@ async fn returning_follower_does_not_cause_an_election() {
     assert!(sim.replicas[&follower].running().unwrap().leader().is_some(), "it follows again");
 }
 
-// FENCING: openraft forgets on a restart that it granted a lease.
+// FENCING: the storage does not say when the follower has last granted a lease.
 #[tokio::test(start_paused = true)]
 async fn restarted_follower_waits_for_the_leaders_lease() {
     let mut sim = three().await;

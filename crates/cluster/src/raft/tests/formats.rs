@@ -13,7 +13,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::{blank, log_id};
-use crate::raft::format::{AppendResponse, from_log_id};
+use crate::raft::format::{self, AppendResponse, from_log_id};
 use crate::raft::rpc::message::{Address, MemberRequest, MemberResponse, RaftRequest, RaftResponse, Request, Response};
 use crate::raft::running::{seeded, was_voter};
 use crate::raft::storage::log_store::LogStore;
@@ -252,7 +252,7 @@ fn requests() -> Vec<(&'static str, Request)> {
     let vote = Vote::new(7, NodeId(1));
     let raft = |request| Request::Raft(address, request);
     let member_request = |request| Request::Member(address, request);
-    let asked = |leadership_transfer| VoteRequest { vote, last_log_id: Some(log_id(9)), leadership_transfer };
+    let asked = || format::VoteRequest::from(VoteRequest::new(vote, Some(log_id(9))));
     let append = AppendEntriesRequest {
         vote: Vote::new_committed(7, NodeId(1)),
         prev_log_id: Some(log_id(0)),
@@ -262,8 +262,8 @@ fn requests() -> Vec<(&'static str, Request)> {
     let from = Listed { uid: "pod-1".into(), name: "kubernetes-vault-1".into(), address: [10, 0, 0, 1].into() };
     vec![
         ("request.append", raft(RaftRequest::Append(append.into()))),
-        ("request.vote", raft(RaftRequest::Vote(asked(true).into()))),
-        ("request.pre_vote", raft(RaftRequest::PreVote(asked(false).into()))),
+        ("request.vote", raft(RaftRequest::Vote(format::VoteRequest { is_handover: true, ..asked() }))),
+        ("request.pre_vote", raft(RaftRequest::PreVote(asked()))),
         (
             "request.snapshot",
             raft(RaftRequest::Snapshot { vote: vote.into(), meta: (&snapshot_meta()).into(), bytes: 300 }),
@@ -345,6 +345,23 @@ fn messages_between_replicas_keep_their_format() {
         formats.check_message(name, &response);
     }
     formats.finish();
+}
+
+// Released replicas decode a frame with `postcard::from_bytes`, which ignores further bytes.
+#[test]
+fn leader_of_a_handover_follows_the_released_vote() {
+    let leader = Vote::new_committed(6, NodeId(3));
+    let asked = VoteRequest {
+        leadership_transfer_from: Some(leader),
+        ..VoteRequest::new(Vote::new(7, NodeId(1)), Some(log_id(9)))
+    };
+    let address = Address { cluster: CLUSTER, epoch: Epoch(2), source: NodeId(1), target: NodeId(2) };
+
+    let bytes = postcard::to_allocvec(&Request::Raft(address, RaftRequest::Vote(asked.clone().into()))).unwrap();
+    assert_eq!(bytes, [released()["request.vote"].clone(), unhex("0106010301")].concat(), "{ADVICE}");
+
+    let Ok(Request::Raft(_, RaftRequest::Vote(decoded))) = postcard::from_bytes(&bytes) else { panic!("no vote") };
+    assert_eq!(VoteRequest::from(decoded), asked);
 }
 
 /// Commands of three leaders for a few instances, with many conflicts. The same on every machine.

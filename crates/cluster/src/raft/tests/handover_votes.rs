@@ -1,8 +1,9 @@
 //! The vote requests of a handover. They may override a lease, but only that of the leader that has given it up.
 
+use std::convert::identity;
 use std::time::Duration;
 
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
 use super::clusters::{others, three};
 use super::simulation::Simulation;
@@ -24,7 +25,11 @@ fn handover_request(sim: &Simulation, leader: Vote, successor: u8) -> VoteReques
     let node = sim.replicas[&successor].running().unwrap().identity.node;
     let vote = Vote { term: Term(leader.term.0 + 1), node, is_committed: false };
 
-    VoteRequest { vote, last_log_id: Some(LONGEST_LOG), is_handover: true }
+    VoteRequest { vote, last_log_id: Some(LONGEST_LOG), is_handover: true, handed_over_by: Some(leader) }
+}
+
+fn as_released(request: VoteRequest) -> VoteRequest {
+    VoteRequest { handed_over_by: None, ..request }
 }
 
 async fn grants(sim: &Simulation, voter: u8, request: VoteRequest) -> bool {
@@ -52,12 +57,15 @@ async fn delayed_vote_does_not_end_the_lease_of_a_newer_leader() {
         let old_vote = vote_of(&sim, old);
 
         sim.cut(delayed, &[old, newer], true);
+        sim.replicas[&old].handle.prepare_stop();
         timeout(Duration::from_secs(1), sim.replicas[&old].handle.hand_over()).await.unwrap();
         let term = Term(old_vote.term.0 + 1);
         sim.until("the other successor has a lease", |sim| sim.ledger(newer).holds_lease(term)).await;
 
         for voter in [old, newer] {
-            assert!(!grants(&sim, voter, handover_request(&sim, old_vote, delayed)).await, "replica {voter}");
+            let request = || handover_request(&sim, old_vote, delayed);
+            assert!(!grants(&sim, voter, request()).await, "replica {voter}");
+            assert!(!grants(&sim, voter, as_released(request())).await, "replica {voter}");
         }
 
         // The voter remembers its vote, although it has forgotten when it last heard the leader.
@@ -70,12 +78,46 @@ async fn delayed_vote_does_not_end_the_lease_of_a_newer_leader() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn vote_of_the_present_leaders_successor_overrides_the_lease() {
-    let sim = three().await;
-    let leader = sim.leader().unwrap();
-    let [successor, voter] = others(leader)[..] else { unreachable!("there are three") };
-    let request = || handover_request(&sim, vote_of(&sim, leader), successor);
+async fn only_a_handover_of_the_present_leader_overrides_its_lease() {
+    for form in [identity, as_released] {
+        let sim = three().await;
+        let leader = sim.leader().unwrap();
+        let [successor, voter] = others(leader)[..] else { unreachable!("there are three") };
+        let present = vote_of(&sim, leader);
+        let request = |leader| form(handover_request(&sim, leader, successor));
 
-    assert!(!grants(&sim, voter, VoteRequest::new(request().vote, Some(LONGEST_LOG))).await);
-    assert!(grants(&sim, voter, request()).await);
+        assert!(!grants(&sim, voter, VoteRequest::new(request(present).vote, Some(LONGEST_LOG))).await);
+        assert!(!grants(&sim, voter, request(Vote { term: Term(present.term.0 + 1), ..present })).await);
+        assert!(grants(&sim, voter, request(present)).await);
+    }
+}
+
+// FENCING: a leader acts without a majority until its lease ends.
+#[tokio::test(start_paused = true)]
+async fn restarted_voter_does_not_vote_during_a_lease() {
+    for is_handover in [false, true] {
+        let mut sim = three().await;
+        let leader = sim.leader().unwrap();
+        let [candidate, voter] = others(leader)[..] else { unreachable!("there are three") };
+        let handover = handover_request(&sim, vote_of(&sim, leader), candidate);
+        let vote = handover.vote;
+        let ordinary = || VoteRequest::new(vote, Some(LONGEST_LOG));
+
+        for n in [1, 2, 3] {
+            sim.kill(n);
+        }
+        sim.start(voter).await;
+        sim.until("it runs", |sim| sim.replicas[&voter].running().is_some()).await;
+        assert!(!grants(&sim, voter, ordinary()).await);
+
+        if is_handover {
+            assert!(grants(&sim, voter, handover).await, "the leader itself asks for it");
+        } else {
+            sleep(Duration::from_millis(280)).await;
+            assert!(!grants(&sim, voter, ordinary()).await);
+
+            sleep(Duration::from_millis(21)).await;
+            assert!(grants(&sim, voter, ordinary()).await);
+        }
+    }
 }

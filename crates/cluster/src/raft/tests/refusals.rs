@@ -8,11 +8,10 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::clusters::three;
-use super::log_id;
 use super::simulation::Simulation;
-use crate::raft::format::{Vote, VoteRequest, VoteResponse, from_log_id};
+use crate::raft::format::{Vote, VoteRequest};
 use crate::raft::rpc::frame;
-use crate::raft::rpc::message::{Address, RaftRequest, RaftResponse, Request, Response};
+use crate::raft::rpc::message::{Address, RaftRequest, Request, Response};
 use crate::raft::rpc::network::Connection;
 use crate::raft::running::Identity;
 use crate::raft::storage::snapshot::Builder;
@@ -73,40 +72,6 @@ async fn invalid_frames_close_the_connection() {
         ("not_member", 1),
     ];
     assert_eq!(sim.replicas[&1].handle.refused(), refused);
-}
-
-/// The answer of replica `to` to a vote request of node `source`, which has the longest log.
-async fn ask_for_vote(sim: &Simulation, to: u8, source: NodeId, is_handover: bool) -> Response {
-    let Identity { node: target, cluster, epoch } = sim.replicas[&to].running().unwrap().identity;
-    let vote = Vote { term: Term(1_000), node: source, is_committed: false };
-    let vote = VoteRequest { vote, last_log_id: Some(from_log_id(log_id(1_000))), is_handover };
-    let request = Request::Raft(Address { cluster, epoch, source, target }, RaftRequest::Vote(vote));
-    let mut peer = sim.dial(9, to).await;
-    frame::write(&mut peer, &request).await.unwrap();
-    frame::read(&mut peer).await.unwrap()
-}
-
-// FENCING: a leader acts without a majority until its lease ends.
-#[tokio::test(start_paused = true)]
-async fn restarted_voter_does_not_vote_during_a_lease() {
-    let mut sim = three().await;
-    let candidate = sim.replicas[&2].running().unwrap().identity.node;
-    for n in [1, 2, 3] {
-        sim.kill(n);
-    }
-    sim.start(1).await;
-    sim.until("it runs", |sim| sim.replicas[&1].running().is_some()).await;
-    let grants = |response: &Response| match response {
-        Response::Raft(response) => matches!(**response, RaftResponse::Vote(VoteResponse { is_granted: true, .. })),
-        _ => false,
-    };
-    let early = ask_for_vote(&sim, 1, candidate, false).await;
-    assert!(matches!(early, Response::Unable(_)), "{early:?}");
-    let transfer = ask_for_vote(&sim, 1, candidate, true).await;
-    assert!(grants(&transfer), "the leader itself asks for it: {transfer:?}");
-    sleep(Duration::from_millis(300)).await;
-    let late = ask_for_vote(&sim, 1, candidate, false).await;
-    assert!(grants(&late), "{late:?}");
 }
 
 #[tokio::test(start_paused = true)]
