@@ -55,12 +55,16 @@ impl Slot {
     pub async fn evicted(&self) {
         self.evict.cancelled().await;
     }
+
+    /// Frees the place, so that no later connection evicts this one. Another limit must then cover it.
+    pub fn leave(&self) {
+        self.limit.all.lock().retain(|entry| !Arc::ptr_eq(&entry.evict, &self.evict));
+    }
 }
 
 impl Drop for Slot {
     fn drop(&mut self) {
-        let mut all = self.limit.all.lock();
-        all.retain(|entry| !Arc::ptr_eq(&entry.evict, &self.evict));
+        self.leave();
     }
 }
 

@@ -15,7 +15,9 @@ use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper::upgrade::OnUpgrade;
 use hyper_util::rt::TokioIo;
-use tokio::net::{TcpListener, TcpStream};
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::net::TcpListener;
+use tokio::sync::Semaphore;
 use tokio::time::timeout;
 use tokio_rustls::TlsAcceptor;
 use wire::limits::HEAD_BYTES_MAX;
@@ -28,13 +30,20 @@ use crate::push::TlsPodClient;
 use crate::reports::Reports;
 use domain::call::CallError;
 use domain::proof::ProvenPod;
+use domain::report::Answer;
 use tls::ClusterIdentity;
 use util::accept;
-use util::connection_limit::ConnectionLimit;
+use util::connection_limit::{ConnectionLimit, Slot};
 use util::log_limit::LogLimit;
 
-/// Connections whose call is not admitted yet. Each costs 30 KiB.
-const MAX_CONNECTIONS: usize = 256;
+/// Connections that have not sent their request yet. Each connection costs 30 KiB.
+const MAX_IDLE_CONNECTIONS: usize = 256;
+
+/// Calls that are not admitted yet, and as many reports. Further ones get 503.
+const MAX_REQUESTS: usize = 256;
+
+/// Reports whose token is being checked. If each needs a TokenReview, a call waits for two rounds of these at most.
+const MAX_REPORT_CHECKS: usize = 64;
 
 /// From the request to the answer: to verify the token, read the pod, and wait for its turn. A pod waits for 15 s.
 const ADMIT_LIMIT: Duration = Duration::from_secs(10);
@@ -51,7 +60,30 @@ pub struct CallListener {
     pub is_watched: Box<dyn Fn(&str) -> bool + Send + Sync>,
     pub metrics: Arc<dyn DeliveryMetrics>,
     pub log_limit: LogLimit<(IpAddr, &'static str)>,
+    pub limits: PortLimits,
 }
+
+pub struct PortLimits {
+    idle_connections: Arc<ConnectionLimit>,
+    calls: Semaphore,
+    reports: Semaphore,
+    report_checks: Semaphore,
+}
+
+impl Default for PortLimits {
+    fn default() -> Self {
+        Self {
+            idle_connections: ConnectionLimit::new(MAX_IDLE_CONNECTIONS),
+            calls: Semaphore::new(MAX_REQUESTS),
+            reports: Semaphore::new(MAX_REQUESTS),
+            report_checks: Semaphore::new(MAX_REPORT_CHECKS),
+        }
+    }
+}
+
+pub(crate) trait Stream: AsyncRead + AsyncWrite + Unpin + Send + 'static {}
+
+impl<T: AsyncRead + AsyncWrite + Unpin + Send + 'static> Stream for T {}
 
 struct Admitted {
     call: AdmittedCall,
@@ -62,31 +94,44 @@ struct Admitted {
 impl CallListener {
     pub async fn run(self, listener: TcpListener) {
         let this = Arc::new(self);
-        let limit = ConnectionLimit::new(MAX_CONNECTIONS);
+
         loop {
             let Some((stream, from)) = accept::or_pause("calls", listener.accept()).await else { continue };
-            let from = SocketAddr::new(from.ip().to_canonical(), from.port());
-            let this = Arc::clone(&this);
-            let slot = limit.enter(from.ip());
-            tokio::spawn(async move {
-                let admitted = tokio::select! {
-                    admitted = timeout(ANSWER_LIMIT, this.receive(stream, from.ip())) => admitted.ok().flatten(),
-                    () = slot.evicted() => None,
-                };
-                drop(slot);
-                if let Some(admitted) = admitted {
-                    let delivered = this.deliver(admitted, from).await;
-                    this.metrics.called(if delivered { "delivered" } else { "failed" });
-                }
-            });
+            if stream.set_nodelay(true).is_ok() {
+                this.accept(stream, SocketAddr::new(from.ip().to_canonical(), from.port()));
+            }
         }
     }
 
-    async fn receive(&self, stream: TcpStream, from: IpAddr) -> Option<Admitted> {
-        stream.set_nodelay(true).ok()?;
+    /// Serves the connection in a task of its own.
+    pub(crate) fn accept(self: &Arc<Self>, stream: impl Stream, from: SocketAddr) {
+        let this = Arc::clone(self);
+        let slot = self.limits.idle_connections.enter(from.ip());
+
+        tokio::spawn(async move {
+            let admitted = tokio::select! {
+                admitted = timeout(ANSWER_LIMIT, this.receive(stream, from.ip(), &slot)) => admitted.ok().flatten(),
+                () = slot.evicted() => None,
+            };
+            drop(slot);
+
+            if let Some(admitted) = admitted {
+                let delivered = this.deliver(admitted, from).await;
+                this.metrics.called(if delivered { "delivered" } else { "failed" });
+            }
+        });
+    }
+
+    async fn receive(&self, stream: impl Stream, from: IpAddr, slot: &Slot) -> Option<Admitted> {
         let stream = TlsAcceptor::from(self.identity.call_server()).accept(stream).await.ok()?;
+
         let admitted = OnceLock::new();
-        let service = service_fn(|request| async { Ok::<_, Infallible>(self.answer(request, from, &admitted).await) });
+        let service = service_fn(|request| async {
+            // The oldest connection is the one that is almost served, so a new one must not close it.
+            slot.leave();
+            Ok::<_, Infallible>(self.answer(request, from, &admitted).await)
+        });
+
         let mut builder = http1::Builder::new();
         builder.half_close(true).max_buf_size(HEAD_BYTES_MAX);
         builder.serve_connection(TokioIo::new(stream), service).with_upgrades().await.ok()?;
@@ -125,9 +170,8 @@ impl CallListener {
             self.metrics.reported("refused");
             return response(422, "close", "the report has an unknown code: upgrade the controller".to_owned());
         };
-        let received =
-            async { self.reports.receive(&self.authenticate(token(request), from).await?, from, report).await };
-        match in_time(received).await {
+
+        match in_time(self.take_report(token(request), from, report)).await {
             Ok(answer) => {
                 self.metrics.reported("accepted");
                 let mut response = response(report::ACCEPTED, "close", String::new());
@@ -147,8 +191,20 @@ impl CallListener {
         }
     }
 
-    async fn admit(&self, token: &[u8], from: IpAddr) -> Result<(AdmittedCall, ProvenPod), CallError> {
+    pub(crate) async fn take_report(&self, token: &[u8], from: IpAddr, report: Report) -> Result<Answer, CallError> {
+        let _place = self.limits.reports.try_acquire().map_err(|_| CallError::Busy)?;
+
+        let checking = self.limits.report_checks.try_acquire().map_err(|_| CallError::Busy)?;
         let caller = self.authenticate(token, from).await?;
+        drop(checking);
+
+        self.reports.receive(&caller, from, report).await
+    }
+
+    async fn admit(&self, token: &[u8], from: IpAddr) -> Result<(AdmittedCall, ProvenPod), CallError> {
+        let _place = self.limits.calls.try_acquire().map_err(|_| CallError::Busy)?;
+        let caller = self.authenticate(token, from).await?;
+
         Ok((self.calls.admit(&caller, from).await?, caller))
     }
 
@@ -238,6 +294,7 @@ mod tests {
             is_watched: Box::new(|_| false),
             metrics: Arc::new(env.clone()),
             log_limit: LogLimit::default(),
+            limits: PortLimits::default(),
         };
         let statuses = async || {
             let mut statuses = Vec::new();

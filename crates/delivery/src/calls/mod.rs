@@ -14,7 +14,7 @@ use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, sleep_until};
 
-pub use self::listener::CallListener;
+pub use self::listener::{CallListener, PortLimits};
 use self::pauses::Pauses;
 use crate::context::{Context, permit};
 use crate::ports::PodConnection;

@@ -13,6 +13,7 @@ use futures::FutureExt as _;
 use futures::stream::{FuturesUnordered, StreamExt as _};
 use parking_lot::Mutex;
 use tokio::sync::{Notify, Semaphore};
+use tokio::time::error::Elapsed;
 use tokio::time::{sleep, sleep_until, timeout};
 use wire::report::Report;
 
@@ -33,6 +34,10 @@ use util::log_limit::LogLimit;
 
 /// Reads of the pods that report. Fewer than for calls, which are more urgent.
 const MAX_READS: usize = 8;
+
+/// If the API server is slow, a read that starts later may miss the report's deadline. And the waiting reports would
+/// leave no room on the port for repeated ones, which need no read.
+const READ_WAIT_MAX: Duration = Duration::from_secs(2);
 
 /// A round looks at all reports, so a flood must not cause one for each.
 const ROUND_PAUSE: Duration = Duration::from_millis(200);
@@ -62,6 +67,8 @@ struct Session {
     table: Mutex<Table>,
     pauses: Mutex<Pauses>,
     reads: Semaphore,
+    /// Events have their own, or they would take most reads from the reports.
+    reads_for_events: Semaphore,
     /// Notified when a pod has been read for its report, or a step of a restart has ended.
     changed: Notify,
 }
@@ -76,6 +83,7 @@ impl Reports {
             restarts,
             pauses: Mutex::default(),
             reads: Semaphore::new(MAX_READS),
+            reads_for_events: Semaphore::new(MAX_READS),
             changed: Notify::new(),
         });
         *self.0.lock() = Arc::downgrade(&session);
@@ -108,22 +116,24 @@ impl Session {
     async fn receive(&self, caller: &ProvenPod, from: IpAddr, report: Report) -> Result<Answer, CallError> {
         let now = self.ports.clock.now();
         let known = self.table.lock().known_pod(&caller.pod.uid, &report, now);
-        let is_new = known.is_none();
-        let pod = match known {
-            Some(pod) => pod,
-            None => self.read_pod(&caller.pod).await?,
-        };
-        let role = report::authorize(caller, from, &pod, &self.ports.rules.borrow(), now)?;
-        let origin = if is_new && report.outdated { Some(self.read_origin(&caller.pod).await?) } else { None };
-        let answer = self.table.lock().record(pod, role, origin, report, now)?;
-        if is_new {
-            self.changed.notify_one();
+
+        if let Some(pod) = known {
+            let role = report::authorize(caller, from, &pod, &self.ports.rules.borrow(), now)?;
+            return self.table.lock().record(pod, role, None, report, now);
         }
+
+        let _reading = timeout(READ_WAIT_MAX, permit(&self.reads)).await.map_err(|_| CallError::Busy)?;
+
+        let pod = self.read_pod(&caller.pod).await?;
+        let role = report::authorize(caller, from, &pod, &self.ports.rules.borrow(), now)?;
+        let origin = if report.outdated { Some(self.read_origin(&caller.pod).await?) } else { None };
+
+        let answer = self.table.lock().record(pod, role, origin, report, now)?;
+        self.changed.notify_one();
         Ok(answer)
     }
 
     async fn read_pod(&self, pod: &PodRef) -> Result<Arc<Pod>, CallError> {
-        let _reading = permit(&self.reads).await;
         let found = self.ports.feed.read(&pod.namespace, &pod.name).await;
         found.map_err(|error| CallError::Unavailable(error.to_string().into()))?.map(Arc::new).ok_or(CallError::Gone)
     }
@@ -132,7 +142,6 @@ impl Session {
         let Some(restarts) = &self.restarts else {
             return Ok(Origin::blocked(Obstacle::Disabled));
         };
-        let _reading = permit(&self.reads).await;
         restarts.workloads.origin(pod).await.map_err(CallError::Unavailable)?.ok_or(CallError::Gone)
     }
 
@@ -190,16 +199,25 @@ impl Session {
         }
     }
 
+    async fn read_for_event<T>(&self, read: impl Future<Output = T>) -> Result<T, Elapsed> {
+        let in_turn = async {
+            let _reading = permit(&self.reads_for_events).await;
+            read.await
+        };
+
+        timeout(CONFIRM_MAX, in_turn).await
+    }
+
     /// A report outlives its pod, and a pod that is gone needs no Event.
     async fn announce(&self, pod: PodRef, what: Announcement) {
         // The pod may have recovered since its last report.
         if matches!(&what, Announcement::RestartBlocked(obstacle) if obstacle.is_unready_pod())
-            && let Ok(Ok(origin @ Origin { is_ready: true, .. })) = timeout(CONFIRM_MAX, self.read_origin(&pod)).await
+            && let Ok(Ok(origin @ Origin { is_ready: true, .. })) = self.read_for_event(self.read_origin(&pod)).await
         {
             self.table.lock().refresh(&pod.uid, Some(origin));
             return;
         }
-        let is_gone = match timeout(CONFIRM_MAX, self.read_pod(&pod)).await {
+        let is_gone = match self.read_for_event(self.read_pod(&pod)).await {
             Ok(Ok(found)) => found.deleting || found.reference.uid != pod.uid,
             Ok(Err(error)) => error == CallError::Gone,
             Err(_) => false,

@@ -70,6 +70,7 @@ pub(crate) struct State {
     pub(crate) no_majority: bool,
     pub(crate) wraps: usize,
     pub(crate) vault_takes: Duration,
+    pub(crate) read_takes: Duration,
     pub(crate) announcements: Vec<Announcement>,
     /// The number of calls of `events`.
     pub(crate) subscriptions: usize,
@@ -259,6 +260,12 @@ impl PodFeed for TestEnv {
 
     async fn read(&self, _namespace: &str, name: &str) -> Result<Option<Pod>, ReadError> {
         self.record(Call::Read(name.to_owned()));
+
+        let takes = self.with(|state| state.read_takes);
+        if !takes.is_zero() {
+            tokio::time::sleep(takes).await;
+        }
+
         Ok(self.with(|state| state.found.get(name).cloned()))
     }
 }

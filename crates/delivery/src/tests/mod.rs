@@ -8,6 +8,7 @@ mod explain;
 mod failures;
 pub(super) mod fixtures;
 mod limits;
+mod overload;
 mod pod_changes;
 mod proofs;
 mod restarts;

@@ -1,0 +1,219 @@
+//! More pods call and report than a slow API server can serve.
+
+use std::net::{IpAddr, Ipv4Addr};
+use std::sync::Arc;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use futures::future::join_all;
+use tls::crypto::AnyCertificate;
+use tls::{ClusterIdentity, Scope};
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, duplex};
+use tokio::time::{Instant, sleep};
+use tokio_rustls::TlsConnector;
+use util::log_limit::LogLimit;
+use wire::report::{self, Failure, Report};
+
+use super::env::TestEnv;
+use super::fixtures::{pod, token_of};
+use crate::calls::{CallListener, PortLimits};
+use crate::ports::TokenVerifier;
+use crate::push::TlsPodClient;
+use crate::reports::Reports;
+use domain::call::CallError;
+use domain::proof::{ProvenPod, TokenError};
+
+const CALL: &str = "POST /v1/call HTTP/1.1\r\nconnection: upgrade\r\nupgrade: kv-push/1\r\n";
+const SECOND: Duration = Duration::from_secs(1);
+
+/// A token is the name of its pod, and its check takes this long.
+struct Tokens(Duration);
+
+#[async_trait]
+impl TokenVerifier for Tokens {
+    async fn verify(&self, token: &[u8], from: IpAddr) -> Result<ProvenPod, TokenError> {
+        if !self.0.is_zero() {
+            sleep(self.0).await;
+        }
+        Ok(token_of(&pod(str::from_utf8(token).unwrap(), &from.to_string())))
+    }
+}
+
+struct Port {
+    env: TestEnv,
+    listener: Arc<CallListener>,
+}
+
+fn address(number: u32) -> IpAddr {
+    Ipv4Addr::from_bits(0x0a09_0000 + number).into()
+}
+
+impl Port {
+    async fn new(read_takes: Duration, check_takes: Duration) -> Self {
+        let env = TestEnv::new();
+        env.with(|state| state.read_takes = read_takes);
+        env.start();
+
+        let reports = Reports::default();
+        let (session, ports, leadership) = (reports.clone(), env.ports(), env.leadership());
+        tokio::spawn(async move { session.run(ports, leadership, None).await });
+        env.advance(1).await;
+
+        let scope = Scope { namespace: "kv".into(), service: "kv".into(), cluster: String::new() };
+        let listener = CallListener {
+            calls: env.calls.clone(),
+            reports,
+            identity: ClusterIdentity::derive(&scope, &"s".repeat(32).into(), None).unwrap(),
+            tokens: Arc::new(Tokens(check_takes)),
+            pod_client: Arc::new(TlsPodClient::new().unwrap()),
+            is_watched: Box::new(|_| true),
+            metrics: Arc::new(env.clone()),
+            log_limit: LogLimit::default(),
+            limits: PortLimits::default(),
+        };
+        Self { env, listener: Arc::new(listener) }
+    }
+
+    /// Returns the token.
+    fn add_pod(&self, number: u32) -> String {
+        let name = format!("pod-{number}");
+
+        self.env.with(|state| state.found.insert(name.clone(), pod(&name, &address(number).to_string())));
+        name
+    }
+
+    /// Returns the start of the response, which is empty if the connection was closed.
+    async fn send(&self, number: u32, head: &str) -> String {
+        let token = self.add_pod(number);
+        let (client, server) = duplex(1 << 14);
+        self.listener.accept(server, (address(number), 1).into());
+
+        let config = rustls::ClientConfig::builder_with_provider(tls::crypto::provider().into());
+        let config = config.with_safe_default_protocol_versions().unwrap().dangerous();
+        let config = config.with_custom_certificate_verifier(Arc::new(AnyCertificate::default()));
+        let connector = TlsConnector::from(Arc::new(config.with_no_client_auth()));
+        let Ok(mut stream) = connector.connect(address(0).into(), client).await else { return String::new() };
+
+        let mut response = Vec::with_capacity(1 << 10);
+        let _closed = stream.write_all(format!("{head}authorization: Bearer {token}\r\n\r\n").as_bytes()).await;
+        let _closed = stream.read_buf(&mut response).await;
+        String::from_utf8(response).unwrap()
+    }
+
+    async fn report(&self, number: u32) -> String {
+        self.send(number, &format!("POST {}?{} HTTP/1.1\r\n", report::PATH, failing().query())).await
+    }
+
+    /// Thousands of handshakes would make the test slow. Returns whether the report is accepted.
+    async fn report_without_tls(&self, number: u32) -> bool {
+        let result = self.listener.take_report(self.add_pod(number).as_bytes(), address(number), failing()).await;
+
+        assert!(matches!(result, Ok(_) | Err(CallError::Busy)), "{:?}", result.err());
+        result.is_ok()
+    }
+
+    /// 600 pods start within 10 s. Returns how many reports are accepted within 45 s.
+    async fn flood(&self) -> usize {
+        let end = Instant::now() + 45 * SECOND;
+        let sidecars = (100..700).map(|number| async move {
+            sleep((number - 100) * SECOND / 60).await;
+
+            while Instant::now() < end {
+                if self.report_without_tls(number).await {
+                    return Instant::now() < end;
+                }
+                sleep(5 * SECOND).await;
+            }
+            false
+        });
+
+        join_all(sidecars).await.into_iter().filter(|is_accepted| *is_accepted).count()
+    }
+
+    async fn call_each_three_seconds(&self) {
+        for number in 1..8 {
+            sleep(3 * SECOND).await;
+
+            let start = Instant::now();
+            let response = self.send(number, CALL).await;
+            assert!(response.starts_with("HTTP/1.1 101"), "{response:?}");
+            assert!(start.elapsed() < 5 * SECOND);
+        }
+    }
+}
+
+fn failing() -> Report {
+    let mut report = Report::default();
+    report.failure = Some(Failure::VaultUnavailable);
+    report
+}
+
+fn is_accepted(response: &str) -> bool {
+    response.starts_with(&format!("HTTP/1.1 {}", report::ACCEPTED))
+}
+
+#[tokio::test(start_paused = true)]
+async fn slow_api_server_stays_busy_and_calls_go_first() {
+    // The second check of a token is a TokenReview.
+    for check_takes in [Duration::ZERO, SECOND] {
+        let port = Port::new(SECOND, check_takes).await;
+
+        let (accepted, ()) = tokio::join!(port.flood(), port.call_each_three_seconds());
+
+        assert!(accepted >= 250, "{accepted} with {check_takes:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn no_read_starts_too_late_for_its_report() {
+    let port = Port::new(6 * SECOND, Duration::ZERO).await;
+    let responses = join_all((0..10).map(|number| port.report(number))).await;
+
+    let is_busy = |response: &&String| response.starts_with("HTTP/1.1 503") && response.contains("retry-after: 5");
+    assert_eq!(responses.iter().filter(|response| is_accepted(response)).count(), 8);
+    assert_eq!(responses.iter().filter(is_busy).count(), 2);
+}
+
+#[tokio::test(start_paused = true)]
+async fn repeated_report_passes_those_that_wait_for_a_read() {
+    let port = Port::new(SECOND, Duration::ZERO).await;
+    assert!(port.report_without_tls(0).await);
+
+    let repeated = async {
+        for _ in 0..8 {
+            sleep(5 * SECOND).await;
+            assert!(port.report_without_tls(0).await);
+        }
+    };
+    tokio::join!(port.flood(), repeated);
+}
+
+#[tokio::test(start_paused = true)]
+async fn reports_leave_token_reviews_for_calls() {
+    let port = Port::new(Duration::ZERO, SECOND).await;
+    let results = join_all((0..100).map(|number| port.report_without_tls(number))).await;
+
+    assert_eq!(results.into_iter().filter(|is_accepted| *is_accepted).count(), 64);
+}
+
+#[tokio::test(start_paused = true)]
+async fn idle_connections_close_only_each_other() {
+    let port = Port::new(Duration::ZERO, 2 * SECOND).await;
+
+    let idle = async {
+        sleep(SECOND).await;
+
+        let mut clients = Vec::new();
+        for number in 1..300 {
+            let (client, server) = duplex(64);
+            port.listener.accept(server, (address(number), 1).into());
+            clients.push(client);
+        }
+
+        let start = Instant::now();
+        assert_eq!((clients[0].read(&mut [0]).await.unwrap(), start.elapsed()), (0, Duration::ZERO));
+        clients
+    };
+    let (response, _) = tokio::join!(port.report(0), idle);
+    assert!(is_accepted(&response), "{response:?}");
+}
