@@ -11,6 +11,8 @@ use support::paths::target_directory;
 pub(crate) enum Target {
     AtMost(f64),
     AtLeast(f64),
+    /// The value is only reported.
+    None,
 }
 
 /// The rows of the table, in order.
@@ -43,6 +45,8 @@ const NAMES: &[&str] = &[
     "reports_slowdown",
     "restarts_slowdown",
     "refused_patches_per_minute",
+    "slow_api_call_max_s",
+    "slow_api_reports",
     "label_added_p50_ms",
     "lint_5_mib_ms",
     "lint_5_mib_peak_mib",
@@ -70,6 +74,7 @@ const NAMES: &[&str] = &[
     "node_sealed_p95_s",
     "node_frozen_p95_s",
     "active_frozen_p95_s",
+    "active_frozen_after_p95_s",
     "active_killed_max_s",
     "node_loss_failed_pods",
     "start_requests",
@@ -99,20 +104,23 @@ impl Row {
         match self.target {
             Target::AtMost(most) => self.value <= most,
             Target::AtLeast(least) => self.value >= least,
+            Target::None => true,
         }
     }
 
     fn cells(&self) -> [String; 6] {
-        let (sign, target) = match self.target {
-            Target::AtMost(most) => ("<=", most),
-            Target::AtLeast(least) => (">=", least),
-        };
         let met = if self.met() { "met" } else { "MISSED" };
+        let (target, met) = match self.target {
+            Target::AtMost(most) => (format!("<= {}", round(most)), met),
+            Target::AtLeast(least) => (format!(">= {}", round(least)), met),
+            Target::None => ("-".to_owned(), ""),
+        };
+
         [
             self.name.to_owned(),
             round(self.value).to_string(),
             self.unit.to_owned(),
-            format!("{sign} {}", round(target)),
+            target,
             met.to_owned(),
             self.reference.to_owned(),
         ]
@@ -161,10 +169,13 @@ impl Report {
             .rows
             .iter()
             .map(|row| {
-                let (Target::AtMost(target) | Target::AtLeast(target)) = row.target;
+                let target = match row.target {
+                    Target::AtMost(limit) | Target::AtLeast(limit) => Some(round(limit)),
+                    Target::None => None,
+                };
                 json!({
                     "name": row.name, "value": round(row.value), "unit": row.unit,
-                    "target": round(target), "met": row.met(),
+                    "target": target, "met": row.met(),
                 })
             })
             .collect();
