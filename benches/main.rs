@@ -72,6 +72,7 @@ async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Result<()> {
             burst::measure_three(rig, sizes, report).await
         }
         Some(Section::Secrets) => secrets::measure(rig, sizes, report).await,
+        Some(Section::SlowApi) => Box::pin(reports::slow_api::measure(rig, report)).await,
         Some(Section::Trust) => trust::measure(rig, sizes, report).await,
         Some(Section::VaultNodes) => Box::pin(vault_nodes::measure(rig, report)).await,
         Some(Section::Verdicts) => Box::pin(verdicts::measure(rig, report)).await,
@@ -107,6 +108,7 @@ async fn measure_all(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Result<()
     apart(false, async |rig| Box::pin(label::measure(rig, sizes, report)).await).await?;
     apart(true, async |rig| Box::pin(secrets::logins::measure(rig, sizes, report)).await).await?;
     apart(false, async |rig| Box::pin(reports::measure(rig, sizes, report)).await).await?;
+    apart(false, async |rig| Box::pin(reports::slow_api::measure(rig, report)).await).await?;
     apart(false, async |rig| Box::pin(vault_nodes::measure(rig, report)).await).await?;
     apart(false, async |rig| Box::pin(verdicts::measure(rig, report)).await).await?;
     Box::pin(watcher::measure(report)).await?;

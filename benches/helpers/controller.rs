@@ -3,7 +3,7 @@
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU16, Ordering};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result};
 use serde_json::{Value, json};
@@ -11,8 +11,8 @@ use support::controller::LocalController;
 use support::process::{LIMIT, Process};
 use tokio::process::Command;
 
-use crate::helpers::cpu;
 use crate::helpers::rig::Rig;
+use crate::helpers::{cpu, distance};
 
 /// Ports for metrics and health, two per controller.
 static PORT: AtomicU16 = AtomicU16::new(9_100);
@@ -29,6 +29,8 @@ pub(crate) struct Settings {
     pub(crate) lease_ms: Option<u16>,
     /// The file with its bindings.
     pub(crate) bindings: Option<PathBuf>,
+    /// It reaches the API server through a relay with this delay.
+    pub(crate) api_round_trip: Option<Duration>,
     /// Another version of the controller.
     pub(crate) program: Option<PathBuf>,
     /// Sections of the configuration, which replace those of the same name.
@@ -55,6 +57,12 @@ impl Controller {
 
     pub(crate) async fn start_with(rig: &Rig, user: String, namespaces: &str, settings: Settings) -> Result<Self> {
         let kubeconfig = rig.bed.control_plane().kubeconfig_for(&user)?;
+        if let Some(round_trip) = settings.api_round_trip {
+            let server = rig.bed.control_plane().url().trim_start_matches("https://").to_owned();
+            let relay = distance::relay(server.parse()?, round_trip).await?;
+            std::fs::write(&kubeconfig, std::fs::read_to_string(&kubeconfig)?.replace(&server, &relay.to_string()))?;
+        }
+
         let port = PORT.fetch_add(2, Ordering::Relaxed);
         let [metrics, health] = [port, port + 1].map(|port| SocketAddr::from((Ipv4Addr::LOCALHOST, port)));
         let plain = || reqwest::Client::builder().no_proxy().tls_certs_only(Vec::new()).build();

@@ -36,6 +36,7 @@ pub(crate) enum Section {
     Replicas,
     Reports,
     Secrets,
+    SlowApi,
     Trust,
     VaultNodes,
     Watcher,
@@ -80,6 +81,7 @@ impl Sizes {
                 "--label" => sizes.only = Some(Section::Label),
                 "--logins" => sizes.only = Some(Section::Logins),
                 "--reports" => sizes.only = Some(Section::Reports),
+                "--slow-api" => sizes.only = Some(Section::SlowApi),
                 "--vault-nodes" => sizes.only = Some(Section::VaultNodes),
                 "--watcher" => sizes.only = Some(Section::Watcher),
                 "--small" => {
@@ -94,7 +96,8 @@ impl Sizes {
                 }
                 other => bail!(
                     "unknown argument {other}; known are --full, --small, --burst, --ledger, --million, --replicas, \
-                     --lease, --life, --memory, --trust, --secrets, --label, --lint, --logins, --reports, --vault-nodes, --verdicts, --watcher and --operators"
+                     --lease, --life, --memory, --trust, --secrets, --label, --lint, --logins, --reports, --slow-api, \
+                     --vault-nodes, --verdicts, --watcher and --operators"
                 ),
             }
         }

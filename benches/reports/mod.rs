@@ -1,8 +1,10 @@
 //! What the reports of sidecars, and restarts, cost the controller.
 
+mod keep;
 mod many;
 mod restart;
 mod sidecars;
+pub(crate) mod slow_api;
 
 use std::net::IpAddr;
 use std::time::Duration;

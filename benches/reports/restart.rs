@@ -1,7 +1,6 @@
 //! The time from a new value in the pod's volume to the patch of its Deployment, with the real `keep`.
 
 use std::path::Path;
-use std::process::Stdio;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
@@ -9,10 +8,10 @@ use k8s_openapi::api::apps::v1::Deployment;
 use kube::Api;
 use serde_json::{Value, json};
 use support::paths::repository;
-use testbed::fake_pods::{self, FakePod, NODE, simulated_ip};
+use testbed::fake_pods::{FakePod, NODE, simulated_ip};
 use testbed::poll_until;
-use tokio::process::Command;
 
+use super::keep::{self, RealPod, SECRET, SECTION};
 use crate::helpers::controller::Controller;
 use crate::helpers::report::{Report, Target, quantile};
 use crate::helpers::rig::Rig;
@@ -20,7 +19,6 @@ use crate::helpers::rig::Rig;
 pub(super) const USER: &str = "bench-reports";
 /// The first address of this section's pods.
 pub(super) const ADDRESSES: u16 = 10_000;
-const SECTION: &str = "secrets";
 /// Their rollouts never finish, so they must fit into `restarts.inFlight`.
 const DEPLOYMENTS: u16 = 5;
 /// `keep` waits this long for further changes.
@@ -30,8 +28,7 @@ const LIMIT: Duration = Duration::from_secs(60);
 
 pub(super) async fn measure(rig: &Rig, controller: &Controller, report: &mut Report) -> Result<()> {
     add_guard(rig).await?;
-    rig.bed.vault()?.write_policy(SECTION, r#"path "secret/data/restart" { capabilities = ["read"] }"#).await?;
-    let (account_token, mut times) = (rig.enable_kubernetes_auth(rig.bed.vault()?, SECTION).await?, Vec::new());
+    let (account_token, mut times) = (keep::set_up_vault(rig).await?, Vec::new());
     for n in 1..=DEPLOYMENTS {
         times.push(until_patch(rig, controller, &account_token, n).await?);
     }
@@ -87,39 +84,18 @@ async fn deploy(rig: &Rig, name: &str) -> Result<FakePod> {
 
 async fn until_patch(rig: &Rig, controller: &Controller, account_token: &Path, n: u16) -> Result<f64> {
     let (name, ip, vault) = (format!("restart-{n}"), simulated_ip(ADDRESSES - n), rig.bed.vault()?);
-    let (pod, directory) = (deploy(rig, &name).await?, rig.bed.directory().join(&name));
-    fake_pods::set_running(&rig.client, &pod, ip, "containerd://a").await?;
-    let (cas, audience) = rig.controller_identity()?;
-    std::fs::create_dir_all(directory.join("env"))?;
-    std::fs::create_dir(directory.join("credentials"))?;
-    std::fs::write(directory.join("ca.crt"), cas)?;
-    std::fs::write(directory.join("token"), fake_pods::token(&rig.client, &pod, &audience).await?)?;
-    // A connection to the pod's own address also comes from it.
-    std::fs::write(directory.join("hosts"), format!("{ip} kubernetes.default.svc\n"))?;
-    let command = || {
-        let mut command = Command::new("unshare");
-        command.args(["--mount", "sh", "-c", r#"mount --bind hosts /etc/hosts && exec "$@""#, "sh"]).arg(&rig.init);
-        command
-            .env("VAULT_ADDR", vault.address())
-            .env("VAULT_AUTH_ROLE", SECTION)
-            .env("VAULT_AUTH_TOKEN_PATH", account_token);
-        command.env("IDENTITY_PATH", &directory).env("CREDENTIALS_PATH", directory.join("credentials"));
-        command.env("SECRET_ENV", "app/A=secret/restart#a").env("SECRET_ENV_PATH", directory.join("env"));
-        command.env("SECRET_REFRESH_INTERVAL", "1s").env("ON_CHANGE", "restart");
-        command.current_dir(&directory).stdout(Stdio::null()).stderr(Stdio::null()).kill_on_drop(true);
-        command
-    };
-    vault.write_secret("restart", &json!({"a": "old"})).await?;
-    ensure!(command().status().await?.success(), "the init container has failed");
+    vault.write_secret(SECRET, &json!({"a": "old"})).await?;
+    let pod = RealPod::start(rig, account_token, &deploy(rig, &name).await?, ip).await?;
+
     let reports = controller.metric("kubernetesvault_reports_total", "").await?;
-    let _keep = command().arg("keep").spawn()?;
+    let _keep = pod.start_sidecar("1s")?;
     tokio::time::sleep(Duration::from_secs(3)).await;
     ensure!(controller.metric("kubernetesvault_reports_total", "").await? <= reports, "a healthy sidecar reports");
 
-    vault.write_secret("restart", &json!({"a": "new"})).await?;
+    vault.write_secret(SECRET, &json!({"a": "new"})).await?;
     let deployments: Api<Deployment> = Api::namespaced(rig.client.clone(), SECTION);
     let waiting = async {
-        while !std::fs::read_to_string(directory.join("env/app.env"))?.contains("new") {
+        while !std::fs::read_to_string(pod.directory.join("env/app.env"))?.contains("new") {
             tokio::time::sleep(POLL).await;
         }
         let changed = Instant::now();
