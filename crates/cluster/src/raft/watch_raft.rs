@@ -9,7 +9,7 @@ use super::running::Running;
 
 /// Records that this node is a voter, and the members' addresses. Returns the cause when Raft stops.
 pub(super) async fn watch_raft(running: Arc<Running>, store: crate::store::Store) -> String {
-    // These do not change with each heartbeat, unlike the full metrics.
+    // On a leader, these do not change with each entry, unlike the full metrics.
     let mut metrics = running.raft.server_metrics();
     let mut noted = None;
     loop {

@@ -136,7 +136,7 @@ pub struct Situation<'a> {
 pub enum Change {
     /// Finishes the joint configuration of a leader that crashed.
     FinishJoint(BTreeSet<NodeId>),
-    /// One joint change to these voters. A former voter stays a learner.
+    /// One change to these voters. A former voter stays a learner.
     SetVoters(BTreeSet<NodeId>),
     AddLearner(NodeId, Member),
     /// The node has another address, or runs in another pod.
@@ -256,7 +256,7 @@ fn candidates(s: &Situation<'_>) -> Vec<NodeId> {
     found.into_iter().map(|(_, node)| node).collect()
 }
 
-/// The next set of voters: departures, swaps and growth in one joint change. If that would cost the quorum, without
+/// The next set of voters: departures, swaps and growth in one change. If that would cost the quorum, without
 /// departures.
 fn set_voters(s: &Situation<'_>) -> Option<Change> {
     let old = &s.configuration.voters;

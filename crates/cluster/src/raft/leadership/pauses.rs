@@ -31,7 +31,7 @@ pub(crate) async fn run(running: &Running, timings: Timings) -> Infallible {
 }
 
 async fn pause_heartbeats(running: &Running, timings: Timings) -> Infallible {
-    // These change only with terms, leaders and members, unlike the metrics of the log.
+    // On a leader, these change only with terms and members, unlike the metrics of the log.
     let mut server = running.raft.server_metrics();
     let switches = running.raft.runtime_config();
 

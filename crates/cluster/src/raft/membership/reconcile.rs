@@ -32,7 +32,7 @@ const LIST_EVERY_URGENT: Duration = Duration::from_secs(2);
 /// A node that has not presented itself for this long is gone, or it is a member, which heartbeats show.
 const PRESENTED_FOR: Duration = Duration::from_secs(30);
 
-/// A change is two entries, each with a round trip and a sync. Without a majority it would wait forever.
+/// A change is one or two entries, each with a round trip and a sync. Without a majority it would wait forever.
 const CHANGE_LIMIT: Duration = Duration::from_secs(5);
 
 /// Reconciles while this node leads.
@@ -42,7 +42,7 @@ pub(crate) async fn run(
     grace: Duration,
     rollback_window: Duration,
 ) {
-    // These do not change with each heartbeat, unlike the full metrics.
+    // On a leader, these do not change with each entry, unlike the full metrics.
     let mut metrics = running.raft.server_metrics();
     loop {
         while metrics.borrow_watched().state == ServerState::Leader {

@@ -16,7 +16,7 @@ use domain::handover::{Successor, TRANSFER_WAIT, successors};
 use domain::ids::NodeId;
 use util::causes::with_causes;
 
-/// A demotion is two entries. A pod has 30 s to stop, of which pushes may have used 10.
+/// A demotion takes a few round trips. A pod has 30 s to stop, of which pushes may have used 10.
 const LEAVE_LIMIT: Duration = Duration::from_secs(8);
 
 /// The interval of requests to a leader that may be changing, or that is removing this node's vote.

@@ -38,6 +38,36 @@ async fn heals_from(mut sim: Simulation, survivor: u8) {
     assert!(sim.ledger(leader).read(&key(&ContainerId::from("c1"))).is_some());
 }
 
+// A change by one voter is a single entry, which does not name the old voters.
+#[tokio::test(start_paused = true)]
+async fn voter_counts_until_its_demotion_is_committed() {
+    let mut sim = three().await;
+    let old = sim.leader().unwrap();
+    let [lost, demoted] = others(old)[..] else { unreachable!("there are three") };
+    let [at_old, at_lost, at_demoted] = [old, lost, demoted].map(|n| sim.replicas[&n].running().unwrap());
+    sim.until("all is committed", |_| at_old.metrics().last_log_index == at_demoted.status().committed).await;
+
+    at_demoted.raft.runtime_config().elect(false);
+    sim.cut(old, &[lost, demoted], true);
+    let voters = BTreeSet::from([at_old.identity.node, at_lost.identity.node]);
+    timeout(Duration::from_millis(10), at_old.raft.change_membership(voters, true)).await.unwrap_err();
+
+    sim.until("another leader", |sim| sim.leader() == Some(lost) && at_lost.leader().is_some()).await;
+    assert_eq!(claim_at_leader(&sim, 1).await, Reply::Done);
+
+    // The old leader's probes come before the election of the only node that has this entry.
+    sim.replace(lost).await;
+    sleep(Duration::from_secs(2)).await;
+    sim.cut(old, &[demoted], false);
+    sleep(Duration::from_secs(10)).await;
+    at_demoted.raft.runtime_config().elect(true);
+
+    sim.until("three voters", |sim| sim.voters() == 3 && epoch(sim, old) == epoch(sim, lost)).await;
+    for n in [old, lost, demoted] {
+        sim.until("it has the entry", |sim| sim.ledger(n).read(&key(&ContainerId::from("c1"))).is_some()).await;
+    }
+}
+
 #[tokio::test(start_paused = true)]
 async fn unlisted_majority_is_not_replaced() {
     for state in [PodState::Running, PodState::Unknown] {
