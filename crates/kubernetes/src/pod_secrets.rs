@@ -1,6 +1,6 @@
 //! What `explain` reads from a pod about its secrets: references and the kubelet's messages, never a value.
 
-use k8s_openapi::api::core::v1::{Container, ContainerStatus, EnvVar, Pod};
+use k8s_openapi::api::core::v1::{Container, ContainerStatus, EnvVar, Pod, VolumeMount};
 use kube::ResourceExt;
 use references::pod::{ContainerView, PodView, Value};
 
@@ -73,10 +73,16 @@ fn container_view<'a>(pod: &'a Pod, container: &'a Container) -> ContainerView<'
         arguments: container.args.as_deref().unwrap_or_default(),
         is_native_sidecar: container.restart_policy.as_deref() == Some("Always"),
         has_env_from: container.env_from.is_some(),
-        volumes: container.volume_mounts.iter().flatten().map(|mount| mount.name.as_str()).collect(),
+        volumes: container.volume_mounts.iter().flatten().map(volume).collect(),
         variables: container.env.iter().flatten().map(|variable| (variable.name.as_str(), value(variable))).collect(),
         termination_message: end.and_then(|end| end.message.as_deref()).unwrap_or_default(),
     }
+}
+
+fn volume(mount: &VolumeMount) -> [&str; 3] {
+    let [path, expression] = [&mount.sub_path, &mount.sub_path_expr].map(|text| text.as_deref().unwrap_or_default());
+
+    [&mount.name, path, expression]
 }
 
 fn value(variable: &EnvVar) -> Value<'_> {

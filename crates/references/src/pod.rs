@@ -26,7 +26,8 @@ pub struct ContainerView<'a> {
     pub arguments: &'a [String],
     pub is_native_sidecar: bool,
     pub has_env_from: bool,
-    pub volumes: BTreeSet<&'a str>,
+    /// The name of each mounted volume, its `subPath` and its `subPathExpr`.
+    pub volumes: BTreeSet<[&'a str; 3]>,
     pub variables: Vec<(&'a str, Value<'a>)>,
     pub termination_message: &'a str,
 }

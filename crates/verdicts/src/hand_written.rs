@@ -24,6 +24,7 @@ pub(crate) struct HandWritten {
 pub(crate) struct OtherInit {
     pub(crate) declared: Declared,
     pub(crate) summary: Option<Summary>,
+    pub(crate) has_sidecar: bool,
 }
 
 impl HandWritten {
@@ -47,8 +48,9 @@ impl HandWritten {
         let mut inits = vec![init];
         for spec in pod.our_other_inits(init) {
             let summary = Summary::last_in(pod.container_view(spec).termination_message).and_then(Result::ok);
+            let has_sidecar = pod.our_sidecar(spec).is_some();
 
-            found.other_inits.push(OtherInit { declared: Declared::of(pod, view, spec), summary });
+            found.other_inits.push(OtherInit { declared: Declared::of(pod, view, spec), summary, has_sidecar });
             inits.push(spec);
         }
 

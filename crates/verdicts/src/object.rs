@@ -167,7 +167,11 @@ impl PodObject {
             arguments: &container.args,
             is_native_sidecar: container.restart_policy == "Always",
             has_env_from: !container.env_from.is_empty(),
-            volumes: container.volume_mounts.iter().map(|mount| mount.name.as_str()).collect(),
+            volumes: container
+                .volume_mounts
+                .iter()
+                .map(|mount| [&mount.name, &mount.sub_path, &mount.sub_path_expr].map(String::as_str))
+                .collect(),
             variables: container.env.iter().map(|variable| (variable.name.as_str(), variable.view())).collect(),
             termination_message: end.map_or("", |end| &end.message),
         }

@@ -20,14 +20,15 @@ impl Pod {
             let mut verdict = case.with_evidence(secret);
 
             // Another sidecar may have updated or renewed it. That is usual for a further init container.
-            if self.sidecar.is_some() && matches!(verdict.state, State::Outdated | State::Expired) {
+            let has_sidecar = self.sidecar.is_some() || init.is_some_and(|init| init.has_sidecar);
+            if has_sidecar && matches!(verdict.state, State::Outdated | State::Expired) {
                 let detail = "the first value is old, and the sidecar does not list each use of this secret";
                 verdict = match init {
                     Some(_) => Verdict::doubt(detail, Advice::UncertainStart),
                     None => Verdict::new(State::Unknown, detail, Advice::Restart),
                 };
             }
-            if self.sidecar.is_some() && init.is_some() {
+            if has_sidecar && init.is_some() {
                 verdict.final_expiry_seconds = None;
             }
             verdicts.push(verdict.about(&source));

@@ -59,3 +59,21 @@ fn sidecar_is_not_taken_for_the_init_container() {
     let pod = pod_with([init("a", "", NO_SECRETS), sidecar("a", ""), init("b", DB, &line(&kv(1))), sidecar("b", DB)]);
     assert_eq!(outcome(&pod, &line(&kv(2))), PROVEN);
 }
+
+#[test]
+fn sidecar_of_the_second_init_container_may_have_updated_its_file() {
+    let pod = pod_with([init("a", DB, &line(&kv(2))), init("b", DB, &line(&kv(1))), sidecar("b", DB)]);
+
+    assert_eq!(outcome(&pod, ""), (Current, Some(Advice::UncertainStart)));
+}
+
+#[test]
+fn sub_paths_of_one_volume_differ() {
+    let mut pod = pod_with([init("a", DB, &line(&kv(1))), init("b", DB, &line(&kv(2))), sidecar("b", DB)]);
+    for container in pod["spec"]["initContainers"].as_array_mut().unwrap() {
+        let mount = &mut container["volumeMounts"][0];
+        *mount = json!({"name": "files", "subPath": mount["name"]});
+    }
+
+    assert!(!verdict(&pod, &line(&kv(2)), present(2, 2, "k")).is_proven());
+}
