@@ -2,6 +2,7 @@
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
+use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use domain::call::CallError;
@@ -32,8 +33,8 @@ pub(super) async fn report_forever(sidecars: &[(IpAddr, String)], query: &str) -
 
 async fn report(connector: &TlsConnector, ip: IpAddr, token: &str, head: &str) -> Result<()> {
     let mut answer = request(connector, ip, token, head).await?;
-    if answer.contains(&CallError::Busy.to_string()) {
-        sleep(CallError::Busy.retry_after().unwrap_or_default()).await;
+    if answer.contains("is busy") {
+        sleep(Duration::from_secs(1)).await;
         answer = request(connector, ip, token, head).await?;
     }
 

@@ -53,9 +53,6 @@ pub enum CallError {
     /// Without a limit: all workers are busy, or too many calls wait.
     #[error("the call waits for its turn: {}", .0.map_or("the controller is busy", Limit::reason))]
     Limited(Option<Limit>),
-    /// Too many calls or reports wait for the API server.
-    #[error("the controller is busy with other pods, and this one tries again")]
-    Busy,
 }
 
 impl From<TokenError> for CallError {
@@ -76,14 +73,14 @@ impl CallError {
             Self::Gone => (404, "gone"),
             Self::NotLeading => (421, "not_leading"),
             Self::TooSoon(_) => (429, "too_soon"),
-            Self::Unavailable(_) | Self::Limited(_) | Self::Busy => (503, "unavailable"),
+            Self::Unavailable(_) | Self::Limited(_) => (503, "unavailable"),
         }
     }
 
     pub fn retry_after(&self) -> Option<Duration> {
         match self {
             Self::TooSoon(wait) => Some(*wait),
-            Self::Limited(_) | Self::Busy => Some(LIMITED_RETRY_AFTER),
+            Self::Limited(_) => Some(LIMITED_RETRY_AFTER),
             _ => None,
         }
     }

@@ -17,14 +17,13 @@ use hyper::upgrade::OnUpgrade;
 use hyper_util::rt::TokioIo;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpListener;
-use tokio::sync::Semaphore;
 use tokio::time::timeout;
 use tokio_rustls::TlsAcceptor;
 use wire::limits::HEAD_BYTES_MAX;
 use wire::proof::{CALL_PATH, PROTOCOL};
 use wire::report::{self, Report};
 
-use super::{AdmittedCall, Calls};
+use super::{AdmittedCall, Calls, Places};
 use crate::ports::{DeliveryMetrics, TokenVerifier};
 use crate::push::TlsPodClient;
 use crate::reports::Reports;
@@ -33,17 +32,8 @@ use domain::proof::ProvenPod;
 use domain::report::Answer;
 use tls::ClusterIdentity;
 use util::accept;
-use util::connection_limit::{ConnectionLimit, Slot};
+use util::connection_limit::Slot;
 use util::log_limit::LogLimit;
-
-/// Connections that have not sent their request yet. Each connection costs 30 KiB.
-const MAX_IDLE_CONNECTIONS: usize = 256;
-
-/// Calls that are not admitted yet, and as many reports. Further ones get 503.
-const MAX_REQUESTS: usize = 256;
-
-/// Reports whose token is being checked. If each needs a TokenReview, a call waits for two rounds of these at most.
-const MAX_REPORT_CHECKS: usize = 64;
 
 /// From the request to the answer: to verify the token, read the pod, and wait for its turn. A pod waits for 15 s.
 const ADMIT_LIMIT: Duration = Duration::from_secs(10);
@@ -60,25 +50,7 @@ pub struct CallListener {
     pub is_watched: Box<dyn Fn(&str) -> bool + Send + Sync>,
     pub metrics: Arc<dyn DeliveryMetrics>,
     pub log_limit: LogLimit<(IpAddr, &'static str)>,
-    pub limits: PortLimits,
-}
-
-pub struct PortLimits {
-    idle_connections: Arc<ConnectionLimit>,
-    calls: Semaphore,
-    reports: Semaphore,
-    report_checks: Semaphore,
-}
-
-impl Default for PortLimits {
-    fn default() -> Self {
-        Self {
-            idle_connections: ConnectionLimit::new(MAX_IDLE_CONNECTIONS),
-            calls: Semaphore::new(MAX_REQUESTS),
-            reports: Semaphore::new(MAX_REQUESTS),
-            report_checks: Semaphore::new(MAX_REPORT_CHECKS),
-        }
-    }
+    pub places: Places,
 }
 
 pub(crate) trait Stream: AsyncRead + AsyncWrite + Unpin + Send + 'static {}
@@ -106,7 +78,7 @@ impl CallListener {
     /// Serves the connection in a task of its own.
     pub(crate) fn accept(self: &Arc<Self>, stream: impl Stream, from: SocketAddr) {
         let this = Arc::clone(self);
-        let slot = self.limits.idle_connections.enter(from.ip());
+        let slot = self.places.for_connection(from.ip());
 
         tokio::spawn(async move {
             let admitted = tokio::select! {
@@ -192,9 +164,9 @@ impl CallListener {
     }
 
     pub(crate) async fn take_report(&self, token: &[u8], from: IpAddr, report: Report) -> Result<Answer, CallError> {
-        let _place = self.limits.reports.try_acquire().map_err(|_| CallError::Busy)?;
+        let _place = self.places.for_report(from)?;
 
-        let checking = self.limits.report_checks.try_acquire().map_err(|_| CallError::Busy)?;
+        let checking = self.places.for_report_check()?;
         let caller = self.authenticate(token, from).await?;
         drop(checking);
 
@@ -202,7 +174,7 @@ impl CallListener {
     }
 
     async fn admit(&self, token: &[u8], from: IpAddr) -> Result<(AdmittedCall, ProvenPod), CallError> {
-        let _place = self.limits.calls.try_acquire().map_err(|_| CallError::Busy)?;
+        let _place = self.places.for_call(from)?;
         let caller = self.authenticate(token, from).await?;
 
         Ok((self.calls.admit(&caller, from).await?, caller))
@@ -294,7 +266,7 @@ mod tests {
             is_watched: Box::new(|_| false),
             metrics: Arc::new(env.clone()),
             log_limit: LogLimit::default(),
-            limits: PortLimits::default(),
+            places: Places::default(),
         };
         let statuses = async || {
             let mut statuses = Vec::new();

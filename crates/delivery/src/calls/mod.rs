@@ -3,6 +3,7 @@
 
 mod listener;
 pub(crate) mod pauses;
+pub(crate) mod places;
 
 use std::collections::HashSet;
 use std::net::IpAddr;
@@ -14,8 +15,9 @@ use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, sleep_until};
 
-pub use self::listener::{CallListener, PortLimits};
+pub use self::listener::CallListener;
 use self::pauses::Pauses;
+pub use self::places::Places;
 use crate::context::{Context, permit};
 use crate::ports::PodConnection;
 use crate::scheduler::Task;

@@ -20,6 +20,7 @@ use wire::report::Report;
 use self::restarts::Restarter;
 pub use self::starting_pods::warn_starting_pods;
 use crate::calls::pauses::Pauses;
+use crate::calls::places::busy;
 use crate::context::{Ports, permit};
 use crate::ports::{Leadership, Workloads};
 use domain::announcement::Announcement;
@@ -35,9 +36,11 @@ use util::log_limit::LogLimit;
 /// Reads of the pods that report. Fewer than for calls, which are more urgent.
 const MAX_READS: usize = 8;
 
-/// If the API server is slow, a read that starts later may miss the report's deadline. And the waiting reports would
-/// leave no room on the port for repeated ones, which need no read.
-const READ_WAIT_MAX: Duration = Duration::from_secs(2);
+/// Reports that wait for a read. That leaves room on the port for those that repeat a recent one, and need no read.
+const MAX_WAITING: usize = 192;
+
+/// If the API server is slow, a read that starts later would miss the report's deadline of 10 s, and be wasted.
+const READ_WAIT_MAX: Duration = Duration::from_secs(6);
 
 /// A round looks at all reports, so a flood must not cause one for each.
 const ROUND_PAUSE: Duration = Duration::from_millis(200);
@@ -66,6 +69,7 @@ struct Session {
     restarts: Option<Restarts>,
     table: Mutex<Table>,
     pauses: Mutex<Pauses>,
+    waiting: Semaphore,
     reads: Semaphore,
     /// Events have their own, or they would take most reads from the reports.
     reads_for_events: Semaphore,
@@ -82,6 +86,7 @@ impl Reports {
             leadership,
             restarts,
             pauses: Mutex::default(),
+            waiting: Semaphore::new(MAX_WAITING),
             reads: Semaphore::new(MAX_READS),
             reads_for_events: Semaphore::new(MAX_READS),
             changed: Notify::new(),
@@ -122,7 +127,9 @@ impl Session {
             return self.table.lock().record(pod, role, None, report, now);
         }
 
-        let _reading = timeout(READ_WAIT_MAX, permit(&self.reads)).await.map_err(|_| CallError::Busy)?;
+        let waiting = self.waiting.try_acquire().map_err(|_| busy())?;
+        let _reading = timeout(READ_WAIT_MAX, permit(&self.reads)).await.map_err(|_| busy())?;
+        drop(waiting);
 
         let pod = self.read_pod(&caller.pod).await?;
         let role = report::authorize(caller, from, &pod, &self.ports.rules.borrow(), now)?;

@@ -16,11 +16,11 @@ use wire::report::{self, Failure, Report};
 
 use super::env::TestEnv;
 use super::fixtures::{pod, token_of};
-use crate::calls::{CallListener, PortLimits};
+use crate::calls::places::busy;
+use crate::calls::{CallListener, Places};
 use crate::ports::TokenVerifier;
 use crate::push::TlsPodClient;
 use crate::reports::Reports;
-use domain::call::CallError;
 use domain::proof::{ProvenPod, TokenError};
 
 const CALL: &str = "POST /v1/call HTTP/1.1\r\nconnection: upgrade\r\nupgrade: kv-push/1\r\n";
@@ -69,7 +69,7 @@ impl Port {
             is_watched: Box::new(|_| true),
             metrics: Arc::new(env.clone()),
             log_limit: LogLimit::default(),
-            limits: PortLimits::default(),
+            places: Places::default(),
         };
         Self { env, listener: Arc::new(listener) }
     }
@@ -108,7 +108,7 @@ impl Port {
     async fn report_without_tls(&self, number: u32) -> bool {
         let result = self.listener.take_report(self.add_pod(number).as_bytes(), address(number), failing()).await;
 
-        assert!(matches!(result, Ok(_) | Err(CallError::Busy)), "{:?}", result.err());
+        assert!(result.as_ref().err().is_none_or(|error| *error == busy()), "{:?}", result.err());
         result.is_ok()
     }
 
@@ -118,11 +118,14 @@ impl Port {
         let sidecars = (100..700).map(|number| async move {
             sleep((number - 100) * SECOND / 60).await;
 
+            let mut pause = SECOND;
             while Instant::now() < end {
                 if self.report_without_tls(number).await {
                     return Instant::now() < end;
                 }
-                sleep(5 * SECOND).await;
+
+                sleep(pause).await;
+                pause *= 2;
             }
             false
         });
@@ -166,10 +169,10 @@ async fn slow_api_server_stays_busy_and_calls_go_first() {
 
 #[tokio::test(start_paused = true)]
 async fn no_read_starts_too_late_for_its_report() {
-    let port = Port::new(6 * SECOND, Duration::ZERO).await;
+    let port = Port::new(7 * SECOND, Duration::ZERO).await;
     let responses = join_all((0..10).map(|number| port.report(number))).await;
 
-    let is_busy = |response: &&String| response.starts_with("HTTP/1.1 503") && response.contains("retry-after: 5");
+    let is_busy = |response: &&String| response.starts_with("HTTP/1.1 503") && response.contains("is busy");
     assert_eq!(responses.iter().filter(|response| is_accepted(response)).count(), 8);
     assert_eq!(responses.iter().filter(is_busy).count(), 2);
 }
@@ -194,6 +197,27 @@ async fn reports_leave_token_reviews_for_calls() {
     let results = join_all((0..100).map(|number| port.report_without_tls(number))).await;
 
     assert_eq!(results.into_iter().filter(|is_accepted| *is_accepted).count(), 64);
+}
+
+#[tokio::test(start_paused = true)]
+async fn one_address_cannot_take_all_places() {
+    let port = Port::new(Duration::ZERO, 5 * SECOND).await;
+    let flood = join_all((0..1_000).map(|_| port.listener.take_report(b"forged", address(1), failing())));
+    let other = async {
+        sleep(SECOND).await;
+        port.report_without_tls(2).await
+    };
+
+    assert!(tokio::join!(flood, other).1);
+    assert!(port.report_without_tls(1).await, "its places are free again");
+}
+
+// A sidecar keeps its old files for only 10 s without an answer.
+#[tokio::test(start_paused = true)]
+async fn moderate_burst_is_not_refused() {
+    let port = Port::new(SECOND * 4 / 10, Duration::ZERO).await;
+
+    assert!(!join_all((0..100).map(|number| port.report_without_tls(number))).await.contains(&false));
 }
 
 #[tokio::test(start_paused = true)]

@@ -1,0 +1,98 @@
+//! Limits the connections and requests of the port for calls. Past a limit, a request gets 503 at once.
+
+use std::collections::HashMap;
+use std::collections::hash_map::Entry;
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use tokio::sync::{Semaphore, SemaphorePermit};
+
+use domain::call::CallError;
+use util::connection_limit::{ConnectionLimit, Slot};
+
+/// Connections that have not sent their request yet. Each connection costs 30 KiB.
+const MAX_IDLE_CONNECTIONS: usize = 256;
+
+/// Calls that are not admitted yet, and as many reports.
+const MAX_REQUESTS: usize = 256;
+
+/// Reports whose token is being checked. If each needs a TokenReview, a call waits for two rounds of these at most.
+const MAX_REPORT_CHECKS: usize = 64;
+
+/// One client must not take all places. A pod has a call and a report, and pods with `hostNetwork` share an address.
+const MAX_REQUESTS_OF_ADDRESS: usize = 8;
+
+pub struct Places {
+    idle_connections: Arc<ConnectionLimit>,
+    calls: Semaphore,
+    reports: Semaphore,
+    report_checks: Semaphore,
+    by_address: Mutex<HashMap<IpAddr, usize>>,
+}
+
+/// Dropping it frees the place.
+pub(super) struct Place<'a> {
+    places: &'a Places,
+    from: IpAddr,
+    _permit: SemaphorePermit<'a>,
+}
+
+/// It names no wait: the pods' own grows, and differs between them, so they do not return together.
+pub(crate) fn busy() -> CallError {
+    CallError::Unavailable("the controller is busy with other pods".into())
+}
+
+impl Default for Places {
+    fn default() -> Self {
+        Self {
+            idle_connections: ConnectionLimit::new(MAX_IDLE_CONNECTIONS),
+            calls: Semaphore::new(MAX_REQUESTS),
+            reports: Semaphore::new(MAX_REQUESTS),
+            report_checks: Semaphore::new(MAX_REPORT_CHECKS),
+            by_address: Mutex::default(),
+        }
+    }
+}
+
+impl Places {
+    pub(super) fn for_connection(&self, from: IpAddr) -> Slot {
+        self.idle_connections.enter(from)
+    }
+
+    pub(super) fn for_call(&self, from: IpAddr) -> Result<Place<'_>, CallError> {
+        self.take(&self.calls, from)
+    }
+
+    pub(super) fn for_report(&self, from: IpAddr) -> Result<Place<'_>, CallError> {
+        self.take(&self.reports, from)
+    }
+
+    pub(super) fn for_report_check(&self) -> Result<SemaphorePermit<'_>, CallError> {
+        self.report_checks.try_acquire().map_err(|_| busy())
+    }
+
+    fn take<'a>(&'a self, kind: &'a Semaphore, from: IpAddr) -> Result<Place<'a>, CallError> {
+        let permit = kind.try_acquire().map_err(|_| busy())?;
+
+        let mut by_address = self.by_address.lock();
+        let count = by_address.entry(from).or_default();
+        if *count >= MAX_REQUESTS_OF_ADDRESS {
+            return Err(CallError::Unavailable("too many requests from this address are in progress".into()));
+        }
+
+        *count += 1;
+        Ok(Place { places: self, from, _permit: permit })
+    }
+}
+
+impl Drop for Place<'_> {
+    fn drop(&mut self) {
+        if let Entry::Occupied(mut count) = self.places.by_address.lock().entry(self.from) {
+            *count.get_mut() -= 1;
+            if *count.get() == 0 {
+                count.remove();
+            }
+        }
+    }
+}
