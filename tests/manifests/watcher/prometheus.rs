@@ -6,7 +6,7 @@ use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
 use support::ports;
 use support::process::Process;
-use testbed::Testbed;
+use testbed::{Signal, Testbed, poll_until};
 use tokio::process::Command;
 
 use super::{NAME, get};
@@ -17,7 +17,7 @@ use crate::helpers::helm::MONITORING;
 
 pub(super) struct Prometheus {
     address: String,
-    _process: Process,
+    process: Process,
 }
 
 impl Prometheus {
@@ -29,7 +29,7 @@ impl Prometheus {
             found.map(|object| object["spec"].clone()).with_context(|| format!("no {kind}"))
         };
 
-        let rules = file(bed, "watcher-rules.json", &with_short_waits(spec("PrometheusRule")?)?.to_string())?;
+        let rules = file(bed, "watcher-rules.json", "{}")?;
         let scrape = json!({
             "job_name": NAME,
             "honor_labels": spec("ServiceMonitor")?["endpoints"][0]["honorLabels"] == true,
@@ -47,7 +47,14 @@ impl Prometheus {
 
         let is_ready = async || get(&address, "/-/ready").await.is_ok_and(|reply| reply.status().is_success());
         process.wait_until("Prometheus", LIMIT, is_ready).await?;
-        Ok(Self { address, _process: process })
+        let this = Self { address, process };
+
+        // The first scrape comes after five seconds, which is as long as the shortened wait for an absent watcher.
+        poll_until("the first scrape", LIMIT, async || Ok(this.query("up == 1").await?.pop())).await?;
+        std::fs::write(rules, with_short_waits(spec("PrometheusRule")?)?.to_string())?;
+        this.process.signal(Signal::HUP)?;
+
+        Ok(this)
     }
 
     /// Returns the labels of each series.
