@@ -28,8 +28,9 @@ fn handover_request(sim: &Simulation, leader: Vote, successor: u8) -> VoteReques
     VoteRequest { vote, last_log_id: Some(LONGEST_LOG), is_handover: true, handed_over_by: Some(leader) }
 }
 
-fn as_released(request: VoteRequest) -> VoteRequest {
-    VoteRequest { handed_over_by: None, ..request }
+fn as_released(mut request: VoteRequest) -> VoteRequest {
+    request.handed_over_by = None;
+    request
 }
 
 async fn grants(sim: &Simulation, voter: u8, request: VoteRequest) -> bool {
