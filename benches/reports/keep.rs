@@ -17,6 +17,7 @@ pub(super) const SECRET: &str = "restart";
 pub(super) struct RealPod<'a> {
     rig: &'a Rig,
     account_token: &'a Path,
+    refresh_interval: &'a str,
     pub(super) directory: PathBuf,
 }
 
@@ -30,7 +31,13 @@ pub(super) async fn set_up_vault(rig: &Rig) -> Result<PathBuf> {
 
 impl<'a> RealPod<'a> {
     /// Reports the pod as running, and runs its init container.
-    pub(super) async fn start(rig: &'a Rig, account_token: &'a Path, pod: &FakePod, ip: IpAddr) -> Result<Self> {
+    pub(super) async fn start(
+        rig: &'a Rig,
+        account_token: &'a Path,
+        refresh_interval: &'a str,
+        pod: &FakePod,
+        ip: IpAddr,
+    ) -> Result<Self> {
         fake_pods::set_running(&rig.client, pod, ip, "containerd://a").await?;
 
         let directory = rig.bed.directory().join(&pod.name);
@@ -42,13 +49,13 @@ impl<'a> RealPod<'a> {
         // A connection to the pod's own address also comes from it.
         std::fs::write(directory.join("hosts"), format!("{ip} kubernetes.default.svc\n"))?;
 
-        let this = Self { rig, account_token, directory };
+        let this = Self { rig, account_token, refresh_interval, directory };
         ensure!(this.command()?.status().await?.success(), "the init container has failed");
         Ok(this)
     }
 
-    pub(super) fn start_sidecar(&self, refresh_interval: &str) -> Result<Child> {
-        Ok(self.command()?.env("SECRET_REFRESH_INTERVAL", refresh_interval).arg("keep").spawn()?)
+    pub(super) fn start_sidecar(&self) -> Result<Child> {
+        Ok(self.command()?.arg("keep").spawn()?)
     }
 
     fn command(&self) -> Result<Command> {
@@ -62,7 +69,7 @@ impl<'a> RealPod<'a> {
         command.env("VAULT_AUTH_ROLE", SECTION).env("VAULT_AUTH_TOKEN_PATH", self.account_token);
         command.env("IDENTITY_PATH", directory).env("CREDENTIALS_PATH", directory.join("credentials"));
         command.env("SECRET_ENV", format!("app/A=secret/{SECRET}#a")).env("SECRET_ENV_PATH", directory.join("env"));
-        command.env("ON_CHANGE", "restart");
+        command.env("SECRET_REFRESH_INTERVAL", self.refresh_interval).env("ON_CHANGE", "restart");
 
         command.current_dir(directory).stdout(Stdio::null()).stderr(Stdio::null()).kill_on_drop(true);
         Ok(command)

@@ -85,10 +85,10 @@ async fn deploy(rig: &Rig, name: &str) -> Result<FakePod> {
 async fn until_patch(rig: &Rig, controller: &Controller, account_token: &Path, n: u16) -> Result<f64> {
     let (name, ip, vault) = (format!("restart-{n}"), simulated_ip(ADDRESSES - n), rig.bed.vault()?);
     vault.write_secret(SECRET, &json!({"a": "old"})).await?;
-    let pod = RealPod::start(rig, account_token, &deploy(rig, &name).await?, ip).await?;
+    let pod = RealPod::start(rig, account_token, "1s", &deploy(rig, &name).await?, ip).await?;
 
     let reports = controller.metric("kubernetesvault_reports_total", "").await?;
-    let _keep = pod.start_sidecar("1s")?;
+    let _keep = pod.start_sidecar()?;
     tokio::time::sleep(Duration::from_secs(3)).await;
     ensure!(controller.metric("kubernetesvault_reports_total", "").await? <= reports, "a healthy sidecar reports");
 

@@ -38,7 +38,7 @@ pub(crate) async fn measure(rig: &Rig, report: &mut Report) -> Result<()> {
         fake_pods::create_pending(&rig.client, pod).await?;
 
         let ip = simulated_ip(ADDRESSES + CALLS + u16::try_from(n)?);
-        RealPod::start(rig, &account_token, pod, ip).await?.start_sidecar(REFRESH_INTERVAL)
+        RealPod::start(rig, &account_token, REFRESH_INTERVAL, pod, ip).await?.start_sidecar()
     });
     let _sidecars = sidecars.await?;
     let callers = super::running_pods(rig, CALLS).await?;
