@@ -1,5 +1,8 @@
 //! Logs in to Vault, and asks for the paths that are due, one at a time.
 
+#[cfg(test)]
+mod tests;
+
 use std::cell::RefCell;
 use std::convert::Infallible;
 use std::path::PathBuf;
@@ -30,7 +33,7 @@ const LOGIN_INTERVAL_MAX: Duration = Duration::from_secs(86_400);
 
 pub(super) struct Session<'a> {
     flags: &'a Flags,
-    settings: Settings<'static>,
+    settings: Settings<'a>,
     rate_limit: Rc<RateLimit>,
     vault: Vault,
     /// It is `None` before the first login, and after Vault has refused the token.
@@ -57,7 +60,10 @@ enum SessionError {
 impl<'a> Session<'a> {
     /// This sends no request, so it fails only for a setting.
     pub(super) async fn new(flags: &'a Flags) -> Result<Self, Error> {
-        let settings = Settings::of_process();
+        Self::with_settings(flags, Settings::of_process()).await
+    }
+
+    async fn with_settings(flags: &'a Flags, settings: Settings<'a>) -> Result<Self, Error> {
         let vault = match flags.vault_role {
             Some(_) => Vault::with_token(&settings, &[])?,
             None => Vault::find(&settings).await?.ok_or(Error::NoLogin)?,
