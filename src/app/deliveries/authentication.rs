@@ -9,7 +9,7 @@ use crate::bind::bind_configured;
 use crate::metrics::Metrics;
 use crate::tasks::Tasks;
 use config::Config;
-use delivery::calls::{CallListener, Calls, Places};
+use delivery::calls::{CallListener, Calls, RequestLimits};
 use delivery::ports::SecretIssuer as _;
 use delivery::push::TlsPodClient;
 use delivery::reports::{Reports, Restarts};
@@ -61,7 +61,7 @@ pub(in crate::app) async fn start(
             is_watched: Box::new(move |namespace| watched.matches(namespace)),
             metrics: metrics.clone(),
             log_limit: LogLimit::default(),
-            places: Places::default(),
+            limits: RequestLimits::default(),
         };
         tasks.spawn(listener.run(socket));
     }

@@ -23,7 +23,7 @@ use wire::limits::HEAD_BYTES_MAX;
 use wire::proof::{CALL_PATH, PROTOCOL};
 use wire::report::{self, Report};
 
-use super::{AdmittedCall, Calls, Places};
+use super::{AdmittedCall, Calls, RequestLimits};
 use crate::ports::{DeliveryMetrics, TokenVerifier};
 use crate::push::TlsPodClient;
 use crate::reports::Reports;
@@ -50,7 +50,7 @@ pub struct CallListener {
     pub is_watched: Box<dyn Fn(&str) -> bool + Send + Sync>,
     pub metrics: Arc<dyn DeliveryMetrics>,
     pub log_limit: LogLimit<(IpAddr, &'static str)>,
-    pub places: Places,
+    pub limits: RequestLimits,
 }
 
 pub(crate) trait Stream: AsyncRead + AsyncWrite + Unpin + Send + 'static {}
@@ -78,7 +78,7 @@ impl CallListener {
     /// Serves the connection in a task of its own.
     pub(crate) fn accept(self: &Arc<Self>, stream: impl Stream, from: SocketAddr) {
         let this = Arc::clone(self);
-        let slot = self.places.for_connection(from.ip());
+        let slot = self.limits.for_connection(from.ip());
 
         tokio::spawn(async move {
             let admitted = tokio::select! {
@@ -164,9 +164,9 @@ impl CallListener {
     }
 
     pub(crate) async fn take_report(&self, token: &[u8], from: IpAddr, report: Report) -> Result<Answer, CallError> {
-        let _place = self.places.for_report(from)?;
+        let _permit = self.limits.for_report(from)?;
 
-        let checking = self.places.for_report_check()?;
+        let checking = self.limits.for_report_check()?;
         let caller = self.authenticate(token, from).await?;
         drop(checking);
 
@@ -174,7 +174,7 @@ impl CallListener {
     }
 
     async fn admit(&self, token: &[u8], from: IpAddr) -> Result<(AdmittedCall, ProvenPod), CallError> {
-        let _place = self.places.for_call(from)?;
+        let _permit = self.limits.for_call(from)?;
         let caller = self.authenticate(token, from).await?;
 
         Ok((self.calls.admit(&caller, from).await?, caller))
@@ -266,7 +266,7 @@ mod tests {
             is_watched: Box::new(|_| false),
             metrics: Arc::new(env.clone()),
             log_limit: LogLimit::default(),
-            places: Places::default(),
+            limits: RequestLimits::default(),
         };
         let statuses = async || {
             let mut statuses = Vec::new();

@@ -3,7 +3,7 @@
 
 mod listener;
 pub(crate) mod pauses;
-pub(crate) mod places;
+pub(crate) mod request_limits;
 
 use std::collections::HashSet;
 use std::net::IpAddr;
@@ -17,7 +17,7 @@ use tokio::time::{Instant, sleep_until};
 
 pub use self::listener::CallListener;
 use self::pauses::Pauses;
-pub use self::places::Places;
+pub use self::request_limits::RequestLimits;
 use crate::context::{Context, permit};
 use crate::ports::PodConnection;
 use crate::scheduler::Task;

@@ -20,7 +20,7 @@ use wire::report::Report;
 use self::restarts::Restarter;
 pub use self::starting_pods::warn_starting_pods;
 use crate::calls::pauses::Pauses;
-use crate::calls::places::busy;
+use crate::calls::request_limits::busy;
 use crate::context::{Ports, permit};
 use crate::ports::{Leadership, Workloads};
 use domain::announcement::Announcement;

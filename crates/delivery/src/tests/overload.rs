@@ -16,8 +16,8 @@ use wire::report::{self, Failure, Report};
 
 use super::env::TestEnv;
 use super::fixtures::{pod, token_of};
-use crate::calls::places::busy;
-use crate::calls::{CallListener, Places};
+use crate::calls::request_limits::busy;
+use crate::calls::{CallListener, RequestLimits};
 use crate::ports::TokenVerifier;
 use crate::push::TlsPodClient;
 use crate::reports::Reports;
@@ -55,7 +55,9 @@ impl Port {
         env.start();
 
         let reports = Reports::default();
-        let (session, ports, leadership) = (reports.clone(), env.ports(), env.leadership());
+        let session = reports.clone();
+        let ports = env.ports();
+        let leadership = env.leadership();
         tokio::spawn(async move { session.run(ports, leadership, None).await });
         env.advance(1).await;
 
@@ -69,7 +71,7 @@ impl Port {
             is_watched: Box::new(|_| true),
             metrics: Arc::new(env.clone()),
             log_limit: LogLimit::default(),
-            places: Places::default(),
+            limits: RequestLimits::default(),
         };
         Self { env, listener: Arc::new(listener) }
     }
@@ -200,7 +202,7 @@ async fn reports_leave_token_reviews_for_calls() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn one_address_cannot_take_all_places() {
+async fn one_address_cannot_exhaust_the_limits() {
     let port = Port::new(Duration::ZERO, 5 * SECOND).await;
     let flood = join_all((0..1_000).map(|_| port.listener.take_report(b"forged", address(1), failing())));
     let other = async {
@@ -209,7 +211,7 @@ async fn one_address_cannot_take_all_places() {
     };
 
     assert!(tokio::join!(flood, other).1);
-    assert!(port.report_without_tls(1).await, "its places are free again");
+    assert!(port.report_without_tls(1).await, "its finished requests do not count");
 }
 
 // A sidecar keeps its old files for only 10 s without an answer.

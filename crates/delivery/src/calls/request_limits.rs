@@ -20,10 +20,10 @@ const MAX_REQUESTS: usize = 256;
 /// Reports whose token is being checked. If each needs a TokenReview, a call waits for two rounds of these at most.
 const MAX_REPORT_CHECKS: usize = 64;
 
-/// One client must not take all places. A pod has a call and a report, and pods with `hostNetwork` share an address.
+/// One client must not exhaust the limits. A pod has a call and a report, and pods with `hostNetwork` share an address.
 const MAX_REQUESTS_OF_ADDRESS: usize = 8;
 
-pub struct Places {
+pub struct RequestLimits {
     idle_connections: Arc<ConnectionLimit>,
     calls: Semaphore,
     reports: Semaphore,
@@ -31,9 +31,9 @@ pub struct Places {
     by_address: Mutex<HashMap<IpAddr, usize>>,
 }
 
-/// Dropping it frees the place.
-pub(super) struct Place<'a> {
-    places: &'a Places,
+/// The request counts until this is dropped.
+pub(super) struct RequestPermit<'a> {
+    limits: &'a RequestLimits,
     from: IpAddr,
     _permit: SemaphorePermit<'a>,
 }
@@ -43,7 +43,7 @@ pub(crate) fn busy() -> CallError {
     CallError::Unavailable("the controller is busy with other pods".into())
 }
 
-impl Default for Places {
+impl Default for RequestLimits {
     fn default() -> Self {
         Self {
             idle_connections: ConnectionLimit::new(MAX_IDLE_CONNECTIONS),
@@ -55,16 +55,16 @@ impl Default for Places {
     }
 }
 
-impl Places {
+impl RequestLimits {
     pub(super) fn for_connection(&self, from: IpAddr) -> Slot {
         self.idle_connections.enter(from)
     }
 
-    pub(super) fn for_call(&self, from: IpAddr) -> Result<Place<'_>, CallError> {
+    pub(super) fn for_call(&self, from: IpAddr) -> Result<RequestPermit<'_>, CallError> {
         self.take(&self.calls, from)
     }
 
-    pub(super) fn for_report(&self, from: IpAddr) -> Result<Place<'_>, CallError> {
+    pub(super) fn for_report(&self, from: IpAddr) -> Result<RequestPermit<'_>, CallError> {
         self.take(&self.reports, from)
     }
 
@@ -72,7 +72,7 @@ impl Places {
         self.report_checks.try_acquire().map_err(|_| busy())
     }
 
-    fn take<'a>(&'a self, kind: &'a Semaphore, from: IpAddr) -> Result<Place<'a>, CallError> {
+    fn take<'a>(&'a self, kind: &'a Semaphore, from: IpAddr) -> Result<RequestPermit<'a>, CallError> {
         let permit = kind.try_acquire().map_err(|_| busy())?;
 
         let mut by_address = self.by_address.lock();
@@ -82,13 +82,13 @@ impl Places {
         }
 
         *count += 1;
-        Ok(Place { places: self, from, _permit: permit })
+        Ok(RequestPermit { limits: self, from, _permit: permit })
     }
 }
 
-impl Drop for Place<'_> {
+impl Drop for RequestPermit<'_> {
     fn drop(&mut self) {
-        if let Entry::Occupied(mut count) = self.places.by_address.lock().entry(self.from) {
+        if let Entry::Occupied(mut count) = self.limits.by_address.lock().entry(self.from) {
             *count.get_mut() -= 1;
             if *count.get() == 0 {
                 count.remove();
