@@ -165,9 +165,13 @@ impl Running {
         if metrics.state != ServerState::Leader || metrics.current_term != term.0 || self.has_handed_over(term) {
             return false;
         }
-        let membership = metrics.membership_config.membership();
-        let alone = membership.voter_ids().all(|voter| voter == self.identity.node);
-        alone || metrics.last_quorum_acked.is_some_and(|acked| acked.into_inner().elapsed() < self.lease)
+        self.is_only_voter(&metrics)
+            || metrics.last_quorum_acked.is_some_and(|acked| acked.into_inner().elapsed() < self.lease)
+    }
+
+    /// During a change, the old voters count too.
+    pub(super) fn is_only_voter(&self, metrics: &RaftMetrics) -> bool {
+        metrics.membership_config.membership().voter_ids().all(|voter| voter == self.identity.node)
     }
 
     /// The leader and its address. Only a leader that was heard recently, or that a majority still answers, counts:
@@ -180,8 +184,8 @@ impl Running {
         let member = membership.get_node(&leader)?;
         let is_recent = |since: Duration| since < self.lease * SILENT_LEASES;
         let leads = if leader == self.identity.node {
-            let alone = membership.voter_ids().all(|voter| voter == leader);
-            alone || metrics.last_quorum_acked.is_some_and(|acked| is_recent(acked.into_inner().elapsed()))
+            self.is_only_voter(&metrics)
+                || metrics.last_quorum_acked.is_some_and(|acked| is_recent(acked.into_inner().elapsed()))
         } else {
             self.last_contact_with(leader).is_some_and(|at| is_recent(at.elapsed()))
         };
@@ -319,7 +323,7 @@ impl Running {
         let (acked, term) = {
             let metrics = self.raft.metrics();
             let metrics = metrics.borrow_watched();
-            if metrics.membership_config.membership().voter_ids().all(|voter| voter == self.identity.node) {
+            if self.is_only_voter(&metrics) {
                 return None;
             }
             (metrics.last_quorum_acked.map(|acked| acked.into_inner().elapsed()), metrics.current_term)

@@ -66,14 +66,17 @@ fn until_pause(without_quorum_for: Duration, election_max: Duration) -> Duration
 async fn pause_elections(running: &Running, timings: Timings) -> Infallible {
     running.stops.cancelled().await;
     let silence_min = timings.election_min + timings.election_max * STOPPING_DELAY;
+    let switches = running.raft.runtime_config();
 
     loop {
-        let has_other_voter = running.configuration().voters.iter().any(|voter| *voter != running.identity.node);
+        let has_other_voter = !running.is_only_voter(&running.metrics());
         let has_heard_leader = running.last_leader_contact().is_some_and(|heard| heard.elapsed() < silence_min);
 
         // After a handover that has failed, openraft would have the leader start an election for itself.
         let waits = has_other_voter && (has_heard_leader || running.is_leader());
-        running.raft.runtime_config().elect(!waits);
+        if waits == switches.is_elect_enabled() {
+            switches.elect(!waits);
+        }
 
         sleep(timings.heartbeat).await;
     }
