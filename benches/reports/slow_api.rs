@@ -25,7 +25,8 @@ const CALLS: u16 = 9;
 
 pub(crate) async fn measure(rig: &Rig, report: &mut Report) -> Result<()> {
     report.say("reports and calls with a slow API server");
-    let (vault, account_token) = (rig.bed.vault()?, keep::set_up_vault(rig).await?);
+    let vault = rig.bed.vault()?;
+    let account_token = keep::set_up_vault(rig).await?;
     vault.write_secret(SECRET, &json!({"a": "old"})).await?;
 
     let annotations = [("vault-on-change", "restart"), ("vault-login-container", "init")];

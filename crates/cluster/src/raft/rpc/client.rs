@@ -311,7 +311,8 @@ impl RaftNetworkV2<TypeConfig> for MemberLink {
         _option: RPCOption,
     ) -> Result<AppendResult<TypeConfig>, RpcError> {
         let limit = if rpc.entries.is_empty() { self.links.heartbeat_limit } else { APPEND_LIMIT };
-        let (previous, last) = (rpc.prev_log_id, rpc.last_log_id());
+        let previous = rpc.prev_log_id;
+        let last = rpc.last_log_id();
 
         match self.call(RaftRequest::Append(rpc.into()), RPCTypes::AppendEntries, limit).await? {
             RaftResponse::Append(response) => response.into_result(previous, last).ok_or_else(|| unexpected().into()),

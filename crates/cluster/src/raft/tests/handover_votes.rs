@@ -54,7 +54,8 @@ async fn delayed_vote_does_not_end_the_lease_of_a_newer_leader() {
     for position in [0, 1] {
         let mut sim = three().await;
         let old = sim.leader().unwrap();
-        let (delayed, newer) = (others(old)[position], others(old)[1 - position]);
+        let delayed = others(old)[position];
+        let newer = others(old)[1 - position];
         let old_vote = vote_of(&sim, old);
 
         sim.cut(delayed, &[old, newer], true);
