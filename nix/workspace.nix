@@ -7,9 +7,6 @@ let
     inherit path;
     manifest = builtins.fromTOML (builtins.readFile (../. + "/${path}/Cargo.toml"));
   }) manifest.workspace.members;
-  # Compiled unchanged, like other dependencies, because a crate from the registry needs them.
-  patches = map (patch: patch.path) (builtins.attrValues manifest.patch.crates-io);
-  ownCrates = builtins.filter (member: !builtins.elem member.path patches) members;
 
   # The sources of a member's programs, tests and benchmarks, and where cargo looks for those without a path.
   targets =
@@ -42,8 +39,7 @@ in
     "Cargo.lock"
     "crates/cluster/build.rs"
   ]
-  ++ map (member: if member.path == "." then "Cargo.toml" else "${member.path}/Cargo.toml") ownCrates
-  ++ patches;
-  packages = map (member: member.manifest.package.name) ownCrates;
-  standIns = builtins.concatStringsSep "" (map standIn ownCrates);
+  ++ map (member: if member.path == "." then "Cargo.toml" else "${member.path}/Cargo.toml") members;
+  packages = map (member: member.manifest.package.name) members;
+  standIns = builtins.concatStringsSep "" (map standIn members);
 }
