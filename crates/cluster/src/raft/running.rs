@@ -279,22 +279,6 @@ impl Running {
         }
     }
 
-    /// Like [`Self::configuration`], but each uncommitted change names its old voters. They may have elected another
-    /// leader, and openraft makes a change by one voter without a joint configuration.
-    pub(super) fn configuration_with_old_voters(&self) -> Configuration {
-        // Read first: if the change is committed in between, too many voters count, and not too few.
-        let committed = self.metrics().committed_membership_config;
-        let mut configuration = self.configuration();
-
-        if let [old] = committed.membership().get_joint_config().as_slice()
-            && *old != configuration.voters
-        {
-            configuration.outgoing.get_or_insert_with(|| old.clone());
-        }
-
-        configuration
-    }
-
     /// The replication progress of the other members, as the leader knows it.
     pub(super) fn progress(&self) -> BTreeMap<NodeId, Progress> {
         let metrics = self.metrics();

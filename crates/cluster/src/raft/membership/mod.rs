@@ -1,5 +1,6 @@
 //! How nodes join and leave a cluster, and how a cluster is upgraded or formed again.
 
+pub(crate) mod change;
 pub(crate) mod reconcile;
 pub(crate) mod recover_request;
 pub(crate) mod reform;

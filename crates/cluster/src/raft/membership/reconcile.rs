@@ -6,16 +6,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use openraft::ServerState;
 use openraft::async_runtime::WatchReceiver;
-use openraft::errors::{ChangeMembershipError, ClientWriteError, RaftError};
-use openraft::{ChangeMembers, ServerState};
 use tokio::task::yield_now;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep};
 
+use super::change::make;
 use super::upgrade::Upgrade;
 use crate::raft::ports::{Directory, unlisted_members};
 use crate::raft::running::{Intent, Running};
-use crate::raft::types::TypeConfig;
 use domain::ids::{NodeId, PodUid};
 use domain::membership::{Change, Configuration, Progress, RunningNode, Situation, decide};
 use domain::peers::{Listed, PodState};
@@ -31,9 +30,6 @@ const LIST_EVERY_URGENT: Duration = Duration::from_secs(2);
 
 /// A node that has not presented itself for this long is gone, or it is a member, which heartbeats show.
 const PRESENTED_FOR: Duration = Duration::from_secs(30);
-
-/// A change is one or two entries, each with a round trip and a sync. Without a majority it would wait forever.
-const CHANGE_LIMIT: Duration = Duration::from_secs(5);
 
 /// Reconciles while this node leads.
 pub(crate) async fn run(
@@ -173,37 +169,5 @@ impl View {
             alive_within: running.alive_within,
             grace,
         }
-    }
-}
-
-/// Makes one change. Returns false if that is not possible now.
-async fn make(running: &Running, change: Change) -> bool {
-    tracing::info!("changing the configuration: {change}");
-    let members = match change {
-        Change::FinishJoint(voters) | Change::SetVoters(voters) => ChangeMembers::ReplaceAllVoters(voters),
-        Change::AddLearner(node, member) => ChangeMembers::AddNodes([(node, member)].into()),
-        Change::UpdateMember(node, member) => ChangeMembers::SetNodes([(node, member)].into()),
-        Change::RemoveLearner(node) => ChangeMembers::RemoveNodes([node].into()),
-    };
-    let cause = match timeout(CHANGE_LIMIT, running.raft.change_membership(members, true)).await {
-        Ok(Ok(_)) => return true,
-        Ok(Err(RaftError::APIError(error))) => plain(&error),
-        Ok(Err(RaftError::Fatal(fatal))) => fatal.to_string(),
-        Err(_) => "a majority does not answer in time".to_owned(),
-    };
-    tracing::info!("cannot change the configuration: {cause}");
-    false
-}
-
-/// openraft prints the usual causes with Rust's debug output.
-fn plain(error: &ClientWriteError<TypeConfig>) -> String {
-    match error {
-        ClientWriteError::ForwardToLeader(_) | ClientWriteError::LogEntryDiscarded(_) => {
-            "this replica is no longer the leader".to_owned()
-        }
-        ClientWriteError::ChangeMembershipError(
-            ChangeMembershipError::InProgress(_) | ChangeMembershipError::UncommittedLeaderLog(_),
-        ) => "an earlier entry is not committed yet".to_owned(),
-        other => other.to_string(),
     }
 }

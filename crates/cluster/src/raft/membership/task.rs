@@ -319,7 +319,7 @@ impl MembershipTask {
         // Read afterwards: Raft continues during the request.
         let identity = self.running.identity;
         let (_, log) = self.running.standing();
-        let configuration = self.running.configuration_with_old_voters();
+        let configuration = self.running.configuration();
         Some(f(&quorum::Round {
             node: identity.node,
             uid: &self.uid,

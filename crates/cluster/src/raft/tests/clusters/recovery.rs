@@ -1,6 +1,9 @@
 //! Clusters lose their quorum, and are formed again.
 
+use domain::membership::Change;
+
 use super::*;
+use crate::raft::membership::change;
 
 #[tokio::test(start_paused = true)]
 async fn cluster_recovers_after_losing_two_followers_storage() {
@@ -38,7 +41,7 @@ async fn heals_from(mut sim: Simulation, survivor: u8) {
     assert!(sim.ledger(leader).read(&key(&ContainerId::from("c1"))).is_some());
 }
 
-// A change by one voter is a single entry, which does not name the old voters.
+// openraft would make a change by one voter in a single entry, which does not name the old voters.
 #[tokio::test(start_paused = true)]
 async fn voter_counts_until_its_demotion_is_committed() {
     let mut sim = three().await;
@@ -50,7 +53,7 @@ async fn voter_counts_until_its_demotion_is_committed() {
     at_demoted.raft.runtime_config().elect(false);
     sim.cut(old, &[lost, demoted], true);
     let voters = BTreeSet::from([at_old.identity.node, at_lost.identity.node]);
-    timeout(Duration::from_millis(10), at_old.raft.change_membership(voters, true)).await.unwrap_err();
+    timeout(Duration::from_millis(10), change::make(&at_old, Change::SetVoters(voters))).await.unwrap_err();
 
     sim.until("another leader", |sim| sim.leader() == Some(lost) && at_lost.leader().is_some()).await;
     assert_eq!(claim_at_leader(&sim, 1).await, Reply::Done);
