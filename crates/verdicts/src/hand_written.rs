@@ -1,6 +1,7 @@
 //! What only a hand-written pod can have: a sidecar with other lines, and several init containers of ours.
 
 use references::Source;
+use references::line::{Line, Target};
 use references::pod::PodView;
 use references::summary::Summary;
 
@@ -17,6 +18,8 @@ pub(crate) struct HandWritten {
     pub(crate) sidecar_may_have_own_lines: bool,
     /// The same holds for a further sidecar, whose log is not read.
     pub(crate) other_sidecar_may_have_own_lines: bool,
+    /// The sidecar may update the files of another init container.
+    pub(crate) sidecar_fits_other_init: bool,
     /// A pod needs one for each further role.
     pub(crate) other_inits: Vec<OtherInit>,
 }
@@ -24,7 +27,38 @@ pub(crate) struct HandWritten {
 pub(crate) struct OtherInit {
     pub(crate) declared: Declared,
     pub(crate) summary: Option<Summary>,
-    pub(crate) has_sidecar: bool,
+    sidecar: Option<OtherSidecar>,
+}
+
+/// Its log is not read.
+struct OtherSidecar {
+    declared: Declared,
+    is_running: bool,
+}
+
+/// What the sidecar of a further init container does with the first value of a secret.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Updates {
+    Never,
+    /// The sidecar does not run, or the value is in a variable.
+    Perhaps,
+    Usually,
+}
+
+impl OtherInit {
+    pub(crate) fn updates(&self, source: &Source) -> Updates {
+        let Some(sidecar) = &self.sidecar else { return Updates::Never };
+        if !sidecar.declared.is_incomplete() && !sidecar.declared.lines.iter().any(|line| line.source == *source) {
+            return Updates::Never;
+        }
+
+        let is_variable = |line: &Line| line.source == *source && matches!(line.target, Target::Variable { .. });
+        if !sidecar.is_running || self.declared.lines.iter().any(is_variable) {
+            return Updates::Perhaps;
+        }
+
+        Updates::Usually
+    }
 }
 
 impl HandWritten {
@@ -35,7 +69,8 @@ impl HandWritten {
         of_init: &Declared,
         sidecar: Option<&'a ContainerSpec>,
     ) -> Self {
-        let mut found = Self::default();
+        let sidecar_fits_other_init = sidecar.is_some_and(|sidecar| pod.fits_other_init(sidecar, init));
+        let mut found = Self { sidecar_fits_other_init, ..Self::default() };
 
         if let Some(sidecar) = sidecar.filter(|sidecar| !sidecar.has_same_secret_settings(init)) {
             let of_sidecar = Declared::of(pod, view, sidecar);
@@ -48,9 +83,12 @@ impl HandWritten {
         let mut inits = vec![init];
         for spec in pod.our_other_inits(init) {
             let summary = Summary::last_in(pod.container_view(spec).termination_message).and_then(Result::ok);
-            let has_sidecar = pod.our_sidecar(spec).is_some();
+            let sidecar = pod.our_sidecar(spec).map(|sidecar| OtherSidecar {
+                declared: Declared::of(pod, view, sidecar),
+                is_running: pod.status_of(&sidecar.name).state.running.is_some(),
+            });
 
-            found.other_inits.push(OtherInit { declared: Declared::of(pod, view, spec), summary, has_sidecar });
+            found.other_inits.push(OtherInit { declared: Declared::of(pod, view, spec), summary, sidecar });
             inits.push(spec);
         }
 

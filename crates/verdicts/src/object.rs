@@ -200,11 +200,21 @@ impl PodObject {
 
             let mut others = self.our_other_inits(init).map(|other| self.container_view(other));
             if !others.any(|other| view.count_volumes_not_in(&other) < other_volumes) {
-                found.push((other_volumes, sidecar));
+                found.push(((other_volumes, !sidecar.has_same_secret_settings(init)), sidecar));
             }
         }
 
-        found.into_iter().min_by_key(|(other_volumes, _)| *other_volumes).map(|(_, sidecar)| sidecar)
+        found.into_iter().min_by_key(|(differences, _)| *differences).map(|(_, sidecar)| sidecar)
+    }
+
+    /// Whether nothing in the spec shows that the sidecar belongs to `init`, and not to another init container.
+    pub(crate) fn fits_other_init(&self, sidecar: &ContainerSpec, init: &ContainerSpec) -> bool {
+        let view = self.container_view(sidecar);
+        let differences = |init: &ContainerSpec| {
+            (view.count_volumes_not_in(&self.container_view(init)), !sidecar.has_same_secret_settings(init))
+        };
+
+        self.our_other_inits(init).any(|other| differences(other) <= differences(init))
     }
 
     pub(crate) fn all_our_sidecars(&self, init: &ContainerSpec) -> impl Iterator<Item = &ContainerSpec> {

@@ -3,6 +3,7 @@
 use references::summary::Secret;
 
 use super::Case;
+use crate::hand_written::Updates;
 use crate::pod::Pod;
 use crate::selection::Selection;
 use crate::times::Times;
@@ -19,16 +20,21 @@ impl Pod {
             let case = Case { pod: self, declared, source: &source, answer, answers, times, has_sidecar: false };
             let mut verdict = case.with_evidence(secret);
 
-            // Another sidecar may have updated or renewed it. That is usual for a further init container.
-            let has_sidecar = self.sidecar.is_some() || init.is_some_and(|init| init.has_sidecar);
-            if has_sidecar && matches!(verdict.state, State::Outdated | State::Expired) {
+            let updates = match init {
+                Some(init) => init.updates(&source),
+                None if self.sidecar.is_some() => Updates::Perhaps,
+                None => Updates::Never,
+            };
+
+            if matches!(verdict.state, State::Outdated | State::Expired) {
                 let detail = "the first value is old, and the sidecar does not list each use of this secret";
-                verdict = match init {
-                    Some(_) => Verdict::doubt(detail, Advice::UncertainStart),
-                    None => Verdict::new(State::Unknown, detail, Advice::Restart),
-                };
+                match updates {
+                    Updates::Never => {}
+                    Updates::Perhaps => verdict = Verdict::new(State::Unknown, detail, Advice::Restart),
+                    Updates::Usually => verdict = Verdict::doubt(detail, Advice::UncertainStart),
+                }
             }
-            if has_sidecar && init.is_some() {
+            if init.is_some() && updates != Updates::Never {
                 verdict.final_expiry_seconds = None;
             }
             verdicts.push(verdict.about(&source));
@@ -53,7 +59,7 @@ impl Case<'_> {
             return false;
         }
 
-        let may_lack_lines = pod.hand_written.sidecar_may_lack_lines;
+        let may_lack_lines = pod.hand_written.sidecar_may_lack_lines || pod.hand_written.sidecar_fits_other_init;
         if pod.at_start.sources.is_empty() {
             return may_lack_lines || pod.is_missing_in_sidecar(self.source);
         }

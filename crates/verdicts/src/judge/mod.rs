@@ -134,7 +134,10 @@ impl Case<'_> {
         all.push(of_kind);
         all.extend(secret.failure.as_ref().map(|why| Verdict::new(State::Failing, why, Advice::SidecarLog)));
         if may_have_first_value {
-            all.push(Verdict::doubt("the sidecar may not update each use of this secret", Advice::SameSettings));
+            let is_ambiguous = self.pod.hand_written.sidecar_fits_other_init;
+            let advice = if is_ambiguous { Advice::UncertainStart } else { Advice::SameSettings };
+
+            all.push(Verdict::doubt("the sidecar may not update each use of this secret", advice));
         }
 
         for verdict in &mut all {

@@ -145,7 +145,8 @@ fn lease_of_a_second_init_container_may_expire() {
     for (mut pod, reader, expected) in [
         (pod(&line(&kv(2))), "app", (Expired, Some(Advice::Restart))),
         (pod(&line(&kv(2))), "migrate", PROVEN),
-        (with_sidecar(0, 101), "app", (Current, Some(Advice::UncertainStart))),
+        // The sidecar has no line for this lease, so nothing renews it.
+        (with_sidecar(0, 101), "app", (Expired, Some(Advice::Restart))),
     ] {
         add_finished(&mut pod, second_init(&format!("{reader}/B=db/creds/a#k")), &lease);
         add_finished(&mut pod, json!({"name": "migrate", "env": [variable]}), "");
@@ -229,7 +230,8 @@ fn second_pair_that_has_restarted_in_place_counts() {
     let second = with(pod["spec"]["initContainers"][0].clone(), "name", json!("second"));
     add_finished(&mut pod, second, "");
 
-    assert_eq!(outcome(&pod, &line(&kv(2))), (Current, Some(Advice::OtherInitList)));
+    let all = outcomes(&pod, Ok(&line(&kv(2))), &Selection::default());
+    assert!(all.contains(&(Current, Some(Advice::OtherInitList))), "{all:?}");
 }
 
 #[test]

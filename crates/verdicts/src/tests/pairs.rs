@@ -77,3 +77,44 @@ fn sub_paths_of_one_volume_differ() {
 
     assert!(!verdict(&pod, &line(&kv(2)), present(2, 2, "k")).is_proven());
 }
+
+#[test]
+fn sidecar_that_cannot_update_the_file_excuses_nothing() {
+    let a = || init("a", DB, &line(&kv(2)));
+    let b = || init("b", DB, &line(&kv(1)));
+
+    for files in ["", "g=secret/x#k"] {
+        assert_eq!(state(&pod_with([a(), b(), sidecar("b", files)]), ""), Outdated, "{files}");
+    }
+
+    let pod = pod_with([init("a", DB, &line(&kv(2))), sidecar("a", DB), b()]);
+    assert_eq!(state(&pod, &line(&kv(2))), Outdated);
+}
+
+#[test]
+fn old_value_is_unknown_behind_a_stopped_sidecar_or_in_a_variable() {
+    let pod = || pod_with([init("a", DB, &line(&kv(2))), init("b", DB, &line(&kv(1))), sidecar("b", DB)]);
+
+    let mut stopped = pod();
+    stopped["status"]["initContainerStatuses"][2]["state"] = json!({"waiting": {"reason": "CrashLoopBackOff"}});
+    assert_eq!(state(&stopped, ""), Unknown);
+
+    let mut with_variable = pod();
+    for index in [1, 2] {
+        let lines = json!({"name": "SECRET_ENV", "value": "app/PASSWORD=secret/db#k"});
+        with_variable["spec"]["initContainers"][index]["env"][1] = lines;
+    }
+    assert_eq!(state(&with_variable, ""), Unknown);
+}
+
+#[test]
+fn sidecar_that_fits_two_init_containers_proves_nothing() {
+    for (first, expected) in [(1, (Current, Some(Advice::UncertainStart))), (2, PROVEN)] {
+        let mut pod = pod_with([init("a", DB, &line(&kv(first))), init("b", DB, &line(&kv(2))), sidecar("b", DB)]);
+        for container in pod["spec"]["initContainers"].as_array_mut().unwrap() {
+            container["volumeMounts"] = json!([{"name": "files"}]);
+        }
+
+        assert_eq!(outcome(&pod, &line(&kv(2))), expected);
+    }
+}
