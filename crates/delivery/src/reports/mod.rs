@@ -42,6 +42,9 @@ const MAX_WAITING: usize = 192;
 /// If the API server is slow, a read that starts later would miss the report's deadline of 10 s, and be wasted.
 const READ_WAIT_MAX: Duration = Duration::from_secs(6);
 
+/// The same for a report that may cause a restart, which needs three reads in a row.
+const OWNER_READ_WAIT_MAX: Duration = Duration::from_secs(2);
+
 /// A round looks at all reports, so a flood must not cause one for each.
 const ROUND_PAUSE: Duration = Duration::from_millis(200);
 
@@ -127,8 +130,11 @@ impl Session {
             return self.table.lock().record(pod, role, None, report, now);
         }
 
+        let reads_owner = report.outdated && self.restarts.is_some();
+        let wait_max = if reads_owner { OWNER_READ_WAIT_MAX } else { READ_WAIT_MAX };
+
         let waiting = self.waiting.try_acquire().map_err(|_| busy())?;
-        let _reading = timeout(READ_WAIT_MAX, permit(&self.reads)).await.map_err(|_| busy())?;
+        let _reading = timeout(wait_max, permit(&self.reads)).await.map_err(|_| busy())?;
         drop(waiting);
 
         let pod = self.read_pod(&caller.pod).await?;

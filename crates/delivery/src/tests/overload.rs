@@ -18,10 +18,13 @@ use super::env::TestEnv;
 use super::fixtures::{pod, token_of};
 use crate::calls::request_limits::busy;
 use crate::calls::{CallListener, RequestLimits};
-use crate::ports::TokenVerifier;
+use crate::ports::{TokenVerifier, Workloads};
 use crate::push::TlsPodClient;
-use crate::reports::Reports;
+use crate::reports::{Reports, Restarts};
+use domain::ids::{PodRef, Timestamp};
+use domain::problem::Problem;
 use domain::proof::{ProvenPod, TokenError};
+use domain::restart::{Obstacle, Origin, Owner, RestartLimits, Workload};
 
 const CALL: &str = "POST /v1/call HTTP/1.1\r\nconnection: upgrade\r\nupgrade: kv-push/1\r\n";
 const SECOND: Duration = Duration::from_secs(1);
@@ -39,6 +42,25 @@ impl TokenVerifier for Tokens {
     }
 }
 
+/// The reads of a pod and of its ReplicaSet take this long each. No pod has an owner.
+struct SlowOwners(Duration);
+
+#[async_trait]
+impl Workloads for SlowOwners {
+    async fn origin(&self, _: &PodRef) -> Result<Option<Origin>, Problem> {
+        sleep(2 * self.0).await;
+        Ok(Some(Origin::blocked(Obstacle::Disabled)))
+    }
+
+    async fn read(&self, _: &Owner) -> Result<Workload, Obstacle> {
+        unreachable!("no pod has an owner")
+    }
+
+    async fn restart(&self, _: &Workload, _: Timestamp) -> Result<Option<Workload>, Obstacle> {
+        unreachable!("no pod has an owner")
+    }
+}
+
 struct Port {
     env: TestEnv,
     listener: Arc<CallListener>,
@@ -50,6 +72,10 @@ fn address(number: u32) -> IpAddr {
 
 impl Port {
     async fn new(read_takes: Duration, check_takes: Duration) -> Self {
+        Self::with_restarts(read_takes, check_takes, None).await
+    }
+
+    async fn with_restarts(read_takes: Duration, check_takes: Duration, restarts: Option<Restarts>) -> Self {
         let env = TestEnv::new();
         env.with(|state| state.read_takes = read_takes);
         env.start();
@@ -58,7 +84,7 @@ impl Port {
         let session = reports.clone();
         let ports = env.ports();
         let leadership = env.leadership();
-        tokio::spawn(async move { session.run(ports, leadership, None).await });
+        tokio::spawn(async move { session.run(ports, leadership, restarts).await });
         env.advance(1).await;
 
         let scope = Scope { namespace: "kv".into(), service: "kv".into(), cluster: String::new() };
@@ -177,6 +203,26 @@ async fn no_read_starts_too_late_for_its_report() {
     let is_busy = |response: &&String| response.starts_with("HTTP/1.1 503") && response.contains("is busy");
     assert_eq!(responses.iter().filter(|response| is_accepted(response)).count(), 8);
     assert_eq!(responses.iter().filter(is_busy).count(), 2);
+}
+
+#[tokio::test(start_paused = true)]
+async fn outdated_pod_keeps_time_for_the_reads_of_its_owner() {
+    let restarts = Restarts { workloads: Arc::new(SlowOwners(2 * SECOND)), limits: RestartLimits::default() };
+    let port = Port::with_restarts(2 * SECOND, Duration::ZERO, Some(restarts)).await;
+
+    let mut outdated = Report::default();
+    outdated.outdated = true;
+    let head = format!("POST {}?{} HTTP/1.1\r\n", report::PATH, outdated.query());
+
+    let first = join_all((0..8).map(|number| port.send(number, &head)));
+    let later = async {
+        sleep(SECOND).await;
+        port.send(8, &head).await
+    };
+    let (first, later) = tokio::join!(first, later);
+
+    assert!(first.iter().all(|response| is_accepted(response)), "{first:?}");
+    assert!(later.contains("is busy"), "its reads would end after 11 s: {later}");
 }
 
 #[tokio::test(start_paused = true)]
