@@ -12,6 +12,11 @@ const SHORT_INTERVAL: Duration = Duration::from_secs(5);
 /// For all other paths. Their alerts wait for minutes anyway.
 const LONG_INTERVAL: Duration = Duration::from_secs(60);
 
+/// The pauses after each 429 in a row. The first takes a path out of its burst, in which the quota would refuse it
+/// again. The later ones leave our requests to the paths of other mounts.
+const REFUSAL_PAUSES: [Duration; 4] =
+    [Duration::from_secs(1), Duration::from_secs(4), Duration::from_secs(16), LONG_INTERVAL];
+
 /// If the rate limit delays a path for this long, its last answer is no evidence.
 const ANSWER_AGE_MAX: Duration = Duration::from_secs(600);
 
@@ -30,6 +35,8 @@ struct History {
     asked_at: Option<Instant>,
     /// It replaces the usual interval after the last answer.
     pause: Option<Duration>,
+    /// How many of the last answers in a row were 429.
+    refusals: usize,
     /// A pod has disagreed with the answer, and may have seen Vault later than we have.
     may_be_old: bool,
 }
@@ -93,13 +100,20 @@ impl Questions {
         asked_at: Instant,
         retry_after: Option<Duration>,
     ) {
-        // These answers seldom change, and a denial costs three requests.
-        let has_no_version = matches!(content, Content::Denied | Content::KvVersion1 | Content::OtherEngine);
-        // After a 429, the usual interval would keep a path at the end of each burst, and the quota would refuse it again.
-        let pause = if has_no_version { Some(LONG_INTERVAL) } else { retry_after };
+        let Some(history) = self.histories.get_mut(source) else { return };
+        let earlier_refusals = history.refusals;
+        *history = History { asked_at: Some(asked_at), ..History::new(history.wanted_at) };
 
-        if let Some(history) = self.histories.get_mut(source) {
-            *history = History { asked_at: Some(asked_at), pause, may_be_old: false, ..*history };
+        if let Some(retry_after) = retry_after {
+            let step = earlier_refusals.min(REFUSAL_PAUSES.len() - 1);
+
+            history.pause = Some(retry_after.max(REFUSAL_PAUSES[step]));
+            history.refusals = step + 1;
+        }
+
+        // These answers seldom change, and a denial costs three requests.
+        if matches!(content, Content::Denied | Content::KvVersion1 | Content::OtherEngine) {
+            history.pause = Some(LONG_INTERVAL);
         }
     }
 
@@ -119,13 +133,13 @@ impl Questions {
 
 impl History {
     fn new(wanted_at: Instant) -> Self {
-        Self { wanted_at, asked_at: None, pause: None, may_be_old: false }
+        Self { wanted_at, asked_at: None, pause: None, refusals: 0, may_be_old: false }
     }
 
     fn due_at(&self, is_refreshed: bool) -> Instant {
         let Some(asked_at) = self.asked_at else { return self.wanted_at };
         let interval = if is_refreshed || self.may_be_old { SHORT_INTERVAL } else { LONG_INTERVAL };
 
-        asked_at + self.pause.unwrap_or(interval).max(SHORT_INTERVAL)
+        asked_at + self.pause.unwrap_or(interval)
     }
 }

@@ -131,7 +131,11 @@ impl World {
         let last = self.requests.len() + REQUESTS_PER_SECOND;
         while self.requests.len() < last && !self.state.questions.turns(now).is_empty() {
             for source in self.state.questions.turns(now) {
-                let retry_after = (source.path == "kv/busy").then_some(Duration::from_secs(30));
+                let retry_after = match source.path.as_str() {
+                    "kv/busy" => Some(Duration::from_secs(30)),
+                    "kv/quota" => Some(Duration::from_secs(1)),
+                    _ => None,
+                };
                 self.state.set_answer(
                     &source,
                     Answer::only(Content::Present { version, keys: None }),
@@ -313,6 +317,17 @@ fn refused_path_does_not_wait_for_the_next_burst() {
     world.run(35);
 
     assert_eq!(count(&world.requests, 0, "kv/busy"), 2);
+}
+
+#[test]
+fn refused_path_leaves_its_burst_and_then_backs_off() {
+    let mut world = World::new(true);
+    world.add("quota", true, &[kv("kv/quota", 1)]);
+    world.run(150);
+
+    let seconds: Vec<i64> = world.requests.iter().map(|(second, _)| *second).collect();
+    let pauses: Vec<i64> = seconds.windows(2).map(|pair| pair[1] - pair[0]).collect();
+    assert_eq!(pauses, [1, 4, 16, 60, 60]);
 }
 
 #[test]

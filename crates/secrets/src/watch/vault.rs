@@ -25,6 +25,9 @@ use crate::vault::{LoginError, Mount, Scope, Settings, Token, Vault};
 /// Without another sign that Vault accepts the token, the watcher asks this often.
 const CHECK_INTERVAL: Duration = Duration::from_secs(30);
 
+/// If Vault has accepted the token within this time, a 429 comes from the quota of a path, and needs no such check.
+const JUST_ACCEPTED: Duration = Duration::from_secs(1);
+
 /// A mount that is created again has another accessor, and perhaps another engine.
 const MOUNTS_MAX_AGE: Duration = Duration::from_secs(60);
 
@@ -40,6 +43,7 @@ pub(super) struct Session<'a> {
     token: Option<Token>,
     login_at: Instant,
     check_at: Instant,
+    accepted_at: Option<Instant>,
     mounts: Vec<Mount>,
     mounts_expire_at: Instant,
     warnings: LogLimit<String>,
@@ -78,6 +82,7 @@ impl<'a> Session<'a> {
             token: None,
             login_at: now,
             check_at: now,
+            accepted_at: None,
             mounts: Vec::new(),
             mounts_expire_at: now,
             warnings: LogLimit::default(),
@@ -147,7 +152,9 @@ impl<'a> Session<'a> {
             // A pod chooses its paths. So only the token's own check may show that all pods are concerned.
             Content::Denied => self.check_token(state).await?,
             Content::Unavailable(why) => {
-                self.check_token(state).await?;
+                if retry_after.is_none() || self.accepted_at.is_none_or(|at| at.elapsed() > JUST_ACCEPTED) {
+                    self.check_token(state).await?;
+                }
                 if let Some(omitted) = self.warnings.admit("a path") {
                     tracing::warn!(path = source.path, omitted, "cannot read the version of a path: {why}");
                 }
@@ -187,6 +194,7 @@ impl<'a> Session<'a> {
     fn note_success(&mut self, state: &RefCell<State>) {
         let now = Instant::now();
         self.check_at = now + CHECK_INTERVAL;
+        self.accepted_at = Some(now);
 
         if state.borrow_mut().vault.succeed(now, now_seconds()) {
             tracing::info!("Vault accepts the token");
