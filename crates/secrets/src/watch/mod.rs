@@ -1,6 +1,6 @@
 //! The command `watch`: keeps the verdicts of `secrets` up to date, and refreshes sidecars that have an older version.
 //!
-//! One task runs all loops, which share [`state::State`]. They never hold it while they wait.
+//! One task runs all loops, which share `State`. They never hold it while they wait.
 //!
 //! | module | job |
 //! |---|---|
