@@ -133,6 +133,13 @@ pub(crate) struct StateDetails {
     finished_at: Option<String>,
 }
 
+/// What a sidecar does not share with an init container. The first field counts most.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Differences {
+    volumes: usize,
+    has_other_settings: bool,
+}
+
 impl PodObject {
     pub fn namespace(&self) -> &str {
         &self.metadata.namespace
@@ -191,16 +198,13 @@ impl PodObject {
 
     /// Returns the sidecar that belongs to `init`.
     pub(crate) fn our_sidecar(&self, init: &ContainerSpec) -> Option<&ContainerSpec> {
-        let own = self.container_view(init);
         let mut found = Vec::new();
 
         for sidecar in self.all_our_sidecars(init) {
-            let view = self.container_view(sidecar);
-            let other_volumes = view.count_volumes_not_in(&own);
+            let own = self.differences(sidecar, init);
 
-            let mut others = self.our_other_inits(init).map(|other| self.container_view(other));
-            if !others.any(|other| view.count_volumes_not_in(&other) < other_volumes) {
-                found.push(((other_volumes, !sidecar.has_same_secret_settings(init)), sidecar));
+            if self.our_other_inits(init).all(|other| self.differences(sidecar, other).volumes >= own.volumes) {
+                found.push((own, sidecar));
             }
         }
 
@@ -209,12 +213,16 @@ impl PodObject {
 
     /// Whether nothing in the spec shows that the sidecar belongs to `init`, and not to another init container.
     pub(crate) fn fits_other_init(&self, sidecar: &ContainerSpec, init: &ContainerSpec) -> bool {
-        let view = self.container_view(sidecar);
-        let differences = |init: &ContainerSpec| {
-            (view.count_volumes_not_in(&self.container_view(init)), !sidecar.has_same_secret_settings(init))
-        };
+        let own = self.differences(sidecar, init);
 
-        self.our_other_inits(init).any(|other| differences(other) <= differences(init))
+        self.our_other_inits(init).any(|other| self.differences(sidecar, other) <= own)
+    }
+
+    fn differences(&self, sidecar: &ContainerSpec, init: &ContainerSpec) -> Differences {
+        Differences {
+            volumes: self.container_view(sidecar).count_volumes_not_in(&self.container_view(init)),
+            has_other_settings: !sidecar.has_same_secret_settings(init),
+        }
     }
 
     pub(crate) fn all_our_sidecars(&self, init: &ContainerSpec) -> impl Iterator<Item = &ContainerSpec> {
