@@ -28,8 +28,9 @@ const CONNECT_LIMIT: Duration = Duration::from_secs(5);
 const KEEPALIVE_AFTER: Duration = Duration::from_secs(20);
 const KEEPALIVE_EVERY: Duration = Duration::from_secs(5);
 const KEEPALIVE_TRIES: u32 = 3;
-/// Reads and Events share these; the watch has its own connection. An idle TLS connection costs some 20 KiB.
-const IDLE_CONNECTIONS: usize = 2;
+/// Enough for the parallel requests of restarts and reports, which would otherwise cost a handshake each. The watch has its
+/// own connection. An idle one costs some 20 KiB, and the keepalive closes it if its API server has vanished.
+const IDLE_CONNECTIONS: usize = 32;
 /// Shorter than the timeout of load balancers.
 const IDLE_LIMIT: Duration = Duration::from_secs(60);
 
@@ -145,7 +146,41 @@ fn without_credentials(error: BoxError) -> BoxError {
 
 #[cfg(test)]
 mod tests {
+    use std::sync::Arc;
+    use std::sync::atomic::{AtomicUsize, Ordering};
+
+    use axum::serve::ListenerExt as _;
+    use tokio::sync::Barrier;
+
     use super::*;
+
+    #[tokio::test]
+    async fn rounds_of_parallel_reads_reuse_connections() {
+        const PARALLEL: usize = 16;
+        static CONNECTIONS: AtomicUsize = AtomicUsize::new(0);
+
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let mut config = Config::new(format!("http://{}", listener.local_addr().unwrap()).parse().unwrap());
+        config.root_cert = Some(Vec::new());
+        let client = build(&config).unwrap();
+
+        let whole_round = Arc::new(Barrier::new(PARALLEL));
+        let router = axum::Router::new().fallback(move || async move {
+            whole_round.wait().await;
+        });
+        let listener = listener.tap_io(|_| {
+            CONNECTIONS.fetch_add(1, Ordering::Relaxed);
+        });
+        tokio::spawn(axum::serve(listener, router).into_future());
+
+        for _ in 0..10 {
+            let reads = (0..PARALLEL).map(|_| client.request_text(http::Request::new(Vec::new())));
+            futures::future::try_join_all(reads).await.unwrap();
+        }
+
+        // A connection may return to the pool just after the next round has started.
+        assert!(CONNECTIONS.load(Ordering::Relaxed) <= 2 * PARALLEL, "{CONNECTIONS:?}");
+    }
 
     #[tokio::test]
     async fn a_client_is_built_without_asking_the_server() {
