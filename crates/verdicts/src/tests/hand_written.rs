@@ -231,7 +231,7 @@ fn second_pair_that_has_restarted_in_place_counts() {
     add_finished(&mut pod, second, "");
 
     let all = outcomes(&pod, Ok(&line(&kv(2))), &Selection::default());
-    assert!(all.contains(&(Current, Some(Advice::OtherInitList))), "{all:?}");
+    assert_eq!(all, [(Unknown, Some(Advice::NoVault)), (Current, Some(Advice::OtherInitList))]);
 }
 
 #[test]
