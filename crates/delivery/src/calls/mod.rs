@@ -17,7 +17,7 @@ use tokio::time::{Instant, sleep_until};
 
 pub use self::listener::CallListener;
 use self::pauses::Pauses;
-pub use self::request_limits::RequestLimits;
+pub use self::request_limits::{MAX_REPORT_CHECKS, RequestLimits};
 use crate::context::{Context, permit};
 use crate::ports::PodConnection;
 use crate::scheduler::Task;

@@ -17,23 +17,28 @@ const MAX_IDLE_CONNECTIONS: usize = 256;
 /// Calls that are not admitted yet, and as many reports.
 const MAX_REQUESTS: usize = 256;
 
-/// Reports whose token is being checked. If each needs a TokenReview, a call waits for two rounds of these at most.
-const MAX_REPORT_CHECKS: usize = 64;
+/// Reports whose token is being checked. Each may need a TokenReview.
+pub const MAX_REPORT_CHECKS: usize = 64;
 
-/// One client must not exhaust the limits. A pod has a call and a report, and pods with `hostNetwork` share an address.
+/// Of each kind, so that one client cannot exhaust the limits. Pods with `hostNetwork` share an address.
 const MAX_REQUESTS_OF_ADDRESS: usize = 8;
 
 pub struct RequestLimits {
     idle_connections: Arc<ConnectionLimit>,
-    calls: Semaphore,
-    reports: Semaphore,
+    calls: Requests,
+    reports: Requests,
     report_checks: Semaphore,
+}
+
+/// The requests of one kind that are in progress.
+struct Requests {
+    permits: Semaphore,
     by_address: Mutex<HashMap<IpAddr, usize>>,
 }
 
 /// The request counts until this is dropped.
 pub(super) struct RequestPermit<'a> {
-    limits: &'a RequestLimits,
+    requests: &'a Requests,
     from: IpAddr,
     _permit: SemaphorePermit<'a>,
 }
@@ -47,10 +52,9 @@ impl Default for RequestLimits {
     fn default() -> Self {
         Self {
             idle_connections: ConnectionLimit::new(MAX_IDLE_CONNECTIONS),
-            calls: Semaphore::new(MAX_REQUESTS),
-            reports: Semaphore::new(MAX_REQUESTS),
+            calls: Requests::new(),
+            reports: Requests::new(),
             report_checks: Semaphore::new(MAX_REPORT_CHECKS),
-            by_address: Mutex::default(),
         }
     }
 }
@@ -61,19 +65,25 @@ impl RequestLimits {
     }
 
     pub(super) fn for_call(&self, from: IpAddr) -> Result<RequestPermit<'_>, CallError> {
-        self.take(&self.calls, from)
+        self.calls.take(from)
     }
 
     pub(super) fn for_report(&self, from: IpAddr) -> Result<RequestPermit<'_>, CallError> {
-        self.take(&self.reports, from)
+        self.reports.take(from)
     }
 
     pub(super) fn for_report_check(&self) -> Result<SemaphorePermit<'_>, CallError> {
         self.report_checks.try_acquire().map_err(|_| busy())
     }
+}
 
-    fn take<'a>(&'a self, kind: &'a Semaphore, from: IpAddr) -> Result<RequestPermit<'a>, CallError> {
-        let permit = kind.try_acquire().map_err(|_| busy())?;
+impl Requests {
+    fn new() -> Self {
+        Self { permits: Semaphore::new(MAX_REQUESTS), by_address: Mutex::default() }
+    }
+
+    fn take(&self, from: IpAddr) -> Result<RequestPermit<'_>, CallError> {
+        let permit = self.permits.try_acquire().map_err(|_| busy())?;
 
         let mut by_address = self.by_address.lock();
         let count = by_address.entry(from).or_default();
@@ -82,13 +92,13 @@ impl RequestLimits {
         }
 
         *count += 1;
-        Ok(RequestPermit { limits: self, from, _permit: permit })
+        Ok(RequestPermit { requests: self, from, _permit: permit })
     }
 }
 
 impl Drop for RequestPermit<'_> {
     fn drop(&mut self) {
-        if let Entry::Occupied(mut count) = self.limits.by_address.lock().entry(self.from) {
+        if let Entry::Occupied(mut count) = self.requests.by_address.lock().entry(self.from) {
             *count.get_mut() -= 1;
             if *count.get() == 0 {
                 count.remove();

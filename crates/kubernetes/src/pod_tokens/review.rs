@@ -19,6 +19,7 @@ use zeroize::Zeroizing;
 
 use super::claims::Claims;
 use super::request::{self, RequestError};
+use delivery::calls::MAX_REPORT_CHECKS;
 use domain::limits::{Bucket, Rate};
 use domain::problem::Problem;
 use domain::proof::TokenError;
@@ -29,8 +30,8 @@ const RATE: Rate = Rate::per_second(2);
 /// Addresses whose bucket is not full. One review leaves it so for half a second.
 const MAX_ADDRESSES: usize = 4_096;
 
-/// Each is a connection to the API server, and takes milliseconds.
-const MAX_AT_ONCE: usize = 32;
+/// Each is a connection to the API server, and takes milliseconds. Reports leave 32 for calls and pushes.
+const MAX_AT_ONCE: usize = MAX_REPORT_CHECKS + 32;
 
 /// A pod waits on its connection.
 const REVIEW_LIMIT: Duration = Duration::from_secs(5);

@@ -185,6 +185,19 @@ async fn one_address_cannot_use_up_the_reviews() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn call_does_not_wait_for_the_reviews_of_reports() {
+    let (keys, token) = of_unknown_key();
+    let (api, tokens) = verifier(keys, Answer::Never);
+
+    let reports_and_call = delivery::calls::MAX_REPORT_CHECKS + 1;
+    let addresses = (1..).map(|number| IpAddr::from([10, 0, 1, number])).take(reports_and_call);
+    let checks = futures::future::join_all(addresses.map(|from| tokens.verify(token.as_bytes(), from)));
+
+    assert!(timeout(Duration::from_secs(1), checks).await.is_err());
+    assert_eq!(reviews(&api).len(), reports_and_call);
+}
+
+#[tokio::test(start_paused = true)]
 async fn trying_a_token_tells_how_it_was_verified() {
     let tried = async |kid: &str, reviews| {
         let (keys, token) = key_and_token(|header, claims| {
