@@ -17,7 +17,7 @@ use hyper::upgrade::OnUpgrade;
 use hyper_util::rt::TokioIo;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpListener;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 use tokio_rustls::TlsAcceptor;
 use wire::limits::HEAD_BYTES_MAX;
 use wire::proof::{CALL_PATH, PROTOCOL};
@@ -164,13 +164,14 @@ impl CallListener {
     }
 
     pub(crate) async fn take_report(&self, token: &[u8], from: IpAddr, report: Report) -> Result<Answer, CallError> {
+        let deadline = Instant::now() + ADMIT_LIMIT;
         let _permit = self.limits.for_report(from)?;
 
         let checking = self.limits.for_report_check()?;
         let caller = self.authenticate(token, from).await?;
         drop(checking);
 
-        self.reports.receive(&caller, from, report).await
+        self.reports.receive(&caller, from, report, deadline).await
     }
 
     async fn admit(&self, token: &[u8], from: IpAddr) -> Result<(AdmittedCall, ProvenPod), CallError> {

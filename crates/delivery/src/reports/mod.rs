@@ -2,6 +2,7 @@
 //!
 //! Nothing is stored: pods repeat their reports, so each leadership starts empty.
 
+mod read_queue;
 mod restarts;
 mod starting_pods;
 
@@ -14,9 +15,10 @@ use futures::stream::{FuturesUnordered, StreamExt as _};
 use parking_lot::Mutex;
 use tokio::sync::{Notify, Semaphore};
 use tokio::time::error::Elapsed;
-use tokio::time::{sleep, sleep_until, timeout};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 use wire::report::Report;
 
+use self::read_queue::{MAX_READS, ReadQueue};
 use self::restarts::Restarter;
 pub use self::starting_pods::warn_starting_pods;
 use crate::calls::pauses::Pauses;
@@ -33,17 +35,8 @@ use domain::report::{self, Answer, Summary, Table};
 use domain::restart::{Obstacle, Origin, RestartLimits, Scheduler};
 use util::log_limit::LogLimit;
 
-/// Reads of the pods that report. Fewer than for calls, which are more urgent.
-const MAX_READS: usize = 8;
-
-/// Reports that wait for a read. That leaves room on the port for those that repeat a recent one, and need no read.
-const MAX_WAITING: usize = 192;
-
-/// If the API server is slow, a read that starts later would miss the report's deadline of 10 s, and be wasted.
-const READ_WAIT_MAX: Duration = Duration::from_secs(6);
-
-/// The same for a report that may cause a restart, which needs three reads in a row.
-const OWNER_READ_WAIT_MAX: Duration = Duration::from_secs(2);
+/// With restarts, the report of an outdated pod reads the pod, its readiness and owner, and its ReplicaSet.
+const READS_WITH_RESTARTS: u32 = 3;
 
 /// A round looks at all reports, so a flood must not cause one for each.
 const ROUND_PAUSE: Duration = Duration::from_millis(200);
@@ -72,8 +65,7 @@ struct Session {
     restarts: Option<Restarts>,
     table: Mutex<Table>,
     pauses: Mutex<Pauses>,
-    waiting: Semaphore,
-    reads: Semaphore,
+    reads: ReadQueue,
     /// Events have their own, or they would take most reads from the reports.
     reads_for_events: Semaphore,
     /// Notified when a pod has been read for its report, or a step of a restart has ended.
@@ -85,12 +77,11 @@ impl Reports {
     pub async fn run(&self, ports: Ports, leadership: Leadership, restarts: Option<Restarts>) {
         let session = Arc::new(Session {
             table: Mutex::new(Table::new(ports.clock.now())),
+            reads: ReadQueue::new(if restarts.is_some() { READS_WITH_RESTARTS } else { 1 }),
             ports,
             leadership,
             restarts,
             pauses: Mutex::default(),
-            waiting: Semaphore::new(MAX_WAITING),
-            reads: Semaphore::new(MAX_READS),
             reads_for_events: Semaphore::new(MAX_READS),
             changed: Notify::new(),
         });
@@ -100,12 +91,18 @@ impl Reports {
         session.ports.metrics.often_restarted(0);
     }
 
-    /// Records a report from the address `from`.
-    pub async fn receive(&self, caller: &ProvenPod, from: IpAddr, report: Report) -> Result<Answer, CallError> {
+    /// Records a report from the address `from`. The caller waits until `deadline`.
+    pub async fn receive(
+        &self,
+        caller: &ProvenPod,
+        from: IpAddr,
+        report: Report,
+        deadline: Instant,
+    ) -> Result<Answer, CallError> {
         let session = self.0.lock().upgrade().ok_or(CallError::NotLeading)?;
         let start = session.pauses.lock().start_of_next(&caller.pod.uid, from);
         sleep_until(start.ok_or_else(|| CallError::Unavailable("the pod reports too often".into()))?).await;
-        let received = session.receive(caller, from, report).await;
+        let received = session.receive(caller, from, report, deadline).await;
         // Not for another address: a stolen token must not withdraw a report.
         if matches!(received, Err(CallError::Gone | CallError::Pod(_))) {
             session.table.lock().remove(&caller.pod.uid);
@@ -121,29 +118,49 @@ impl Reports {
 }
 
 impl Session {
-    async fn receive(&self, caller: &ProvenPod, from: IpAddr, report: Report) -> Result<Answer, CallError> {
+    async fn receive(
+        &self,
+        caller: &ProvenPod,
+        from: IpAddr,
+        report: Report,
+        deadline: Instant,
+    ) -> Result<Answer, CallError> {
         let now = self.ports.clock.now();
         let known = self.table.lock().known_pod(&caller.pod.uid, &report, now);
 
         if let Some(pod) = known {
-            let role = report::authorize(caller, from, &pod, &self.ports.rules.borrow(), now)?;
-            return self.table.lock().record(pod, role, None, report, now);
+            return self.record_without_read(caller, from, pod, report);
         }
 
-        let reads_owner = report.outdated && self.restarts.is_some();
-        let wait_max = if reads_owner { OWNER_READ_WAIT_MAX } else { READ_WAIT_MAX };
+        let Some(_turn) = self.reads.wait_for_turn(deadline).await else {
+            // The pod keeps its place for a restart. An answer would need its present readiness, so it gets none.
+            let recent = self.table.lock().recent_pod(&caller.pod.uid, now);
+            if let Some(pod) = recent {
+                self.record_without_read(caller, from, pod, report)?;
+            }
+            return Err(busy());
+        };
 
-        let waiting = self.waiting.try_acquire().map_err(|_| busy())?;
-        let _reading = timeout(wait_max, permit(&self.reads)).await.map_err(|_| busy())?;
-        drop(waiting);
-
-        let pod = self.read_pod(&caller.pod).await?;
+        let pod = self.reads.timed(self.read_pod(&caller.pod)).await?;
         let role = report::authorize(caller, from, &pod, &self.ports.rules.borrow(), now)?;
         let origin = if report.outdated { Some(self.read_origin(&caller.pod).await?) } else { None };
 
         let answer = self.table.lock().record(pod, role, origin, report, now)?;
         self.changed.notify_one();
         Ok(answer)
+    }
+
+    fn record_without_read(
+        &self,
+        caller: &ProvenPod,
+        from: IpAddr,
+        pod: Arc<Pod>,
+        report: Report,
+    ) -> Result<Answer, CallError> {
+        let now = self.ports.clock.now();
+        let role = report::authorize(caller, from, &pod, &self.ports.rules.borrow(), now)?;
+
+        self.table.lock().record(pod, role, None, report, now)
     }
 
     async fn read_pod(&self, pod: &PodRef) -> Result<Arc<Pod>, CallError> {

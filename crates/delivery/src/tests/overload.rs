@@ -42,14 +42,14 @@ impl TokenVerifier for Tokens {
     }
 }
 
-/// The reads of a pod and of its ReplicaSet take this long each. No pod has an owner.
+/// The reads of a pod and of its ReplicaSet take this long each. The second fails, so no report is answered without reads.
 struct SlowOwners(Duration);
 
 #[async_trait]
 impl Workloads for SlowOwners {
     async fn origin(&self, _: &PodRef) -> Result<Option<Origin>, Problem> {
         sleep(2 * self.0).await;
-        Ok(Some(Origin::blocked(Obstacle::Disabled)))
+        Ok(Some(Origin::blocked(Obstacle::ApiServer("no answer".into()))))
     }
 
     async fn read(&self, _: &Owner) -> Result<Workload, Obstacle> {
@@ -73,6 +73,12 @@ fn address(number: u32) -> IpAddr {
 impl Port {
     async fn new(read_takes: Duration, check_takes: Duration) -> Self {
         Self::with_restarts(read_takes, check_takes, None).await
+    }
+
+    async fn with_slow_owners(read_takes: Duration) -> Self {
+        let restarts = Restarts { workloads: Arc::new(SlowOwners(read_takes)), limits: RestartLimits::default() };
+
+        Self::with_restarts(read_takes, Duration::ZERO, Some(restarts)).await
     }
 
     async fn with_restarts(read_takes: Duration, check_takes: Duration, restarts: Option<Restarts>) -> Self {
@@ -134,7 +140,11 @@ impl Port {
 
     /// Thousands of handshakes would make the test slow. Returns whether the report is accepted.
     async fn report_without_tls(&self, number: u32) -> bool {
-        let result = self.listener.take_report(self.add_pod(number).as_bytes(), address(number), failing()).await;
+        self.accepts(number, failing()).await
+    }
+
+    async fn accepts(&self, number: u32, report: Report) -> bool {
+        let result = self.listener.take_report(self.add_pod(number).as_bytes(), address(number), report).await;
 
         assert!(result.as_ref().err().is_none_or(|error| *error == busy()), "{:?}", result.err());
         result.is_ok()
@@ -179,6 +189,12 @@ fn failing() -> Report {
     report
 }
 
+fn outdated() -> Report {
+    let mut report = Report::default();
+    report.outdated = true;
+    report
+}
+
 fn is_accepted(response: &str) -> bool {
     response.starts_with(&format!("HTTP/1.1 {}", report::ACCEPTED))
 }
@@ -207,12 +223,8 @@ async fn no_read_starts_too_late_for_its_report() {
 
 #[tokio::test(start_paused = true)]
 async fn outdated_pod_keeps_time_for_the_reads_of_its_owner() {
-    let restarts = Restarts { workloads: Arc::new(SlowOwners(2 * SECOND)), limits: RestartLimits::default() };
-    let port = Port::with_restarts(2 * SECOND, Duration::ZERO, Some(restarts)).await;
-
-    let mut outdated = Report::default();
-    outdated.outdated = true;
-    let head = format!("POST {}?{} HTTP/1.1\r\n", report::PATH, outdated.query());
+    let port = Port::with_slow_owners(2 * SECOND).await;
+    let head = format!("POST {}?{} HTTP/1.1\r\n", report::PATH, outdated().query());
 
     let first = join_all((0..8).map(|number| port.send(number, &head)));
     let later = async {
@@ -266,6 +278,60 @@ async fn moderate_burst_is_not_refused() {
     let port = Port::new(SECOND * 4 / 10, Duration::ZERO).await;
 
     assert!(!join_all((0..100).map(|number| port.report_without_tls(number))).await.contains(&false));
+}
+
+#[tokio::test(start_paused = true)]
+async fn moderate_burst_of_outdated_pods_is_not_refused() {
+    let port = Port::with_slow_owners(SECOND / 5).await;
+
+    assert!(!join_all((0..72).map(|number| port.accepts(number, outdated()))).await.contains(&false));
+}
+
+#[tokio::test(start_paused = true)]
+async fn other_reports_do_not_starve_an_outdated_pod() {
+    let port = Port::with_slow_owners(SECOND).await;
+
+    let others = join_all((1..=32).map(|number| port.report_without_tls(number)));
+    let later = async {
+        sleep(SECOND / 10).await;
+        port.accepts(0, outdated()).await
+    };
+
+    assert!(tokio::join!(others, later).1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn outdated_pod_is_not_forgotten_while_it_is_refused() {
+    let port = Port::with_slow_owners(SECOND).await;
+    assert!(port.accepts(0, outdated()).await);
+
+    for _ in 0..4 {
+        sleep(20 * SECOND).await;
+
+        // These fill the queue.
+        let others = join_all((1..=200).map(|number| port.accepts(number, outdated())));
+        let repeated = async {
+            sleep(SECOND / 10).await;
+            port.accepts(0, outdated()).await
+        };
+        assert!(!tokio::join!(others, repeated).1);
+    }
+
+    assert!(!port.listener.reports.facts(&pod("pod-0", "10.9.0.0").reference.uid).is_empty());
+}
+
+#[tokio::test(start_paused = true)]
+async fn reports_of_an_address_leave_room_for_its_call() {
+    let port = Port::new(Duration::ZERO, 2 * SECOND).await;
+
+    let reports = join_all((0..8).map(|_| port.listener.take_report(b"neighbour", address(1), failing())));
+    let call = async {
+        sleep(SECOND).await;
+        port.send(1, CALL).await
+    };
+
+    let (_, response) = tokio::join!(reports, call);
+    assert!(response.starts_with("HTTP/1.1 101"), "{response:?}");
 }
 
 #[tokio::test(start_paused = true)]

@@ -17,7 +17,7 @@ use domain::problem::Problem;
 use domain::proof::ProvenPod;
 use domain::restart::{Obstacle, Origin, Owner, OwnerKind, RestartLimits, Status, Workload};
 use futures::stream::{self, BoxStream, StreamExt};
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 use super::environment::{Endpoint, Environment};
 use super::ports::Controller;
@@ -82,7 +82,8 @@ async fn report(controller: &Controller, reports: &Reports) {
         for n in 0..REPLICAS {
             let pod = pod(&format!("{generation}.{n}"));
             let token = ProvenPod { pod: pod.reference, service_account: pod.service_account };
-            let _repeated_later = reports.receive(&token, pod.ips[0], report).await;
+            let deadline = Instant::now() + Duration::from_secs(10);
+            let _repeated_later = reports.receive(&token, pod.ips[0], report, deadline).await;
         }
     }
 }

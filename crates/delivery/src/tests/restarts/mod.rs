@@ -11,8 +11,10 @@ mod reports;
 mod scenarios;
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use parking_lot::Mutex;
+use tokio::time::Instant;
 use util::clock::Clock as _;
 use wire::report::{Failure, Report};
 
@@ -91,7 +93,7 @@ impl Rig {
     async fn run_for(&self, seconds: u64) {
         for _ in 0..seconds / STEP {
             for (pod, report) in self.due_reports() {
-                let _gone_meanwhile = self.reports.receive(&token_of(&pod), pod.ips[0], report).await;
+                let _gone_meanwhile = self.reports.receive(&token_of(&pod), pod.ips[0], report, deadline()).await;
             }
             self.env.advance(STEP / 2).await;
             self.each(|application| application.tick(self.env.now()));
@@ -102,4 +104,9 @@ impl Rig {
     fn violation(&self) -> Option<String> {
         self.api.applications.lock().iter().find_map(|(_, application)| application.violations.first().cloned())
     }
+}
+
+/// Of a report that arrives now.
+fn deadline() -> Instant {
+    Instant::now() + Duration::from_secs(10)
 }

@@ -2,7 +2,7 @@
 
 use super::application::Spec;
 use super::kubernetes::{Kind, PodState};
-use super::{Rig, api};
+use super::{Rig, api, deadline};
 use crate::tests::env::TestEnv;
 use crate::tests::fixtures::{pod, token_of, with_status};
 use domain::pod::{ContainerState, Pod, Termination};
@@ -14,8 +14,8 @@ async fn forged_owner_and_other_address_restart_nothing() {
     let (own, report) = rig.due_reports().remove(0);
     // It names the Deployment of another namespace.
     let forger = api::pod("bank", 0, 1);
-    rig.reports.receive(&token_of(&forger), forger.ips[0], report).await.unwrap();
-    assert!(rig.reports.receive(&token_of(&own), "10.9.9.9".parse().unwrap(), report).await.is_err());
+    rig.reports.receive(&token_of(&forger), forger.ips[0], report, deadline()).await.unwrap();
+    assert!(rig.reports.receive(&token_of(&own), "10.9.9.9".parse().unwrap(), report, deadline()).await.is_err());
     rig.env.advance(60).await;
     assert_eq!((rig.restarts("shop").len(), rig.env.announced("RestartBlocked")), (0, 1));
 }
@@ -25,7 +25,9 @@ async fn flood_of_reports_is_refused() {
     let rig = Rig::changed(Spec::HEALTHY).await;
     let (pod, report) = rig.due_reports().remove(0);
     let token = token_of(&pod);
-    let answers = futures::future::join_all((0..1_000).map(|_| rig.reports.receive(&token, pod.ips[0], report))).await;
+    let answers =
+        futures::future::join_all((0..1_000).map(|_| rig.reports.receive(&token, pod.ips[0], report, deadline())))
+            .await;
     assert!(answers.iter().filter(|answer| answer.is_ok()).count() < 50);
     rig.env.advance(5).await;
     assert_eq!(rig.restarts("shop").len(), 1);
@@ -39,7 +41,7 @@ async fn answer_says_whether_a_restart_is_under_way() {
         rig.run_for(10).await;
         let (pod, report) = rig.due_reports().remove(0);
         assert_eq!(
-            rig.reports.receive(&token_of(&pod), pod.ips[0], report).await.map(|answer| answer.keeps_files),
+            rig.reports.receive(&token_of(&pod), pod.ips[0], report, deadline()).await.map(|answer| answer.keeps_files),
             Ok(expected)
         );
     }
@@ -99,13 +101,13 @@ async fn only_a_ready_pod_keeps_its_old_files() {
     let rig = Rig::changed(Spec::HEALTHY).await;
     let (pod, report) = rig.due_reports().remove(0);
     assert_eq!(
-        rig.reports.receive(&token_of(&pod), pod.ips[0], report).await.map(|answer| answer.keeps_files),
+        rig.reports.receive(&token_of(&pod), pod.ips[0], report, deadline()).await.map(|answer| answer.keeps_files),
         Ok(true)
     );
     rig.env.advance(60).await;
     rig.api.with(0, |application| application.workload.pods[0].state = PodState::Unready);
     assert_eq!(
-        rig.reports.receive(&token_of(&pod), pod.ips[0], report).await.map(|answer| answer.keeps_files),
+        rig.reports.receive(&token_of(&pod), pod.ips[0], report, deadline()).await.map(|answer| answer.keeps_files),
         Ok(false)
     );
 }
@@ -115,7 +117,7 @@ async fn pod_that_has_recovered_is_not_told_to_be_deleted() {
     let rig = Rig::changed(Spec { kind: Kind::OrderedReady, ..Spec::HEALTHY }).await;
     let (pod, report) = rig.due_reports().remove(0);
     rig.api.with(0, |application| application.workload.pods[0].state = PodState::Unready);
-    rig.reports.receive(&token_of(&pod), pod.ips[0], report).await.unwrap();
+    rig.reports.receive(&token_of(&pod), pod.ips[0], report, deadline()).await.unwrap();
     rig.api.with(0, |application| application.workload.pods[0].state = PodState::Ready);
     rig.env.advance(5).await;
     assert_eq!((rig.env.announced("RestartBlocked"), rig.restarts("shop").len()), (0, 1));

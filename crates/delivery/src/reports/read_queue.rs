@@ -1,0 +1,67 @@
+//! Reports wait here for their reads from the API server, in the order of their arrival.
+//!
+//! One rule holds for all reports. If one kind could wait longer, its backlog would take each turn from the others.
+
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::sync::{Semaphore, SemaphorePermit};
+use tokio::time::{Instant, timeout};
+
+/// Reports that read at once. Fewer than calls, which are more urgent.
+pub(super) const MAX_READS: usize = 8;
+
+/// That leaves room on the port for reports that repeat a recent one, and need no read.
+const MAX_WAITING: usize = 192;
+
+/// If no read ends, a report still gets its refusal well before its deadline of 10 s.
+const WAIT_MAX: Duration = Duration::from_secs(6);
+
+pub(super) struct ReadQueue {
+    waiting: Semaphore,
+    reading: Semaphore,
+    /// The most reads in a row that a report may need.
+    reads_of_report: u32,
+    /// The shorter one counts, so that a single slow read does not empty the queue.
+    last_read_times: Mutex<[Duration; 2]>,
+}
+
+impl ReadQueue {
+    pub(super) fn new(reads_of_report: u32) -> Self {
+        Self {
+            waiting: Semaphore::new(MAX_WAITING),
+            reading: Semaphore::new(MAX_READS),
+            reads_of_report,
+            last_read_times: Mutex::default(),
+        }
+    }
+
+    /// `None` if the queue is full, or if the reads would end after `deadline` and be wasted.
+    pub(super) async fn wait_for_turn(&self, deadline: Instant) -> Option<SemaphorePermit<'_>> {
+        // A free turn costs no other report anything, and shows whether the API server has recovered.
+        if let Ok(turn) = self.reading.try_acquire() {
+            return Some(turn);
+        }
+
+        let _waiting = self.waiting.try_acquire().ok()?;
+        let turn = timeout(WAIT_MAX, self.reading.acquire()).await.ok()?.ok()?;
+
+        // One more read, because their times vary.
+        let [earlier, last] = *self.last_read_times.lock();
+        if Instant::now() + earlier.min(last) * (self.reads_of_report + 1) > deadline {
+            return None;
+        }
+
+        Some(turn)
+    }
+
+    /// Runs one read, and records its time.
+    pub(super) async fn timed<T>(&self, read: impl Future<Output = T>) -> T {
+        let start = Instant::now();
+        let result = read.await;
+
+        let mut times = self.last_read_times.lock();
+        *times = [times[1], start.elapsed()];
+        result
+    }
+}
