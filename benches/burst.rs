@@ -13,7 +13,7 @@ use crate::helpers::controller::{Controller, Settings};
 use crate::helpers::cpu::Cpu;
 use crate::helpers::receivers::{Receivers, container_id};
 use crate::helpers::replicas::Replicas;
-use crate::helpers::report::{Report, Target, quantile};
+use crate::helpers::report::{Report, Target, median, quantile};
 use crate::helpers::rig::Rig;
 use crate::helpers::sizes::Sizes;
 
@@ -35,21 +35,35 @@ const TOKEN_HEADER: &str = "X-Vault-Token";
 /// 2,000 pods wait when a controller starts, and their statuses arrive late. Several rounds, because the machine's
 /// speed varies.
 pub(crate) async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Result<()> {
-    let (mut shares, mut costs, mut surplus) = (Vec::new(), Vec::new(), 0.0);
+    let mut rounds = Vec::new();
     for round in 0..ROUNDS {
-        let (share, cpu, more) = one(rig, sizes, round, report).await?;
-        shares.push(share);
-        costs.push(cpu);
-        surplus += more;
+        rounds.push(one(rig, sizes, round, report).await?);
     }
-    report.row("burst_share_of_vault", quantile(&mut shares, 0.5)?, "", Target::AtLeast(0.5), "0.2 to 0.5");
-    report.row("cpu_ms_per_delivery", quantile(&mut costs, 0.5)?, "ms", Target::AtMost(0.7), "1.2 to 2.2");
+
+    let rate_share = median(rounds.iter().map(|round| round.rate_share))?;
+    let cpu_ms = median(rounds.iter().map(|round| round.cpu_ms))?;
+    let cpu_share = median(rounds.iter().map(|round| round.cpu_share))?;
+    let surplus = rounds.iter().map(|round| round.surplus).sum();
+
+    report.row("burst_share_of_vault", rate_share, "", Target::AtLeast(0.5), "0.2 to 0.5");
+    report.row("cpu_ms_per_delivery", cpu_ms, "ms", Target::None, "1.2 to 2.2");
+    report.row("cpu_share_of_vault", cpu_share, "", Target::AtMost(0.4), "-");
     report.row("surplus_secret_ids", surplus, "", Target::AtMost(0.0), "1 or more per pod");
     Ok(())
 }
 
-/// The share of Vault's rate, the CPU time per delivery, and surplus secret_ids.
-async fn one(rig: &Rig, sizes: &Sizes, round: u16, report: &mut Report) -> Result<(f64, f64, f64)> {
+struct Round {
+    /// Pushes a second, divided by the rate that Vault gives a bare client.
+    rate_share: f64,
+    /// The controller's CPU time for a delivery.
+    cpu_ms: f64,
+    /// The same, divided by Vault's.
+    cpu_share: f64,
+    /// secret_ids beyond one for each pod.
+    surplus: f64,
+}
+
+async fn one(rig: &Rig, sizes: &Sizes, round: u16, report: &mut Report) -> Result<Round> {
     report.say("burst: creating the pods");
     let count = usize::from(sizes.burst);
     let mut pods = Waiting::all(rig, sizes, SECTION, ADDRESSES, round).await?;
@@ -57,11 +71,15 @@ async fn one(rig: &Rig, sizes: &Sizes, round: u16, report: &mut Report) -> Resul
     // Measured before and after, because other load on the machine affects both rates.
     let before = bare_rate(rig, count).await?;
     report.say("burst: all wait, the controller starts");
-    let cores = Cpu::now()?;
+    let at_start = Cpu::now()?;
     let controller = Controller::start(rig, &format!("bench-burst-{round}"), SECTION).await?;
     let arrived = pods.receivers.collect(count, LIMIT).await?;
     let cpu = controller.cpu_ms()? / count as f64;
-    let cores = Cpu::now()?.cores_since(&cores, controller.started.elapsed().as_secs_f64() * 1_000.0);
+
+    let at_end = Cpu::now()?;
+    let vault_cpu = (at_end.ms_since(&at_start, "vault") + at_end.ms_since(&at_start, "bao")) / count as f64;
+    let cores = at_end.cores_since(&at_start, controller.started.elapsed().as_secs_f64() * 1_000.0);
+
     let started = controller.started;
     let unreached = controller.metric("kubernetesvault_incidents_total", "unreached").await?;
     let (rate, last) = rate(&arrived)?;
@@ -73,12 +91,12 @@ async fn one(rig: &Rig, sizes: &Sizes, round: u16, report: &mut Report) -> Resul
     report.note(format!(
         "burst: {count} pods; {rate:.0} pushes/s between the first and the last, {bare:.0} secret_ids/s by a bare client \
          ({before:.0} before, {after:.0} after); {:.2} s from the controller's exec to the last push; CPU per delivery \
-         from exec to last push {cpu:.2} ms, with Events and statuses after it {:.2} ms; \
+         from exec to last push {cpu:.2} ms, with Events and statuses after it {:.2} ms, in Vault {vault_cpu:.2} ms; \
          {unreached} dials failed; cores in use: {cores}",
         (last - started).as_secs_f64(),
         cpu_later / count as f64
     ));
-    Ok((rate / bare, cpu, surplus))
+    Ok(Round { rate_share: rate / bare, cpu_ms: cpu, cpu_share: cpu / vault_cpu, surplus })
 }
 
 /// The same for three replicas, which form their cluster while all pods wait.

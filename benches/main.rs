@@ -1,7 +1,7 @@
-//! `make bench`: speed and memory of the release binaries with a real API server and a real Vault.
+//! `make bench`: speed and memory of the images' programs with a real API server and a real Vault.
 //!
 //! Each file beside this one is a section. The run prints a table and writes `target/bench.json`.
-//! docs/benchmarks.md has the options and the methods.
+//! docs/contributing/benchmarks.md has the options and the methods.
 
 mod burst;
 mod delivery;
@@ -9,6 +9,7 @@ mod helpers;
 mod init_container;
 mod kind;
 mod label;
+mod last_release;
 mod lease;
 mod ledger;
 mod life;
@@ -59,12 +60,14 @@ async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Result<()> {
             burst::measure_three(rig, sizes, report).await
         }
         Some(Section::Label) => Box::pin(label::measure(rig, sizes, report)).await,
+        Some(Section::LastRelease) => last_release::measure(rig, sizes, report).await,
         Some(Section::Lease) => lease::measure(rig, sizes, report).await,
         Some(Section::Ledger) => ledger::measure(rig, sizes, report).await,
         Some(Section::Life) => life::measure(rig, sizes, report).await,
         Some(Section::Lint) => lint::measure(report),
         Some(Section::Logins) => Box::pin(secrets::logins::measure(rig, sizes, report)).await,
         Some(Section::Reports) => Box::pin(reports::measure(rig, sizes, report)).await,
+        Some(Section::Restarts) => Box::pin(reports::measure_restarts(rig, sizes, report)).await,
         Some(Section::Memory) => memory::measure(rig, sizes, report).await,
         Some(Section::Operators) => operators::measure(rig, sizes, report).await,
         Some(Section::Replicas) => {
@@ -101,6 +104,7 @@ async fn measure_all(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Result<()
     quiet.finish(rig, sizes, report).await?;
     // Otherwise its servers would take CPU time from the next sections.
     rig.bed.stop().await;
+    apart(false, async |rig| last_release::measure(rig, sizes, report).await).await?;
     apart(false, async |rig| memory::measure(rig, sizes, report).await).await?;
     apart(false, async |rig| trust::measure(rig, sizes, report).await).await?;
     apart(false, async |rig| life::measure(rig, sizes, report).await).await?;

@@ -32,7 +32,11 @@ pub(crate) async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Re
     report.say("three replicas: starting");
     let mut replicas = Replicas::start(rig, "bench-trio", &format!("~^({SECTION}|random3)$")).await?;
     replicas.settled().await?;
-    at_rest(&replicas, report).await?;
+
+    let idle = at_rest(&replicas).await?;
+    report.row("rss_mib_replica", idle.rss_mib, "MiB", Target::AtMost(40.0), "23");
+    report.row("cpu_percent_idle", idle.cpu_percent, "%", Target::AtMost(1.0), "0.1");
+
     report.say("three replicas: deliveries at random moments");
     let latencies = delivery::latencies(rig, "random3", 3, sizes).await?;
     let one = report.value("delivery_p50_ms").unwrap_or(15.0);
@@ -41,7 +45,14 @@ pub(crate) async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Re
     replicas.stop().await
 }
 
-async fn at_rest(replicas: &Replicas, report: &mut Report) -> Result<()> {
+pub(crate) struct Idle {
+    /// Of the largest replica.
+    pub(crate) rss_mib: f64,
+    /// The mean of all replicas.
+    pub(crate) cpu_percent: f64,
+}
+
+pub(crate) async fn at_rest(replicas: &Replicas) -> Result<Idle> {
     tokio::time::sleep(REST).await;
     let (before, since) = (replicas.cpu_ms()?, Instant::now());
     tokio::time::sleep(REST).await;
@@ -49,9 +60,7 @@ async fn at_rest(replicas: &Replicas, report: &mut Report) -> Result<()> {
     let share = busy / (since.elapsed().as_secs_f64() * 1_000.0) / f64::from(COUNT) * 100.0;
     let resident: Result<Vec<f64>> = replicas.controllers.iter().map(Controller::rss_kib).collect();
     let most = resident?.into_iter().fold(0.0, f64::max) / KIB_PER_MIB;
-    report.row("rss_mib_replica", most, "MiB", Target::AtMost(40.0), "23");
-    report.row("cpu_percent_idle", share, "%", Target::AtMost(1.0), "0.1");
-    Ok(())
+    Ok(Idle { rss_mib: most, cpu_percent: share })
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]

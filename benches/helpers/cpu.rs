@@ -35,11 +35,17 @@ impl Cpu {
         Ok(Self(times))
     }
 
+    /// The CPU time of the programs with this name since `earlier`.
+    pub(crate) fn ms_since(&self, earlier: &Self, name: &str) -> f64 {
+        let [now, then] = [self, earlier].map(|cpu| cpu.0.get(name).copied().unwrap_or_default());
+        now - then
+    }
+
     /// Cores in use since `earlier`, a window of this length.
     pub(crate) fn cores_since(&self, earlier: &Self, window_ms: f64) -> String {
         let mut text = String::new();
-        for (name, used) in &self.0 {
-            let cores = (used - earlier.0.get(name).copied().unwrap_or_default()) / window_ms;
+        for name in self.0.keys() {
+            let cores = self.ms_since(earlier, name) / window_ms;
             if cores >= LEAST {
                 // Writing to a String cannot fail.
                 let _ = write!(text, "{}{name} {cores:.2}", if text.is_empty() { "" } else { ", " });

@@ -22,6 +22,7 @@ const NAMES: &[&str] = &[
     "start_to_token_p50_ms",
     "burst_share_of_vault",
     "cpu_ms_per_delivery",
+    "cpu_share_of_vault",
     "cpu_per_pod_life_ratio",
     "rss_mib_20k_running",
     "rss_kib_per_pending",
@@ -44,6 +45,7 @@ const NAMES: &[&str] = &[
     "reports_rss_mib",
     "reports_slowdown",
     "restarts_slowdown",
+    "restarts_to_plain_ratio",
     "refused_patches_per_minute",
     "slow_api_call_max_s",
     "slow_api_reports",
@@ -63,6 +65,9 @@ const NAMES: &[&str] = &[
     "disk_mib_1m",
     "rss_mib_replica",
     "cpu_percent_idle",
+    "failover_to_release_ratio",
+    "ledger_to_release_ratio",
+    "rss_to_release_ratio",
     "metrics_p99_ms",
     "metrics_kib",
     "stranger_slowdown",
@@ -220,6 +225,10 @@ pub(crate) fn quantile(values: &mut [f64], share: f64) -> Result<f64> {
     values.sort_by(f64::total_cmp);
     let rank = (values.len() as f64 * share).ceil() as usize;
     values.get(rank.saturating_sub(1)).copied().context("nothing was measured")
+}
+
+pub(crate) fn median(values: impl IntoIterator<Item = f64>) -> Result<f64> {
+    quantile(&mut Vec::from_iter(values), 0.5)
 }
 
 fn round(value: f64) -> f64 {

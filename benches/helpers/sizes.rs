@@ -25,6 +25,7 @@ pub(crate) struct Sizes {
 pub(crate) enum Section {
     Burst,
     Label,
+    LastRelease,
     Lease,
     Ledger,
     Life,
@@ -35,6 +36,7 @@ pub(crate) enum Section {
     Operators,
     Replicas,
     Reports,
+    Restarts,
     Secrets,
     SlowApi,
     Trust,
@@ -81,6 +83,8 @@ impl Sizes {
                 "--label" => sizes.only = Some(Section::Label),
                 "--logins" => sizes.only = Some(Section::Logins),
                 "--reports" => sizes.only = Some(Section::Reports),
+                "--restarts" => sizes.only = Some(Section::Restarts),
+                "--last-release" => sizes.only = Some(Section::LastRelease),
                 "--slow-api" => sizes.only = Some(Section::SlowApi),
                 "--vault-nodes" => sizes.only = Some(Section::VaultNodes),
                 "--watcher" => sizes.only = Some(Section::Watcher),
@@ -97,7 +101,7 @@ impl Sizes {
                 other => bail!(
                     "unknown argument {other}; known are --full, --small, --burst, --ledger, --million, --replicas, \
                      --lease, --life, --memory, --trust, --secrets, --label, --lint, --logins, --reports, --slow-api, \
-                     --vault-nodes, --verdicts, --watcher and --operators"
+                     --restarts, --last-release, --vault-nodes, --verdicts, --watcher and --operators"
                 ),
             }
         }

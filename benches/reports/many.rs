@@ -1,6 +1,7 @@
 //! One secret changes for 500 Deployments. A tenth refuses patches, and a tenth is stuck in a release.
 
 use std::collections::BTreeSet;
+use std::convert::Infallible;
 use std::net::IpAddr;
 use std::time::Duration;
 
@@ -14,13 +15,13 @@ use testbed::fake_pods::{self, FakePod, simulated_ip};
 use testbed::poll_until;
 use tokio::time::{Instant, sleep};
 
-use super::restart::{ADDRESSES, USER, add_policy, deployment, is_restarted};
+use super::restart::{ADDRESSES, USER, add_policy, deployment, restarted_at};
 use super::sidecars::report_forever;
 use crate::helpers::controller::Controller;
 use crate::helpers::report::{Report, Target};
 use crate::helpers::rig::Rig;
 
-const NAMESPACE: &str = "restarts";
+pub(super) const NAMESPACE: &str = "restarts";
 /// After those of the failing sidecars.
 const FIRST_ADDRESS: u16 = ADDRESSES + 6_000;
 const LIMIT: Duration = Duration::from_secs(600);
@@ -33,22 +34,22 @@ const WINDOW: Duration = Duration::from_secs(120);
 const PATCHES_OF_ATTEMPT: f64 = 2.0;
 const RESTARTS: &str = "kubernetesvault_restarts_total";
 
-/// `deliver`: measures the median time of a delivery, which was `usual` before.
-pub(super) async fn measure(
+/// Runs `meanwhile` from the first restart on, and returns its result.
+pub(super) async fn measure<T>(
     rig: &Rig,
     controller: &Controller,
     count: u16,
-    usual: f64,
-    deliver: impl Future<Output = Result<f64>>,
+    meanwhile: impl Future<Output = Result<T>>,
     report: &mut Report,
-) -> Result<()> {
+) -> Result<T> {
     let sidecars = create(rig, count).await?;
     let refused = f64::from(count / 10);
     let healthy = usize::from(count - 2 * (count / 10));
     let start = Instant::now();
     let measured = async {
         poll_until("the first restart", LIMIT, || async { Ok((restarted(rig).await? > 0).then_some(())) }).await?;
-        report.row("restarts_slowdown", deliver.await? / usual, "", Target::AtMost(1.2), "-");
+        let result = meanwhile.await?;
+
         while controller.metric(RESTARTS, "restarted").await? < healthy as f64 {
             ensure!(start.elapsed() < LIMIT, "only {} workloads are restarted", restarted(rig).await?);
             sleep(POLL).await;
@@ -64,12 +65,12 @@ pub(super) async fn measure(
         let per_minute = attempts * PATCHES_OF_ATTEMPT / refused / (WINDOW.as_secs_f64() / 60.0);
         report.row("refused_patches_per_minute", per_minute, "", Target::AtMost(1.0), "-");
         ensure!(restarted(rig).await? == healthy, "a refused or stuck workload was restarted");
-        Ok(())
+        Ok(result)
     };
     tokio::select! {
         measured = measured => measured,
-        failed = report_forever(&sidecars, "outdated") => failed,
-        failed = start_new_pods(rig) => failed,
+        Err(error) = report_forever(&sidecars, "outdated") => Err(error),
+        Err(error) = start_new_pods(rig) => Err(error),
     }
 }
 
@@ -124,7 +125,7 @@ async fn set_ready(pods: &Api<Pod>, name: &str) -> Result<()> {
 }
 
 /// Like a kubelet, for all but those of the broken release. Returns at the first error.
-async fn start_new_pods(rig: &Rig) -> Result<()> {
+pub(super) async fn start_new_pods(rig: &Rig) -> Result<Infallible> {
     let pods: Api<Pod> = Api::namespaced(rig.client.clone(), NAMESPACE);
     let pending = ListParams::default().fields("status.phase=Pending").labels("!release").match_any();
     let mut started = BTreeSet::new();
@@ -141,5 +142,5 @@ async fn start_new_pods(rig: &Rig) -> Result<()> {
 async fn restarted(rig: &Rig) -> Result<usize> {
     let deployments: Api<Deployment> = Api::namespaced(rig.client.clone(), NAMESPACE);
     let all = deployments.list(&ListParams::default()).await?;
-    Ok(all.iter().filter_map(|one| one.spec.as_ref()).filter(|spec| is_restarted(&spec.template)).count())
+    Ok(all.iter().filter_map(restarted_at).count())
 }

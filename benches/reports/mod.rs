@@ -2,12 +2,14 @@
 
 mod keep;
 mod many;
+mod plain_patches;
 mod restart;
 mod sidecars;
 pub(crate) mod slow_api;
 
 use std::net::IpAddr;
-use std::time::Duration;
+use std::ops::Range;
+use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 use serde_json::json;
@@ -19,8 +21,9 @@ use self::restart::{ADDRESSES, USER};
 use self::sidecars::report_forever;
 use crate::delivery;
 use crate::helpers::controller::{Controller, Settings};
+use crate::helpers::cpu::Cpu;
 use crate::helpers::receivers::container_id;
-use crate::helpers::report::{Report, Target};
+use crate::helpers::report::{Report, Target, median};
 use crate::helpers::rig::Rig;
 use crate::helpers::sizes::Sizes;
 
@@ -50,13 +53,56 @@ pub(crate) async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Re
     report.row("reports_slowdown", failing / healthy, "", Target::AtMost(1.2), "-");
     report.note(format!("reports: a delivery takes {healthy:.1} ms without them, and {failing:.1} ms with them"));
 
-    // A new leader, which has no Events of the failing sidecars to write.
+    // The restarts get a new leader, which has no Events of the failing sidecars to write.
     controller.stop().await?;
+    Box::pin(measure_restarts(rig, sizes, report)).await
+}
+
+/// Compares deliveries at rest, during the controller's restarts, and during the same patches from a plain client.
+pub(crate) async fn measure_restarts(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Result<()> {
     report.say("restarts of many workloads");
+    restart::add_guard(rig).await?;
     let controller = start(rig).await?;
-    let deliver = async { Ok(delivery::latencies(rig, DELIVERIES, 2, sizes).await?.p50) };
-    Box::pin(many::measure(rig, &controller, sizes.workloads, healthy, deliver, report)).await?;
+    let at_rest = deliver(rig, sizes, 2..3).await?;
+
+    let deliveries = deliver(rig, sizes, 3..6);
+    let with_restarts = Box::pin(many::measure(rig, &controller, sizes.workloads, deliveries, report)).await?;
+    controller.stop().await?;
+
+    // A new leader has no reports, so it only delivers.
+    report.say("the same patches from a plain client");
+    let controller = start(rig).await?;
+    let with_patches = Box::pin(plain_patches::during(rig, deliver(rig, sizes, 6..9))).await?;
+
+    report.row("restarts_slowdown", with_restarts.p50_ms / at_rest.p50_ms, "", Target::AtMost(1.2), "-");
+    report.row("restarts_to_plain_ratio", with_restarts.p50_ms / with_patches.p50_ms, "", Target::AtMost(1.2), "-");
+    for (when, measured) in
+        [("at rest", at_rest), ("with restarts", with_restarts), ("with plain patches", with_patches)]
+    {
+        report.note(format!("a delivery {when}: {:.1} ms; cores in use: {}", measured.p50_ms, measured.cores));
+    }
+
     controller.stop().await
+}
+
+struct Deliveries {
+    p50_ms: f64,
+    /// The cores that each program has used meanwhile.
+    cores: String,
+}
+
+/// Three blocks of pods take most of the time of the restarts.
+async fn deliver(rig: &Rig, sizes: &Sizes, blocks: Range<u16>) -> Result<Deliveries> {
+    let cpu = Cpu::now()?;
+    let start = Instant::now();
+
+    let mut medians = Vec::new();
+    for block in blocks {
+        medians.push(delivery::latencies(rig, DELIVERIES, block, sizes).await?.p50);
+    }
+
+    let cores = Cpu::now()?.cores_since(&cpu, start.elapsed().as_secs_f64() * 1_000.0);
+    Ok(Deliveries { p50_ms: median(medians)?, cores })
 }
 
 async fn start(rig: &Rig) -> Result<Controller> {

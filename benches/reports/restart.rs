@@ -43,7 +43,7 @@ async fn apply(rig: &Rig, object: &Value) -> Result<()> {
 }
 
 /// The chart's policy, without which the controller patches nothing.
-async fn add_guard(rig: &Rig) -> Result<()> {
+pub(super) async fn add_guard(rig: &Rig) -> Result<()> {
     let text = std::fs::read_to_string(repository().join("charts/kubernetes-vault/policies/restarts.yaml"))?;
     let mut policy: Value = serde_yaml::from_str(&text)?;
     policy["variables"].as_array_mut().context("no variables")?.push(json!({"name": "watched", "expression": "true"}));
@@ -99,7 +99,7 @@ async fn until_patch(rig: &Rig, controller: &Controller, account_token: &Path, n
             tokio::time::sleep(POLL).await;
         }
         let changed = Instant::now();
-        while deployments.get(&name).await?.spec.is_none_or(|spec| !is_restarted(&spec.template)) {
+        while restarted_at(&deployments.get(&name).await?).is_none() {
             tokio::time::sleep(POLL).await;
         }
         Ok(changed.elapsed().as_secs_f64() * 1_000.0)
@@ -107,7 +107,7 @@ async fn until_patch(rig: &Rig, controller: &Controller, account_token: &Path, n
     tokio::time::timeout(LIMIT, waiting).await.context("the Deployment is not restarted")?
 }
 
-pub(super) fn is_restarted(template: &k8s_openapi::api::core::v1::PodTemplateSpec) -> bool {
-    let annotations = template.metadata.as_ref().and_then(|metadata| metadata.annotations.as_ref());
-    annotations.is_some_and(|all| all.contains_key(domain::restart::RESTARTED_AT_ANNOTATION))
+pub(super) fn restarted_at(deployment: &Deployment) -> Option<&String> {
+    let template = &deployment.spec.as_ref()?.template;
+    template.metadata.as_ref()?.annotations.as_ref()?.get(domain::restart::RESTARTED_AT_ANNOTATION)
 }

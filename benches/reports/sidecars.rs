@@ -1,5 +1,6 @@
 //! Simulated sidecars that report.
 
+use std::collections::HashSet;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
@@ -7,6 +8,7 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use domain::call::CallError;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
+use parking_lot::Mutex;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpSocket;
 use tokio::time::{Instant, sleep, sleep_until};
@@ -17,7 +19,7 @@ use wire::report::{PATH, REPEAT_INTERVAL};
 /// A slow report must not delay the next ones. The controller takes 256 at once.
 const PARALLEL: usize = 224;
 
-/// Each sidecar reports as often as `keep`, on a new connection. Returns at the first refusal of a pod that still exists.
+/// Each sidecar reports as often as `keep`, on a new connection, until its pod is gone. Returns at the first other refusal.
 pub(super) async fn report_forever(sidecars: &[(IpAddr, String)], query: &str) -> Result<()> {
     let connector = connector()?;
     let head = format!("POST {PATH}?{query} HTTP/1.1\r\nconnection: close\r\n");
@@ -28,18 +30,34 @@ pub(super) async fn report_forever(sidecars: &[(IpAddr, String)], query: &str) -
         sleep_until(start + pace * n).await;
         Ok(sidecar)
     });
-    due.try_for_each_concurrent(PARALLEL, |(ip, token)| report(&connector, *ip, token, &head)).await
+
+    let gone = Mutex::default();
+    due.try_for_each_concurrent(PARALLEL, |(ip, token)| report(&connector, *ip, token, &head, &gone)).await
 }
 
-async fn report(connector: &TlsConnector, ip: IpAddr, token: &str, head: &str) -> Result<()> {
+async fn report(
+    connector: &TlsConnector,
+    ip: IpAddr,
+    token: &str,
+    head: &str,
+    gone: &Mutex<HashSet<IpAddr>>,
+) -> Result<()> {
+    if gone.lock().contains(&ip) {
+        return Ok(());
+    }
+
     let mut answer = request(connector, ip, token, head).await?;
     if answer.contains("is busy") {
         sleep(Duration::from_secs(1)).await;
         answer = request(connector, ip, token, head).await?;
     }
 
-    let is_gone = answer.starts_with(&format!("HTTP/1.1 {}", CallError::Gone.status().0));
-    ensure!(answer.starts_with("HTTP/1.1 204") || is_gone, "{answer}");
+    if answer.starts_with(&format!("HTTP/1.1 {}", CallError::Gone.status().0)) {
+        gone.lock().insert(ip);
+        return Ok(());
+    }
+
+    ensure!(answer.starts_with("HTTP/1.1 204"), "{answer}");
     Ok(())
 }
 

@@ -1,0 +1,89 @@
+//! Fail-over, a replica's memory and the ledger's rate, each divided by that of the last release.
+
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context as _, Result, ensure};
+use serde_json::Value;
+use tokio::process::Command;
+
+use crate::helpers::controller::Settings;
+use crate::helpers::replicas::Replicas;
+use crate::helpers::report::{Report, Target, median};
+use crate::helpers::rig::Rig;
+use crate::helpers::sizes::Sizes;
+use crate::replicas::{self, Failure, Idle, SECTION};
+
+const RELEASE: &str = "0.7.0";
+/// How much worse than the release a figure may be.
+const TOLERANCE: f64 = 0.05;
+/// The versions take turns, because the machine's speed changes within minutes.
+const LEDGER_PAIRS: u16 = 3;
+
+struct Figures {
+    idle: Idle,
+    fail_over_ms: f64,
+}
+
+/// Stops the servers of `rig`.
+pub(crate) async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Result<()> {
+    let released = PathBuf::from(std::env::var_os("KV_0_7_BIN").context("KV_0_7_BIN is not set: run `make bench`")?);
+
+    report.say("three replicas, and three of the last release");
+    let ours = run_replicas(rig, sizes, &rig.controller, 0).await?;
+    let theirs = run_replicas(rig, sizes, &released, 1).await?;
+
+    let target = Target::AtMost(1.0 + TOLERANCE);
+    report.row("failover_to_release_ratio", ours.fail_over_ms / theirs.fail_over_ms, "", target, "-");
+    report.row("rss_to_release_ratio", ours.idle.rss_mib / theirs.idle.rss_mib, "", target, "-");
+    for (version, Figures { idle, fail_over_ms }) in [("this version", ours), (RELEASE, theirs)] {
+        report.note(format!(
+            "{version}: a fail-over takes {fail_over_ms:.0} ms; an idle replica has {:.1} MiB and {:.2} % of a core",
+            idle.rss_mib, idle.cpu_percent
+        ));
+    }
+
+    rig.bed.stop().await;
+    compare_ledgers(&released.with_file_name("bench"), report).await
+}
+
+/// `turn` gives the replicas and the pods their own names.
+async fn run_replicas(rig: &Rig, sizes: &Sizes, program: &Path, turn: u16) -> Result<Figures> {
+    let settings = Settings { program: Some(program.to_owned()), ..Settings::default() };
+    let mut replicas = Replicas::start_with(rig, &format!("bench-release-{turn}"), SECTION, &settings).await?;
+    replicas.settled().await?;
+    let idle = replicas::at_rest(&replicas).await?;
+
+    let mut gaps = Vec::new();
+    for number in turn * sizes.fail_overs..(turn + 1) * sizes.fail_overs {
+        let gap = replicas::gap_ms(rig, &mut replicas, Failure::Kill, number).await;
+        gaps.push(gap.with_context(|| replicas.logs())?);
+    }
+
+    replicas.stop().await?;
+    Ok(Figures { idle, fail_over_ms: median(gaps)? })
+}
+
+async fn compare_ledgers(released_benchmark: &Path, report: &mut Report) -> Result<()> {
+    let mut ratios = Vec::new();
+    for _ in 0..LEDGER_PAIRS {
+        let ours = ledger_rate(&std::env::current_exe()?).await?;
+        let theirs = ledger_rate(released_benchmark).await?;
+
+        report.note(format!("the ledger alone: {ours:.0} deliveries a second, and {theirs:.0} with {RELEASE}"));
+        ratios.push(ours / theirs);
+    }
+
+    report.row("ledger_to_release_ratio", median(ratios)?, "", Target::AtLeast(1.0 - TOLERANCE), "-");
+    Ok(())
+}
+
+/// The ledger runs inside the benchmark's process, so each version needs its own benchmark.
+async fn ledger_rate(benchmark: &Path) -> Result<f64> {
+    let results = tempfile::tempdir()?;
+    let output = Command::new(benchmark).arg("--ledger").env("CARGO_TARGET_DIR", results.path()).output().await?;
+    ensure!(output.status.success(), "{} failed: {}", benchmark.display(), String::from_utf8_lossy(&output.stderr));
+
+    let rows: Vec<Value> = serde_json::from_slice(&std::fs::read(results.path().join("bench.json"))?)?;
+    let row = rows.iter().find(|row| row["name"] == "ledger_deliveries_per_s");
+    row.and_then(|row| row["value"].as_f64()).context("the benchmark has not measured the ledger's rate")
+}
