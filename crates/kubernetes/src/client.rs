@@ -29,10 +29,10 @@ const KEEPALIVE_AFTER: Duration = Duration::from_secs(20);
 const KEEPALIVE_EVERY: Duration = Duration::from_secs(5);
 const KEEPALIVE_TRIES: u32 = 3;
 /// Enough for the parallel requests of restarts and reports, which would otherwise cost a handshake each. The watch has its
-/// own connection. An idle one costs some 20 KiB, and the keepalive closes it if its API server has vanished.
+/// own connection. An idle one costs some 20 KiB.
 const IDLE_CONNECTIONS: usize = 32;
-/// Shorter than the timeout of load balancers.
-const IDLE_LIMIT: Duration = Duration::from_secs(60);
+/// If an API server vanishes, each of its idle connections makes one request hang. Restarts read every 2 s.
+const IDLE_LIMIT: Duration = Duration::from_secs(5);
 
 /// Shown in the API server's audit log.
 const AGENT: &str = concat!("kubernetes-vault/", env!("CARGO_PKG_VERSION"));
