@@ -132,15 +132,14 @@ impl Session {
             return self.record_without_read(caller, from, pod, report);
         }
 
-        let Some(_turn) = self.reads.wait_for_turn(deadline).await else {
-            // The pod keeps its place for a restart. An answer would need its present readiness, so it gets none.
-            let recent = self.table.lock().recent_pod(&caller.pod.uid, now);
-            if let Some(pod) = recent {
-                self.record_without_read(caller, from, pod, report)?;
-            }
-            return Err(busy());
-        };
+        // The reads may be refused or fail. The pod must then still keep, or withdraw, its request for a restart. That is
+        // safe, because a restart reads the pod again.
+        let last_read = self.table.lock().last_read(&caller.pod.uid);
+        if let Some(pod) = last_read {
+            let _answered_after_the_reads = self.record_without_read(caller, from, pod, report);
+        }
 
+        let _turn = self.reads.wait_for_turn(deadline).await.ok_or_else(busy)?;
         let pod = self.reads.timed(self.read_pod(&caller.pod)).await?;
         let role = report::authorize(caller, from, &pod, &self.ports.rules.borrow(), now)?;
         let origin = if report.outdated { Some(self.read_origin(&caller.pod).await?) } else { None };

@@ -9,7 +9,7 @@ use futures::future::join_all;
 use tls::crypto::AnyCertificate;
 use tls::{ClusterIdentity, Scope};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, duplex};
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 use tokio_rustls::TlsConnector;
 use util::log_limit::LogLimit;
 use wire::report::{self, Failure, Report};
@@ -318,6 +318,23 @@ async fn outdated_pod_is_not_forgotten_while_it_is_refused() {
     }
 
     assert!(!port.listener.reports.facts(&pod("pod-0", "10.9.0.0").reference.uid).is_empty());
+}
+
+#[tokio::test(start_paused = true)]
+async fn pod_keeps_and_withdraws_its_report_while_reads_hang() {
+    let port = Port::with_slow_owners(SECOND).await;
+    let uid = pod("pod-0", "10.9.0.0").reference.uid;
+    assert!(port.accepts(0, outdated()).await);
+    port.env.with(|state| state.read_takes = 60 * SECOND);
+
+    for _ in 0..12 {
+        sleep(20 * SECOND).await;
+        assert!(timeout(10 * SECOND, port.accepts(0, outdated())).await.is_err());
+    }
+    assert!(!port.listener.reports.facts(&uid).is_empty());
+
+    assert!(timeout(10 * SECOND, port.accepts(0, Report::default())).await.is_err());
+    assert!(port.listener.reports.facts(&uid).is_empty());
 }
 
 #[tokio::test(start_paused = true)]

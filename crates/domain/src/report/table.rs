@@ -101,26 +101,18 @@ impl Table {
     /// The last read of the pod, if it is recent enough for this report. A request for a restart needs a fresh one.
     pub fn known_pod(&self, uid: &PodUid, report: &Report, now: Timestamp) -> Option<Arc<Pod>> {
         let entry = self.entries.get(uid)?;
+        let is_recent = now < entry.read_at.plus(READ_AGAIN_AFTER);
         let knows_origin = entry.origin.as_ref().is_some_and(|(origin, _)| match &origin.owner {
             // Its restart depends on whether the pod is ready now.
             Ok(owner) => owner.kind != OwnerKind::StatefulSet && now < entry.read_at.plus(READ_OUTDATED_AGAIN_AFTER),
             Err(obstacle) => !matches!(obstacle, Obstacle::ApiServer(_)),
         });
-        if report.outdated && !knows_origin {
-            return None;
-        }
-
-        self.recent_pod(uid, now)
+        (is_recent && (knows_origin || !report.outdated)).then(|| entry.pod.clone())
     }
 
-    /// The last read of the pod, if it is recent enough to authorize a report.
-    pub fn recent_pod(&self, uid: &PodUid, now: Timestamp) -> Option<Arc<Pod>> {
-        let entry = self.entries.get(uid)?;
-        if entry.read_at.plus(READ_AGAIN_AFTER) <= now {
-            return None;
-        }
-
-        Some(entry.pod.clone())
+    /// The last read of the pod, of any age.
+    pub fn last_read(&self, uid: &PodUid) -> Option<Arc<Pod>> {
+        Some(self.entries.get(uid)?.pod.clone())
     }
 
     /// `origin`: of an outdated pod that was read for this report.
