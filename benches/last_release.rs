@@ -1,5 +1,6 @@
 //! Fail-over, a replica's memory and the ledger's rate, each divided by that of the last release.
 
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, ensure};
@@ -22,6 +23,7 @@ const LEDGER_PAIRS: u16 = 3;
 struct Figures {
     idle: Idle,
     fail_over_ms: f64,
+    handover_ms: f64,
 }
 
 /// Stops the servers of `rig`.
@@ -35,9 +37,10 @@ pub(crate) async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Re
     let target = Target::AtMost(1.0 + TOLERANCE);
     report.row("failover_to_release_ratio", ours.fail_over_ms / theirs.fail_over_ms, "", target, "-");
     report.row("rss_to_release_ratio", ours.idle.rss_mib / theirs.idle.rss_mib, "", target, "-");
-    for (version, Figures { idle, fail_over_ms }) in [("this version", ours), (RELEASE, theirs)] {
+    for (version, Figures { idle, fail_over_ms, handover_ms }) in [("this version", ours), (RELEASE, theirs)] {
         report.note(format!(
-            "{version}: a fail-over takes {fail_over_ms:.0} ms; an idle replica has {:.1} MiB and {:.2} % of a core",
+            "{version}: a fail-over takes {fail_over_ms:.0} ms, and a handover {handover_ms:.0} ms; \
+             an idle replica has {:.1} MiB and {:.2} % of a core",
             idle.rss_mib, idle.cpu_percent
         ));
     }
@@ -53,14 +56,23 @@ async fn run_replicas(rig: &Rig, sizes: &Sizes, program: &Path, turn: u16) -> Re
     replicas.settled().await?;
     let idle = replicas::at_rest(&replicas).await?;
 
+    let count = sizes.fail_overs;
+    let first = turn * 2 * count;
+    let fail_over_ms = median_gap_ms(rig, &mut replicas, Failure::Kill, first..first + count).await?;
+    let handover_ms = median_gap_ms(rig, &mut replicas, Failure::Terminate, first + count..first + 2 * count).await?;
+
+    replicas.stop().await?;
+    Ok(Figures { idle, fail_over_ms, handover_ms })
+}
+
+async fn median_gap_ms(rig: &Rig, replicas: &mut Replicas, failure: Failure, pods: Range<u16>) -> Result<f64> {
     let mut gaps = Vec::new();
-    for number in turn * sizes.fail_overs..(turn + 1) * sizes.fail_overs {
-        let gap = replicas::gap_ms(rig, &mut replicas, Failure::Kill, number).await;
+    for number in pods {
+        let gap = replicas::gap_ms(rig, replicas, failure, number).await;
         gaps.push(gap.with_context(|| replicas.logs())?);
     }
 
-    replicas.stop().await?;
-    Ok(Figures { idle, fail_over_ms: median(gaps)? })
+    median(gaps)
 }
 
 async fn compare_ledgers(released_benchmark: &Path, report: &mut Report) -> Result<()> {

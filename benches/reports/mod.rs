@@ -23,7 +23,7 @@ use crate::delivery;
 use crate::helpers::controller::{Controller, Settings};
 use crate::helpers::cpu::Cpu;
 use crate::helpers::receivers::container_id;
-use crate::helpers::report::{Report, Target, median};
+use crate::helpers::report::{Report, Target};
 use crate::helpers::rig::Rig;
 use crate::helpers::sizes::Sizes;
 
@@ -86,6 +86,7 @@ pub(crate) async fn measure_restarts(rig: &Rig, sizes: &Sizes, report: &mut Repo
 }
 
 struct Deliveries {
+    /// The mean of the blocks' medians, so that the slowest block counts.
     p50_ms: f64,
     /// The cores that each program has used meanwhile.
     cores: String,
@@ -102,7 +103,7 @@ async fn deliver(rig: &Rig, sizes: &Sizes, blocks: Range<u16>) -> Result<Deliver
     }
 
     let cores = Cpu::now()?.cores_since(&cpu, start.elapsed().as_secs_f64() * 1_000.0);
-    Ok(Deliveries { p50_ms: median(medians)?, cores })
+    Ok(Deliveries { p50_ms: medians.iter().sum::<f64>() / medians.len() as f64, cores })
 }
 
 async fn start(rig: &Rig) -> Result<Controller> {
