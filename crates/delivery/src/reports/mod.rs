@@ -136,7 +136,11 @@ impl Session {
         // safe, because a restart reads the pod again.
         let last_read = self.table.lock().last_read(&caller.pod.uid);
         if let Some(pod) = last_read {
-            let _answered_after_the_reads = self.record_without_read(caller, from, pod, report);
+            // Each record of a recovery causes an Event, so only the accepted report may have it.
+            let mut without_recovery = report;
+            without_recovery.recovered = false;
+
+            let _answered_after_the_reads = self.record_without_read(caller, from, pod, without_recovery);
         }
 
         let _turn = self.reads.wait_for_turn(deadline).await.ok_or_else(busy)?;

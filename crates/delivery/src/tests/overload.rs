@@ -338,6 +338,19 @@ async fn pod_keeps_and_withdraws_its_report_while_reads_hang() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn recovery_has_one_event_while_reads_are_slow() {
+    let port = Port::with_slow_owners(SECOND).await;
+    assert!(port.accepts(0, failing()).await);
+
+    let mut recovered = outdated();
+    recovered.recovered = true;
+    assert!(port.accepts(0, recovered).await);
+
+    sleep(10 * SECOND).await;
+    assert_eq!(port.env.announced("SecretRefreshRecovered"), 1);
+}
+
+#[tokio::test(start_paused = true)]
 async fn reports_of_an_address_leave_room_for_its_call() {
     let port = Port::new(Duration::ZERO, 2 * SECOND).await;
 
