@@ -13,7 +13,7 @@ use crate::helpers::controller::{Controller, Settings};
 use crate::helpers::cpu::Cpu;
 use crate::helpers::receivers::{Receivers, container_id};
 use crate::helpers::replicas::Replicas;
-use crate::helpers::report::{Report, Target, median, quantile};
+use crate::helpers::report::{Report, Target, median};
 use crate::helpers::rig::Rig;
 use crate::helpers::sizes::Sizes;
 
@@ -105,7 +105,7 @@ pub(crate) async fn measure_three(rig: &Rig, sizes: &Sizes, report: &mut Report)
     for round in 0..ROUNDS {
         shares.push(one_of_three(rig, sizes, round, report).await?);
     }
-    report.row("burst_share_of_vault_3", quantile(&mut shares, 0.5)?, "", Target::AtLeast(0.4), "0.2 to 0.5");
+    report.row("burst_share_of_vault_3", median(shares)?, "", Target::AtLeast(0.4), "0.2 to 0.5");
     Ok(())
 }
 

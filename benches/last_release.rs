@@ -1,6 +1,5 @@
 //! Fail-over, a replica's memory and the ledger's rate, each divided by that of the last release.
 
-use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, ensure};
@@ -58,21 +57,11 @@ async fn run_replicas(rig: &Rig, sizes: &Sizes, program: &Path, turn: u16) -> Re
 
     let count = sizes.fail_overs;
     let first = turn * 2 * count;
-    let fail_over_ms = median_gap_ms(rig, &mut replicas, Failure::Kill, first..first + count).await?;
-    let handover_ms = median_gap_ms(rig, &mut replicas, Failure::Terminate, first + count..first + 2 * count).await?;
+    let fail_overs = replicas::gaps_ms(rig, &mut replicas, Failure::Kill, first..first + count).await?;
+    let handovers = replicas::gaps_ms(rig, &mut replicas, Failure::Terminate, first + count..first + 2 * count).await?;
 
     replicas.stop().await?;
-    Ok(Figures { idle, fail_over_ms, handover_ms })
-}
-
-async fn median_gap_ms(rig: &Rig, replicas: &mut Replicas, failure: Failure, pods: Range<u16>) -> Result<f64> {
-    let mut gaps = Vec::new();
-    for number in pods {
-        let gap = replicas::gap_ms(rig, replicas, failure, number).await;
-        gaps.push(gap.with_context(|| replicas.logs())?);
-    }
-
-    median(gaps)
+    Ok(Figures { idle, fail_over_ms: median(fail_overs)?, handover_ms: median(handovers)? })
 }
 
 async fn compare_ledgers(released_benchmark: &Path, report: &mut Report) -> Result<()> {

@@ -10,7 +10,7 @@ use crate::helpers::replicas::Replicas;
 use crate::helpers::report::{Report, quantile};
 use crate::helpers::rig::Rig;
 use crate::helpers::sizes::Sizes;
-use crate::replicas::{Failure, SECTION, gap_ms};
+use crate::replicas::{Failure, SECTION, gaps_ms};
 use crate::{burst, delivery};
 
 /// The default, and the longest lease with a fail-over within 200 ms.
@@ -25,10 +25,8 @@ pub(crate) async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Re
         let limits = (0..3).map(CpuLimit::new).collect::<Result<Vec<_>>>()?;
         let settings = Settings { lease_ms: Some(lease), ..Settings::default() };
         let mut replicas = Replicas::start_with(rig, &format!("bench-lease-{lease}"), SECTION, &settings).await?;
-        let mut gaps = Vec::new();
-        for number in 0..sizes.fail_overs {
-            gaps.push(gap_ms(rig, &mut replicas, Failure::Kill, round * sizes.fail_overs + number).await?);
-        }
+        let first = round * sizes.fail_overs;
+        let mut gaps = gaps_ms(rig, &mut replicas, Failure::Kill, first..first + sizes.fail_overs).await?;
         report.note(format!("lease of {lease} ms: fail-over in {:.0} ms", quantile(&mut gaps, 0.5)?));
         replicas.settled().await?;
         for (limit, controller) in limits.iter().zip(&replicas.controllers) {

@@ -4,6 +4,7 @@
 //! this machine, on their own addresses, with RocksDB, fsync and mutual TLS.
 
 use std::net::IpAddr;
+use std::ops::Range;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
@@ -71,19 +72,13 @@ pub(crate) enum Failure {
 }
 
 async fn fail_over(rig: &Rig, replicas: &mut Replicas, sizes: &Sizes, report: &mut Report) -> Result<()> {
-    let mut pod = 0;
-    let mut gaps = |failure: Failure| -> (Failure, std::ops::Range<u16>) {
-        let range = pod..pod + sizes.fail_overs;
-        pod += sizes.fail_overs;
-        (failure, range)
-    };
-    for (failure, range) in [gaps(Failure::Kill), gaps(Failure::Terminate), gaps(Failure::Cut)] {
-        let mut took = Vec::new();
-        for number in range {
-            let gap = gap_ms(rig, replicas, failure, number).await;
-            took.push(gap.with_context(|| replicas.logs())?);
-        }
-        let (p50, most) = (quantile(&mut took, 0.5)?, quantile(&mut took, 1.0)?);
+    let mut first = 0;
+    for failure in [Failure::Kill, Failure::Terminate, Failure::Cut] {
+        let mut took = gaps_ms(rig, replicas, failure, first..first + sizes.fail_overs).await?;
+        first += sizes.fail_overs;
+
+        let p50 = quantile(&mut took, 0.5)?;
+        let most = quantile(&mut took, 1.0)?;
         match failure {
             Failure::Kill => {
                 report.row("failover_kill_p50_ms", p50, "ms", Target::AtMost(500.0), "3320");
@@ -108,8 +103,24 @@ impl Failure {
     }
 }
 
+/// One failure for each of these pods.
+pub(crate) async fn gaps_ms(
+    rig: &Rig,
+    replicas: &mut Replicas,
+    failure: Failure,
+    pods: Range<u16>,
+) -> Result<Vec<f64>> {
+    let mut gaps = Vec::new();
+    for number in pods {
+        let gap = gap_ms(rig, replicas, failure, number).await;
+        gaps.push(gap.with_context(|| replicas.logs())?);
+    }
+
+    Ok(gaps)
+}
+
 /// From the failure to the push at an init container that listens from that moment on.
-pub(crate) async fn gap_ms(rig: &Rig, replicas: &mut Replicas, failure: Failure, number: u16) -> Result<f64> {
+async fn gap_ms(rig: &Rig, replicas: &mut Replicas, failure: Failure, number: u16) -> Result<f64> {
     let leader = replicas.settled().await?;
     let (pod, ip) = (FakePod::asking_for(SECTION, &format!("pod-{number}"), SECTION), simulated_ip(ADDRESSES + number));
     let id = container_id(&pod);
