@@ -25,7 +25,7 @@ mod vault_nodes;
 mod verdicts;
 mod watcher;
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
 
 use crate::helpers::controller::Controller;
 use crate::helpers::report::Report;
@@ -34,6 +34,24 @@ use crate::helpers::sizes::{Section, Sizes};
 
 /// The namespaces that the shared controller serves, out of a watch on the whole cluster.
 const SERVED: &str = "~^(tokens|random)$";
+
+/// A run without the option of a section. The other sections are parts of these, apart from `Lease`.
+const WHOLE_RUN: [Section; 14] = [
+    Section::Deliveries,
+    Section::LastRelease,
+    Section::Memory,
+    Section::Trust,
+    Section::Life,
+    Section::Secrets,
+    Section::Label,
+    Section::Logins,
+    Section::Reports,
+    Section::SlowApi,
+    Section::VaultNodes,
+    Section::Verdicts,
+    Section::Watcher,
+    Section::Lint,
+];
 
 fn main() -> Result<()> {
     // Nothing can be downloaded in the sandbox.
@@ -44,50 +62,76 @@ fn main() -> Result<()> {
 
 async fn run() -> Result<()> {
     let sizes = Sizes::from_arguments()?;
+    let sections = if sizes.only.is_some() { sizes.only.as_slice() } else { WHOLE_RUN.as_slice() };
     let mut report = Report::new();
-    report.say("starting the control plane and Vault");
-    let rig = Rig::start(matches!(sizes.only, Some(Section::Logins))).await?;
-    let measured = measure(&rig, &sizes, &mut report).await;
-    rig.bed.stop().await;
-    measured?;
-    report.finish()
+
+    // A run takes over an hour, so an error must not cost the results of the other sections.
+    let mut failed = Vec::new();
+    for &section in sections {
+        if let Err(error) = Box::pin(measure_in_new_cluster(section, &sizes, &mut report)).await {
+            report.note(format!("the section {section:?} has failed: {error:#}"));
+            failed.push(section);
+        }
+    }
+
+    if sizes.only.is_none() {
+        kind::images(&mut report);
+        kind::take_over(&mut report)?;
+    }
+    report.finish()?;
+
+    ensure!(failed.is_empty(), "the sections {failed:?} have failed: their errors are under the table");
+    Ok(())
 }
 
-async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Result<()> {
-    match sizes.only {
-        Some(Section::Burst) => {
+/// The pods and servers of one section would take CPU time from the next.
+async fn measure_in_new_cluster(section: Section, sizes: &Sizes, report: &mut Report) -> Result<()> {
+    report.say(&format!("{section:?}: starting the control plane and Vault"));
+    let rig = Rig::start(matches!(section, Section::Logins)).await?;
+
+    let measured = measure(section, &rig, sizes, report).await;
+    rig.bed.stop().await;
+    measured
+}
+
+async fn measure(section: Section, rig: &Rig, sizes: &Sizes, report: &mut Report) -> Result<()> {
+    match section {
+        Section::Burst => {
             burst::measure(rig, sizes, report).await?;
             burst::measure_three(rig, sizes, report).await
         }
-        Some(Section::Label) => Box::pin(label::measure(rig, sizes, report)).await,
-        Some(Section::LastRelease) => last_release::measure(rig, sizes, report).await,
-        Some(Section::Lease) => lease::measure(rig, sizes, report).await,
-        Some(Section::Ledger) => ledger::measure(rig, sizes, report).await,
-        Some(Section::Life) => life::measure(rig, sizes, report).await,
-        Some(Section::Lint) => lint::measure(report),
-        Some(Section::Logins) => Box::pin(secrets::logins::measure(rig, sizes, report)).await,
-        Some(Section::Reports) => Box::pin(reports::measure(rig, sizes, report)).await,
-        Some(Section::Restarts) => Box::pin(reports::measure_restarts(rig, sizes, report)).await,
-        Some(Section::Memory) => memory::measure(rig, sizes, report).await,
-        Some(Section::Operators) => operators::measure(rig, sizes, report).await,
-        Some(Section::Replicas) => {
+        Section::Deliveries => measure_deliveries(rig, sizes, report).await,
+        Section::Label => Box::pin(label::measure(rig, sizes, report)).await,
+        Section::LastRelease => last_release::measure(rig, sizes, report).await,
+        Section::Lease => lease::measure(rig, sizes, report).await,
+        Section::Ledger => ledger::measure(rig, sizes, report).await,
+        Section::Life => life::measure(rig, sizes, report).await,
+        Section::Lint => {
+            rig.bed.stop().await;
+            lint::measure(report)
+        }
+        Section::Logins => Box::pin(secrets::logins::measure(rig, sizes, report)).await,
+        Section::Reports => Box::pin(reports::measure(rig, sizes, report)).await,
+        Section::Restarts => Box::pin(reports::measure_restarts(rig, sizes, report)).await,
+        Section::Memory => memory::measure(rig, sizes, report).await,
+        Section::Operators => operators::measure(rig, sizes, report).await,
+        Section::Replicas => {
             replicas::measure(rig, sizes, report).await?;
             burst::measure_three(rig, sizes, report).await
         }
-        Some(Section::Secrets) => secrets::measure(rig, sizes, report).await,
-        Some(Section::SlowApi) => Box::pin(reports::slow_api::measure(rig, report)).await,
-        Some(Section::Trust) => trust::measure(rig, sizes, report).await,
-        Some(Section::VaultNodes) => Box::pin(vault_nodes::measure(rig, report)).await,
-        Some(Section::Verdicts) => Box::pin(verdicts::measure(rig, report)).await,
-        Some(Section::Watcher) => {
+        Section::Secrets => secrets::measure(rig, sizes, report).await,
+        Section::SlowApi => Box::pin(reports::slow_api::measure(rig, report)).await,
+        Section::Trust => trust::measure(rig, sizes, report).await,
+        Section::VaultNodes => Box::pin(vault_nodes::measure(rig, report)).await,
+        Section::Verdicts => Box::pin(verdicts::measure(rig, report)).await,
+        Section::Watcher => {
             rig.bed.stop().await;
             Box::pin(watcher::measure(report)).await
         }
-        None => measure_all(rig, sizes, report).await,
     }
 }
 
-async fn measure_all(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Result<()> {
+async fn measure_deliveries(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Result<()> {
     let mut quiet = memory::Quiet::start(rig).await?;
     init_container::at_rest(rig, sizes, report).await?;
     let mut controller = Controller::start(rig, "bench-main", SERVED).await?;
@@ -101,30 +145,5 @@ async fn measure_all(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Result<()
     replicas::measure(rig, sizes, report).await?;
     burst::measure_three(rig, sizes, report).await?;
     operators::measure(rig, sizes, report).await?;
-    quiet.finish(rig, sizes, report).await?;
-    // Otherwise its servers would take CPU time from the next sections.
-    rig.bed.stop().await;
-    apart(false, async |rig| last_release::measure(rig, sizes, report).await).await?;
-    apart(false, async |rig| memory::measure(rig, sizes, report).await).await?;
-    apart(false, async |rig| trust::measure(rig, sizes, report).await).await?;
-    apart(false, async |rig| life::measure(rig, sizes, report).await).await?;
-    apart(false, async |rig| secrets::measure(rig, sizes, report).await).await?;
-    apart(false, async |rig| Box::pin(label::measure(rig, sizes, report)).await).await?;
-    apart(true, async |rig| Box::pin(secrets::logins::measure(rig, sizes, report)).await).await?;
-    apart(false, async |rig| Box::pin(reports::measure(rig, sizes, report)).await).await?;
-    apart(false, async |rig| Box::pin(reports::slow_api::measure(rig, report)).await).await?;
-    apart(false, async |rig| Box::pin(vault_nodes::measure(rig, report)).await).await?;
-    apart(false, async |rig| Box::pin(verdicts::measure(rig, report)).await).await?;
-    Box::pin(watcher::measure(report)).await?;
-    lint::measure(report)?;
-    kind::images(report);
-    kind::take_over(report)
-}
-
-/// In a cluster of its own, without the pods of other sections.
-async fn apart(vault_tls: bool, measure: impl AsyncFnOnce(&Rig) -> Result<()>) -> Result<()> {
-    let rig = Rig::start(vault_tls).await?;
-    let measured = measure(&rig).await;
-    rig.bed.stop().await;
-    measured
+    quiet.finish(rig, sizes, report).await
 }

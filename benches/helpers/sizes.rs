@@ -21,9 +21,11 @@ pub(crate) struct Sizes {
     pub(crate) only: Option<Section>,
 }
 
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Debug)]
 pub(crate) enum Section {
     Burst,
+    /// With one replica and with three. It has no option.
+    Deliveries,
     Label,
     LastRelease,
     Lease,
