@@ -134,7 +134,7 @@ impl Session {
 
         // The reads may be refused or fail. The pod must then still keep, or withdraw, its request for a restart. That is
         // safe, because a restart reads the pod again.
-        let last_read = self.table.lock().last_read(&caller.pod.uid);
+        let last_read = self.table.lock().last_read(&caller.pod.uid, now);
         if let Some(pod) = last_read {
             // Each record of a recovery causes an Event, so only the accepted report may have it.
             let mut without_recovery = report;

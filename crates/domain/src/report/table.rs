@@ -28,6 +28,10 @@ const READ_AGAIN_AFTER: Duration = Duration::from_secs(300);
 /// An outdated pod is read sooner, because it keeps its old files only while it is ready.
 const READ_OUTDATED_AGAIN_AFTER: Duration = Duration::from_secs(45);
 
+/// Until then, a read serves while newer ones fail. A sidecar withdraws a report only within ten minutes after the last
+/// accepted one, so this and `FORGET_AFTER` together must be shorter.
+const LAST_READ_MAX_AGE: Duration = Duration::from_secs(480);
+
 /// The API server keeps an Event for an hour.
 const ANNOUNCE_AGAIN_AFTER: Duration = Duration::from_secs(1_200);
 
@@ -110,9 +114,14 @@ impl Table {
         (is_recent && (knows_origin || !report.outdated)).then(|| entry.pod.clone())
     }
 
-    /// The last read of the pod, of any age.
-    pub fn last_read(&self, uid: &PodUid) -> Option<Arc<Pod>> {
-        Some(self.entries.get(uid)?.pod.clone())
+    /// The last read of the pod, for a report whose own reads may fail.
+    pub fn last_read(&self, uid: &PodUid, now: Timestamp) -> Option<Arc<Pod>> {
+        let entry = self.entries.get(uid)?;
+        if now >= entry.read_at.plus(LAST_READ_MAX_AGE) {
+            return None;
+        }
+
+        Some(entry.pod.clone())
     }
 
     /// `origin`: of an outdated pod that was read for this report.
