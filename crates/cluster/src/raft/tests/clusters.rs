@@ -10,6 +10,7 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::simulation::{GRACE, Simulation, uid};
+use crate::raft::membership::change;
 use crate::raft::service::Error;
 use domain::ids::{AttemptId, BootId, ContainerId, Epoch, InstanceKey, NodeId, PodRef, RoleName, Term, Timestamp};
 use domain::ledger::{AttemptState, Claim, Command, Outcome, Proposer, Refused, Reply, Verdict};
@@ -147,6 +148,23 @@ async fn node_ends_if_its_reconciliation_panics() {
     sim.break_lists();
     let ended = timeout(Duration::from_secs(60), sim.end(1)).await.unwrap();
     assert!(matches!(ended, Err(Error::TaskPanicked(_))), "{ended:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn next_leader_finishes_a_joint_configuration() {
+    let mut sim = three().await;
+    let old = sim.leader().unwrap();
+    let survivors: Vec<_> = others(old).iter().map(|n| sim.replicas[n].running().unwrap()).collect();
+    let voters: BTreeSet<NodeId> = survivors.iter().map(|running| running.identity.node).collect();
+
+    change::commit_joint(&sim.replicas[&old].running().unwrap(), voters.clone()).await.unwrap();
+    sim.kill(old);
+    assert!(survivors.iter().all(|running| running.configuration().outgoing.is_some()));
+
+    sim.until("the end of the change", |_| survivors.iter().all(|running| running.configuration().outgoing.is_none()))
+        .await;
+    assert_eq!(survivors[0].configuration().voters, voters);
+    assert_eq!(claim_at_leader(&sim, 1).await, Reply::Done);
 }
 
 // The candidate's configuration includes itself, and the voter's does not yet.

@@ -3,7 +3,6 @@
 use domain::membership::Change;
 
 use super::*;
-use crate::raft::membership::change;
 
 #[tokio::test(start_paused = true)]
 async fn cluster_recovers_after_losing_two_followers_storage() {
