@@ -28,7 +28,7 @@ use crate::ports::{Leadership, Workloads};
 use domain::announcement::Announcement;
 use domain::call::CallError;
 use domain::explain::Fact;
-use domain::ids::{PodRef, PodUid};
+use domain::ids::{PodRef, PodUid, RoleName, Timestamp};
 use domain::pod::Pod;
 use domain::proof::ProvenPod;
 use domain::report::{self, Answer, Summary, Table};
@@ -129,23 +129,17 @@ impl Session {
         let known = self.table.lock().known_pod(&caller.pod.uid, &report, now);
 
         if let Some(pod) = known {
-            return self.record_without_read(caller, from, pod, report);
+            let role = self.authorize(caller, from, &pod, now)?;
+            return self.table.lock().record(pod, role, None, report, now);
         }
 
         // The reads may be refused or fail. The pod must then still keep, or withdraw, its request for a restart. That is
         // safe, because a restart reads the pod again.
-        let last_read = self.table.lock().last_read(&caller.pod.uid, now);
-        if let Some(pod) = last_read {
-            // Each record of a recovery causes an Event, so only the accepted report may have it.
-            let mut without_recovery = report;
-            without_recovery.recovered = false;
-
-            let _answered_after_the_reads = self.record_without_read(caller, from, pod, without_recovery);
-        }
+        self.table.lock().renew(&caller.pod.uid, report, now, |pod| self.authorize(caller, from, pod, now).is_ok());
 
         let _turn = self.reads.wait_for_turn(deadline).await.ok_or_else(busy)?;
         let pod = self.reads.timed(self.read_pod(&caller.pod)).await?;
-        let role = report::authorize(caller, from, &pod, &self.ports.rules.borrow(), now)?;
+        let role = self.authorize(caller, from, &pod, now)?;
         let origin = if report.outdated { Some(self.read_origin(&caller.pod).await?) } else { None };
 
         let answer = self.table.lock().record(pod, role, origin, report, now)?;
@@ -153,17 +147,14 @@ impl Session {
         Ok(answer)
     }
 
-    fn record_without_read(
+    fn authorize(
         &self,
         caller: &ProvenPod,
         from: IpAddr,
-        pod: Arc<Pod>,
-        report: Report,
-    ) -> Result<Answer, CallError> {
-        let now = self.ports.clock.now();
-        let role = report::authorize(caller, from, &pod, &self.ports.rules.borrow(), now)?;
-
-        self.table.lock().record(pod, role, None, report, now)
+        pod: &Pod,
+        now: Timestamp,
+    ) -> Result<Option<RoleName>, CallError> {
+        report::authorize(caller, from, pod, &self.ports.rules.borrow(), now)
     }
 
     async fn read_pod(&self, pod: &PodRef) -> Result<Arc<Pod>, CallError> {

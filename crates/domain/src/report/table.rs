@@ -5,7 +5,7 @@ use std::ops::Bound;
 use std::sync::Arc;
 use std::time::Duration;
 
-use wire::report::{Failure, REPEAT_INTERVAL, Report, Restartable};
+use wire::report::{FORGOTTEN_AFTER, Failure, REPEAT_INTERVAL, Report, Restartable};
 use wire::warning::Warning;
 
 use crate::announcement::{Announcement, refresh_problem, time_left};
@@ -28,9 +28,11 @@ const READ_AGAIN_AFTER: Duration = Duration::from_secs(300);
 /// An outdated pod is read sooner, because it keeps its old files only while it is ready.
 const READ_OUTDATED_AGAIN_AFTER: Duration = Duration::from_secs(45);
 
-/// Until then, a read serves while newer ones fail. A sidecar withdraws a report only within ten minutes after the last
-/// accepted one, so this and `FORGET_AFTER` together must be shorter.
+/// Until then, a read serves while newer ones fail.
 const LAST_READ_MAX_AGE: Duration = Duration::from_secs(480);
+
+// Otherwise a report could stay after its sidecar has stopped withdrawing it.
+const _: () = assert!(LAST_READ_MAX_AGE.as_secs() + FORGET_AFTER.as_secs() < FORGOTTEN_AFTER.as_secs());
 
 /// The API server keeps an Event for an hour.
 const ANNOUNCE_AGAIN_AFTER: Duration = Duration::from_secs(1_200);
@@ -114,14 +116,16 @@ impl Table {
         (is_recent && (knows_origin || !report.outdated)).then(|| entry.pod.clone())
     }
 
-    /// The last read of the pod, for a report whose own reads may fail.
-    pub fn last_read(&self, uid: &PodUid, now: Timestamp) -> Option<Arc<Pod>> {
-        let entry = self.entries.get(uid)?;
-        if now >= entry.read_at.plus(LAST_READ_MAX_AGE) {
-            return None;
+    /// Renews or withdraws the report of a known pod before its reads, which may fail. `may_report` gets the last read.
+    pub fn renew(&mut self, uid: &PodUid, mut report: Report, now: Timestamp, may_report: impl Fn(&Pod) -> bool) {
+        let Some(entry) = self.entries.get_mut(uid) else { return };
+        if now >= entry.read_at.plus(LAST_READ_MAX_AGE) || !may_report(&entry.pod) {
+            return;
         }
 
-        Some(entry.pod.clone())
+        // Each record of a recovery causes an Event, so only the accepted report may have it.
+        report.recovered = false;
+        entry.set_report(report, now);
     }
 
     /// `origin`: of an outdated pod that was read for this report.
@@ -155,12 +159,7 @@ impl Table {
         if let Some(origin) = origin {
             entry.origin = Some((origin, entry.origin.as_ref().map_or(now, |(_, since)| *since)));
         }
-        // Its Event may still wait.
-        let recovered = (report.recovered || entry.report.recovered) && report.failure.is_none();
-        entry.report = report;
-        entry.report.recovered = recovered;
-        entry.reported_at = now;
-        entry.first_time_left = report.replaced_expires_in.map(|left| entry.first_time_left.unwrap_or(left));
+        entry.set_report(report, now);
 
         let is_ready = matches!(entry.request(), Some(Ok(request)) if request.is_ready);
         Ok(Answer { keeps_files: is_ready && entry.obstacle().is_none(), restartable: entry.restartable() })
@@ -263,6 +262,15 @@ impl Table {
 }
 
 impl Entry {
+    fn set_report(&mut self, mut report: Report, now: Timestamp) {
+        // The Event of an earlier recovery may still wait.
+        report.recovered = (report.recovered || self.report.recovered) && report.failure.is_none();
+
+        self.report = report;
+        self.reported_at = now;
+        self.first_time_left = report.replaced_expires_in.map(|left| self.first_time_left.unwrap_or(left));
+    }
+
     fn expires(&self) -> Option<Timestamp> {
         self.report.expires_in.map(|seconds| self.after_report(seconds))
     }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use wire::report::{Failure, REPEAT_INTERVAL, Report};
+use wire::report::{FORGOTTEN_AFTER, Failure, REPEAT_INTERVAL, Report};
 
 use crate::clock::Time;
 use crate::controller::leader::REPORT_MAX;
@@ -23,9 +23,6 @@ const SECOND_REPORT_AFTER: Duration = Duration::from_secs(5);
 
 /// How long an expired variable is reported. The application may have needed it only at its start.
 const EXPIRED_VARIABLE_MAX: Duration = Duration::from_secs(300);
-
-/// The controller has long forgotten a report by then, so its end needs no report.
-const FORGOTTEN_AFTER: Duration = Duration::from_secs(600);
 
 /// Until a controller that knows no reports is tried again. It may be upgraded.
 const NOT_SUPPORTED_WAIT: Duration = Duration::from_secs(300);
