@@ -7,7 +7,7 @@ use anyhow::{Context as _, Result};
 
 use crate::helpers::controller::Settings;
 use crate::helpers::replicas::Replicas;
-use crate::helpers::report::{Report, quantile};
+use crate::helpers::report::{Report, median};
 use crate::helpers::rig::Rig;
 use crate::helpers::sizes::Sizes;
 use crate::replicas::{Failure, SECTION, gaps_ms};
@@ -26,8 +26,8 @@ pub(crate) async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Re
         let settings = Settings { lease_ms: Some(lease), ..Settings::default() };
         let mut replicas = Replicas::start_with(rig, &format!("bench-lease-{lease}"), SECTION, &settings).await?;
         let first = round * sizes.fail_overs;
-        let mut gaps = gaps_ms(rig, &mut replicas, Failure::Kill, first..first + sizes.fail_overs).await?;
-        report.note(format!("lease of {lease} ms: fail-over in {:.0} ms", quantile(&mut gaps, 0.5)?));
+        let gaps = gaps_ms(rig, &mut replicas, Failure::Kill, first..first + sizes.fail_overs).await?;
+        report.note(format!("lease of {lease} ms: fail-over in {:.0} ms", median(gaps)?));
         replicas.settled().await?;
         for (limit, controller) in limits.iter().zip(&replicas.controllers) {
             fs::write(limit.0.join("cgroup.procs"), controller.local.process.id()?.to_string())?;

@@ -76,7 +76,9 @@ async fn run() -> Result<()> {
 
     if sizes.only.is_none() {
         kind::images(&mut report);
-        kind::take_over(&mut report)?;
+        if let Err(error) = kind::take_over(&mut report) {
+            report.note(format!("the figures from kind are left out: {error:#}"));
+        }
     }
     report.finish()?;
 

@@ -74,7 +74,11 @@ pub(crate) enum Failure {
 async fn fail_over(rig: &Rig, replicas: &mut Replicas, sizes: &Sizes, report: &mut Report) -> Result<()> {
     let mut first = 0;
     for failure in [Failure::Kill, Failure::Terminate, Failure::Cut] {
-        let mut took = gaps_ms(rig, replicas, failure, first..first + sizes.fail_overs).await?;
+        let measured = gaps_ms(rig, replicas, failure, first..first + sizes.fail_overs).await;
+        // Also after an error, because later sections use the same addresses.
+        restore_network().await?;
+
+        let mut took = measured?;
         first += sizes.fail_overs;
 
         let p50 = quantile(&mut took, 0.5)?;
@@ -177,5 +181,6 @@ async fn cut(leader: usize) -> Result<()> {
 }
 
 async fn restore_network() -> Result<()> {
-    network::run_nft(None, "delete table inet peers\n").await
+    // nft refuses to delete a table that does not exist.
+    network::run_nft(None, "add table inet peers\ndelete table inet peers\n").await
 }
