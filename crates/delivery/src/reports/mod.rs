@@ -133,8 +133,7 @@ impl Session {
             return self.table.lock().record(pod, role, None, report, now);
         }
 
-        // The reads may be refused or fail. The pod must then still keep, or withdraw, its request for a restart. That is
-        // safe, because a restart reads the pod again.
+        // The reads may be refused or fail. The pod must then still keep its place for a restart, or withdraw its request.
         self.table.lock().renew(&caller.pod.uid, report, now, |pod| self.authorize(caller, from, pod, now).is_ok());
 
         let _turn = self.reads.wait_for_turn(deadline).await.ok_or_else(busy)?;

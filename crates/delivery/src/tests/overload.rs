@@ -327,7 +327,7 @@ async fn pod_keeps_and_withdraws_its_report_while_reads_hang() {
     assert!(port.accepts(0, outdated()).await);
     port.env.with(|state| state.read_takes = 60 * SECOND);
 
-    for _ in 0..12 {
+    for _ in 0..24 {
         sleep(20 * SECOND).await;
         assert!(timeout(10 * SECOND, port.accepts(0, outdated())).await.is_err());
     }
@@ -335,21 +335,6 @@ async fn pod_keeps_and_withdraws_its_report_while_reads_hang() {
 
     assert!(timeout(10 * SECOND, port.accepts(0, Report::default())).await.is_err());
     assert!(port.listener.reports.facts(&uid).is_empty());
-}
-
-// After ten minutes without an accepted report, a sidecar would no longer withdraw it.
-#[tokio::test(start_paused = true)]
-async fn report_is_forgotten_after_ten_minutes_without_a_read() {
-    let port = Port::with_slow_owners(SECOND).await;
-    assert!(port.accepts(0, outdated()).await);
-    port.env.with(|state| state.read_takes = 60 * SECOND);
-
-    for _ in 0..20 {
-        sleep(20 * SECOND).await;
-        assert!(timeout(10 * SECOND, port.accepts(0, outdated())).await.is_err());
-    }
-
-    assert!(port.listener.reports.facts(&pod("pod-0", "10.9.0.0").reference.uid).is_empty());
 }
 
 #[tokio::test(start_paused = true)]

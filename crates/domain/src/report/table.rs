@@ -5,7 +5,7 @@ use std::ops::Bound;
 use std::sync::Arc;
 use std::time::Duration;
 
-use wire::report::{FORGOTTEN_AFTER, Failure, REPEAT_INTERVAL, Report, Restartable};
+use wire::report::{Failure, REPEAT_INTERVAL, Report, Restartable};
 use wire::warning::Warning;
 
 use crate::announcement::{Announcement, refresh_problem, time_left};
@@ -27,12 +27,6 @@ const READ_AGAIN_AFTER: Duration = Duration::from_secs(300);
 
 /// An outdated pod is read sooner, because it keeps its old files only while it is ready.
 const READ_OUTDATED_AGAIN_AFTER: Duration = Duration::from_secs(45);
-
-/// Until then, a read serves while newer ones fail.
-const LAST_READ_MAX_AGE: Duration = Duration::from_secs(480);
-
-// Otherwise a report could stay after its sidecar has stopped withdrawing it.
-const _: () = assert!(LAST_READ_MAX_AGE.as_secs() + FORGET_AFTER.as_secs() < FORGOTTEN_AFTER.as_secs());
 
 /// The API server keeps an Event for an hour.
 const ANNOUNCE_AGAIN_AFTER: Duration = Duration::from_secs(1_200);
@@ -72,6 +66,8 @@ struct Entry {
     role: Option<RoleName>,
     report: Report,
     reported_at: Timestamp,
+    /// Earlier than `reported_at` while reports are refused.
+    accepted_at: Timestamp,
     /// The first `replaced_expires_in`.
     first_time_left: Option<u32>,
     /// Of an outdated pod, with the time of its first such report.
@@ -119,7 +115,7 @@ impl Table {
     /// Renews or withdraws the report of a known pod before its reads, which may fail. `may_report` gets the last read.
     pub fn renew(&mut self, uid: &PodUid, mut report: Report, now: Timestamp, may_report: impl Fn(&Pod) -> bool) {
         let Some(entry) = self.entries.get_mut(uid) else { return };
-        if now >= entry.read_at.plus(LAST_READ_MAX_AGE) || !may_report(&entry.pod) {
+        if !may_report(&entry.pod) {
             return;
         }
 
@@ -147,6 +143,7 @@ impl Table {
             role,
             report,
             reported_at: now,
+            accepted_at: now,
             first_time_left: None,
             origin: None,
             restart: None,
@@ -160,6 +157,7 @@ impl Table {
             entry.origin = Some((origin, entry.origin.as_ref().map_or(now, |(_, since)| *since)));
         }
         entry.set_report(report, now);
+        entry.accepted_at = now;
 
         let is_ready = matches!(entry.request(), Some(Ok(request)) if request.is_ready);
         Ok(Answer { keeps_files: is_ready && entry.obstacle().is_none(), restartable: entry.restartable() })
@@ -297,6 +295,7 @@ impl Entry {
             is_ready: origin.is_ready,
             expires: self.replaced_expires(),
             since: *since,
+            confirmed_until: self.accepted_at.plus(FORGET_AFTER),
         }))
     }
 

@@ -186,6 +186,10 @@ impl Scheduler {
 
     /// The workload to patch, if its last read allows the restart.
     pub fn due_workload(&self, request: &Request, now: Timestamp) -> Option<&Workload> {
+        if now >= request.confirmed_until {
+            return None;
+        }
+
         let entry = self.entries.get(&request.owner)?;
         entry.workload().filter(|_| entry.is_due(request, self.limits.interval, now))
     }

@@ -1,9 +1,15 @@
 //! What the model in `delivery` cannot show: clocks, deadlines, and the order of turns.
 
+use std::sync::Arc;
 use std::time::Duration;
+
+use wire::report::Report;
 
 use super::*;
 use crate::ids::{PodRef, Timestamp};
+use crate::pod::Target;
+use crate::report::Table;
+use crate::test_support::mk_pod;
 
 const LIMITS: RestartLimits = RestartLimits { in_flight: 1, interval: Duration::from_secs(60), allows_rollouts: true };
 
@@ -20,6 +26,7 @@ fn request(namespace: &str, name: &str, expires: Option<u64>) -> Request {
         is_ready: true,
         expires: expires.map(at),
         since: at(0),
+        confirmed_until: Timestamp(u64::MAX),
     }
 }
 
@@ -67,6 +74,25 @@ fn stuck_is_the_deadline_or_ten_minutes_and_min_ready() {
     assert_eq!(states, [RestartState::TooSoon, stuck.clone()]);
     slow.status.is_past_deadline = true;
     assert_eq!(scheduler([slow]).state(&pod, at(0)), stuck);
+}
+
+#[test]
+fn refused_reports_keep_a_place_but_start_no_restart() {
+    let web = request("a", "web", None);
+    let pod = Arc::new(mk_pod("a", "web", "web", Target::Missing));
+    let origin = Origin { owner: Ok(web.owner.clone()), restarted_at: None, created: at(0), is_ready: true };
+    let outdated = Report::parse("outdated").unwrap();
+    let mut table = Table::new(at(0));
+    table.record(pod.clone(), None, Some(origin.clone()), outdated, at(0)).unwrap();
+
+    table.renew(&web.pod.uid, outdated, at(80), |_| true);
+    table.expire(at(140));
+    let mut scheduler = scheduler([]);
+    scheduler.on_read(&web.owner, Ok(workload(&web, None, 0)), at(140));
+    assert_eq!(next_restart(&mut scheduler, &table.requests(), 140), None);
+
+    table.record(pod, None, Some(origin), outdated, at(141)).unwrap();
+    assert_eq!(next_restart(&mut scheduler, &table.requests(), 141).unwrap().since, at(0));
 }
 
 #[test]

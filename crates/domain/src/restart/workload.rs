@@ -82,6 +82,8 @@ pub struct Request {
     pub expires: Option<Timestamp>,
     /// Of its first report.
     pub since: Timestamp,
+    /// Afterwards it only keeps its place. A sidecar whose reports are refused backs off, so its last one may be stale.
+    pub confirmed_until: Timestamp,
 }
 
 /// A Deployment, StatefulSet, DaemonSet or Rollout.
