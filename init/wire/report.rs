@@ -25,9 +25,6 @@ pub const NOT_SUPPORTED: u16 = 400;
 /// The longest time between two reports of a pod that is not healthy.
 pub const REPEAT_INTERVAL: Duration = Duration::from_secs(30);
 
-/// A sidecar withdraws a report only this long after the last accepted one. The controller must forget it by then.
-pub const FORGOTTEN_AFTER: Duration = Duration::from_secs(600);
-
 const EXPIRES_KEY: &str = "expires=";
 
 /// Whether the controller can restart a pod. The pod's readiness does not count, because it follows this answer.

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use wire::report::{FORGOTTEN_AFTER, Failure, REPEAT_INTERVAL, Report};
+use wire::report::{Failure, REPEAT_INTERVAL, Report};
 
 use crate::clock::Time;
 use crate::controller::leader::REPORT_MAX;
@@ -23,6 +23,9 @@ const SECOND_REPORT_AFTER: Duration = Duration::from_secs(5);
 
 /// How long an expired variable is reported. The application may have needed it only at its start.
 const EXPIRED_VARIABLE_MAX: Duration = Duration::from_secs(300);
+
+/// The controller has long forgotten a report by then, so its end needs no report.
+const FORGOTTEN_AFTER: Duration = Duration::from_secs(600);
 
 /// Until a controller that knows no reports is tried again. It may be upgraded.
 const NOT_SUPPORTED_WAIT: Duration = Duration::from_secs(300);
@@ -47,6 +50,10 @@ struct Conditions {
 impl Conditions {
     fn has_trouble(self) -> bool {
         self.failure.is_some() || self.expires
+    }
+
+    fn asks_for_restart(self) -> bool {
+        self.outdated && self.failure.is_none()
     }
 }
 
@@ -93,6 +100,7 @@ impl Reporter {
         self.failing_since = health.failure.map(|_| self.failing_since.unwrap_or(now));
         // Any failure must stop a restart.
         let has_lasted = outdated || self.failing_since.is_some_and(|since| since + FAILURE_MIN <= now);
+        let previous = self.current;
         self.current = Conditions {
             outdated,
             failure: health.failure.filter(|_| has_lasted),
@@ -100,6 +108,12 @@ impl Reporter {
             replaced_expires: self.variable_warning_ends().is_some_and(|end| outdated || now < end),
             warnings: self.warnings,
         };
+
+        // Until it hears of this, the leader may restart the workload.
+        if previous.asks_for_restart() && !self.current.asks_for_restart() {
+            self.retry.reset_back_off();
+        }
+
         if self.accepted_at + FORGOTTEN_AFTER <= now {
             self.accepted = Conditions::default();
         }
@@ -229,6 +243,19 @@ mod tests {
     fn any_failure_is_part_of_a_request_to_restart() {
         let reports = run(&mut Reporter::new(1), (SEALED, true), 0, 2, ReportAnswer::Accepted);
         assert_eq!(reports, [(1, "outdated&failure=vault-unavailable".to_owned())]);
+    }
+
+    #[test]
+    fn withdrawal_of_a_restart_does_not_wait_for_the_back_off() {
+        let refused = ReportAnswer::Failed { retry_after: Duration::ZERO };
+
+        for withdrawn in [(HEALTHY, false), (SEALED, true)] {
+            let reporter = &mut Reporter::new(1);
+            run(reporter, (HEALTHY, true), 0, 2, ReportAnswer::Accepted);
+            run(reporter, (HEALTHY, true), 2, 80, refused);
+
+            assert_eq!(run(reporter, withdrawn, 80, 82, ReportAnswer::Accepted).len(), 1);
+        }
     }
 
     #[test]
