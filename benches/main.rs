@@ -74,14 +74,14 @@ async fn run() -> Result<()> {
         }
     }
 
+    let mut figures_from_kind = Ok(());
     if sizes.only.is_none() {
         kind::images(&mut report);
-        if let Err(error) = kind::take_over(&mut report) {
-            report.note(format!("the figures from kind are left out: {error:#}"));
-        }
+        figures_from_kind = kind::take_over(&mut report);
     }
     report.finish()?;
 
+    figures_from_kind?;
     ensure!(failed.is_empty(), "the sections {failed:?} have failed: their errors are under the table");
     Ok(())
 }
