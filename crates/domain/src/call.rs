@@ -1,7 +1,7 @@
 //! Which calls get a `secret_id`. A pod calls if its token nears its maximum TTL, or if no push reaches it.
 //!
-//! Each call has its own entry in the ledger, with one attempt. The key has the second of the call, so that every
-//! leader finds a pod's recent calls without a search, and older replicas can store the entry.
+//! Each call has its own entry in the ledger, with one attempt. The key has the second of the call, or the next free
+//! one, so that every leader finds a pod's recent calls without a search, and older replicas can store the entry.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -167,7 +167,18 @@ pub fn next_key(
             }
         }
     }
-    Ok(InstanceKey { generation: second, ..key })
+
+    // The previous leader may have used this second. This leader settles that entry at any time, so a call that shared
+    // it could be recorded as never sent during its push.
+    for ahead in 0..=INTERVAL_SECS {
+        key.generation = second.wrapping_add(ahead);
+        if read(&key).is_none() {
+            return Ok(key);
+        }
+    }
+
+    let cause = "the ledger has calls of this pod for each second of the next minute";
+    Err(CallError::Unavailable(Problem::new(cause, "synchronize the clocks of the controller's nodes")))
 }
 
 pub fn is_call(key: &InstanceKey) -> bool {

@@ -6,7 +6,7 @@ use tokio::time::{Instant, timeout};
 
 use super::env::{Call, Receiver, TestEnv, broken, status};
 use super::fixtures::{pod, token_of};
-use crate::ports::{LedgerPort, PodClient};
+use crate::ports::{LedgerPort, PodClient, PodEvent};
 use domain::announcement::Announcement;
 use domain::binding::{Bindings, Rules};
 use domain::call::{CallError, next_key};
@@ -15,6 +15,7 @@ use domain::ledger::{Claim, Command, Proposer};
 use domain::limits::{Limit, Limits, Rate};
 use domain::pod::Pod;
 use domain::vault_error::VaultError;
+use util::clock::Clock;
 
 const IP: &str = "10.9.0.1";
 
@@ -121,6 +122,57 @@ async fn a_claim_that_commits_late_is_settled() {
     assert_eq!(env.open().len(), 1);
     env.advance(90).await;
     assert_eq!(env.open().len(), 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn settling_the_call_of_a_former_leader_spares_a_call_of_the_same_second() {
+    let former = TestEnv::new();
+    let pod = pod("web", IP).reference;
+    let at = former.now();
+    let key = next_key(&pod.uid, at, |_| None).unwrap();
+    let role = RoleName::parse("web").unwrap();
+    let by = former.leadership().author;
+    former.propose(Command::Claim(Claim { key, attempt: "former".into(), pod, role, by, at })).await.unwrap();
+
+    let env = former.next_leader();
+    env.answers(IP, [status(200)]);
+    env.with(|state| state.vault_takes = Duration::from_secs(3));
+    env.start();
+    tokio::task::yield_now().await;
+
+    // The first complete list makes the leader settle what it has inherited, while the new call waits for Vault.
+    let complete_list = async {
+        env.advance(1).await;
+        env.send(PodEvent::Synced).await;
+    };
+    let (accepted, ()) = tokio::join!(call(&env), complete_list);
+
+    assert_eq!(accepted, Ok(true));
+    assert_eq!(env.announced("SecretIdDelivered"), 1);
+    assert_eq!(env.count(|call| matches!(call, Call::Revoke(..))), 0);
+    assert_eq!(env.open().len(), 0);
+    assert!(matches!(call(&env).await, Err(CallError::TooSoon(_))));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_call_waits_if_all_seconds_that_count_have_an_entry() {
+    let env = started().await;
+    let pod = pod("web", IP).reference;
+    let role = RoleName::parse("web").unwrap();
+    let by = env.leadership().author;
+    let at = env.now();
+
+    for number in 0..=60 {
+        let key = next_key(&pod.uid, at, |key| LedgerPort::read(&env, key)).unwrap();
+        let attempt = number.to_string().as_str().into();
+        env.propose(Command::Claim(Claim { key, attempt, pod: pod.clone(), role: role.clone(), by, at }))
+            .await
+            .unwrap();
+    }
+
+    assert!(matches!(call(&env).await, Err(CallError::Unavailable(_))));
+    env.advance(1).await;
+    assert_eq!(call(&env).await, Ok(true));
 }
 
 #[tokio::test(start_paused = true)]
