@@ -155,6 +155,27 @@ async fn settling_the_call_of_a_former_leader_spares_a_call_of_the_same_second()
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_former_leader_does_not_settle_the_call_of_its_successor() {
+    let former = started().await;
+    let web = pod("web", IP);
+    former.with(|state| state.found.insert("web".into(), web.clone()));
+    let stalled = former.calls.admit(&token_of(&web), web.ips[0]).await.unwrap();
+    former.ended.cancel();
+
+    let next = former.next_leader();
+    let at = next.now();
+    let key = next_key(&web.reference.uid, at, |key| LedgerPort::read(&next, key)).unwrap();
+    let role = RoleName::parse("web").unwrap();
+    let by = next.leadership().author;
+    next.propose(Command::Claim(Claim { key, attempt: "next".into(), pod: web.reference, role, by, at }))
+        .await
+        .unwrap();
+
+    assert!(!stalled.deliver(former.dial(&web.ips).await.unwrap()).await);
+    assert_eq!(next.count(|call| *call == Call::Outcome), 0);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_call_waits_if_all_seconds_that_count_have_an_entry() {
     let env = started().await;
     let pod = pod("web", IP).reference;
