@@ -66,8 +66,8 @@ struct Entry {
     role: Option<RoleName>,
     report: Report,
     reported_at: Timestamp,
-    /// Earlier than `reported_at` while reports are refused.
-    accepted_at: Timestamp,
+    /// Only an accepted request for a restart extends this, because a refused sidecar is slow to withdraw it.
+    confirmed_until: Timestamp,
     /// The first `replaced_expires_in`.
     first_time_left: Option<u32>,
     /// Of an outdated pod, with the time of its first such report.
@@ -143,7 +143,7 @@ impl Table {
             role,
             report,
             reported_at: now,
-            accepted_at: now,
+            confirmed_until: now,
             first_time_left: None,
             origin: None,
             restart: None,
@@ -156,8 +156,8 @@ impl Table {
         if let Some(origin) = origin {
             entry.origin = Some((origin, entry.origin.as_ref().map_or(now, |(_, since)| *since)));
         }
+        entry.confirmed_until = now.plus(FORGET_AFTER);
         entry.set_report(report, now);
-        entry.accepted_at = now;
 
         let is_ready = matches!(entry.request(), Some(Ok(request)) if request.is_ready);
         Ok(Answer { keeps_files: is_ready && entry.obstacle().is_none(), restartable: entry.restartable() })
@@ -267,6 +267,14 @@ impl Entry {
         self.report = report;
         self.reported_at = now;
         self.first_time_left = report.replaced_expires_in.map(|left| self.first_time_left.unwrap_or(left));
+
+        if !self.asks_for_restart() {
+            self.confirmed_until = now;
+        }
+    }
+
+    fn asks_for_restart(&self) -> bool {
+        self.report.outdated && self.report.failure.is_none()
     }
 
     fn expires(&self) -> Option<Timestamp> {
@@ -283,7 +291,7 @@ impl Entry {
 
     /// `None` unless the pod is outdated, and its replacement could get its secrets.
     fn request(&self) -> Option<Result<Request, Obstacle>> {
-        if !self.report.outdated || self.report.failure.is_some() || self.pod.deleting {
+        if !self.asks_for_restart() || self.pod.deleting {
             return None;
         }
         let (origin, since) = self.origin.as_ref()?;
@@ -295,7 +303,7 @@ impl Entry {
             is_ready: origin.is_ready,
             expires: self.replaced_expires(),
             since: *since,
-            confirmed_until: self.accepted_at.plus(FORGET_AFTER),
+            confirmed_until: self.confirmed_until,
         }))
     }
 

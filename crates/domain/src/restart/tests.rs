@@ -96,6 +96,26 @@ fn refused_reports_keep_a_place_but_start_no_restart() {
 }
 
 #[test]
+fn refused_request_after_a_withdrawal_starts_no_restart() {
+    let web = request("a", "web", None);
+    let pod = Arc::new(mk_pod("a", "web", "web", Target::Missing));
+    let origin = Origin { owner: Ok(web.owner.clone()), restarted_at: None, created: at(0), is_ready: true };
+    let outdated = Report::parse("outdated").unwrap();
+    let failing = Report::parse("outdated&failure=vault-unavailable").unwrap();
+    let mut table = Table::new(at(0));
+    table.record(pod.clone(), None, Some(origin.clone()), outdated, at(120)).unwrap();
+    table.record(pod.clone(), None, Some(origin.clone()), failing, at(130)).unwrap();
+
+    table.renew(&web.pod.uid, outdated, at(140), |_| true);
+    let mut scheduler = scheduler([]);
+    scheduler.on_read(&web.owner, Ok(workload(&web, None, 0)), at(140));
+    assert_eq!(next_restart(&mut scheduler, &table.requests(), 140), None);
+
+    table.record(pod, None, Some(origin), outdated, at(141)).unwrap();
+    assert!(next_restart(&mut scheduler, &table.requests(), 141).is_some());
+}
+
+#[test]
 fn pods_that_come_and_go_are_no_progress() {
     let pod = request("a", "web", None);
     let mut scheduler = scheduler([]);
