@@ -71,6 +71,8 @@ pub(crate) struct Reporter {
     repeat_at: Time,
     /// Of the request that is under way, or was last.
     sent: Conditions,
+    /// Until then, the leader may have a request for a restart whose answer has not arrived.
+    unanswered_until: Time,
     retry: Retry,
     paused_until: Time,
     jitter: Jitter,
@@ -88,6 +90,7 @@ impl Reporter {
             differs_since: None,
             repeat_at: Time::ZERO,
             sent: Conditions::default(),
+            unanswered_until: Time::ZERO,
             retry: Retry::default(),
             paused_until: Time::ZERO,
             jitter: Jitter(seed),
@@ -117,12 +120,19 @@ impl Reporter {
         if self.accepted_at + FORGOTTEN_AFTER <= now {
             self.accepted = Conditions::default();
         }
-        self.differs_since = (self.current != self.accepted).then(|| self.differs_since.unwrap_or(now));
+
+        let must_withdraw = now < self.unanswered_until && !self.current.asks_for_restart();
+        let differs = must_withdraw || self.current != self.accepted;
+        self.differs_since = differs.then(|| self.differs_since.unwrap_or(now));
         if self.send_at().is_none_or(|at| now < at) {
             return None;
         }
+
         self.retry.start(now, None, REPORT_MAX);
         self.sent = self.current;
+        if self.sent.asks_for_restart() {
+            self.unanswered_until = now + FORGOTTEN_AFTER;
+        }
         Some(self.report(now))
     }
 
@@ -134,6 +144,7 @@ impl Reporter {
                 let wait_max = if is_first { SECOND_REPORT_AFTER } else { REPEAT_INTERVAL };
                 self.accepted = self.sent;
                 self.accepted_at = now;
+                self.unanswered_until = Time::ZERO;
                 self.differs_since = None;
                 let left = self.restart_needed_by().and_then(|expires| expires.checked_sub(now));
                 let wait = left.map_or(wait_max, |left| (left / 4).clamp(REPEAT_MIN, wait_max));
@@ -142,6 +153,7 @@ impl Reporter {
             ReportAnswer::Failed { retry_after } => self.retry.fail(now, retry_after, &mut self.jitter),
             ReportAnswer::NotSupported => {
                 self.retry.succeed();
+                self.unanswered_until = Time::ZERO;
                 self.paused_until = now + NOT_SUPPORTED_WAIT;
             }
         }
@@ -256,6 +268,29 @@ mod tests {
 
             assert_eq!(run(reporter, withdrawn, 80, 82, ReportAnswer::Accepted).len(), 1);
         }
+    }
+
+    #[test]
+    fn request_without_an_answer_is_withdrawn() {
+        let failed = ReportAnswer::Failed { retry_after: Duration::ZERO };
+
+        for before in [(HEALTHY, false), (SEALED, true)] {
+            let reporter = &mut Reporter::new(1);
+            run(reporter, before, 0, 10, ReportAnswer::Accepted);
+            run(reporter, (HEALTHY, true), 10, 12, failed);
+
+            assert_eq!(run(reporter, before, 12, 20, ReportAnswer::Accepted).len(), 1);
+        }
+    }
+
+    #[test]
+    fn withdrawal_ends_when_the_leader_has_forgotten_the_request() {
+        let failed = ReportAnswer::Failed { retry_after: Duration::ZERO };
+        let reporter = &mut Reporter::new(1);
+        run(reporter, (HEALTHY, true), 1_000, 1_002, failed);
+
+        assert!(run(reporter, (HEALTHY, false), 1_002, 1_602, failed).len() > 1);
+        assert_eq!(run(reporter, (HEALTHY, false), 1_602, 9_000, failed), []);
     }
 
     #[test]
