@@ -3,7 +3,6 @@
 use std::collections::HashSet;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
-use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use domain::call::CallError;
@@ -11,7 +10,7 @@ use futures::{StreamExt as _, TryStreamExt as _, stream};
 use parking_lot::Mutex;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpSocket;
-use tokio::time::{Instant, sleep, sleep_until};
+use tokio::time::{Instant, sleep_until};
 use tokio_rustls::TlsConnector;
 use wire::proof::{CALL_PORT, PROTOCOL};
 use wire::report::{PATH, REPEAT_INTERVAL};
@@ -46,12 +45,7 @@ async fn report(
         return Ok(());
     }
 
-    let mut answer = request(connector, ip, token, head).await?;
-    if answer.contains("is busy") {
-        sleep(Duration::from_secs(1)).await;
-        answer = request(connector, ip, token, head).await?;
-    }
-
+    let answer = request(connector, ip, token, head).await?;
     if answer.starts_with(&format!("HTTP/1.1 {}", CallError::Gone.status().0)) {
         gone.lock().insert(ip);
         return Ok(());
