@@ -41,6 +41,17 @@ async fn call_of(env: &TestEnv, pod: &Pod) -> Result<bool, CallError> {
     Ok(admitted.deliver(env.dial(&pod.ips).await.unwrap()).await)
 }
 
+/// Records the claim for a call of the pod `web`, and nothing after it.
+async fn claim_call(leader: &TestEnv, attempt: &str) {
+    let pod = pod("web", IP).reference;
+    let at = leader.now();
+    let key = next_key(&pod.uid, at, |key| LedgerPort::read(leader, key)).unwrap();
+    let role = RoleName::parse("web").unwrap();
+    let by = leader.leadership().author;
+
+    leader.propose(Command::Claim(Claim { key, attempt: attempt.into(), pod, role, by, at })).await.unwrap();
+}
+
 /// Pods that accept a push.
 fn crowd(env: &TestEnv, namespace: &str, count: usize) -> Vec<Pod> {
     let accepting = |n| {
@@ -127,12 +138,7 @@ async fn a_claim_that_commits_late_is_settled() {
 #[tokio::test(start_paused = true)]
 async fn settling_the_call_of_a_former_leader_spares_a_call_of_the_same_second() {
     let former = TestEnv::new();
-    let pod = pod("web", IP).reference;
-    let at = former.now();
-    let key = next_key(&pod.uid, at, |_| None).unwrap();
-    let role = RoleName::parse("web").unwrap();
-    let by = former.leadership().author;
-    former.propose(Command::Claim(Claim { key, attempt: "former".into(), pod, role, by, at })).await.unwrap();
+    claim_call(&former, "former").await;
 
     let env = former.next_leader();
     env.answers(IP, [status(200)]);
@@ -163,13 +169,7 @@ async fn a_former_leader_does_not_settle_the_call_of_its_successor() {
     former.ended.cancel();
 
     let next = former.next_leader();
-    let at = next.now();
-    let key = next_key(&web.reference.uid, at, |key| LedgerPort::read(&next, key)).unwrap();
-    let role = RoleName::parse("web").unwrap();
-    let by = next.leadership().author;
-    next.propose(Command::Claim(Claim { key, attempt: "next".into(), pod: web.reference, role, by, at }))
-        .await
-        .unwrap();
+    claim_call(&next, "next").await;
 
     assert!(!stalled.deliver(former.dial(&web.ips).await.unwrap()).await);
     assert_eq!(next.count(|call| *call == Call::Outcome), 0);
@@ -178,17 +178,8 @@ async fn a_former_leader_does_not_settle_the_call_of_its_successor() {
 #[tokio::test(start_paused = true)]
 async fn a_call_waits_if_all_seconds_that_count_have_an_entry() {
     let env = started().await;
-    let pod = pod("web", IP).reference;
-    let role = RoleName::parse("web").unwrap();
-    let by = env.leadership().author;
-    let at = env.now();
-
     for number in 0..=60 {
-        let key = next_key(&pod.uid, at, |key| LedgerPort::read(&env, key)).unwrap();
-        let attempt = number.to_string().as_str().into();
-        env.propose(Command::Claim(Claim { key, attempt, pod: pod.clone(), role: role.clone(), by, at }))
-            .await
-            .unwrap();
+        claim_call(&env, &number.to_string()).await;
     }
 
     assert!(matches!(call(&env).await, Err(CallError::Unavailable(_))));
