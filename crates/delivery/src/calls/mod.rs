@@ -26,7 +26,7 @@ use crate::worker::job::{AttemptEnd, Job, Progress};
 use crate::worker::{self, settle};
 use domain::announcement::Announcement;
 use domain::call::{self, CallError};
-use domain::ids::{InstanceKey, PodUid, RoleName};
+use domain::ids::{PodUid, RoleName};
 use domain::pod::{Pod, StartOutcome};
 use domain::proof::ProvenPod;
 
@@ -141,12 +141,6 @@ async fn authorize(ctx: &Context, caller: &ProvenPod, from: IpAddr) -> Result<(P
     Ok((pod, role))
 }
 
-/// FENCING: if this leader's claim was not committed, its successor may have given the key to another call.
-fn is_claimed_by_successor(ctx: &Context, key: &InstanceKey) -> bool {
-    let Some(entry) = ctx.ports.ledger.read(key) else { return false };
-    entry.attempts.iter().any(|attempt| attempt.by.term > ctx.leadership.author.term)
-}
-
 impl AdmittedCall {
     /// Pushes one `secret_id` over `connection`, and returns whether the pod accepted it.
     pub async fn deliver(self, connection: Box<dyn PodConnection>) -> bool {
@@ -157,10 +151,8 @@ impl AdmittedCall {
         let attempted = worker::attempt(ctx, job, &mut progress, before_push, Some(connection)).await;
         drop(in_flight);
 
-        if !is_claimed_by_successor(ctx, &job.key) {
-            // No status of the pod will tell more about this push. Without an answer, its secret_id is kept.
-            settle::by_start_outcome(ctx, &job.key, &StartOutcome::Lost, &mut progress.tokens).await;
-        }
+        // No status of the pod will tell more about this push. Without an answer, its secret_id is kept.
+        settle::by_start_outcome(ctx, &job.key, &StartOutcome::Lost, &mut progress.tokens).await;
 
         let announce = |what| ctx.announce(&job.pod, what);
         match &attempted.end {

@@ -12,6 +12,7 @@ use crate::context::Context;
 use crate::ports::{Incident, PushRequest};
 use domain::announcement::Announcement;
 use domain::backoff::RECORD;
+use domain::call;
 use domain::delivery::{Answer, Settlement, settle_by_answer, settle_by_start_outcome};
 use domain::ids::{AttemptId, InstanceKey, PodRef};
 use domain::ledger::{Command, Entry, Outcome, Verdict};
@@ -96,6 +97,14 @@ pub(crate) async fn by_start_outcome(
     tokens: &mut Vec<UnsettledToken>,
 ) {
     let Some(entry) = ctx.ports.ledger.read(key) else { return };
+
+    // FENCING: if this leader's claim was not committed, its successor may have given the key to another call.
+    // The key of an init container needs no such check, because its end holds for the attempts of all leaders.
+    let term = ctx.leadership.author.term;
+    if call::is_call(key) && entry.attempts.iter().any(|attempt| attempt.by.term > term) {
+        return;
+    }
+
     let named = match start_outcome {
         StartOutcome::Exited { message: Some(message), .. } => {
             // After a failure, the cause follows in the next lines.
@@ -103,8 +112,7 @@ pub(crate) async fn by_start_outcome(
         }
         _ => None,
     };
-    let Some(settlement) = settle_by_start_outcome(&entry, ctx.leadership.author.term, start_outcome, named.as_ref())
-    else {
+    let Some(settlement) = settle_by_start_outcome(&entry, term, start_outcome, named.as_ref()) else {
         return;
     };
     if entry.closed.is_some() && settlement.verdicts.is_empty() {
