@@ -2,6 +2,7 @@
 //!
 //! Nothing is stored: pods repeat their reports, so each leadership starts empty.
 
+mod arrivals;
 mod read_queue;
 mod restarts;
 mod starting_pods;
@@ -18,6 +19,7 @@ use tokio::time::error::Elapsed;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 use wire::report::Report;
 
+use self::arrivals::Arrivals;
 use self::read_queue::{MAX_READS, ReadQueue};
 use self::restarts::Restarter;
 pub use self::starting_pods::warn_starting_pods;
@@ -64,6 +66,8 @@ struct Session {
     leadership: Leadership,
     restarts: Option<Restarts>,
     table: Mutex<Table>,
+    /// Used under the table's lock, so that no other report comes between the check and the change.
+    arrivals: Arrivals,
     pauses: Mutex<Pauses>,
     reads: ReadQueue,
     /// Events have their own, or they would take most reads from the reports.
@@ -81,6 +85,7 @@ impl Reports {
             ports,
             leadership,
             restarts,
+            arrivals: Arrivals::default(),
             pauses: Mutex::default(),
             reads_for_events: Semaphore::new(MAX_READS),
             changed: Notify::new(),
@@ -126,22 +131,29 @@ impl Session {
         deadline: Instant,
     ) -> Result<Answer, CallError> {
         let now = self.ports.clock.now();
-        let known = self.table.lock().known_pod(&caller.pod.uid, &report, now);
+        let uid = &caller.pod.uid;
+        let known = self.table.lock().known_pod(uid, &report, now);
 
         if let Some(pod) = known {
             let role = self.authorize(caller, from, &pod, now)?;
-            return self.table.lock().record(pod, role, None, report, now);
+            let mut table = self.table.lock();
+            self.arrivals.admit(uid, deadline)?;
+            return table.record(pod, role, None, report, now);
         }
 
         // The reads may be refused or fail. The pod must then still keep its place for a restart, or withdraw its request.
-        self.table.lock().renew(&caller.pod.uid, report, now, |pod| self.authorize(caller, from, pod, now).is_ok());
+        self.table.lock().renew(uid, report, now, |pod| {
+            self.authorize(caller, from, pod, now).is_ok() && self.arrivals.admit(uid, deadline).is_ok()
+        });
 
         let _turn = self.reads.wait_for_turn(deadline).await.ok_or_else(busy)?;
         let pod = self.reads.timed(self.read_pod(&caller.pod)).await?;
         let role = self.authorize(caller, from, &pod, now)?;
         let origin = if report.outdated { Some(self.read_origin(&caller.pod).await?) } else { None };
 
-        let answer = self.table.lock().record(pod, role, origin, report, now)?;
+        let mut table = self.table.lock();
+        self.arrivals.admit(uid, deadline)?;
+        let answer = table.record(pod, role, origin, report, now)?;
         self.changed.notify_one();
         Ok(answer)
     }

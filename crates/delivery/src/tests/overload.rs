@@ -337,6 +337,34 @@ async fn pod_keeps_and_withdraws_its_report_while_reads_hang() {
     assert!(port.listener.reports.facts(&uid).is_empty());
 }
 
+// The handler of a report goes on if its connection breaks.
+#[tokio::test(start_paused = true)]
+async fn slow_request_does_not_overwrite_its_withdrawal() {
+    let port = Port::with_slow_owners(2 * SECOND).await;
+    let token = port.add_pod(0);
+
+    let request = port.listener.take_report(token.as_bytes(), address(0), outdated());
+    let withdrawal = async {
+        sleep(SECOND).await;
+        port.accepts(0, Report::default()).await
+    };
+
+    assert!(tokio::join!(request, withdrawal).1);
+    assert!(port.listener.reports.facts(&pod("pod-0", "10.9.0.0").reference.uid).is_empty());
+}
+
+#[tokio::test(start_paused = true)]
+async fn stolen_token_does_not_supersede_a_slow_request() {
+    let port = Port::with_slow_owners(2 * SECOND).await;
+
+    let stolen = async {
+        sleep(SECOND).await;
+        port.listener.take_report(b"pod-0", address(1), Report::default()).await.is_ok()
+    };
+
+    assert_eq!(tokio::join!(port.accepts(0, outdated()), stolen), (true, false));
+}
+
 #[tokio::test(start_paused = true)]
 async fn recovery_has_one_event_while_reads_are_slow() {
     let port = Port::with_slow_owners(SECOND).await;
