@@ -73,6 +73,8 @@ pub(crate) struct Reporter {
     sent: Conditions,
     /// Until then, the leader may have a request for a restart whose answer has not arrived.
     unanswered_until: Time,
+    /// The leader may have a request that no longer holds.
+    must_withdraw: bool,
     retry: Retry,
     paused_until: Time,
     jitter: Jitter,
@@ -91,6 +93,7 @@ impl Reporter {
             repeat_at: Time::ZERO,
             sent: Conditions::default(),
             unanswered_until: Time::ZERO,
+            must_withdraw: false,
             retry: Retry::default(),
             paused_until: Time::ZERO,
             jitter: Jitter(seed),
@@ -121,8 +124,10 @@ impl Reporter {
             self.accepted = Conditions::default();
         }
 
-        let must_withdraw = now < self.unanswered_until && !self.current.asks_for_restart();
-        let differs = must_withdraw || self.current != self.accepted;
+        let has_asked = now < self.unanswered_until || self.accepted.asks_for_restart();
+        self.must_withdraw = has_asked && !self.current.asks_for_restart();
+
+        let differs = self.must_withdraw || self.current != self.accepted;
         self.differs_since = differs.then(|| self.differs_since.unwrap_or(now));
         if self.send_at().is_none_or(|at| now < at) {
             return None;
@@ -145,15 +150,16 @@ impl Reporter {
                 self.accepted = self.sent;
                 self.accepted_at = now;
                 self.unanswered_until = Time::ZERO;
+                self.paused_until = Time::ZERO;
                 self.differs_since = None;
                 let left = self.restart_needed_by().and_then(|expires| expires.checked_sub(now));
                 let wait = left.map_or(wait_max, |left| (left / 4).clamp(REPEAT_MIN, wait_max));
                 self.repeat_at = now + self.jitter.apply(wait);
             }
             ReportAnswer::Failed { retry_after } => self.retry.fail(now, retry_after, &mut self.jitter),
+            ReportAnswer::NotSupported if self.must_withdraw => self.retry.fail(now, Duration::ZERO, &mut self.jitter),
             ReportAnswer::NotSupported => {
                 self.retry.succeed();
-                self.unanswered_until = Time::ZERO;
                 self.paused_until = now + NOT_SUPPORTED_WAIT;
             }
         }
@@ -175,7 +181,13 @@ impl Reporter {
             None if self.current == Conditions::default() => return None,
             None => self.repeat_at,
         };
-        Some(due.max(self.retry.earliest(self.restart_needed_by())?).max(self.paused_until))
+        let due = due.max(self.retry.earliest(self.restart_needed_by())?);
+
+        // The replica that knows no reports may be a follower, and the leader's answer may have been lost.
+        if self.must_withdraw {
+            return Some(due);
+        }
+        Some(due.max(self.paused_until))
     }
 
     fn restart_needed_by(&self) -> Option<Time> {
@@ -280,6 +292,21 @@ mod tests {
             run(reporter, (HEALTHY, true), 10, 12, failed);
 
             assert_eq!(run(reporter, before, 12, 20, ReportAnswer::Accepted).len(), 1);
+        }
+    }
+
+    #[test]
+    fn old_replica_does_not_pause_a_withdrawal() {
+        for first_answer in [ReportAnswer::Accepted, ReportAnswer::NotSupported] {
+            let reporter = &mut Reporter::new(1);
+            run(reporter, (HEALTHY, true), 0, 2, first_answer);
+
+            let tries = run(reporter, (HEALTHY, false), 2, 20, ReportAnswer::NotSupported).len();
+            assert!((2..10).contains(&tries), "{tries}");
+
+            run(reporter, (HEALTHY, false), 20, 700, ReportAnswer::NotSupported);
+            assert_eq!(run(reporter, (HEALTHY, false), 700, 770, ReportAnswer::NotSupported), []);
+            assert_eq!(run(reporter, (HEALTHY, true), 770, 772, ReportAnswer::Accepted).len(), 1);
         }
     }
 
