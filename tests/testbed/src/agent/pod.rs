@@ -233,10 +233,12 @@ impl PodTask {
         (!plan.steps.is_empty(), wake)
     }
 
+    /// Stops the last sidecar that runs. Its exit leads to the next call.
     fn stop_sidecars(&self) -> Duration {
-        for (record, live) in self.records.iter().zip(&self.live) {
+        for (record, live) in self.records.iter().zip(&self.live).rev() {
             if let (Kind::Sidecar, Some(live)) = (record.kind, live) {
                 super::container::signal(live.pid, Signal::TERM);
+                break;
             }
         }
         FOREVER

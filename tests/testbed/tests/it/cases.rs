@@ -5,7 +5,7 @@ use futures::future::FutureExt as _;
 use super::bed::Case;
 use super::{inside, order, replicas, servers};
 
-pub(crate) const ALL: [(&str, Case); 23] = [
+pub(crate) const ALL: [(&str, Case); 24] = [
     ("statuses_come_in_the_kubelets_order", |bed| order::statuses(bed).boxed_local()),
     ("killed_container_restarts", |bed| order::killed_in_place(bed).boxed_local()),
     ("new_sandbox_has_a_new_address", |bed| order::new_sandbox(bed).boxed_local()),
@@ -14,6 +14,7 @@ pub(crate) const ALL: [(&str, Case); 23] = [
     ("mountinfo_names_the_pod", |bed| inside::mountinfo(bed).boxed_local()),
     ("failing_container_backs_off", |bed| order::back_off(bed).boxed_local()),
     ("sigterm_comes_before_sigkill", |bed| order::graceful(bed).boxed_local()),
+    ("sidecars_stop_in_reverse_order", |bed| order::sidecars(bed).boxed_local()),
     ("unknown_fields_are_refused", |bed| order::refused(bed).boxed_local()),
     ("links_can_be_cut", |bed| inside::cut(bed).boxed_local()),
     ("probes_and_sidecars", |bed| inside::probes(bed).boxed_local()),

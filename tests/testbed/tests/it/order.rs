@@ -155,6 +155,38 @@ pub(super) async fn graceful(bed: &Testbed) -> Result<()> {
     Ok(())
 }
 
+pub(super) async fn sidecars(bed: &Testbed) -> Result<()> {
+    for (name, script) in [("finished", "true"), ("deleted", "trap exit TERM; while :; do sleep 0.05; done")] {
+        // The second is slow to exit, like a sidecar that revokes its token through the first.
+        let sidecars = [sidecar("first", "ls /shared"), sidecar("second", "sleep 0.5; touch /shared/revoked")];
+        let spec = json!({"restartPolicy": "Never", "initContainers": sidecars, "containers": [shell("app", script)],
+            "volumes": [{"name": "shared", "emptyDir": {}}]});
+        create(bed, name, spec).await?;
+
+        if name == "deleted" {
+            wait_for_phase(bed, name, "Running").await?;
+            pods(bed).delete(name, &DeleteParams::default()).await?;
+        }
+
+        let has_stopped = async || Ok(bed.logs("default", name, "first").ok().filter(|log| log.contains("second")));
+        let log = poll_until("the end of the first sidecar", LIMIT, has_stopped).await?;
+        ensure!(log.contains("revoked"), "{name}: the first sidecar has stopped before the second");
+    }
+    Ok(())
+}
+
+fn sidecar(name: &str, on_sigterm: &str) -> Value {
+    let marker = format!("/shared/{name}");
+    let script = format!("trap '{on_sigterm}; exit' TERM; touch {marker}; while :; do sleep 0.05; done");
+
+    let mut container = shell(name, &script);
+    container["restartPolicy"] = json!("Always");
+    container["startupProbe"] =
+        json!({"exec": {"command": ["/bin/ls", marker]}, "periodSeconds": 1, "failureThreshold": 60});
+    container["volumeMounts"] = json!([{"name": "shared", "mountPath": "/shared"}]);
+    container
+}
+
 pub(super) async fn refused(bed: &Testbed) -> Result<()> {
     create(bed, "refused", json!({"hostPID": true, "containers": [shell("app", "true")]})).await?;
     wait_for_phase(bed, "refused", "Failed").await?;

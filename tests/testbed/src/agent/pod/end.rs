@@ -46,14 +46,21 @@ impl PodTask {
         });
     }
 
-    /// Stops a deleted pod: first its main containers, then its sidecars. Then deletes the object.
+    /// Stops a deleted pod: first its main containers, then its sidecars in reverse order. Then deletes the object.
     pub(super) async fn end(&mut self, updates: &mut watch::Receiver<Option<Pod>>) {
         let deadline = Instant::now() + self.grace();
         let _or_too_late = timeout_at(deadline, self.run_pre_stop_hooks()).await;
-        for kinds in [[Kind::Init, Kind::Main], [Kind::Sidecar, Kind::Sidecar]] {
-            self.signal_kinds(&kinds, Signal::TERM);
-            self.wait_for_ends(&kinds, deadline, updates).await;
+
+        self.signal_kinds(&[Kind::Init, Kind::Main], Signal::TERM);
+        let mut deadline = self.wait_for_ends(&[Kind::Init, Kind::Main], deadline, updates).await;
+
+        for index in (0..self.records.len()).rev() {
+            if let (Kind::Sidecar, Some(live)) = (self.records[index].kind, &self.live[index]) {
+                signal(live.pid, Signal::TERM);
+                deadline = self.wait_while(|task| task.live[index].is_some(), deadline, updates).await;
+            }
         }
+
         let all = [Kind::Init, Kind::Main, Kind::Sidecar];
         self.kill_groups();
         self.wait_for_ends(&all, Instant::now() + KILL_LIMIT, updates).await;
@@ -118,9 +125,23 @@ impl PodTask {
         self.records.iter().zip(&self.live).any(|(record, live)| live.is_some() && kinds.contains(&record.kind))
     }
 
-    async fn wait_for_ends(&mut self, kinds: &[Kind], deadline: Instant, updates: &mut watch::Receiver<Option<Pod>>) {
-        let mut deadline = deadline;
-        while self.any_live(kinds) {
+    async fn wait_for_ends(
+        &mut self,
+        kinds: &[Kind],
+        deadline: Instant,
+        updates: &mut watch::Receiver<Option<Pod>>,
+    ) -> Instant {
+        self.wait_while(|task| task.any_live(kinds), deadline, updates).await
+    }
+
+    /// Returns the deadline, which another deletion may have brought forward.
+    async fn wait_while(
+        &mut self,
+        condition: impl Fn(&Self) -> bool,
+        mut deadline: Instant,
+        updates: &mut watch::Receiver<Option<Pod>>,
+    ) -> Instant {
+        while condition(self) {
             if !self.gone {
                 self.publish().await;
             }
@@ -132,9 +153,10 @@ impl PodTask {
                     let grace = if self.gone { Duration::ZERO } else { self.grace() };
                     deadline = deadline.min(Instant::now() + grace);
                 }
-                () = sleep_until(deadline) => return,
+                () = sleep_until(deadline) => break,
             }
         }
+        deadline
     }
 
     async fn delete_object(&self) {
