@@ -8,7 +8,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
-use crate::support::fake_vault::FakeVault;
+use crate::support::fake_vault::{Answer, FakeVault};
 use crate::support::harness::{Init, NoVerification, push_body, sandboxed_test};
 use crate::support::identity::{AUDIENCE, Ca, URI, token, variable, volume};
 
@@ -131,4 +131,20 @@ sandboxed_test!(a_call_shows_the_token_to_the_controller_only, async {
         assert_eq!(called(certificate).await, "");
     }
     assert!(called(ca.issue(Some(URI))).await.contains(&format!("Bearer {}", token(AUDIENCE))));
+});
+
+// Its failures would come before that of the push, which has the true cause.
+sandboxed_test!(no_call_starts_during_a_push, async {
+    std::fs::write("/etc/hosts", "127.0.0.1 kv.system.svc\n").unwrap();
+    let ca = Ca::new();
+    let volume = volume(&ca);
+    let vault = FakeVault::start(|_, _| Answer::Hang).await;
+    let mut init = Init::listening(&[variable(&volume), ("CALL_AFTER", "1s")]).await;
+
+    let request = push(&vault, "uid-1");
+    tokio::select! {
+        answer = ask(INIT, Some(ca.issue(Some(URI))), &request) => panic!("the call has not waited: {answer}"),
+        _ = init.wait_for_log("The call waits for the push") => {}
+    }
+    init.kill().await;
 });

@@ -58,6 +58,10 @@ impl PushSlot {
         }
     }
 
+    pub(crate) fn is_busy(&self) -> bool {
+        matches!(self.0, State::Busy { .. })
+    }
+
     pub(crate) fn release(&mut self, result: PushResult) {
         debug_assert!(matches!(self.0, State::Busy { .. }), "only an admitted push can release the slot");
         self.0 = match (result, std::mem::take(&mut self.0)) {

@@ -54,6 +54,9 @@ const FLUSH_MAX: Duration = Duration::from_secs(2);
 /// The pause after a failed accept, for example without free file descriptors.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 
+/// How often a call looks whether a push has ended. The push has its own time limit.
+const BUSY_PAUSE: Duration = Duration::from_millis(500);
+
 /// Events in the queue. The one push that is being processed sends at most two.
 const EVENTS_MAX: usize = 4;
 
@@ -152,6 +155,15 @@ async fn run_calls(state: Arc<State>, mut wait: Duration) {
     let Some(identity) = state.identity() else { return };
     for failures in 0.. {
         tokio::time::sleep(wait).await;
+
+        // The call would get a secret_id in vain, and the pod has only three of those in a minute.
+        if state.slot().is_busy() {
+            log::debug("The call waits for the push that is being processed.");
+        }
+        while state.slot().is_busy() {
+            tokio::time::sleep(BUSY_PAUSE).await;
+        }
+
         wait = call::retry_wait(failures);
         match call::controller(identity).await {
             Ok((stream, peer)) => serve_requests(&state, OWN_CONNECTION, stream, peer).await,
