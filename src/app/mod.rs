@@ -125,6 +125,7 @@ pub async fn run(config: Config, stop: CancellationToken) -> Result<(), Error> {
                 namespaces: config.kubernetes.watch_namespace.clone(),
                 rules: ports.rules.clone(),
                 queries: Queries::default(),
+                calls: authentication.calls.clone(),
                 reports: authentication.reports.clone(),
                 recent_events,
                 clock: ports.clock.clone(),

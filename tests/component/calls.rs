@@ -72,10 +72,20 @@ async fn call(from: IpAddr, to: IpAddr, token: &str, status: u16) -> Result<Stri
 }
 
 async fn stolen_token_fails_from_another_address(suite: &Suite) -> Result<()> {
-    let (_controller, address, pod) = start(suite, Settings::default()).await?;
+    let (controller, address, pod) = start(suite, Settings::default()).await?;
+    ensure!(!controller.run(&["check", "--output=json"]).await?.text.contains("value mesh"));
+
     let stolen = pod.token(suite).await?;
     ensure!(call(suite.address(), address, &stolen, 403).await?.contains("not in the pod's status"));
     ensure!(pod.event(suite, "CallRefused").await?.contains("not in the pod's status"));
+
+    // The controller cannot tell this from a proxy.
+    let name = format!("{}/web", pod.fake.namespace);
+    for command in [&["check", "--output=json"][..], &["explain", "pod", &name, "--output=json"]] {
+        let output = controller.run(command).await?.text;
+        ensure!(output.contains("value mesh"), "{output}");
+    }
+
     call(pod.ip, address, "forged", 401).await?;
     let unwatched = running(suite, &namespace(suite, "unwatched").await?, "web").await?;
     ensure!(call(unwatched.ip, address, &unwatched.token(suite).await?, 403).await?.contains("watchNamespace"));

@@ -8,6 +8,7 @@ use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{Notify, Semaphore};
 use tokio::time::Instant;
 
+use super::calls::history::History;
 use super::circuit_breaker::CircuitBreakers;
 use super::ports::{
     DeliveryMetrics, EventRecorder, Leadership, LedgerPort, PodClient, PodFeed, RulesReceiver, SecretIssuer,
@@ -59,6 +60,7 @@ pub(super) struct Context {
     pub(super) dials: Semaphore,
     pub(super) vault_requests: Semaphore,
     pub(super) caller_reads: Semaphore,
+    pub(super) call_history: Mutex<History>,
     breakers: Mutex<CircuitBreakers>,
     /// Notified when a circuit breaker closes.
     pub(super) breaker_closed: Notify,
@@ -80,6 +82,7 @@ impl Context {
             dials: Semaphore::new(MAX_DIALS),
             vault_requests: Semaphore::new(MAX_VAULT_REQUESTS),
             caller_reads: Semaphore::new(MAX_CALLER_READS),
+            call_history: Mutex::new(History::new()),
             breakers: Mutex::new(CircuitBreakers::new(Instant::now())),
             breaker_closed: Notify::new(),
             before_push: WorkerSlots::new(MAX_BEFORE_PUSH, &slot_freed),

@@ -34,8 +34,11 @@ pub enum Announcement {
     ControllerRejected(Problem),
     /// The init container has shown no valid token.
     NotProven(Problem),
-    /// A call with the pod's token comes from another address.
+    /// A call with the pod's token gets no `secret_id`.
     CallRefused(Problem),
+    /// The same for a temporary cause. It has another reason, so that it does not hold the Event of a lasting one back.
+    CallDelayed(Problem),
+    ReportRefused(Problem),
     /// Another pod answers at the pod's address. Only the log names it, because it may be another team's.
     Impostor,
     /// The init container refused the push and accepts no other.
@@ -103,6 +106,7 @@ impl Announcement {
             Self::Unreachable(_) | Self::ControllerRejected(_) => "InitContainerUnreachable",
             Self::NotProven(_) => "PodNotProven",
             Self::CallRefused(_) => "CallRefused",
+            Self::ReportRefused(_) => "ReportRefused",
             Self::Impostor => "PodImpostor",
             Self::PushRefused(_) => "PushRefused",
             Self::Retrying(_) => "SecretIdRetrying",
@@ -133,9 +137,13 @@ impl Announcement {
             Self::MirrorPod => "MirrorPod",
             Self::AddressShared(_) => "PodAddressShared",
             Self::LedgerFull => "LedgerFull",
-            Self::Limited(_) => "SecretIdDelayed",
+            Self::Limited(_) | Self::CallDelayed(_) => "SecretIdDelayed",
             Self::NoPeerIdentity(_) => "NoPeerIdentity",
         }
+    }
+
+    pub fn is_refused_request(&self) -> bool {
+        matches!(self, Self::CallRefused(_) | Self::CallDelayed(_) | Self::ReportRefused(_))
     }
 
     /// Whether the Event has the type `Warning`.
@@ -154,10 +162,12 @@ impl Announcement {
             Self::RoleRefused(role, cause) => format!("Vault issues no secret_id for this pod's AppRole {role}: {} The controller retries with backoff.", ended(&cause.to_string())),
             Self::VaultUnavailable(cause) => format!("Vault cannot issue a secret_id now: {} The controller tries again.", ended(&cause.to_string())),
             Self::Unreachable(cause) => format!(
-                "The init container does not answer on port 50000: {cause}. Check that no NetworkPolicy or service mesh blocks the port, and that the annotation names the kubernetes-vault init container. The controller tries again."
+                "The init container does not answer on port 50000: {cause}. Nor has a call from it succeeded on port 45680 of the controller, and its log says why if it has tried. Check that NetworkPolicies and a service mesh allow one of these ports, and that the annotation names the kubernetes-vault init container. The controller tries again."
             ),
             Self::NotProven(cause) => format!("The pod has not proven its identity: {} The controller sends nothing, and tries again.", sentences(cause)),
             Self::CallRefused(cause) => format!("A call for a new secret_id was refused: {}", sentences(cause)),
+            Self::CallDelayed(cause) => format!("A call for a new secret_id cannot be served now: {} The pod calls again.", sentences(cause)),
+            Self::ReportRefused(cause) => format!("A report of keep was refused: {} Until one is accepted, the controller may not learn of a changed secret or a failure, so a rolling restart may not start.", sentences(cause)),
             Self::Impostor => "SECURITY: the process at this pod's address presents the token of another pod. The controller sends nothing, and tries again. Its log names the other pod.".into(),
             Self::ControllerRejected(cause) => format!("The init container does not trust the controller: {} The controller tries again.", sentences(cause)),
             Self::PushRefused(cause) => format!("The init container refused the push: {} The controller does not push to it again.", sentences(cause)),

@@ -28,6 +28,10 @@ const LIMITED_RETRY_AFTER: Duration = Duration::from_secs(5);
 /// In place of a container in the ledger's key. No container can have this name.
 const CALL: &str = "(call)";
 
+/// The controller cannot tell a proxy from NAT, or from a client with a stolen token.
+const PROXY_REMEDY: &str = "if the controller is in a service mesh, set the chart's value mesh (docs/service-mesh.md). \
+                            Otherwise exclude port 45680 from any NAT or proxy";
+
 /// Why a call gets no `secret_id`. The pod logs the text.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum CallError {
@@ -44,10 +48,13 @@ pub enum CallError {
     #[error("this replica is not the leader")]
     NotLeading,
     #[error(
-        "the pod gets one secret_id in {INTERVAL_SECS} s, or {MAX_FAILED_PUSHES} if their pushes fail; its AppRole \
-         needs a token_max_ttl of several minutes"
+        "the pod gets one secret_id in {INTERVAL_SECS} s; if it does not restart in a loop, raise token_max_ttl of its AppRole"
     )]
     TooSoon(Duration),
+    #[error(
+        "{MAX_FAILED_PUSHES} pushes have failed within {INTERVAL_SECS} s; the pod's log and its SecretIdRetrying Event have the cause"
+    )]
+    PushesFailed(Duration),
     #[error("{0}")]
     Unavailable(Problem),
     /// Without a limit: all workers are busy, or too many calls wait.
@@ -72,26 +79,38 @@ impl CallError {
             Self::NotWatched | Self::Address(_) | Self::Pod(_) => (403, "forbidden"),
             Self::Gone => (404, "gone"),
             Self::NotLeading => (421, "not_leading"),
-            Self::TooSoon(_) => (429, "too_soon"),
+            Self::TooSoon(_) | Self::PushesFailed(_) => (429, "too_soon"),
             Self::Unavailable(_) | Self::Limited(_) => (503, "unavailable"),
         }
     }
 
     pub fn retry_after(&self) -> Option<Duration> {
         match self {
-            Self::TooSoon(wait) => Some(*wait),
+            Self::TooSoon(wait) | Self::PushesFailed(wait) => Some(*wait),
             Self::Limited(_) => Some(LIMITED_RETRY_AFTER),
             _ => None,
         }
     }
 
-    /// The Event for the caller's pod.
-    pub fn announcement(&self) -> Option<Announcement> {
+    /// Whether the next try may well succeed, as in a burst, or before the kubelet has reported the pod's address.
+    pub fn is_temporary(&self) -> bool {
+        matches!(self, Self::Unavailable(_) | Self::Limited(None))
+    }
+
+    pub fn problem(&self) -> Problem {
         match self {
-            Self::Pod(refusal) => Some(Announcement::PodRefused(refusal.clone())),
-            Self::Address(why) => Some(Announcement::CallRefused(why.clone())),
-            Self::Limited(limit) => limit.map(Announcement::Limited),
-            _ => None,
+            Self::Address(problem) | Self::Unavailable(problem) => problem.clone(),
+            other => other.to_string().into(),
+        }
+    }
+
+    /// The Event for a refused call.
+    pub fn announcement(&self) -> Announcement {
+        match self {
+            Self::Pod(refusal) => Announcement::PodRefused(refusal.clone()),
+            Self::Limited(Some(limit)) => Announcement::Limited(*limit),
+            other if other.is_temporary() => Announcement::CallDelayed(other.problem()),
+            other => Announcement::CallRefused(other.problem()),
         }
     }
 }
@@ -134,9 +153,9 @@ pub(super) fn check_caller(caller: &ProvenPod, from: IpAddr, pod: &Pod, now: Tim
 }
 
 fn other_address(pod: &Pod, from: IpAddr) -> Problem {
-    let cause = format!("the call comes from {from}, which is not in the pod's status");
+    let cause = format!("the connection comes from {from}, which is not in the pod's status");
     if !pod.host_network {
-        return Problem::new(cause, "exclude the port from any NAT, proxy or service mesh");
+        return Problem::new(cause, PROXY_REMEDY);
     }
     Problem::new(
         format!(
@@ -162,8 +181,11 @@ pub fn next_key(
         key.generation = second.wrapping_add(wait).wrapping_sub(INTERVAL_SECS);
         for attempt in read(&key).iter().flat_map(|entry| &entry.attempts) {
             sent += u32::from(!matches!(attempt.state, AttemptState::Claimed | AttemptState::Over(Verdict::NeverSent)));
-            if attempt.state == AttemptState::Over(Verdict::Accepted) || sent >= MAX_FAILED_PUSHES {
+            if attempt.state == AttemptState::Over(Verdict::Accepted) {
                 return Err(CallError::TooSoon(Duration::from_secs(wait.into())));
+            }
+            if sent >= MAX_FAILED_PUSHES {
+                return Err(CallError::PushesFailed(Duration::from_secs(wait.into())));
             }
         }
     }

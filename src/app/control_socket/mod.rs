@@ -161,6 +161,7 @@ impl Replica {
             vault: self.explainer.vault.problem().map(|problem| problem.to_string()),
             certificate: validity.and_then(|validity| expired_certificate(validity, self.state.clock.now())),
             watch: self.state.stale(),
+            wrong_address: self.explainer.calls.wrong_address(),
             waiting: Waiting {
                 pods: waiting.pods,
                 oldest_ms: u64::try_from(waiting.oldest.as_millis()).unwrap_or(u64::MAX),

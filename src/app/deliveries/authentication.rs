@@ -23,7 +23,7 @@ use util::log_limit::LogLimit;
 #[derive(Clone)]
 pub(in crate::app) struct Authentication {
     pub(in crate::app) pod_client: Arc<TlsPodClient>,
-    pub(super) calls: Calls,
+    pub(in crate::app) calls: Calls,
     pub(in crate::app) reports: Reports,
     pub(super) restarts: Option<Restarts>,
     /// `None` without a certificate.
@@ -58,6 +58,7 @@ pub(in crate::app) async fn start(
             identity: identity.clone(),
             tokens: tokens.clone(),
             pod_client: pod_client.clone(),
+            is_cluster_wide: watched.exact().is_none(),
             is_watched: Box::new(move |namespace| watched.matches(namespace)),
             metrics: metrics.clone(),
             log_limit: LogLimit::default(),

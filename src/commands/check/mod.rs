@@ -93,7 +93,7 @@ async fn vault_and_roles(config: &Config, requested: Option<RequestedRoles>, fla
     let options = options::vault(config);
     let mut findings = vault::inspect(&options, &requested, &certificates(config), &mounts(config)).await;
     let has_vault_error = findings.iter().any(|finding| finding.group == Group::Vault && finding.level == Level::Error);
-    findings.extend(running::errors(&config.raft_dir, has_vault_error).await);
+    findings.extend(running::findings(&config.raft_dir, has_vault_error).await);
     findings.extend(requested.refused);
     if unknown {
         let text = "the AppRoles that pods request are unknown";

@@ -1,5 +1,5 @@
-//! Asks the running controller whether it can use Vault. It has its own token, certificate and connections, so it may
-//! fail where `check` succeeds.
+//! Asks the running controller whether it can use Vault, and whether it refuses pods. It has its own token, certificate
+//! and connections, so it may fail where `check` succeeds.
 
 use std::path::Path;
 use std::time::Duration;
@@ -13,7 +13,7 @@ use domain::findings::{Finding, Group, Level};
 const STATUS_LIMIT: Duration = Duration::from_secs(5);
 
 /// There is no finding if no controller answers at `raft_dir`: `check` also runs before the first start.
-pub(super) async fn errors(raft_dir: &Path, has_vault_error: bool) -> Vec<Finding> {
+pub(super) async fn findings(raft_dir: &Path, has_vault_error: bool) -> Vec<Finding> {
     let Ok(Ok(Answer::Status(status))) = timeout(STATUS_LIMIT, socket::ask(raft_dir, &Request::Status)).await else {
         return Vec::new();
     };
@@ -22,6 +22,13 @@ pub(super) async fn errors(raft_dir: &Path, has_vault_error: bool) -> Vec<Findin
             .remedy("the controller's log says why it has no new one; if raft.tls names files, renew them")
     };
     let mut findings: Vec<Finding> = status.certificate_problems().map(expired).collect();
+
+    // No error, because one client with a stolen token could then fail a pipeline.
+    let leader = status.leader_status.as_deref().unwrap_or(&status);
+    if let Some(text) = &leader.wrong_address {
+        findings.push(Finding::new(Group::Kubernetes, Level::Warning, text.clone()));
+    }
+
     // The replicas would only repeat what `check` has found itself.
     if has_vault_error {
         return findings;

@@ -9,6 +9,7 @@ use super::recent_events::{RecentEvent, RecentEvents};
 use cluster::raft::service::Handle;
 use cluster::raft::status::{NodeStatus, Role};
 use config::WatchNamespace;
+use delivery::calls::Calls;
 use delivery::explain::Queries;
 use delivery::ports::{PodFeed, RulesReceiver};
 use delivery::reports::Reports;
@@ -37,6 +38,7 @@ pub(crate) struct Explainer {
     pub(crate) rules: RulesReceiver,
     /// Asks the deliveries of this replica while it leads.
     pub(crate) queries: Queries,
+    pub(crate) calls: Calls,
     pub(crate) reports: Reports,
     pub(crate) recent_events: Arc<RecentEvents>,
     pub(crate) clock: Arc<dyn Clock>,
@@ -127,7 +129,7 @@ impl Explainer {
                 )),
             ),
         };
-        let reported = uid.map(|uid| self.reports.facts(uid)).unwrap_or_default();
+        let reported = uid.map(|uid| [self.calls.facts(uid), self.reports.facts(uid)].concat()).unwrap_or_default();
         Explanation {
             pod: facts.name.to_string(),
             kind: conclusion.kind().to_owned(),
@@ -163,7 +165,10 @@ fn describe_leader(status: &NodeStatus, pod_of: impl Fn(&PodUid) -> String) -> S
 /// Announcements from an earlier start of the init container do not apply to the current one.
 fn last_since_start(remembered: &[RecentEvent], work: Option<&Work>) -> Option<Announcement> {
     let since = work.and_then(|work| work.seen_for);
-    let last = remembered.last().filter(|last| since.is_none_or(|since| last.ago() <= since));
+
+    // A refusal is a fact of its own, and may only follow from the failed push before it.
+    let last = remembered.iter().rfind(|event| !event.what.is_refused_request());
+    let last = last.filter(|last| since.is_none_or(|since| last.ago() <= since));
     last.map(|last| last.what.clone())
 }
 

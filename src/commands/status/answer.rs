@@ -40,6 +40,9 @@ pub(crate) struct Status {
     /// `None` while the watch on pods is up to date.
     #[serde(default)]
     pub(crate) watch: Option<String>,
+    /// On the leader: a pod whose calls or reports come from another address than its own.
+    #[serde(default)]
+    pub(crate) wrong_address: Option<String>,
     #[serde(default)]
     pub(crate) waiting: Waiting,
     pub(crate) ledger: Ledger,

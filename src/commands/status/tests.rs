@@ -41,6 +41,7 @@ pub(crate) fn healthy() -> Status {
         identity: "a key derived from vault.token".to_owned(),
         another_cluster_met_ms: None,
         certificate: None,
+        wrong_address: None,
         leader_status: None,
         leader_error: None,
     }
@@ -222,7 +223,7 @@ fn follower_reports_the_problems_of_its_leader() {
 #[test]
 fn answers_of_earlier_versions_are_accepted() {
     let mut json = serde_json::to_value(healthy()).unwrap();
-    for added in ["anotherClusterMetMs", "leaderStatus", "leaderError", "vault", "watch", "waiting"] {
+    for added in ["anotherClusterMetMs", "leaderStatus", "leaderError", "vault", "watch", "waiting", "wrongAddress"] {
         json.as_object_mut().unwrap().remove(added).unwrap();
     }
     assert_eq!(serde_json::from_value::<Status>(json).unwrap(), healthy());

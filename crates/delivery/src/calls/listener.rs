@@ -17,12 +17,13 @@ use hyper::upgrade::OnUpgrade;
 use hyper_util::rt::TokioIo;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpListener;
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, timeout, timeout_at};
 use tokio_rustls::TlsAcceptor;
 use wire::limits::HEAD_BYTES_MAX;
 use wire::proof::{CALL_PATH, PROTOCOL};
 use wire::report::{self, Report};
 
+use super::history::RequestKind;
 use super::{AdmittedCall, Calls, RequestLimits};
 use crate::ports::{DeliveryMetrics, TokenVerifier};
 use crate::push::TlsPodClient;
@@ -48,6 +49,8 @@ pub struct CallListener {
     pub tokens: Arc<dyn TokenVerifier>,
     pub pod_client: Arc<TlsPodClient>,
     pub is_watched: Box<dyn Fn(&str) -> bool + Send + Sync>,
+    /// Otherwise the controller has a Role, and may write no Event in a namespace that it does not watch.
+    pub is_cluster_wide: bool,
     pub metrics: Arc<dyn DeliveryMetrics>,
     pub log_limit: LogLimit<(IpAddr, &'static str)>,
     pub limits: RequestLimits,
@@ -123,7 +126,7 @@ impl CallListener {
         if request.method() != Method::POST || request.uri().path() != CALL_PATH || !upgrades {
             return response(400, "close", "this port is for calls from pods".to_owned());
         }
-        match in_time(self.admit(token(&request), from)).await {
+        match self.admit(token(&request), from).await {
             Ok((call, caller)) => {
                 let _ = admitted.set(Admitted { call, caller, upgrade: hyper::upgrade::on(request) });
                 let mut response = response(101, "upgrade", String::new());
@@ -143,7 +146,7 @@ impl CallListener {
             return response(422, "close", "the report has an unknown code: upgrade the controller".to_owned());
         };
 
-        match in_time(self.take_report(token(request), from, report)).await {
+        match self.take_report(token(request), from, report).await {
             Ok(answer) => {
                 self.metrics.reported("accepted");
                 let mut response = response(report::ACCEPTED, "close", String::new());
@@ -168,17 +171,36 @@ impl CallListener {
         let _permit = self.limits.for_report(from)?;
 
         let checking = self.limits.for_report_check()?;
-        let caller = self.authenticate(token, from).await?;
+        let caller = in_time(deadline, self.authenticate(token, from)).await?;
         drop(checking);
 
-        self.reports.receive(&caller, from, report, deadline).await
+        let decision = in_time(deadline, self.reports.receive(&caller, from, report, deadline));
+        self.decide(RequestKind::Report, &caller, decision).await
     }
 
     async fn admit(&self, token: &[u8], from: IpAddr) -> Result<(AdmittedCall, ProvenPod), CallError> {
+        let deadline = Instant::now() + ADMIT_LIMIT;
         let _permit = self.limits.for_call(from)?;
-        let caller = self.authenticate(token, from).await?;
+        let caller = in_time(deadline, self.authenticate(token, from)).await?;
 
-        Ok((self.calls.admit(&caller, from).await?, caller))
+        let decision = in_time(deadline, self.calls.admit(&caller, from));
+        Ok((self.decide(RequestKind::Call, &caller, decision).await?, caller))
+    }
+
+    /// Each request with a verified token passes here, so that no refusal is silent.
+    async fn decide<T>(
+        &self,
+        kind: RequestKind,
+        caller: &ProvenPod,
+        decision: impl Future<Output = Result<T, CallError>>,
+    ) -> Result<T, CallError> {
+        let is_watched = (self.is_watched)(&caller.pod.namespace);
+        let result = if is_watched { decision.await } else { Err(CallError::NotWatched) };
+
+        if is_watched || self.is_cluster_wide {
+            self.calls.record_answer(kind, &caller.pod, result.as_ref().err());
+        }
+        result
     }
 
     async fn authenticate(&self, token: &[u8], from: IpAddr) -> Result<ProvenPod, CallError> {
@@ -186,11 +208,7 @@ impl CallListener {
         if !self.calls.leads() {
             return Err(CallError::NotLeading);
         }
-        let caller = self.tokens.verify(token, from).await?;
-        if !(self.is_watched)(&caller.pod.namespace) {
-            return Err(CallError::NotWatched);
-        }
-        Ok(caller)
+        Ok(self.tokens.verify(token, from).await?)
     }
 
     fn refuse(&self, what: &str, from: IpAddr, error: &CallError) -> Response<String> {
@@ -219,9 +237,9 @@ fn token(request: &Request<Incoming>) -> &[u8] {
     header.and_then(|value| value.as_bytes().strip_prefix(b"Bearer ")).unwrap_or_default()
 }
 
-async fn in_time<T>(decision: impl Future<Output = Result<T, CallError>>) -> Result<T, CallError> {
+async fn in_time<T>(deadline: Instant, decision: impl Future<Output = Result<T, CallError>>) -> Result<T, CallError> {
     let late = |_| Err(CallError::Unavailable("the API server does not answer in time".into()));
-    timeout(ADMIT_LIMIT, decision).await.unwrap_or_else(late)
+    timeout_at(deadline, decision).await.unwrap_or_else(late)
 }
 
 fn response(status: u16, connection: &'static str, text: String) -> Response<String> {
@@ -265,6 +283,7 @@ mod tests {
             tokens: Arc::new(Tokens),
             pod_client: Arc::new(TlsPodClient::new().unwrap()),
             is_watched: Box::new(|_| false),
+            is_cluster_wide: true,
             metrics: Arc::new(env.clone()),
             log_limit: LogLimit::default(),
             limits: RequestLimits::default(),
@@ -281,5 +300,6 @@ mod tests {
         env.start();
         env.advance(1).await;
         assert_eq!(statuses().await, [401, 403, 503]);
+        assert_eq!(env.announced("CallRefused"), 1, "only the verified token has an Event");
     }
 }

@@ -1,6 +1,7 @@
 //! Serves pods that call for a `secret_id`. The push and the ledger are the same as for an init container, but the pod
 //! opens the connection, and retries by itself.
 
+pub(crate) mod history;
 mod listener;
 pub(crate) mod pauses;
 pub(crate) mod request_limits;
@@ -15,6 +16,7 @@ use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, sleep_until};
 
+use self::history::RequestKind;
 pub use self::listener::CallListener;
 use self::pauses::Pauses;
 pub use self::request_limits::{MAX_REPORT_CHECKS, RequestLimits};
@@ -26,7 +28,8 @@ use crate::worker::job::{AttemptEnd, Job, Progress};
 use crate::worker::{self, settle};
 use domain::announcement::Announcement;
 use domain::call::{self, CallError};
-use domain::ids::{PodUid, RoleName};
+use domain::explain::Fact;
+use domain::ids::{PodRef, PodUid, RoleName};
 use domain::pod::{Pod, StartOutcome};
 use domain::proof::ProvenPod;
 
@@ -82,24 +85,49 @@ impl Calls {
         let start = self.state().pauses.start_of_next(uid, from);
         sleep_until(start.ok_or_else(another_call)?).await;
         let (ctx, turns) = self.leadership().ok_or(CallError::NotLeading)?;
-        let admitted = async {
-            let next_key = || call::next_key(uid, ctx.ports.clock.now(), |key| ctx.ports.ledger.read(key));
-            // A call that comes too soon costs no read and no turn.
-            next_key()?;
-            let (pod, role) = authorize(&ctx, caller, from).await?;
-            let slot = self.reserve(uid).ok_or_else(another_call)?;
-            let task = Task { namespace: pod.reference.namespace.clone(), role: Some(role.clone()) };
-            let (reply, turn) = oneshot::channel();
-            turns.send(TurnRequest { pod: uid.clone(), task, reply }).await.map_err(|_| CallError::NotLeading)?;
-            let turn = turn.await.map_err(|_| CallError::NotLeading)??;
-            let job = Job::new(next_key()?, &pod, role, Duration::ZERO);
-            Ok(AdmittedCall { ctx: ctx.clone(), job, turn, _slot: slot })
-        };
-        admitted.await.inspect_err(|error: &CallError| {
-            if let Some(what) = error.announcement() {
-                ctx.announce(&caller.pod, what);
+
+        let next_key = || call::next_key(uid, ctx.ports.clock.now(), |key| ctx.ports.ledger.read(key));
+        // A call that comes too soon costs no read and no turn.
+        next_key()?;
+        let (pod, role) = authorize(&ctx, caller, from).await?;
+        let slot = self.reserve(uid).ok_or_else(another_call)?;
+
+        let task = Task { namespace: pod.reference.namespace.clone(), role: Some(role.clone()) };
+        let (reply, turn) = oneshot::channel();
+        turns.send(TurnRequest { pod: uid.clone(), task, reply }).await.map_err(|_| CallError::NotLeading)?;
+        let turn = turn.await.map_err(|_| CallError::NotLeading)??;
+
+        let job = Job::new(next_key()?, &pod, role, Duration::ZERO);
+        Ok(AdmittedCall { ctx: ctx.clone(), job, turn, _slot: slot })
+    }
+
+    /// Remembers the answer to a request with the verified token of `pod`, and announces a refusal.
+    pub(crate) fn record_answer(&self, kind: RequestKind, pod: &PodRef, refusal: Option<&CallError>) {
+        let Some((ctx, _)) = self.leadership() else { return };
+        let mut history = ctx.call_history.lock();
+
+        match refusal {
+            None => history.accepted(kind, &pod.uid),
+            // The pod asks the next replica, or needs nothing any more.
+            Some(CallError::NotLeading | CallError::Gone) => {}
+            Some(error) => {
+                if let Some(what) = history.refused(kind, pod, error) {
+                    ctx.announce(pod, what);
+                }
             }
-        })
+        }
+    }
+
+    /// For `explain`. Only the leader has any.
+    pub fn facts(&self, pod: &PodUid) -> Vec<Fact> {
+        let Some((ctx, _)) = self.leadership() else { return Vec::new() };
+        ctx.call_history.lock().facts(pod)
+    }
+
+    /// For `check`: a pod whose requests come from another address, as they do through a proxy.
+    pub fn wrong_address(&self) -> Option<String> {
+        let (ctx, _) = self.leadership()?;
+        ctx.call_history.lock().wrong_address()
     }
 
     /// One call at a time for each pod: the ledger shows a call only once it has a `secret_id`.

@@ -26,9 +26,9 @@ const LOGIN_GRACE: Duration = Duration::from_secs(2);
 /// Two live pods may show one address until the kubelet reports the end of the first.
 const ADDRESS_PAUSE: Duration = Duration::from_secs(1);
 
-/// Failed dials before an Event: about 5 s. An init container needs milliseconds until it listens, a NetworkPolicy
-/// sometimes a second.
-const DIALS_PER_EVENT: u32 = 10;
+/// Failed dials before an Event: 5 to 10 s. An init container needs milliseconds until it listens, and a NetworkPolicy
+/// sometimes a second. Behind a closed port, it calls after 2 s, and may have to try again.
+const DIALS_PER_EVENT: u32 = 11;
 
 /// After a restart in place, a busy kubelet may report the exit of the init container this late.
 const LATE_STATUS_MAX: Duration = Duration::from_secs(30);
@@ -273,6 +273,11 @@ impl Instance {
         let waits = self.stage == Stage::Waiting;
         let progress = self.progress.as_ref();
         let breaker = ctx.breakers().blocked(&self.role, now).filter(|_| waits);
+
+        // A closed port does not delay a pod whose call is being served.
+        let has_called = ctx.call_history.lock().has_admitted_call(&self.key.pod);
+        let dial_failures = if has_called { 0 } else { progress.map_or(0, |progress| progress.dial_failures) };
+
         Work {
             stage: Some(match self.stage {
                 Stage::Waiting => explain::Stage::Waiting,
@@ -280,7 +285,7 @@ impl Instance {
                 Stage::Closed => explain::Stage::Closed,
             }),
             seen_for: Some(now.duration_since(self.seen_at)),
-            dial_failures: progress.map_or(0, |progress| progress.dial_failures),
+            dial_failures,
             attempt_failures: progress.map_or(0, |progress| progress.attempt_failures),
             wrong_pod: progress.is_some_and(|progress| progress.wrong_pod),
             gate: breaker.map(|(why, until)| (why, until.saturating_duration_since(now))),
@@ -341,6 +346,11 @@ fn announce_failure(watched: &Pod, role: &RoleName, progress: &Progress, report:
     let attempt = progress.claimed().map(tracing::field::display);
     match &report.end {
         AttemptEnd::Unreachable if progress.dial_failures.is_multiple_of(DIALS_PER_EVENT) => {
+            // It needs no open port, and the push that answers its call has its own Event.
+            if ctx.call_history.lock().has_admitted_call(uid) {
+                return;
+            }
+
             let cause = report.cause.clone().unwrap_or_default();
             tracing::warn!(%pod, pod.uid = %uid, attempt, cause, "the init container does not answer");
             if watched.host_network {

@@ -40,8 +40,7 @@ const PROOF_LIMIT: Duration = Duration::from_secs(2);
 
 /// An init container asks for a certificate only together with its own protocol.
 const MESH_HINT: &str = "the server requires a client certificate, so it is the proxy of a service mesh, not the init \
-                         container. Exclude port 50000 from the mesh: in Istio, with the pod's annotation \
-                         traffic.sidecar.istio.io/excludeInboundPorts: \"50000\"";
+                         container (docs/service-mesh.md)";
 
 pub struct TlsPodClient {
     tls: ClientConfig,

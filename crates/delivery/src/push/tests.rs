@@ -240,7 +240,7 @@ async fn peer_that_demands_a_certificate_fails_the_dial() {
         let acceptor = server(&[version], Some(ca.clone()));
         let proxy = tokio::spawn(async move { acceptor.accept(listener.accept().await.unwrap().0).await.err() });
         let error = TlsPodClient::with_port(port).unwrap().dial(&[LOCAL]).await.err().unwrap().to_string();
-        assert!(error.contains("service mesh") && error.contains("excludeInboundPorts"), "{version:?}: {error}");
+        assert!(error.contains("service mesh") && error.contains("docs/service-mesh.md"), "{version:?}: {error}");
         assert!(proxy.await.unwrap().is_some());
     }
 }

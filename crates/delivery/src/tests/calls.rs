@@ -1,3 +1,4 @@
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -6,6 +7,8 @@ use tokio::time::{Instant, timeout};
 
 use super::env::{Call, Receiver, TestEnv, broken, status};
 use super::fixtures::{pod, token_of};
+use crate::calls::AdmittedCall;
+use crate::calls::history::RequestKind;
 use crate::ports::{LedgerPort, PodClient, PodEvent};
 use domain::announcement::Announcement;
 use domain::binding::{Bindings, Rules};
@@ -37,8 +40,16 @@ async fn call(env: &TestEnv) -> Result<bool, CallError> {
 
 async fn call_of(env: &TestEnv, pod: &Pod) -> Result<bool, CallError> {
     env.with(|state| state.found.insert(pod.reference.name.to_string(), pod.clone()));
-    let admitted = env.calls.admit(&token_of(pod), pod.ips[0]).await?;
+    let admitted = admit(env, pod, pod.ips[0]).await?;
     Ok(admitted.deliver(env.dial(&pod.ips).await.unwrap()).await)
+}
+
+/// What the listener does with a verified token.
+async fn admit(env: &TestEnv, pod: &Pod, from: IpAddr) -> Result<AdmittedCall, CallError> {
+    let result = env.calls.admit(&token_of(pod), from).await;
+
+    env.calls.record_answer(RequestKind::Call, &pod.reference, result.as_ref().err());
+    result
 }
 
 /// Records the claim for a call of the pod `web`, and nothing after it.
@@ -93,8 +104,20 @@ async fn a_pod_may_call_again_after_two_failed_pushes() {
             assert_eq!(call(&env).await, Ok(false));
         }
         assert_eq!((env.open().len(), env.count(|call| matches!(call, Call::Revoke(..)))), (0, 3 * revoked));
-        assert!(matches!(call(&env).await, Err(CallError::TooSoon(_))));
+
+        let refusal = call(&env).await.unwrap_err();
+        assert_eq!(refusal.status(), (429, "too_soon"));
+        assert!(!refusal.to_string().contains("token_max_ttl"), "{refusal}");
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_call_of_a_busy_pod_leaves_the_event_to_the_push() {
+    let env = started().await;
+    env.answers(IP, [status(409)]);
+
+    assert_eq!(call(&env).await, Ok(false));
+    assert_eq!(env.announced("SecretIdRetrying"), 0);
 }
 
 #[tokio::test(start_paused = true)]
@@ -318,7 +341,7 @@ async fn another_address_is_announced_with_its_cause() {
         let env = started().await;
         let caller = Pod { host_network, ..pod("web", IP) };
         env.with(|state| state.found.insert("web".to_owned(), caller.clone()));
-        let refusal = env.calls.admit(&token_of(&caller), "10.244.1.0".parse().unwrap()).await.err().unwrap();
+        let refusal = admit(&env, &caller, "10.244.1.0".parse().unwrap()).await.err().unwrap();
         let notes: Vec<String> = env.with(|state| state.announcements.iter().map(Announcement::note).collect());
         assert!(refusal.to_string().contains(words) && notes[0].contains(words), "{refusal} {notes:?}");
         let begun = Instant::now();

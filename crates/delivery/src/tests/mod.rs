@@ -11,6 +11,7 @@ mod limits;
 mod overload;
 mod pod_changes;
 mod proofs;
+mod refusals;
 mod restarts;
 mod settlement;
 mod shutdown;

@@ -9,7 +9,7 @@ use futures::future::join_all;
 use tls::crypto::AnyCertificate;
 use tls::{ClusterIdentity, Scope};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, duplex};
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep};
 use tokio_rustls::TlsConnector;
 use util::log_limit::LogLimit;
 use wire::report::{self, Failure, Report};
@@ -26,7 +26,7 @@ use domain::problem::Problem;
 use domain::proof::{ProvenPod, TokenError};
 use domain::restart::{Obstacle, Origin, Owner, RestartLimits, Workload};
 
-const CALL: &str = "POST /v1/call HTTP/1.1\r\nconnection: upgrade\r\nupgrade: kv-push/1\r\n";
+pub(super) const CALL: &str = "POST /v1/call HTTP/1.1\r\nconnection: upgrade\r\nupgrade: kv-push/1\r\n";
 const SECOND: Duration = Duration::from_secs(1);
 
 /// A token is the name of its pod, and its check takes this long.
@@ -61,17 +61,17 @@ impl Workloads for SlowOwners {
     }
 }
 
-struct Port {
-    env: TestEnv,
-    listener: Arc<CallListener>,
+pub(super) struct Port {
+    pub(super) env: TestEnv,
+    pub(super) listener: Arc<CallListener>,
 }
 
-fn address(number: u32) -> IpAddr {
+pub(super) fn address(number: u32) -> IpAddr {
     Ipv4Addr::from_bits(0x0a09_0000 + number).into()
 }
 
 impl Port {
-    async fn new(read_takes: Duration, check_takes: Duration) -> Self {
+    pub(super) async fn new(read_takes: Duration, check_takes: Duration) -> Self {
         Self::with_restarts(read_takes, check_takes, None).await
     }
 
@@ -101,6 +101,7 @@ impl Port {
             tokens: Arc::new(Tokens(check_takes)),
             pod_client: Arc::new(TlsPodClient::new().unwrap()),
             is_watched: Box::new(|_| true),
+            is_cluster_wide: true,
             metrics: Arc::new(env.clone()),
             log_limit: LogLimit::default(),
             limits: RequestLimits::default(),
@@ -109,7 +110,7 @@ impl Port {
     }
 
     /// Returns the token.
-    fn add_pod(&self, number: u32) -> String {
+    pub(super) fn add_pod(&self, number: u32) -> String {
         let name = format!("pod-{number}");
 
         self.env.with(|state| state.found.insert(name.clone(), pod(&name, &address(number).to_string())));
@@ -117,7 +118,7 @@ impl Port {
     }
 
     /// Returns the start of the response, which is empty if the connection was closed.
-    async fn send(&self, number: u32, head: &str) -> String {
+    pub(super) async fn send(&self, number: u32, head: &str) -> String {
         let token = self.add_pod(number);
         let (client, server) = duplex(1 << 14);
         self.listener.accept(server, (address(number), 1).into());
@@ -134,7 +135,7 @@ impl Port {
         String::from_utf8(response).unwrap()
     }
 
-    async fn report(&self, number: u32) -> String {
+    pub(super) async fn report(&self, number: u32) -> String {
         self.send(number, &format!("POST {}?{} HTTP/1.1\r\n", report::PATH, failing().query())).await
     }
 
@@ -183,7 +184,7 @@ impl Port {
     }
 }
 
-fn failing() -> Report {
+pub(super) fn failing() -> Report {
     let mut report = Report::default();
     report.failure = Some(Failure::VaultUnavailable);
     report
@@ -329,11 +330,11 @@ async fn pod_keeps_and_withdraws_its_report_while_reads_hang() {
 
     for _ in 0..24 {
         sleep(20 * SECOND).await;
-        assert!(timeout(10 * SECOND, port.accepts(0, outdated())).await.is_err());
+        assert!(port.listener.take_report(b"pod-0", address(0), outdated()).await.is_err());
     }
     assert!(!port.listener.reports.facts(&uid).is_empty());
 
-    assert!(timeout(10 * SECOND, port.accepts(0, Report::default())).await.is_err());
+    assert!(port.listener.take_report(b"pod-0", address(0), Report::default()).await.is_err());
     assert!(port.listener.reports.facts(&uid).is_empty());
 }
 

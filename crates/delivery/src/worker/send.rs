@@ -42,13 +42,11 @@ pub(super) async fn send(
     loop {
         let answer = connection.push(request).await;
         ctx.ports.metrics.pushed(&job.role, &answer);
-        if !matches!(answer, Answer::Busy(_)) {
+        // A call has only this connection.
+        if !matches!(answer, Answer::Busy(_)) || is_call(&job.key) {
             return Some(answer);
         }
         let unknown = |cause: &str| Answer::incomplete(&format!("it was busy with another push, then {cause}"));
-        if is_call(&job.key) {
-            return Some(unknown("its call was closed"));
-        }
         sleep(BUSY_PAUSE).await;
         let dialling = permit(&ctx.dials).await;
         connection = match ctx.ports.pod_client.dial(&peer).await {

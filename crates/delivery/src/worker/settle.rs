@@ -81,9 +81,12 @@ pub(super) async fn by_answer(
         }
         Answer::WrongPod(cause) => retry(cause, AttemptEnd::WrongPod),
         Answer::Unable { retry_after, cause } => retry(cause, AttemptEnd::Retry(*retry_after)),
-        Answer::Busy(cause) | Answer::TokenRefused { cause, .. } | Answer::Unknown(cause) => {
-            retry(cause, AttemptEnd::Retry(None))
+        // The other push has the Event. One from here would delay that, and with it the true cause.
+        Answer::Busy(cause) => {
+            not_delivered(cause);
+            return AttemptEnd::Retry(None);
         }
+        Answer::TokenRefused { cause, .. } | Answer::Unknown(cause) => retry(cause, AttemptEnd::Retry(None)),
     };
     ctx.announce(pod, announcement);
     end

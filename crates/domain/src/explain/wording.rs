@@ -287,6 +287,7 @@ impl Conclusion {
             }
             Self::Unreachable(_) => say(&[
                 "Check whether a NetworkPolicy or a service mesh blocks port 50000 of the pod.",
+                "If that is intended, the pod must reach port 45680 of the controller instead.",
                 "Check that the annotation names the kubernetes-vault init container. Its log says what it waits for.",
             ]),
             Self::Retrying(cause) => match remedy_of(cause.as_ref()) {
