@@ -31,6 +31,10 @@ caConfigMap:
 calls:
   enabled: false
 
+# The service mesh of this release's namespace: istio, istio-ambient or linkerd. Leave it empty if only applications are
+# in a mesh. Your podAnnotations and podLabels win over those that it sets: docs/service-mesh.md.
+mesh: ""
+
 # Lets the controller restart the workloads that have vault-on-change: restart. An admission policy limits it to one
 # annotation. Needs calls.enabled and Kubernetes 1.30: docs/rotation.md.
 restarts:
@@ -130,6 +134,9 @@ injection:
     limits:
       cpu: 250m
       memory: 64Mi
+  # Added to the securityContext of these containers, such as {runAsGroup: 65532, capabilities: {drop: [ALL, NET_RAW]}}.
+  # The user and group that a pod names, or that its files need, win: docs/annotations.md.
+  securityContext: {}
   # More variables for the added containers, such as [{name: VAULT_ADDR, value: "https://vault.example:8200"}].
   env: []
   # Of the MutatingAdmissionPolicy: v1 or v1beta1. If empty, the newest that the cluster has. `helm template` without a

@@ -9,6 +9,7 @@ mod certificates;
 mod chart;
 mod chart_bindings;
 mod chart_install;
+mod chart_mesh;
 mod chart_monitoring;
 mod chart_objects;
 mod chart_pods;
@@ -85,6 +86,7 @@ fn main() -> ExitCode {
         chart_bindings::ALL,
         chart_values::ALL,
         chart_objects::ALL,
+        chart_mesh::ALL,
         chart_monitoring::ALL,
         chart_install::ALL,
         component::ALL,

@@ -114,6 +114,7 @@ variables:
       variables.options.filter(name, !(name in ['vault-refresh', 'vault-unresolved-references']))
         .map(name, 'pod.boostport.com/' + name).filter(key,
           dyn(oldObject).metadata.?annotations[?key].orValue('') != variables.annotations[?key].orValue(''))
+# This list comes last, because proxy-variables.yaml continues it.
 validations:
   - expression: "!variables.isNew || size(variables.unservedLogins) == 0"
     messageExpression: |-

@@ -21,7 +21,7 @@
   "kind" "ValidatingAdmissionPolicy"
   "version" "v1"
   "name" "no-effect"
-  "files" (list $file)
+  "files" (list $file "policies/proxy-variables.yaml")
   "binding" (dict "validationActions" (list "Warn") "matchResources" $workloads)
   "moreBindings" $bindings
   "settings" (dict "loginsOff" $off "loginsOfOthers" ((.root.Values.injection).loginsOfOthers | default list))) -}}

@@ -17,12 +17,14 @@ spec:
     - ports:
         - port: 45678
         - port: 45679
+        {{- include "kubernetes-vault.mesh.tunnel" $ }}
       from:
         - podSelector:
             matchLabels:
               {{- include "kubernetes-vault.selector" . | nindent 14 }}
     - ports:
         - port: 9090
+        {{- include "kubernetes-vault.mesh.tunnel" $ }}
       from:
         - namespaceSelector:
             matchLabels:
@@ -30,8 +32,19 @@ spec:
     {{- if .Values.calls.enabled }}
     - ports:
         - port: 45680
+        {{- include "kubernetes-vault.mesh.tunnel" $ }}
       from:
         {{- toYaml $watched | nindent 8 }}
+    {{- end }}
+    {{- include "kubernetes-vault.mesh.probes" (list . 8080) }}
+    {{- if include "kubernetes-vault.mesh.isAmbient" . }}
+    {{- range .Values.networkPolicy.extraIngress }}
+    - ports:
+        - port: 15008
+      {{- with .from }}
+      from: {{ toJson . }}
+      {{- end }}
+    {{- end }}
     {{- end }}
     {{- with .Values.networkPolicy.extraIngress }}
     {{- toYaml . | nindent 4 }}
@@ -55,18 +68,21 @@ spec:
     - ports:
         - port: 45678
         - port: 45679
+        {{- include "kubernetes-vault.mesh.tunnel" $ }}
       to:
         - podSelector:
             matchLabels:
               {{- include "kubernetes-vault.selector" $ | nindent 14 }}
     - ports:
         - port: 50000
+        {{- include "kubernetes-vault.mesh.tunnel" $ }}
       to:
         {{- toYaml $watched | nindent 8 }}
     # To any address: some clusters run DNS on each node.
     - ports:
         - { port: 53, protocol: UDP }
         - { port: 53, protocol: TCP }
+    {{- include "kubernetes-vault.mesh.egress" $ }}
     {{- toYaml . | nindent 4 }}
 {{- end }}
 {{- end }}

@@ -19,4 +19,12 @@ spec:
     - name: raft
       port: 45679
       protocol: TCP
+    {{- /* Once it is listed, Istio sends its TLS there. A port that the user has excluded without `mesh` cannot take that. */}}
+    {{- $excluded := get (.Values.podAnnotations | default dict) "traffic.sidecar.istio.io/excludeInboundPorts" | toString }}
+    {{- if and .Values.calls.enabled (or .Values.mesh (not (contains "45680" $excluded))) }}
+    # A service mesh may allow only the ports that a Service lists.
+    - name: calls
+      port: 45680
+      protocol: TCP
+    {{- end }}
 {{- end }}

@@ -14,12 +14,13 @@ spec:
   template:
     metadata:
       labels:
-        {{- merge (include "kubernetes-vault.selector" . | fromYaml) .Values.podLabels .Values.commonLabels | toYaml | nindent 8 }}
+        {{- merge (include "kubernetes-vault.selector" . | fromYaml) .Values.podLabels .Values.commonLabels (include "kubernetes-vault.mesh.labels" . | fromYaml) | toYaml | nindent 8 }}
       annotations:
         {{- $checksum := dict "checksum/config" (print (include "kubernetes-vault.config" .) .Values.vault.caCert | sha256sum) }}
         {{- /* A new replica needs no old volume. With several replicas, the disruption budget protects the quorum. */}}
         {{- $evictable := dict "cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes" "raft" }}
-        {{- merge $checksum .Values.podAnnotations $evictable | toYaml | nindent 8 }}
+        {{- $ports := dict "root" . "inbound" "9090,45678,45679,45680" "outbound" "45678,45679,50000" "own" .Values.podAnnotations }}
+        {{- merge $checksum (include "kubernetes-vault.mesh.annotations" $ports | fromYaml) $evictable | toYaml | nindent 8 }}
     spec:
       # Time to finish pushes in progress (10 s) and to leave the cluster cleanly.
       terminationGracePeriodSeconds: 30
@@ -27,11 +28,17 @@ spec:
       priorityClassName: {{ . }}
       {{- end }}
       securityContext:
+        {{- $context := deepCopy (.Values.podSecurityContext | default dict) }}
+        {{- /* The proxy starts first, and one of its connections could get 45678 to 45680 as its source port.
+        Fewer policies allow ip_local_reserved_ports. */}}
+        {{- if and .Values.mesh (not (hasKey $context "sysctls")) }}
+        {{- $_ := set $context "sysctls" (list (dict "name" "net.ipv4.ip_local_port_range" "value" "45681 60999")) }}
+        {{- end }}
         {{- /* Most new volumes belong to root. OpenShift chooses the group itself. */}}
         {{- if and .Values.persistence.enabled (not (.Capabilities.APIVersions.Has "security.openshift.io/v1")) }}
-        {{- merge (deepCopy .Values.podSecurityContext) (dict "fsGroup" 65532) | toYaml | nindent 8 }}
+        {{- merge $context (dict "fsGroup" 65532) | toYaml | nindent 8 }}
         {{- else }}
-        {{- toYaml .Values.podSecurityContext | nindent 8 }}
+        {{- toYaml $context | nindent 8 }}
         {{- end }}
       affinity:
         {{- with .Values.affinity }}

@@ -15,8 +15,8 @@ spec:
     metadata:
       # Without podLabels and podAnnotations, with which a webhook may give the controller credentials.
       labels:
-        {{- merge (include "kubernetes-vault.watcher.selector" . | fromYaml) .Values.commonLabels | toYaml | nindent 8 }}
-      {{- with $values.podAnnotations }}
+        {{- merge (include "kubernetes-vault.watcher.selector" . | fromYaml) .Values.commonLabels (include "kubernetes-vault.mesh.labels" . | fromYaml) | toYaml | nindent 8 }}
+      {{- with include "kubernetes-vault.mesh.annotations" (dict "root" . "inbound" "9090" "own" $values.podAnnotations) | fromYaml }}
       annotations:
         {{- toYaml . | nindent 8 }}
       {{- end }}
@@ -115,9 +115,11 @@ spec:
   ingress:
     - ports:
         - port: 9090
+        {{- include "kubernetes-vault.mesh.tunnel" $ }}
       from:
         - namespaceSelector:
             matchLabels:
               kubernetes.io/metadata.name: {{ .Values.networkPolicy.prometheusNamespace }}
+    {{- include "kubernetes-vault.mesh.probes" (list . 9090) }}
 {{- end }}
 {{- end }}

@@ -14,11 +14,13 @@ mod objects;
 mod other_policies;
 mod outside_text;
 mod pods;
+mod proxies;
 mod random;
 mod refusals;
 mod rendering;
 mod restore;
 mod rollouts;
+mod security_context;
 mod service_account;
 mod upgrade;
 
@@ -45,6 +47,9 @@ testbed::cases! {
     #[pages("docs/annotations.md")]
     #[newer] ApiServer: injection_warns_of_settings_without_effect = no_effect::warned,
     ApiServer: injection_warns_of_a_login_that_is_off = no_effect::login_is_off,
+    ApiServer: injection_warns_of_a_proxy_with_a_secret = proxies::warned,
+    ApiServer: injection_gives_no_root_on_openshift = security_context::on_openshift,
+    ApiServer: injection_takes_a_security_context = security_context::from_values,
     ApiServer: injection_leaves_outside_text_alone = outside_text::stays_text,
     ApiServer: injection_repairs_a_pod_that_velero_restores = restore::repaired,
     ApiServer: injection_keeps_the_pods_of_a_rollout_ready = rollouts::stay_ready,

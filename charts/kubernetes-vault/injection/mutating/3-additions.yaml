@@ -164,22 +164,34 @@
     expression: |-
       variables.options[?'secret-files'].orValue('').matches(r'(?im)^\s*[^\s#]\S*([ \t]+[^\s#]+)*[ \t]+mode=0*[4-7][4-7][0-3]\b') &&
         !object.spec.?securityContext.?fsGroup.hasValue() && !object.spec.?securityContext.?runAsGroup.hasValue()
+  - name: isOpenShift
+    expression: namespaceObject.metadata.?annotations[?'openshift.io/sa.scc.uid-range'].hasValue()
+  # OpenShift would refuse root in a pod that has no other.
   - name: copyNeedsRoot
     expression: |-
-      'user' in variables.copyNeeds && variables.containers.exists(c, c.user <= 0) &&
-        !object.spec.?securityContext.?runAsNonRoot.orValue(false)
+      'user' in variables.copyNeeds && !object.spec.?securityContext.?runAsNonRoot.orValue(false) &&
+        variables.containers.exists(i, c, c.user <= 0 &&
+          !(variables.isOpenShift && variables.ownContainers[i].?securityContext.?runAsNonRoot.orValue(false)))
+  # The user and group of injection.securityContext count only if no file depends on them, and the pod names none.
   - name: user
     expression: |-
       variables.options[?'run-as-user'].optMap(user, dyn(int(user))).or(
         (variables.hasPrivateFile || variables.hasGroupFile) && variables.hasOneReader
           ? optional.of(dyn(variables.readers[0]))
           : variables.copyOwner >= 0 ? optional.of(dyn(variables.copyOwner))
-          : variables.copyNeedsRoot ? optional.of(dyn(0)) : optional.none())
+          : variables.copyNeedsRoot ? optional.of(dyn(0))
+          : variables.hasPrivateFile || variables.hasGroupFile || size(variables.copyNeeds) > 0 ||
+              object.spec.?securityContext.?runAsUser.hasValue() ? optional.none()
+          : dyn(variables.securityContext).?runAsUser)
+  - name: group
+    expression: |-
+      'group' in variables.copyNeeds ? optional.of(dyn(0))
+        : variables.hasGroupFile || object.spec.?securityContext.?runAsGroup.hasValue() ? optional.none()
+        : dyn(variables.securityContext).?runAsGroup
   # OpenShift chooses an SCC that allows the whole pod, and anyuid allows no profile. restricted-v2 adds one itself.
   - name: omitsSeccompProfile
     expression: |-
-      namespaceObject.metadata.?annotations[?'openshift.io/sa.scc.uid-range'].hasValue() &&
-        !object.spec.?securityContext.?seccompProfile.hasValue() &&
+      variables.isOpenShift && !object.spec.?securityContext.?seccompProfile.hasValue() &&
         !variables.ownContainers.exists(c, c.?securityContext.?seccompProfile.hasValue())
   # Velero may back up each emptyDir of a pod. A pod can still ask for that in backup-volumes.
   - name: backupExcludes
@@ -198,12 +210,16 @@
         'resources': dyn(variables.podResources),
         'securityContext': dyn({
           'allowPrivilegeEscalation': dyn(false),
-          'capabilities': dyn({'drop': ['ALL']}),
+          'capabilities': dyn(variables.securityContext).?capabilities.orValue(dyn({'drop': ['ALL']})),
           'readOnlyRootFilesystem': dyn(true),
           'runAsNonRoot': dyn(dyn(variables.user).or(object.spec.?securityContext.?runAsUser) != optional.of(dyn(0))),
           ?'runAsUser': dyn(variables.user).optMap(user, dyn(user)),
-          ?'runAsGroup': 'group' in variables.copyNeeds ? optional.of(dyn(0)) : optional.none(),
-          ?'seccompProfile': variables.omitsSeccompProfile ? optional.none() : optional.of(dyn({'type': 'RuntimeDefault'}))
+          ?'runAsGroup': dyn(variables.group).optMap(group, dyn(group)),
+          ?'seccompProfile': dyn(variables.securityContext).?seccompProfile.or(
+            variables.omitsSeccompProfile ? optional.none() : optional.of(dyn({'type': 'RuntimeDefault'}))),
+          ?'appArmorProfile': dyn(variables.securityContext).?appArmorProfile,
+          ?'privileged': dyn(variables.securityContext).?privileged,
+          ?'seLinuxOptions': dyn(variables.securityContext).?seLinuxOptions
         }),
         'volumeMounts': dyn(
           [dyn({'name': 'vault-credentials', 'mountPath': '/var/run/secrets/boostport.com'})] + variables.loginMounts +

@@ -1,0 +1,125 @@
+//! The objects for the value `mesh`. `make mesh` runs them in real meshes.
+
+use anyhow::{Result, ensure};
+use serde_json::{Value, json};
+
+use crate::chart_values::{object, objects};
+
+testbed::cases! {
+    NoServer: mesh_is_off_by_default = off,
+    NoServer: mesh_finds_the_port_for_calls_in_the_service = service,
+    NoServer: mesh_excludes_our_ports_from_a_sidecar = excluded_ports,
+    NoServer: mesh_yields_to_the_users_annotations = own_annotations,
+    NoServer: mesh_keeps_our_ports_free_of_the_proxy = source_ports,
+    NoServer: mesh_opens_no_unguarded_tunnel_to_raft = tunnels,
+    NoServer: mesh_reaches_vault_despite_an_egress_policy = egress,
+}
+
+const EVERYTHING: &str =
+    "--set=networkPolicy.enabled=true,calls.enabled=true,watcher.enabled=true,watcher.namespaces=a,vault.addr=http://a";
+const ISTIO_INBOUND: &str = "traffic.sidecar.istio.io/excludeInboundPorts";
+const LINKERD_INBOUND: &str = "config.linkerd.io/skip-inbound-ports";
+
+fn pod_metadata(kind: &str, values: &str) -> Result<Value> {
+    Ok(object(kind, &[EVERYTHING, "--set", values])?["spec"]["template"]["metadata"].take())
+}
+
+fn off() -> Result<()> {
+    // The second is an upgrade with --reuse-values.
+    for values in ["mesh=", "mesh=null"] {
+        let all = json!(objects(&[EVERYTHING, "--set", values])?).to_string();
+        ensure!(!all.contains("istio") && !all.contains("linkerd") && !all.contains("15008"), "{values}");
+    }
+
+    ensure!(objects(&["--set=mesh=consul"]).is_err_and(|error| error.to_string().contains("istio-ambient")));
+    Ok(())
+}
+
+fn service() -> Result<()> {
+    let ports = object("Service", &["--set=calls.enabled=true"])?["spec"]["ports"].to_string();
+    ensure!(ports.contains("45680"), "{ports}");
+
+    // This works with 0.7.0, because clients send no TLS of Istio to an unlisted port.
+    let by_hand = format!("--set-json=podAnnotations={}", json!({ISTIO_INBOUND: "45678,45679,45680"}));
+    ensure!(!object("Service", &["--set=calls.enabled=true", &by_hand])?.to_string().contains("45680"));
+    Ok(())
+}
+
+fn excluded_ports() -> Result<()> {
+    for (values, inbound, outbound, tls_mode) in [
+        ("mesh=istio", ISTIO_INBOUND, "traffic.sidecar.istio.io/excludeOutboundPorts", Some("disabled")),
+        ("mesh=linkerd", LINKERD_INBOUND, "config.linkerd.io/skip-outbound-ports", None),
+    ] {
+        let controller = pod_metadata("StatefulSet", values)?;
+        ensure!(controller["annotations"][inbound] == "9090,45678,45679,45680", "{controller}");
+        ensure!(controller["annotations"][outbound] == "45678,45679,50000", "{controller}");
+
+        let watcher = pod_metadata("Deployment", values)?;
+        ensure!(watcher["annotations"][inbound] == "9090" && watcher["annotations"][outbound].is_null(), "{watcher}");
+
+        for pod in [controller, watcher] {
+            ensure!(pod["labels"]["security.istio.io/tlsMode"] == json!(tls_mode), "{pod}");
+        }
+    }
+    Ok(())
+}
+
+fn own_annotations() -> Result<()> {
+    for (kind, value) in [("StatefulSet", "podAnnotations"), ("Deployment", "watcher.podAnnotations")] {
+        for own in ["1-2", ""] {
+            let pod =
+                pod_metadata(kind, &format!("mesh=linkerd,{value}.{}={own}", LINKERD_INBOUND.replace('.', r"\.")))?;
+            ensure!(pod["annotations"][LINKERD_INBOUND] == own, "{pod}");
+        }
+    }
+    Ok(())
+}
+
+fn source_ports() -> Result<()> {
+    for (values, has_range) in [
+        (r#"mesh="""#, false),
+        (r#"mesh="linkerd""#, true),
+        (r#"mesh="linkerd",persistence.enabled=true"#, true),
+        (r#"mesh="linkerd",podSecurityContext.sysctls=[]"#, false),
+    ] {
+        let workload = object("StatefulSet", &["--set-json", values])?;
+        let context = &workload["spec"]["template"]["spec"]["securityContext"];
+
+        ensure!((context["sysctls"][0]["value"] == "45681 60999") == has_range, "{values}: {context}");
+        ensure!(context["runAsNonRoot"] == true, "{values}: {context}");
+    }
+    Ok(())
+}
+
+fn tunnels() -> Result<()> {
+    let plain = object("NetworkPolicy", &[EVERYTHING])?;
+    for values in ["--set=mesh=istio", "--set=mesh=linkerd"] {
+        ensure!(object("NetworkPolicy", &[EVERYTHING, values])? == plain, "{values}");
+    }
+
+    let ambient = [EVERYTHING, "--set=mesh=istio-ambient"];
+    ensure!(object("NetworkPolicy", &ambient)?.to_string().contains("15008"));
+
+    let guard = object("AuthorizationPolicy", &ambient)?["spec"].take();
+    let replicas = json!(["*/ns/kubernetes-vault/sa/kubernetes-vault"]);
+    ensure!(
+        guard["action"] == "DENY" && guard["rules"][0]["from"][0]["source"]["notPrincipals"] == replicas,
+        "{guard}"
+    );
+    Ok(())
+}
+
+fn egress() -> Result<()> {
+    let vault = json!([{"namespaceSelector": {"matchLabels": {"name": "vault"}}}]);
+    let rules = format!("--set-json=networkPolicy.extraEgress={}", json!([{"to": vault, "ports": [{"port": 8200}]}]));
+
+    for (mesh, port, control_plane) in
+        [("istio", 8200, "15012"), ("istio-ambient", 15008, ""), ("linkerd", 4143, "8086")]
+    {
+        let all = json!(objects(&[EVERYTHING, &rules, &format!("--set=mesh={mesh}")])?).to_string();
+        let to_vault = json!({"ports": [{"port": port}], "to": vault}).to_string();
+
+        ensure!(all.contains(&to_vault) && all.contains(control_plane), "{mesh}");
+    }
+    Ok(())
+}
