@@ -228,6 +228,13 @@ test-dockerfile: ## `make kind-smoke` with the images of the Dockerfile. Not par
 e2e-kind: ## the end-to-end suite on kind, like `nix run .#e2e` but with cargo
 	@offline/kind bash -c 'make ready images optional-plugin && kind/suite'
 
+.PHONY: mesh
+mesh: export KV_MESHES := $(PEERS)
+mesh: ## the real Linkerd, and then Istio's ambient mode: PEERS=DIRECTORY. ARGS=linkerd runs only that
+	@: $(if $(PEERS),,$(error name the directory with the images and charts of the meshes: make mesh PEERS=DIRECTORY))
+	@scripts/apt-install busybox:busybox openssl:openssl prometheus:prometheus nginx:nginx pg_ctlcluster:postgresql
+	@offline/kind bash -c 'make images && kind/mesh/run "$$KV_MESHES" $(ARGS)'
+
 # What the targets above stand on.
 
 .PHONY: prerequisites

@@ -9,10 +9,12 @@ has_servers() {
     [[ -n $POSTGRES && -x $NGINX ]]
 }
 
+# load_servers [PROGRAM...]: the image also gets these programs.
+# shellcheck disable=SC2120 # Only kind/mesh adds any.
 load_servers() {
     local root=$work/servers program
     for program in "$POSTGRES"/bin/{initdb,pg_isready,postgres,psql} "$POSTGRES"/lib/{dict_snowball,plpgsql}.so \
-        "$NGINX" /bin/{cat,setpriv,sh,sleep}; do
+        "$NGINX" /bin/{cat,setpriv,sh,sleep} "$@"; do
         install -D "$program" "$root$program"
         copy_libraries "$program" "$root"
     done

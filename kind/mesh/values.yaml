@@ -1,0 +1,12 @@
+# What kind/mesh/run adds to the recommended values.
+restarts:
+  enabled: true
+serviceAccountLogin:
+  enabled: true
+  mount: kubernetes-vault-jwt
+  audience: kubernetes-vault-applications
+  rolesHaveAudience: true
+# The cluster has one node.
+affinity:
+  podAntiAffinity:
+    requiredDuringSchedulingIgnoredDuringExecution: []
