@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use wire::report::Report;
 
+use super::env::{broken, status};
 use super::fixtures::pod;
 use super::overload::{CALL, Port, address, failing};
 use domain::announcement::Announcement;
@@ -86,5 +87,23 @@ async fn pod_that_has_called_is_not_unreachable() {
 
         assert_eq!(port.env.announced("InitContainerUnreachable") == 0, has_called);
         assert_eq!(notes(&port).contains("45680"), !has_called);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn push_that_a_call_has_passed_is_no_failure() {
+    for has_called in [false, true] {
+        let port = port().await;
+        if has_called {
+            assert!(port.send(0, CALL).await.starts_with("HTTP/1.1 101"));
+            port.env.advance(1).await;
+        }
+        let of_call = port.env.announced("SecretIdRetrying");
+
+        port.env.answers("10.9.0.0", [status(409), broken(), status(200)]);
+        port.env.apply(&pod("pod-0", "10.9.0.0")).await;
+        port.env.until("a delivery", |env| env.announced("SecretIdDelivered") == 1).await;
+
+        assert_eq!(port.env.announced("SecretIdRetrying") == of_call, has_called);
     }
 }

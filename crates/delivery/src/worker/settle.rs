@@ -86,6 +86,11 @@ pub(super) async fn by_answer(
             not_delivered(cause);
             return AttemptEnd::Retry(None);
         }
+        // If the pod's status lags, its call comes first. The init container is then busy with that, and exits.
+        Answer::Unknown(cause) if !call::is_call(&job.key) && ctx.call_history.lock().has_admitted_call(uid) => {
+            not_delivered(cause);
+            return AttemptEnd::Retry(None);
+        }
         Answer::TokenRefused { cause, .. } | Answer::Unknown(cause) => retry(cause, AttemptEnd::Retry(None)),
     };
     ctx.announce(pod, announcement);
