@@ -95,10 +95,11 @@ check_revocation() {
 }
 
 check_no_warnings() {
-    local warnings
+    local warnings findings
     warnings=$(kubectl -n shop get events --field-selector=type=Warning,reportingComponent=kubernetes-vault)
     [[ -z $warnings ]] || give_up "healthy pods have got warnings: $warnings"
 
-    [[ $(controller 0 check --output=json) != *"value mesh"* ]] || give_up "check names the value mesh, which is set"
+    findings=$(controller 0 check --output=json)
+    [[ $findings != *"value mesh"* ]] || give_up "check names the value mesh, which is set"
     helm test kubernetes-vault -n kubernetes-vault --logs
 }

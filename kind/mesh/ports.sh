@@ -50,7 +50,7 @@ open_ports() {
 check_closed_ports() {
     start_pod neighbour "$APPROLE"
     wait_until_ready shop pod/neighbour
-    await "<45680>" open_ports
+    [[ $(open_ports | tee -a "$log") == "<45680>" ]] || give_up "an application must reach port 45680, and no other"
 
     # This shows that the policies have closed them.
     upgrade --set networkPolicy.enabled=false --set-json 'networkPolicy.extraEgress=[]'

@@ -98,28 +98,40 @@ fn tunnels() -> Result<()> {
     }
 
     let ambient = [EVERYTHING, "--set=mesh=istio-ambient"];
-    ensure!(object("NetworkPolicy", &ambient)?.to_string().contains("15008"));
+    let policy = object("NetworkPolicy", &ambient)?.to_string();
+    ensure!(policy.contains("15008") && policy.contains("169.254.7.127/32"), "{policy}");
 
     let guard = object("AuthorizationPolicy", &ambient)?["spec"].take();
-    let replicas = json!(["*/ns/kubernetes-vault/sa/kubernetes-vault"]);
-    ensure!(
-        guard["action"] == "DENY" && guard["rules"][0]["from"][0]["source"]["notPrincipals"] == replicas,
-        "{guard}"
-    );
+    let others = json!({"principals": ["*"], "notPrincipals": ["*/ns/kubernetes-vault/sa/kubernetes-vault"]});
+    let rule = json!({"from": [{"source": others}], "to": [{"operation": {"ports": ["45678", "45679"]}}]});
+    ensure!(guard["action"] == "DENY" && guard["rules"][0] == rule, "{guard}");
+
+    let modes = object("PeerAuthentication", &ambient)?["spec"].take();
+    let permissive = json!({"9090": {"mode": "PERMISSIVE"}, "45680": {"mode": "PERMISSIVE"}});
+    ensure!(modes["mtls"].is_null() && modes["portLevelMtls"] == permissive, "{modes}");
     Ok(())
 }
 
 fn egress() -> Result<()> {
     let vault = json!([{"namespaceSelector": {"matchLabels": {"name": "vault"}}}]);
-    let rules = format!("--set-json=networkPolicy.extraEgress={}", json!([{"to": vault, "ports": [{"port": 8200}]}]));
+    let to_vault = json!({"to": vault, "ports": [{"port": 8200}]});
+    let to_anywhere = json!({"ports": [{"port": 443}]});
 
-    for (mesh, port, control_plane) in
-        [("istio", 8200, "15012"), ("istio-ambient", 15008, ""), ("linkerd", 4143, "8086")]
-    {
-        let all = json!(objects(&[EVERYTHING, &rules, &format!("--set=mesh={mesh}")])?).to_string();
-        let to_vault = json!({"ports": [{"port": port}], "to": vault}).to_string();
+    for (mesh, tunnel) in [("istio-ambient", 15008), ("linkerd", 4143)] {
+        let rule = json!({"ports": [{"port": tunnel}], "to": vault});
+        ensure!(with_egress(mesh, &to_vault)?.contains(&rule.to_string()), "{mesh}");
+        ensure!(!with_egress(mesh, &to_anywhere)?.contains(&rule["ports"].to_string()), "{mesh}");
+    }
 
-        ensure!(all.contains(&to_vault) && all.contains(control_plane), "{mesh}");
+    for (mesh, control_plane) in [("istio", 15012), ("linkerd", 8086)] {
+        ensure!(with_egress(mesh, &to_vault)?.contains(&json!({"port": control_plane}).to_string()), "{mesh}");
     }
     Ok(())
+}
+
+/// All objects, as JSON.
+fn with_egress(mesh: &str, rule: &Value) -> Result<String> {
+    let rules = format!("--set-json=networkPolicy.extraEgress=[{rule}]");
+
+    Ok(json!(objects(&[EVERYTHING, &rules, &format!("--set=mesh={mesh}")])?).to_string())
 }
