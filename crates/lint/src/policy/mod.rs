@@ -141,6 +141,7 @@ fn settings(label: &str, marker: &str) -> Json {
         "resources": {},
         "restartsRollouts": false,
         "roleIdConfigMap": "kubernetes-vault-role-ids",
+        "securityContext": {},
         "unresolvedReferences": "warn",
         "validation": true,
         "vaultCaSources": [],

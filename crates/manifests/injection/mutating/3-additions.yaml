@@ -170,8 +170,9 @@
   - name: copyNeedsRoot
     expression: |-
       'user' in variables.copyNeeds && !object.spec.?securityContext.?runAsNonRoot.orValue(false) &&
-        variables.containers.exists(i, c, c.user <= 0 &&
-          !(variables.isOpenShift && variables.ownContainers[i].?securityContext.?runAsNonRoot.orValue(false)))
+        variables.ownContainers.exists(c,
+          c.?securityContext.?runAsUser.or(object.spec.?securityContext.?runAsUser).orValue(0) <= 0 &&
+            !(variables.isOpenShift && c.?securityContext.?runAsNonRoot.orValue(false)))
   # The user and group of injection.securityContext count only if no file depends on them, and the pod names none.
   - name: user
     expression: |-
