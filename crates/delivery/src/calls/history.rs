@@ -34,7 +34,14 @@ pub(crate) enum RequestKind {
     Report,
 }
 
-type Key = (PodUid, RequestKind);
+/// A stolen token and its pod have separate series, so that neither hides the refusals of the other.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+enum Sender {
+    Pod,
+    OtherAddress,
+}
+
+type Key = (PodUid, RequestKind, Sender);
 
 pub(crate) struct History {
     refusals: HashMap<Key, Refusal>,
@@ -67,7 +74,7 @@ impl History {
 
     pub(super) fn accepted(&mut self, kind: RequestKind, pod: &PodUid) {
         let now = self.expire();
-        let key = (pod.clone(), kind);
+        let key = (pod.clone(), kind, Sender::Pod);
         self.refusals.remove(&key);
         self.expiries.remove(&key);
 
@@ -79,7 +86,8 @@ impl History {
     /// Returns the Event, if one is due. One that exceeds the rate follows a later try of the pod.
     pub(super) fn refused(&mut self, kind: RequestKind, pod: &PodRef, error: &CallError) -> Option<Announcement> {
         let now = self.expire();
-        let key = (pod.uid.clone(), kind);
+        let sender = if matches!(error, CallError::Address(_)) { Sender::OtherAddress } else { Sender::Pod };
+        let key = (pod.uid.clone(), kind, sender);
         if self.refusals.len() >= MAX_ENTRIES && !self.refusals.contains_key(&key) {
             return None;
         }
@@ -105,7 +113,8 @@ impl History {
 
         let mut facts = Vec::new();
         for (kind, name) in [(RequestKind::Call, "call"), (RequestKind::Report, "report")] {
-            if let Some(refusal) = self.refusals.get(&(pod.clone(), kind)) {
+            for sender in [Sender::Pod, Sender::OtherAddress] {
+                let Some(refusal) = self.refusals.get(&(pod.clone(), kind, sender)) else { continue };
                 facts.push(Fact { name: name.to_owned(), text: format!("refused: {}", refusal.error) });
             }
         }

@@ -62,6 +62,34 @@ async fn accepted_report_ends_a_series_of_refusals() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn pod_does_not_erase_the_refusal_of_its_stolen_token() {
+    let port = port().await;
+    report_through_proxy(&port, 0).await;
+
+    port.listener.take_report(b"pod-0", address(0), failing()).await.unwrap();
+    assert!(port.listener.calls.wrong_address().is_some());
+
+    port.env.advance(121).await;
+    assert_eq!(port.listener.calls.wrong_address(), None);
+}
+
+#[tokio::test(start_paused = true)]
+async fn event_of_a_pod_does_not_delay_that_of_its_stolen_token() {
+    let port = Port::new(Duration::from_secs(60), Duration::ZERO).await;
+    for _ in 0..2 {
+        port.env.advance(1).await;
+        port.report(0).await;
+    }
+    assert_eq!(port.env.announced("ReportRefused"), 1);
+
+    port.env.with(|state| state.read_takes = Duration::ZERO);
+    report_through_proxy(&port, 0).await;
+
+    assert_eq!(port.env.announced("ReportRefused"), 2);
+    assert_eq!(port.listener.calls.facts(&pod("pod-0", "10.9.0.0").reference.uid).len(), 2);
+}
+
+#[tokio::test(start_paused = true)]
 async fn many_refused_pods_get_their_events_in_turn() {
     let port = port().await;
 
