@@ -7,6 +7,8 @@ SECTION_SECONDS=300
 POD_SECONDS=120
 # The first minor version of Kubernetes that has MutatingAdmissionPolicy by default.
 LABEL_SINCE=36
+# Not 8200, where the reader's own Vault may listen.
+VAULT_PORT=18200
 
 [[ ${KUBECONFIG:-} == "$KIND_CACHE"/* ]] || fail "KUBECONFIG is not one of our clusters" "kind/up makes one, and prints its kubeconfig"
 # A script may exit while its output goes to the log. The report must still reach the terminal.
@@ -58,6 +60,19 @@ add_vault_command() {
     docker rm --volumes "$container" >/dev/null
     PATH=$work/bin:$PATH
     unset VAULT_ADDR VAULT_NAMESPACE VAULT_CAPATH VAULT_SKIP_VERIFY VAULT_AGENT_ADDR
+}
+
+# start_vault DIRECTORY: runs Vault on this machine's address in the cluster's network. Its certificates go into the
+# directory. Sets vault_pid.
+start_vault() {
+    local host
+    host=$(docker network inspect "$NETWORK" --format '{{range .IPAM.Config}}{{println .Gateway}}{{end}}' 2>/dev/null | grep -F .) ||
+        fail "the engine has no network $NETWORK" "kind/up makes it"
+
+    export VAULT_ADDR=https://$host:$VAULT_PORT VAULT_TOKEN=root VAULT_CACERT=$1/vault-ca.pem
+    env -u VAULT_CACERT vault server -dev-tls -dev-tls-cert-dir="$1" -dev-tls-san="$host" -dev-no-store-token \
+        -dev-root-token-id="$VAULT_TOKEN" -dev-listen-address="$host:$VAULT_PORT" >"$log.vault" 2>&1 5>&- 6>&- 7>&- &
+    vault_pid=$!
 }
 
 # Runs the first tutorial, without its clean-up.

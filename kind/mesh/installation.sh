@@ -3,8 +3,6 @@
 
 CHART=$IMAGES_DIR/kubernetes-vault
 NODE=$CLUSTER_PREFIX-one-node-control-plane
-# Not 8200, where the user's own Vault may listen.
-VAULT_PORT=18200
 
 start_cluster() {
     "$KIND_DIR/down"
@@ -74,13 +72,7 @@ disconnect_vault() {
 
 # Only the applications are in the mesh. Vault runs on this machine, with TLS.
 install_outside_of_the_mesh() {
-    local host
-    host=$(docker network inspect "$NETWORK" --format '{{range .IPAM.Config}}{{println .Gateway}}{{end}}' | grep -F .)
-    env -u VAULT_CACERT vault server -dev-tls -dev-tls-cert-dir="$work" -dev-tls-san="$host" -dev-no-store-token \
-        -dev-root-token-id=root -dev-listen-address="$host:$VAULT_PORT" >"$log.vault" 2>&1 6>&- 7>&- &
-    vault_pid=$!
-    export VAULT_ADDR=https://$host:$VAULT_PORT VAULT_TOKEN=root VAULT_CACERT=$work/vault-ca.pem
-
+    start_vault "$work"
     create_meshed_namespace shop
     install_release --set "replicaCount=1,vault.addr=$VAULT_ADDR" --set-file "vault.caCert=$VAULT_CACERT"
 }
