@@ -139,12 +139,21 @@ sandboxed_test!(no_call_starts_during_a_push, async {
     let ca = Ca::new();
     let volume = volume(&ca);
     let vault = FakeVault::start(|_, _| Answer::Hang).await;
+    let controller = TcpListener::bind("127.0.0.1:45680").await.unwrap();
     let mut init = Init::listening(&[variable(&volume), ("CALL_AFTER", "1s")]).await;
 
     let request = push(&vault, "uid-1");
+    // A whole further request takes longer than the connection of a call would.
+    let later_push = async {
+        init.wait_for_log("The call waits for the push").await;
+        ask(INIT, Some(ca.issue(Some(URI))), &request).await
+    };
+
     tokio::select! {
-        answer = ask(INIT, Some(ca.issue(Some(URI))), &request) => panic!("the call has not waited: {answer}"),
-        _ = init.wait_for_log("The call waits for the push") => {}
+        biased;
+        _ = controller.accept() => panic!("the call has not waited"),
+        answer = ask(INIT, Some(ca.issue(Some(URI))), &request) => panic!("the push has ended: {answer}"),
+        answer = later_push => assert!(answer.contains("409"), "{answer}"),
     }
     init.kill().await;
 });

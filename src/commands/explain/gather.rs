@@ -189,3 +189,17 @@ fn listed_event(event: PastEvent, now: Timestamp) -> Event {
         ago_ms: event.last.and_then(|last| u64::try_from(now.since(last).as_millis()).ok()),
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn refused_request_does_not_replace_the_cause_before_it() {
+        let event = |what| RecentEvent { what, count: 1, at: tokio::time::Instant::now() };
+        let cause = Announcement::Retrying("the pod cannot reach Vault".into());
+        let refusal = domain::call::CallError::PushesFailed(std::time::Duration::ZERO).announcement();
+
+        assert_eq!(last_since_start(&[event(cause.clone()), event(refusal)], None), Some(cause));
+    }
+}

@@ -23,7 +23,7 @@ pub(super) struct RecentEvent {
     pub(super) what: Announcement,
     /// How often this reason was reported.
     pub(super) count: u64,
-    at: Instant,
+    pub(super) at: Instant,
 }
 
 impl RecentEvent {

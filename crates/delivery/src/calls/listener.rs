@@ -272,11 +272,10 @@ mod tests {
         }
     }
 
-    #[tokio::test(start_paused = true)]
-    async fn only_the_leader_judges_a_call() {
-        let env = TestEnv::new();
+    fn listener(env: &TestEnv) -> CallListener {
         let scope = Scope { namespace: "kv".into(), service: "kv".into(), cluster: String::new() };
-        let listener = CallListener {
+
+        CallListener {
             calls: env.calls.clone(),
             reports: Reports::default(),
             identity: ClusterIdentity::derive(&scope, &"s".repeat(32).into(), None).unwrap(),
@@ -287,7 +286,26 @@ mod tests {
             metrics: Arc::new(env.clone()),
             log_limit: LogLimit::default(),
             limits: RequestLimits::default(),
-        };
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn controller_with_a_role_writes_no_event_in_another_namespace() {
+        let env = TestEnv::new();
+        let listener = CallListener { is_cluster_wide: false, ..listener(&env) };
+        env.start();
+        env.advance(1).await;
+
+        let answer = listener.admit(b"unwatched", IpAddr::from([10, 9, 0, 1])).await;
+
+        assert!(matches!(answer, Err(CallError::NotWatched)));
+        assert_eq!(env.announced("CallRefused"), 0);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn only_the_leader_judges_a_call() {
+        let env = TestEnv::new();
+        let listener = listener(&env);
         let statuses = async || {
             let mut statuses = Vec::new();
             for token in ["wrong", "unwatched", "unverifiable"] {

@@ -328,13 +328,18 @@ async fn pod_keeps_and_withdraws_its_report_while_reads_hang() {
     assert!(port.accepts(0, outdated()).await);
     port.env.with(|state| state.read_takes = 60 * SECOND);
 
+    let times_out = async |report| {
+        let error = port.listener.take_report(b"pod-0", address(0), report).await.err().unwrap();
+        assert_eq!(error.to_string(), "the API server does not answer in time");
+    };
+
     for _ in 0..24 {
         sleep(20 * SECOND).await;
-        assert!(port.listener.take_report(b"pod-0", address(0), outdated()).await.is_err());
+        times_out(outdated()).await;
     }
     assert!(!port.listener.reports.facts(&uid).is_empty());
 
-    assert!(port.listener.take_report(b"pod-0", address(0), Report::default()).await.is_err());
+    times_out(Report::default()).await;
     assert!(port.listener.reports.facts(&uid).is_empty());
 }
 
