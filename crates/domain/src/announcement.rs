@@ -162,7 +162,7 @@ impl Announcement {
             Self::RoleRefused(role, cause) => format!("Vault issues no secret_id for this pod's AppRole {role}: {} The controller retries with backoff.", ended(&cause.to_string())),
             Self::VaultUnavailable(cause) => format!("Vault cannot issue a secret_id now: {} The controller tries again.", ended(&cause.to_string())),
             Self::Unreachable(cause) => format!(
-                "The init container does not answer on port 50000: {cause}. Nor has a call from it succeeded on port 45680 of the controller, and its log says why if it has tried. Check that NetworkPolicies and a service mesh allow one of these ports, and that the annotation names the kubernetes-vault init container. The controller tries again."
+                "The init container does not answer on port 50000: {cause}. Nor has a call from it succeeded on port 45680 of the controller, which needs calls.enabled. Its log says why if it has tried. Check that NetworkPolicies and a service mesh allow one of these ports, and that the annotation names the kubernetes-vault init container. The controller tries again."
             ),
             Self::NotProven(cause) => format!("The pod has not proven its identity: {} The controller sends nothing, and tries again.", sentences(cause)),
             Self::CallRefused(cause) => format!("A call for a new secret_id was refused: {}", sentences(cause)),

@@ -109,6 +109,8 @@ impl CallError {
         match self {
             Self::Pod(refusal) => Announcement::PodRefused(refusal.clone()),
             Self::Limited(Some(limit)) => Announcement::Limited(*limit),
+            // `CallRefused` may mean a stolen token. A crash loop must neither raise nor delay that warning.
+            Self::TooSoon(_) | Self::PushesFailed(_) => Announcement::CallDelayed(self.problem()),
             other if other.is_temporary() => Announcement::CallDelayed(other.problem()),
             other => Announcement::CallRefused(other.problem()),
         }

@@ -56,7 +56,7 @@ pub(crate) struct History {
 struct Refusal {
     pod: PodRef,
     error: CallError,
-    /// The start of the series.
+    /// Since when its errors have all been temporary, or all been lasting.
     since: Instant,
     announced: Option<(Announcement, Instant)>,
 }
@@ -95,6 +95,9 @@ impl History {
         self.expiries.put(key.clone(), now + FORGET_AFTER);
         let first = Refusal { pod: pod.clone(), error: error.clone(), since: now, announced: None };
         let refusal = self.refusals.entry(key).or_insert(first);
+        if refusal.error.is_temporary() != error.is_temporary() {
+            refusal.since = now;
+        }
         refusal.error = error.clone();
 
         let what = refusal.due_announcement(kind, now)?;

@@ -7,7 +7,9 @@ use wire::report::Report;
 use super::env::{broken, status};
 use super::fixtures::pod;
 use super::overload::{CALL, Port, address, failing};
+use crate::calls::history::RequestKind;
 use domain::announcement::Announcement;
+use domain::call::CallError;
 
 async fn port() -> Port {
     Port::new(Duration::ZERO, Duration::ZERO).await
@@ -74,7 +76,7 @@ async fn pod_does_not_erase_the_refusal_of_its_stolen_token() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn event_of_a_pod_does_not_delay_that_of_its_stolen_token() {
+async fn pod_and_its_stolen_token_have_a_refusal_each() {
     let port = Port::new(Duration::from_secs(60), Duration::ZERO).await;
     for _ in 0..2 {
         port.env.advance(1).await;
@@ -87,6 +89,28 @@ async fn event_of_a_pod_does_not_delay_that_of_its_stolen_token() {
 
     assert_eq!(port.env.announced("ReportRefused"), 2);
     assert_eq!(port.listener.calls.facts(&pod("pod-0", "10.9.0.0").reference.uid).len(), 2);
+}
+
+#[tokio::test(start_paused = true)]
+async fn crash_loop_does_not_look_like_a_stolen_token() {
+    for error in [CallError::TooSoon(Duration::ZERO), CallError::PushesFailed(Duration::ZERO)] {
+        let port = port().await;
+        port.listener.calls.record_answer(RequestKind::Call, &pod("pod-0", "10.9.0.0").reference, Some(&error));
+
+        assert_eq!((port.env.announced("CallRefused"), port.env.announced("SecretIdDelayed")), (0, 1));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn temporary_refusal_after_a_lasting_one_waits_too() {
+    let port = port().await;
+
+    for error in [CallError::TooSoon(Duration::ZERO), CallError::Limited(None)] {
+        port.listener.calls.record_answer(RequestKind::Call, &pod("pod-0", "10.9.0.0").reference, Some(&error));
+        port.env.advance(60).await;
+    }
+
+    assert_eq!(port.env.with(|state| state.announcements.len()), 1);
 }
 
 #[tokio::test(start_paused = true)]
