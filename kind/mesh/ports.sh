@@ -31,12 +31,12 @@ check_prometheus() {
     from_pod monitoring inside "busybox wget -qO- $POD_VAULT_ADDR/v1/sys/seal-status"
 }
 
-# A proxy accepts each connection. Only the controller answers text with a TLS alert.
+# A proxy accepts each connection. Only the controller answers text with an error.
 open_ports() {
     local address port answer open=()
     address=$(kubectl -n kubernetes-vault get pod kubernetes-vault-0 --output=jsonpath='{.status.podIP}')
 
-    for port in 9090 45678 45679 45680; do
+    for port in 8080 9090 45678 45679 45680; do
         answer=$(from_pod shop neighbour "(echo 'this is not a handshake of TLS'; sleep 1) |
             busybox timeout 5 busybox nc $address $port | busybox wc -c")
         if ((answer > 0)); then
@@ -54,5 +54,5 @@ check_closed_ports() {
 
     # This shows that the policies have closed them.
     upgrade --set networkPolicy.enabled=false --set-json 'networkPolicy.extraEgress=[]'
-    await "<9090 45678 45679 45680>" open_ports
+    await "<8080 9090 45678 45679 45680>" open_ports
 }
