@@ -40,8 +40,14 @@ fn service() -> Result<()> {
     ensure!(ports.contains("45680"), "{ports}");
 
     // This works with 0.7.0, because clients send no TLS of Istio to an unlisted port.
-    let by_hand = format!("--set-json=podAnnotations={}", json!({ISTIO_INBOUND: "45678,45679,45680"}));
-    ensure!(!object("Service", &["--set=calls.enabled=true", &by_hand])?.to_string().contains("45680"));
+    let included = "traffic.sidecar.istio.io/includeInboundPorts";
+    for (name, ports, is_listed) in
+        [(ISTIO_INBOUND, "45678,45679,45680", false), (included, "", false), (included, "*", true)]
+    {
+        let by_hand = format!("--set-json=podAnnotations={}", json!({name: ports}));
+        let service = object("Service", &["--set=calls.enabled=true", &by_hand])?.to_string();
+        ensure!(service.contains("45680") == is_listed, "{name}: {ports}");
+    }
     Ok(())
 }
 

@@ -20,8 +20,11 @@ spec:
       port: 45679
       protocol: TCP
     {{- /* Once it is listed, Istio sends its TLS there. A port that the user has excluded without `mesh` cannot take that. */}}
-    {{- $excluded := get (.Values.podAnnotations | default dict) "traffic.sidecar.istio.io/excludeInboundPorts" | toString }}
-    {{- if and .Values.calls.enabled (or .Values.mesh (not (contains "45680" $excluded))) }}
+    {{- $annotations := .Values.podAnnotations | default dict }}
+    {{- $excluded := dig "traffic.sidecar.istio.io/excludeInboundPorts" "" $annotations | toString }}
+    {{- $included := dig "traffic.sidecar.istio.io/includeInboundPorts" "*" $annotations | toString }}
+    {{- $isExcluded := or (contains "45680" $excluded) (not (regexMatch "[*]|45680" $included)) }}
+    {{- if and .Values.calls.enabled (or .Values.mesh (not $isExcluded)) }}
     # A service mesh may allow only the ports that a Service lists.
     - name: calls
       port: 45680
