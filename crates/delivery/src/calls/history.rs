@@ -34,7 +34,8 @@ pub(crate) enum RequestKind {
     Report,
 }
 
-/// A stolen token and its pod have separate series, so that neither hides the refusals of the other.
+/// The refusals for a wrong address have their own series, so that the pod's accepted requests do not hide them.
+/// A request that is refused before the check of its address counts as the pod's.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 enum Sender {
     Pod,
