@@ -32,7 +32,8 @@ calls:
   enabled: false
 
 # The service mesh of this release's namespace: istio, istio-ambient or linkerd. Leave it empty if only applications are
-# in a mesh. Your podAnnotations and podLabels win over those that it sets: docs/service-mesh.md.
+# in a mesh, unless that is Istio with REGISTRY_ONLY. Your podAnnotations and podLabels win over those that it sets:
+# docs/service-mesh.md.
 mesh: ""
 
 # Lets the controller restart the workloads that have vault-on-change: restart. An admission policy limits it to one

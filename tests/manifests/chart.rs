@@ -93,10 +93,6 @@ fn comparable(mut object: Value) -> (String, Value) {
             remove(&mut object, path, field);
         }
     }
-    // Only the chart knows whether it may list this port: see its service.yaml.
-    if let Some(ports) = object.pointer_mut("/spec/ports").and_then(Value::as_array_mut) {
-        ports.retain(|port| port["name"] != "calls");
-    }
     for label in LABELS {
         remove(&mut object, "/metadata/labels", label);
     }

@@ -36,17 +36,15 @@ fn off() -> Result<()> {
 }
 
 fn service() -> Result<()> {
-    let ports = object("Service", &["--set=calls.enabled=true"])?["spec"]["ports"].to_string();
-    ensure!(ports.contains("45680"), "{ports}");
-
-    // This works with 0.7.0, because clients send no TLS of Istio to an unlisted port.
-    let included = "traffic.sidecar.istio.io/includeInboundPorts";
-    for (name, ports, is_listed) in
-        [(ISTIO_INBOUND, "45678,45679,45680", false), (included, "", false), (included, "*", true)]
-    {
-        let by_hand = format!("--set-json=podAnnotations={}", json!({name: ports}));
-        let service = object("Service", &["--set=calls.enabled=true", &by_hand])?.to_string();
-        ensure!(service.contains("45680") == is_listed, "{name}: {ports}");
+    for (values, is_listed) in [
+        ("calls.enabled=true,mesh=istio", true),
+        ("calls.enabled=true,mesh=istio-ambient", true),
+        ("calls.enabled=false,mesh=istio", false),
+        // With 0.7.0, users exclude the port themselves. Istio's clients send no TLS of the mesh to an unlisted port.
+        ("calls.enabled=true", false),
+    ] {
+        let ports = object("Service", &["--set", values])?["spec"]["ports"].to_string();
+        ensure!(ports.contains("45680") == is_listed, "{values}: {ports}");
     }
     Ok(())
 }

@@ -19,12 +19,8 @@ spec:
     - name: raft
       port: 45679
       protocol: TCP
-    {{- /* Once it is listed, Istio sends its TLS there. A port that the user has excluded without `mesh` cannot take that. */}}
-    {{- $annotations := .Values.podAnnotations | default dict }}
-    {{- $excluded := dig "traffic.sidecar.istio.io/excludeInboundPorts" "" $annotations | toString }}
-    {{- $included := dig "traffic.sidecar.istio.io/includeInboundPorts" "*" $annotations | toString }}
-    {{- $isExcluded := or (contains "45680" $excluded) (not (regexMatch "[*]|45680" $included)) }}
-    {{- if and .Values.calls.enabled (or .Values.mesh (not $isExcluded)) }}
+    {{- /* Istio sends its TLS to a listed port. Without `mesh`, the user may have excluded the port from the sidecar. */}}
+    {{- if and .Values.calls.enabled .Values.mesh }}
     # A service mesh may allow only the ports that a Service lists.
     - name: calls
       port: 45680
