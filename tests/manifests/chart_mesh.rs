@@ -1,6 +1,6 @@
 //! The objects for the value `mesh`. `make mesh` runs them in real meshes.
 
-use anyhow::{Result, ensure};
+use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
 
 use crate::chart_values::{object, objects};
@@ -10,14 +10,17 @@ testbed::cases! {
     NoServer: mesh_finds_the_port_for_calls_in_the_service = service,
     NoServer: mesh_excludes_our_ports_from_a_sidecar = excluded_ports,
     NoServer: mesh_yields_to_the_users_annotations = own_annotations,
+    NoServer: mesh_keeps_the_line_breaks_of_annotations = line_breaks,
     NoServer: mesh_keeps_our_ports_free_of_the_proxy = source_ports,
     NoServer: mesh_opens_no_unguarded_tunnel_to_raft = tunnels,
+    NoServer: mesh_opens_the_tunnel_in_each_rule = tunnel_rules,
     NoServer: mesh_reaches_vault_despite_an_egress_policy = egress,
 }
 
 const EVERYTHING: &str =
     "--set=networkPolicy.enabled=true,calls.enabled=true,watcher.enabled=true,watcher.namespaces=a,vault.addr=http://a";
 const ISTIO_INBOUND: &str = "traffic.sidecar.istio.io/excludeInboundPorts";
+const MERGE_METRICS: &str = "prometheus.istio.io/merge-metrics";
 const LINKERD_INBOUND: &str = "config.linkerd.io/skip-inbound-ports";
 
 fn pod_metadata(kind: &str, values: &str) -> Result<Value> {
@@ -63,6 +66,7 @@ fn excluded_ports() -> Result<()> {
 
         for pod in [controller, watcher] {
             ensure!(pod["labels"]["security.istio.io/tlsMode"] == json!(tls_mode), "{pod}");
+            ensure!(pod["annotations"][MERGE_METRICS] == json!(tls_mode.and(Some("false"))), "{pod}");
         }
     }
     Ok(())
@@ -75,6 +79,16 @@ fn own_annotations() -> Result<()> {
                 pod_metadata(kind, &format!("mesh=linkerd,{value}.{}={own}", LINKERD_INBOUND.replace('.', r"\.")))?;
             ensure!(pod["annotations"][LINKERD_INBOUND] == own, "{pod}");
         }
+    }
+    Ok(())
+}
+
+fn line_breaks() -> Result<()> {
+    let values = r#"--set-json=podAnnotations.z="a\nb\n",watcher.podAnnotations.z="a\nb\n""#;
+
+    for kind in ["StatefulSet", "Deployment"] {
+        let pod = object(kind, &[EVERYTHING, values])?["spec"]["template"]["metadata"].take();
+        ensure!(pod["annotations"]["z"] == "a\nb\n", "{pod}");
     }
     Ok(())
 }
@@ -113,6 +127,34 @@ fn tunnels() -> Result<()> {
     let modes = object("PeerAuthentication", &ambient)?["spec"].take();
     let permissive = json!({"9090": {"mode": "PERMISSIVE"}, "45680": {"mode": "PERMISSIVE"}});
     ensure!(modes["mtls"].is_null() && modes["portLevelMtls"] == permissive, "{modes}");
+    Ok(())
+}
+
+fn tunnel_rules() -> Result<()> {
+    let agent = json!([{"podSelector": {"matchLabels": {"app": "agent"}}}]);
+    let rules = json!({"extraIngress": [{"from": agent}], "extraEgress": [{"ports": [{"port": 443}]}]});
+    let values = [EVERYTHING, "--set=mesh=istio-ambient", &format!("--set-json=networkPolicy={rules}")];
+    let all = objects(&values)?;
+
+    for (name, direction, ports) in [
+        ("kubernetes-vault", "ingress", &[45678, 45679][..]),
+        ("kubernetes-vault", "ingress", &[9090]),
+        ("kubernetes-vault", "ingress", &[45680]),
+        ("kubernetes-vault", "ingress", &[]),
+        ("kubernetes-vault-egress", "egress", &[45678, 45679]),
+        ("kubernetes-vault-egress", "egress", &[50000]),
+    ] {
+        let policy = all.iter().find(|object| object["kind"] == "NetworkPolicy" && object["metadata"]["name"] == name);
+        let rules = policy.context(name)?["spec"][direction].as_array().context(direction)?;
+
+        let expected: Value = ports.iter().chain(&[15008]).map(|port| json!({"port": port})).collect();
+        let rule = rules.iter().find(|rule| rule["ports"] == expected).with_context(|| format!("no {expected}"))?;
+        ensure!(!ports.is_empty() || rule["from"] == agent, "{rule}");
+    }
+
+    // The agent may be the client of the metrics.
+    let guard = object("AuthorizationPolicy", &values)?["spec"]["rules"].to_string();
+    ensure!(guard.contains("45679") && !guard.contains("9090"), "{guard}");
     Ok(())
 }
 

@@ -15,7 +15,8 @@ A sidecar hides the address of a pod that calls, and Linkerd's tunnel would take
 {{- if eq (.root.Values.mesh | default "") "istio" }}{{ $_ := set $annotations "prometheus.istio.io/merge-metrics" "false" }}{{ end -}}
 {{- /* Not `merge`, which would replace an empty value of the user. */ -}}
 {{- range $name, $value := .own }}{{ $_ := set $annotations $name $value }}{{ end -}}
-{{- toYaml $annotations -}}
+{{- /* Not YAML, in which the last value would lose its final line break. */ -}}
+{{- toJson $annotations -}}
 {{- end }}
 
 {{/* Without this label, the sidecar of a client would send Istio's TLS to a port that no sidecar serves. */}}

@@ -20,7 +20,7 @@ spec:
         {{- /* A new replica needs no old volume. With several replicas, the disruption budget protects the quorum. */}}
         {{- $evictable := dict "cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes" "raft" }}
         {{- $ports := dict "root" . "inbound" "9090,45678,45679,45680" "outbound" "45678,45679,50000" "own" .Values.podAnnotations }}
-        {{- merge $checksum (include "kubernetes-vault.mesh.annotations" $ports | fromYaml) $evictable | toYaml | nindent 8 }}
+        {{- merge $checksum (include "kubernetes-vault.mesh.annotations" $ports | fromJson) $evictable | toYaml | nindent 8 }}
     spec:
       # Time to finish pushes in progress (10 s) and to leave the cluster cleanly.
       terminationGracePeriodSeconds: 30

@@ -16,7 +16,7 @@ spec:
       # Without podLabels and podAnnotations, with which a webhook may give the controller credentials.
       labels:
         {{- merge (include "kubernetes-vault.watcher.selector" . | fromYaml) .Values.commonLabels (include "kubernetes-vault.mesh.labels" . | fromYaml) | toYaml | nindent 8 }}
-      {{- with include "kubernetes-vault.mesh.annotations" (dict "root" . "inbound" "9090" "own" $values.podAnnotations) | fromYaml }}
+      {{- with include "kubernetes-vault.mesh.annotations" (dict "root" . "inbound" "9090" "own" $values.podAnnotations) | fromJson }}
       annotations:
         {{- toYaml . | nindent 8 }}
       {{- end }}
