@@ -49,6 +49,10 @@ needs() {
     done
 }
 
+needs_network() {
+    docker network inspect "$NETWORK" >/dev/null 2>&1 || fail "the engine has no network $NETWORK" "kind/up makes it"
+}
+
 needs_shape() {
     [[ " ${SHAPES[*]} " == *" $1 "* ]] || fail "there is no cluster definition $1" "choose one of: ${SHAPES[*]}"
 }

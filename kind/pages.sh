@@ -66,8 +66,8 @@ add_vault_command() {
 # directory. Sets vault_pid.
 start_vault() {
     local host
-    host=$(docker network inspect "$NETWORK" --format '{{range .IPAM.Config}}{{println .Gateway}}{{end}}' 2>/dev/null | grep -F .) ||
-        fail "the engine has no network $NETWORK" "kind/up makes it"
+    host=$(docker network inspect "$NETWORK" --format '{{range .IPAM.Config}}{{println .Gateway}}{{end}}' | grep -F .) ||
+        fail "the network $NETWORK has no IPv4 gateway" "run kind/down, and then kind/up"
 
     export VAULT_ADDR=https://$host:$VAULT_PORT VAULT_TOKEN=root VAULT_CACERT=$1/vault-ca.pem
     env -u VAULT_CACERT vault server -dev-tls -dev-tls-cert-dir="$1" -dev-tls-san="$host" -dev-no-store-token \
