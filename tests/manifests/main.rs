@@ -33,6 +33,7 @@ mod permissions;
 mod rotation;
 mod service_account;
 mod setup;
+mod teams;
 mod tree;
 mod upgrade;
 mod vault_faults;
@@ -68,6 +69,7 @@ fn main() -> ExitCode {
         vault_faults::ALL,
         manual::ALL,
         install::ALL,
+        teams::ALL,
         lint::ALL,
         service_account::ALL,
         documented_commands::ALL,
