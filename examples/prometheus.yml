@@ -1,6 +1,14 @@
-# Scrapes every replica, not the Service. For metrics over TLS, add the two lines of docs/certificates.md.
+# Scrapes every replica, not the Service. docs/monitoring.md says where the files come from.
 scrape_configs:
   - job_name: kubernetes-vault
+    # Remove these two keys for a profile that serves its metrics without TLS, such as quick-start.
+    scheme: https
+    tls_config:
+      # The certificate of each replica has the name of the Service.
+      server_name: kubernetes-vault
+      ca_file: /etc/prometheus/kubernetes-vault/ca.crt
+      cert_file: /etc/prometheus/kubernetes-vault/prometheus.pem
+      key_file: /etc/prometheus/kubernetes-vault/prometheus.pem
     kubernetes_sd_configs:
       - role: endpointslice
         namespaces: {names: [kubernetes-vault]}

@@ -31,6 +31,7 @@ mod network_policy;
 mod pages;
 mod permissions;
 mod rotation;
+mod scrape;
 mod service_account;
 mod setup;
 mod teams;

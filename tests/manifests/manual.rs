@@ -12,10 +12,13 @@ use crate::helpers::clusters::file;
 use crate::helpers::helm::remove_release;
 use crate::helpers::pages::{APPLICATIONS, INSTALLATION, MONITORING, RECOVERY, shows, steps, wait_until_shown};
 use crate::helpers::shell::Shell;
+use crate::scrape;
 
 testbed::cases! {
     #[pages("README.md", DEBUG, FIRST_SECRET, "docs/init-container.md", TROUBLESHOOTING)]
     #[slow] Cluster: manual_shows_a_first_secret_and_its_errors = first_secret,
+    #[pages("README.md", DEVELOPERS)]
+    #[slow] Cluster: manual_starts_with_a_whole_deployment = whole_deployment,
     #[pages("README.md", FIRST_SECRET, INSTALLATION, "docs/rotating-credentials.md")]
     #[slow] Cluster: manual_rotates_database_credentials = trial_to_production,
     #[pages(INSTALLATION, APPLICATIONS, MONITORING, RECOVERY, "docs/rotation.md", "docs/several-clusters.md")]
@@ -23,6 +26,7 @@ testbed::cases! {
 }
 
 const FIRST_SECRET: &str = "docs/first-secret.md";
+const DEVELOPERS: &str = "docs/for-developers.md";
 const DEBUG: &str = "docs/debug-an-application.md";
 const TROUBLESHOOTING: &str = "docs/troubleshooting.md";
 
@@ -62,6 +66,20 @@ async fn first_secret(bed: &Testbed) -> Result<()> {
     let left = ["job/hello", "pod/guest", "configmap/kubernetes-vault-role-ids", "configmap/kubernetes-vault-ca"];
     bed.kubectl(&[&["delete", "--ignore-not-found", "--cascade=foreground"][..], &left].concat()).await?;
     result
+}
+
+async fn whole_deployment(bed: &Testbed) -> Result<()> {
+    with_shell(bed, async |shell| {
+        shell.all(&[steps("README.md", "install")?, steps(DEVELOPERS, "platform")?].concat()).await?;
+        shell.one(&format!("cat > web.yaml <<'EOF'\n{}EOF", block(DEVELOPERS, "manifest")?)).await?;
+
+        for marker in ["start", "change"] {
+            shell.all(&steps(DEVELOPERS, marker)?).await?;
+            wait_until_shown(shell, &block(DEVELOPERS, "log")?, DEVELOPERS, &format!("{marker}-output")).await?;
+        }
+        Ok(())
+    })
+    .await
 }
 
 /// This user has the role `edit` in one namespace, and no token for Vault.
@@ -191,7 +209,9 @@ async fn monitor(bed: &Testbed, shell: &Shell) -> Result<()> {
     bed.kubectl(&["apply", "--server-side", "-f", &kinds]).await?;
     bed.kubectl(&["wait", "--for=condition=Established", "--timeout=60s", "-f", &kinds]).await?;
     let printed = shell.all(&[steps(MONITORING, "certificate")?, steps(MONITORING, "enable")?].concat()).await?;
-    shows(MONITORING, "enable-output", &printed)
+    shows(MONITORING, "enable-output", &printed)?;
+
+    scrape::with_the_example(bed, shell).await
 }
 
 async fn certificate(bed: &Testbed, shell: &Shell) -> Result<()> {
