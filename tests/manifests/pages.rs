@@ -97,10 +97,8 @@ fn named_tests() -> Result<()> {
 /// Also the messages of released versions.
 fn named_headings() -> Result<()> {
     for (name, headings) in [
-        ("applications", &["Network policy"][..]),
-        ("install", &["Install the command", "Manifests", "Network policy", "Your own configuration"]),
-        ("install-helm", &["Add an AppRole by hand"]),
-        ("install-kustomize", &["Manifests", "Your own configuration"]),
+        ("install", &["Install the command", "Manifests", "Network policy", "Your own configuration"][..]),
+        ("older-versions", &["Add an AppRole by hand", "Manifests", "Network policy", "Your own configuration"]),
         ("operations", &["Lost quorum", "While a cluster forms"]),
         ("other-installations", &["Add an AppRole by hand", "Manifests", "Your own configuration"]),
     ] {
