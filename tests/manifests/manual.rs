@@ -10,7 +10,9 @@ use testbed::{Testbed, poll_until};
 use crate::helpers::LIMIT;
 use crate::helpers::clusters::file;
 use crate::helpers::helm::remove_release;
-use crate::helpers::pages::{APPLICATIONS, INSTALLATION, MONITORING, RECOVERY, shows, steps, wait_until_shown};
+use crate::helpers::pages::{
+    APPLICATIONS, DEVELOPERS, INSTALLATION, MONITORING, RECOVERY, shows, steps, wait_until_shown,
+};
 use crate::helpers::shell::Shell;
 use crate::scrape;
 
@@ -26,7 +28,6 @@ testbed::cases! {
 }
 
 const FIRST_SECRET: &str = "docs/first-secret.md";
-const DEVELOPERS: &str = "docs/for-developers.md";
 const DEBUG: &str = "docs/debug-an-application.md";
 const TROUBLESHOOTING: &str = "docs/troubleshooting.md";
 

@@ -7,11 +7,11 @@ use testbed::{Testbed, poll_until};
 
 use crate::helpers::LIMIT;
 use crate::helpers::helm::remove_release;
-use crate::helpers::pages::{INSTALLATION, steps};
+use crate::helpers::pages::{DEVELOPERS, INSTALLATION, steps, wait_until_shown};
 use crate::helpers::shell::Shell;
 
 testbed::cases! {
-    #[pages(INSTALLATION, PAGE)]
+    #[pages(DEVELOPERS, INSTALLATION, PAGE)]
     #[slow] Cluster: teams_serve_themselves_with_service_accounts = with_service_accounts,
     #[pages(INSTALLATION, PAGE)]
     #[slow] Cluster: teams_serve_themselves_with_approles = with_approles,
@@ -24,9 +24,9 @@ const WRONG_NAME: &str = "must start with your team's name";
 
 const CLEAN_UP: &str = r"kubectl delete --ignore-not-found clusterrole/previews \
       validatingadmissionpolicybinding/previews validatingadmissionpolicy/previews &&
-    kubectl delete --ignore-not-found clusterrolebinding {red,red-pr,blue}--previews &&
+    kubectl delete --ignore-not-found clusterrolebinding {red,red-pr,blue,stranger}--previews &&
     kubectl delete --ignore-not-found namespace {red,red-pr,blue}{,--pr-7} &&
-    printf '%s\n' {red,red-pr,blue}{--previews,--developers,.apps} | xargs -n 1 vault policy delete";
+    printf '%s\n' browse {red,red-pr,blue}{--previews,--developers,.apps} | xargs -n 1 vault policy delete";
 
 #[derive(Clone, Copy, PartialEq)]
 enum Login {
@@ -77,6 +77,11 @@ async fn serve_themselves(bed: &Testbed, login: Login) -> Result<()> {
             check_pods(&teams[team], &teams[other], login).await?;
         }
 
+        check_without_group(&administrator).await?;
+        if login == Login::ServiceAccount {
+            restart_on_a_change(&teams[2]).await?;
+        }
+
         follow(&teams[0].pipeline, "preview-end").await.map(drop)
     };
     let result = Box::pin(result).await;
@@ -98,6 +103,9 @@ async fn set_up_cluster(administrator: &Shell, login: Login) -> Result<()> {
     administrator.one(&format!("cat > previews.yaml <<'EOF'\n{}EOF", block(PAGE, "previews")?)).await?;
     follow(administrator, "cluster").await?;
 
+    // Many companies let all users browse. That must not hide a team's own rules.
+    administrator.one(r#"echo 'path "secret/*" { capabilities = ["list"] }' | vault policy write browse -"#).await?;
+
     if login == Login::ServiceAccount {
         follow(administrator, "cluster-service-account").await?;
     }
@@ -108,7 +116,7 @@ async fn add_team(bed: &Testbed, administrator: &Shell, name: &'static str, logi
     administrator.one(&block(PAGE, "team-name")?.replace("red", name)).await?;
     follow(administrator, "team").await?;
     follow(administrator, &format!("team-{}", login.suffix())).await?;
-    let token = follow(administrator, "team-token").await?;
+    let token = administrator.one(&block(PAGE, "team-token")?.replace("create", "create -policy=browse")).await?;
 
     let developer = user(bed, name, &format!(r#""team:{name}", "previews:{name}""#), &token, login).await?;
     let pipeline = user(bed, name, &format!(r#""previews:{name}""#), "", login).await?;
@@ -133,11 +141,14 @@ async fn start_applications(team: &Team, login: Login) -> Result<()> {
     let printed = follow(&team.developer, "application").await?;
     ensure!(printed.lines().any(|line| line == format!("production-of-{}", team.name)), "{printed}");
 
-    follow(&team.pipeline, "preview").await?;
-    if login == Login::AppRole {
-        let role_id = follow(&team.developer, "role-id").await?;
-        team.pipeline.one(&format!("ROLE_ID={role_id}")).await?;
-        follow(&team.pipeline, "preview-approle").await?;
+    for _push in 0..2 {
+        follow(&team.pipeline, "preview").await?;
+
+        if login == Login::AppRole {
+            let role_id = follow(&team.developer, "role-id").await?;
+            team.pipeline.one(&format!("ROLE_ID={role_id}")).await?;
+            follow(&team.pipeline, "preview-approle").await?;
+        }
     }
 
     let printed = follow(&team.pipeline, "preview-application").await?;
@@ -159,11 +170,14 @@ async fn check_people(team: &Team, other: &str) -> Result<()> {
         ensure_refused(&team.developer, &command, words).await?;
     }
 
-    let namespace = block(PAGE, "preview")?.replace("PREVIEW=$TEAM--pr-7", "");
-    let (namespace, _) = namespace.split_once("kubectl -n").unwrap_or_default();
+    let create = |name: &str, labels: &str| {
+        let metadata = format!("{{name: {name}, labels: {{pod-security.kubernetes.io/enforce: baseline, {labels}}}}}");
+        format!("kubectl create -f - <<< 'apiVersion: v1\nkind: Namespace\nmetadata: {metadata}'")
+    };
     for (command, words) in [
-        (format!("(PREVIEW={other}--pr-8 {namespace})"), WRONG_NAME),
-        (format!("(PREVIEW={name}-new {namespace})"), WRONG_NAME),
+        (create(&format!("{other}--pr-8"), ""), WRONG_NAME),
+        (create(&format!("{name}-new"), ""), WRONG_NAME),
+        (create(&format!("{name}--old"), "pod-security.kubernetes.io/enforce-version: v1.0"), "needs the label"),
         (format!("kubectl create namespace {name}--privileged"), "needs the label"),
         (format!("kubectl label namespace {name}--pr-7 pod-security.kubernetes.io/enforce-"), "Forbidden"),
         (format!("kubectl delete namespace {other}--pr-7"), WRONG_NAME),
@@ -172,6 +186,30 @@ async fn check_people(team: &Team, other: &str) -> Result<()> {
         (format!("kubectl -n {name} create token web"), "forbidden"),
     ] {
         ensure_refused(&team.pipeline, &command, words).await?;
+    }
+    Ok(())
+}
+
+/// An administrator may bind the ClusterRole to a group with another prefix.
+async fn check_without_group(administrator: &Shell) -> Result<()> {
+    administrator.one("kubectl create clusterrolebinding stranger--previews --clusterrole=previews --user=a").await?;
+
+    let may_delete = "kubectl --as=a auth can-i delete namespaces";
+    poll_until("permission", LIMIT, async || Ok(administrator.one(may_delete).await.ok())).await?;
+
+    ensure_refused(administrator, "kubectl --as=a delete namespace blue", WRONG_NAME).await
+}
+
+async fn restart_on_a_change(team: &Team) -> Result<()> {
+    let adapted = |marker: &str| -> Result<String> {
+        let text = block(DEVELOPERS, marker)?.replace("vault-approle: shop.web", "vault-role: applications");
+        Ok(text.replace("@db/shop", "@DATABASE").replace("shop", team.name).replace("@DATABASE", "@db/shop"))
+    };
+    team.developer.one(&format!("cat > web.yaml <<'EOF'\n{}EOF", adapted("manifest")?)).await?;
+
+    for marker in ["start", "change"] {
+        team.developer.one(&format!("set -e\n{}", adapted(marker)?)).await?;
+        wait_until_shown(&team.developer, &adapted("log")?, DEVELOPERS, &format!("{marker}-output")).await?;
     }
     Ok(())
 }
