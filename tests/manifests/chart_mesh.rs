@@ -133,8 +133,7 @@ fn tunnels() -> Result<()> {
 fn tunnel_rules() -> Result<()> {
     let agent = json!([{"podSelector": {"matchLabels": {"app": "agent"}}}]);
     let rules = json!({"extraIngress": [{"from": agent}], "extraEgress": [{"ports": [{"port": 443}]}]});
-    let values = [EVERYTHING, "--set=mesh=istio-ambient", &format!("--set-json=networkPolicy={rules}")];
-    let all = objects(&values)?;
+    let all = objects(&[EVERYTHING, "--set=mesh=istio-ambient", &format!("--set-json=networkPolicy={rules}")])?;
 
     for (name, direction, ports) in [
         ("kubernetes-vault", "ingress", &[45678, 45679][..]),
@@ -153,7 +152,8 @@ fn tunnel_rules() -> Result<()> {
     }
 
     // The agent may be the client of the metrics.
-    let guard = object("AuthorizationPolicy", &values)?["spec"]["rules"].to_string();
+    let guard = all.iter().find(|object| object["kind"] == "AuthorizationPolicy").context("no AuthorizationPolicy")?;
+    let guard = guard["spec"]["rules"].to_string();
     ensure!(guard.contains("45679") && !guard.contains("9090"), "{guard}");
     Ok(())
 }

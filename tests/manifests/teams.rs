@@ -222,7 +222,8 @@ async fn ensure_refused(shell: &Shell, command: &str, words: &str) -> Result<()>
 }
 
 async fn check_pods(team: &Team, other: &Team, login: Login) -> Result<()> {
-    let (own, foreign) = (team.name, other.name);
+    let own = team.name;
+    let foreign = other.name;
     let preview = format!("{own}--pr-7");
     let foreign_label = other.pipeline.one("printf %s $PREVIEW_LABEL").await?;
 
