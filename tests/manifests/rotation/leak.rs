@@ -22,7 +22,7 @@ pub(super) async fn recipe(bed: &Testbed) -> Result<()> {
 
     let result = with_installation(bed, async |shell| {
         add_static_role(shell, &postgres).await?;
-        shell.one(&format!("vault kv patch {SECRET} password=leaked")).await?;
+        let leaked_version = shell.one(&format!("vault kv patch -field=version {SECRET} password=leaked")).await?;
         apply(bed, &deployments()).await?;
         shell.one(&format!("kubectl -n {NAMESPACE} rollout status deployment")).await?;
         check_applications(shell, &postgres, "leaked").await?;
@@ -37,13 +37,24 @@ pub(super) async fn recipe(bed: &Testbed) -> Result<()> {
 
         shell.all(&in_namespace("leak-restart")?).await?;
         shell.all(&in_namespace("leak-check")?).await?;
-        check_applications(shell, &postgres, "not-leaked").await
+        check_applications(shell, &postgres, "not-leaked").await?;
+
+        destroy(shell, leaked_version.trim()).await
     });
     result.await.and(bed.vault()?.delete("sys/mounts/database").await)
 }
 
 fn in_namespace(marker: &str) -> Result<Vec<String>> {
     replaced(steps(RECOVERY, marker)?, "-n shop", &format!("-n {NAMESPACE}"))
+}
+
+async fn destroy(shell: &Shell, version: &str) -> Result<()> {
+    let commands = replaced(steps(RECOVERY, "leak-destroy")?, "secret/shop/web", SECRET)?;
+    shell.all(&replaced(commands, "versions=1", &format!("versions={version}"))?).await?;
+
+    let old = shell.one(&format!("vault kv get -version={version} {SECRET}")).await?;
+    ensure!(!old.contains("leaked"), "{old}");
+    Ok(())
 }
 
 /// Only `worker` restarts by itself.
