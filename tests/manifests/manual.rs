@@ -72,15 +72,24 @@ async fn first_secret(bed: &Testbed) -> Result<()> {
 async fn whole_deployment(bed: &Testbed) -> Result<()> {
     with_shell(bed, async |shell| {
         shell.all(&[steps("README.md", "install")?, steps(DEVELOPERS, "platform")?].concat()).await?;
-        shell.one(&format!("cat > web.yaml <<'EOF'\n{}EOF", block(DEVELOPERS, "manifest")?)).await?;
-
-        for marker in ["start", "change"] {
-            shell.all(&steps(DEVELOPERS, marker)?).await?;
-            wait_until_shown(shell, &block(DEVELOPERS, "log")?, DEVELOPERS, &format!("{marker}-output")).await?;
-        }
-        Ok(())
+        start_and_change(shell, str::to_owned).await
     })
     .await
+}
+
+/// Follows the developers' first page. `adapt` makes the changes that another page asks for.
+pub(crate) async fn start_and_change(shell: &Shell, adapt: impl Fn(&str) -> String) -> Result<()> {
+    let manifest = adapt(&block(DEVELOPERS, "manifest")?);
+    let log = adapt(&block(DEVELOPERS, "log")?);
+    shell.one(&format!("cat > web.yaml <<'EOF'\n{manifest}EOF")).await?;
+
+    for marker in ["start", "change"] {
+        for command in steps(DEVELOPERS, marker)? {
+            shell.one(&adapt(&command)).await?;
+        }
+        wait_until_shown(shell, &log, DEVELOPERS, &format!("{marker}-output")).await?;
+    }
+    Ok(())
 }
 
 /// This user has the role `edit` in one namespace, and no token for Vault.

@@ -2,13 +2,15 @@
 
 use anyhow::{Result, ensure};
 use futures::future::try_join_all;
+use regex::Regex;
 use support::pages::block;
 use testbed::{Testbed, poll_until};
 
 use crate::helpers::LIMIT;
 use crate::helpers::helm::remove_release;
-use crate::helpers::pages::{DEVELOPERS, INSTALLATION, steps, wait_until_shown};
+use crate::helpers::pages::{DEVELOPERS, INSTALLATION, steps};
 use crate::helpers::shell::Shell;
+use crate::manual::start_and_change;
 
 testbed::cases! {
     #[pages(DEVELOPERS, INSTALLATION, PAGE)]
@@ -82,7 +84,8 @@ async fn serve_themselves(bed: &Testbed, login: Login) -> Result<()> {
             restart_on_a_change(&teams[2]).await?;
         }
 
-        follow(&teams[0].pipeline, "preview-end").await.map(drop)
+        follow(&teams[2].pipeline, "preview-end").await?;
+        remove_team(&administrator, &teams[0], &teams[1], login).await
     };
     let result = Box::pin(result).await;
 
@@ -151,6 +154,10 @@ async fn start_applications(team: &Team, login: Login) -> Result<()> {
         }
     }
 
+    start_preview_application(team).await
+}
+
+async fn start_preview_application(team: &Team) -> Result<()> {
     let printed = follow(&team.pipeline, "preview-application").await?;
     ensure!(printed.lines().any(|line| line == format!("preview-of-{}", team.name)), "{printed}");
     Ok(())
@@ -201,17 +208,35 @@ async fn check_without_group(administrator: &Shell) -> Result<()> {
 }
 
 async fn restart_on_a_change(team: &Team) -> Result<()> {
-    let adapted = |marker: &str| -> Result<String> {
-        let text = block(DEVELOPERS, marker)?.replace("vault-approle: shop.web", "vault-role: applications");
-        Ok(text.replace("@db/shop", "@DATABASE").replace("shop", team.name).replace("@DATABASE", "@db/shop"))
-    };
-    team.developer.one(&format!("cat > web.yaml <<'EOF'\n{}EOF", adapted("manifest")?)).await?;
+    let adapt = |text: &str| {
+        let text = text.replace("vault-approle: shop.web", "vault-role: applications").replace("shop", team.name);
 
-    for marker in ["start", "change"] {
-        team.developer.one(&format!("set -e\n{}", adapted(marker)?)).await?;
-        wait_until_shown(&team.developer, &adapted("log")?, DEVELOPERS, &format!("{marker}-output")).await?;
-    }
-    Ok(())
+        // The page's output has the database's name.
+        text.replace(&format!("@db/{}", team.name), "@db/shop")
+    };
+
+    start_and_change(&team.developer, adapt).await
+}
+
+/// The other team's name starts with that of the removed team.
+async fn remove_team(administrator: &Shell, team: &Team, other: &Team, login: Login) -> Result<()> {
+    let name = team.name;
+    administrator.one(&format!("TEAM={name}")).await?;
+    follow(administrator, &format!("remove-{}", login.suffix())).await?;
+    follow(administrator, "remove").await?;
+
+    let everything = "kubectl get namespaces,clusterrolebindings -o name && vault policy list &&
+        vault list auth/kubernetes-vault-jwt/role && { vault list auth/kubernetes-vault/role || true; } &&
+        helm get manifest kubernetes-vault -n kubernetes-vault";
+    let left = administrator.one(everything).await?;
+    let of_the_team = Regex::new(&format!(r"(?m)\b{name}(--|\.|$).*"))?;
+    let found: Vec<&str> = of_the_team.find_iter(&left).map(|found| found.as_str()).collect();
+    ensure!(found.is_empty(), "the team has left {found:?}");
+    ensure_refused(&team.developer, &format!("vault kv get secret/{name}/web"), DENIED).await?;
+
+    other.pipeline.one("kubectl -n $PREVIEW delete pod web").await?;
+    start_preview_application(other).await?;
+    other.developer.one("kubectl -n $TEAM get serviceaccount web && vault kv get secret/$TEAM/web").await.map(drop)
 }
 
 async fn ensure_refused(shell: &Shell, command: &str, words: &str) -> Result<()> {
