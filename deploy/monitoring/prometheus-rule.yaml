@@ -71,8 +71,8 @@ spec:
           labels:
             severity: info
           annotations:
-            summary: kubernetes-vault refuses pods because of their annotations.
-            description: '{{ $value }} pending pods get no secret_id until they are corrected. The SecretIdNotDelivered Event on each pod gives the reason.'
+            summary: kubernetes-vault refuses pods because of their annotations or a missing binding.
+            description: '{{ $value }} pending pods get no secret_id until they are corrected. The SecretIdNotDelivered or AppRoleNotAllowed Event on each pod gives the reason.'
             runbook_url: docs/runbooks.md#kubernetesvaultpodsrefused
         - alert: KubernetesVaultPodsNotInjected
           expr: max by (namespace, job) (max_over_time(kubernetesvault_not_injected_pods[2m])) > 0

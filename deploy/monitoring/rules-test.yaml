@@ -257,8 +257,8 @@ tests:
               namespace: vault
               job: kubernetes-vault
             exp_annotations:
-              summary: 'kubernetes-vault refuses pods because of their annotations.'
-              description: '2 pending pods get no secret_id until they are corrected. The SecretIdNotDelivered Event on each pod gives the reason.'
+              summary: 'kubernetes-vault refuses pods because of their annotations or a missing binding.'
+              description: '2 pending pods get no secret_id until they are corrected. The SecretIdNotDelivered or AppRoleNotAllowed Event on each pod gives the reason.'
               runbook_url: 'docs/runbooks.md#kubernetesvaultpodsrefused'
   - name: 'KubernetesVaultPodsRefused does not fire: the pod was corrected'
     interval: 1m

@@ -145,8 +145,8 @@ impl DeliveryMetrics {
             ))?,
             refused_pods: metrics.gauge(metric(
                 "refused_pods",
-                "Pending pods that are not served until they are changed. A SecretIdNotDelivered Event on each says \
-                 why.",
+                "Pending pods that are not served until they are changed. A SecretIdNotDelivered or \
+                 AppRoleNotAllowed Event on each says why.",
             ))?,
             delivery: metrics.histogram(
                 metric("delivery_seconds", "From the init container's start to its answer that it has its secret_id."),
