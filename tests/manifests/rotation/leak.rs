@@ -23,6 +23,7 @@ pub(super) async fn recipe(bed: &Testbed) -> Result<()> {
     let result = with_installation(bed, async |shell| {
         add_static_role(shell, &postgres).await?;
         let leaked_version = shell.one(&format!("vault kv patch -field=version {SECRET} password=leaked")).await?;
+        let copied_version = shell.one(&format!("vault kv patch -field=version {SECRET} other=key")).await?;
         apply(bed, &deployments()).await?;
         shell.one(&format!("kubectl -n {NAMESPACE} rollout status deployment")).await?;
         check_applications(shell, &postgres, "leaked").await?;
@@ -39,7 +40,7 @@ pub(super) async fn recipe(bed: &Testbed) -> Result<()> {
         shell.all(&in_namespace("leak-check")?).await?;
         check_applications(shell, &postgres, "not-leaked").await?;
 
-        destroy(shell, leaked_version.trim()).await
+        destroy(shell, &[leaked_version.trim(), copied_version.trim()]).await
     });
     result.await.and(bed.vault()?.delete("sys/mounts/database").await)
 }
@@ -48,12 +49,14 @@ fn in_namespace(marker: &str) -> Result<Vec<String>> {
     replaced(steps(RECOVERY, marker)?, "-n shop", &format!("-n {NAMESPACE}"))
 }
 
-async fn destroy(shell: &Shell, version: &str) -> Result<()> {
+async fn destroy(shell: &Shell, versions: &[&str]) -> Result<()> {
     let commands = replaced(steps(RECOVERY, "leak-destroy")?, "secret/shop/web", SECRET)?;
-    shell.all(&replaced(commands, "versions=1", &format!("versions={version}"))?).await?;
+    shell.all(&replaced(commands, "1,2", &versions.join(","))?).await?;
 
-    let old = shell.one(&format!("vault kv get -version={version} {SECRET}")).await?;
-    ensure!(!old.contains("leaked"), "{old}");
+    for version in versions {
+        let old = shell.one(&format!("vault kv get -version={version} {SECRET}")).await?;
+        ensure!(!old.contains("leaked"), "{old}");
+    }
     Ok(())
 }
 
