@@ -50,13 +50,16 @@ fn in_namespace(marker: &str) -> Result<Vec<String>> {
 }
 
 async fn destroy(shell: &Shell, versions: &[&str]) -> Result<()> {
-    let commands = replaced(steps(RECOVERY, "leak-destroy")?, "secret/shop/web", SECRET)?;
-    shell.all(&replaced(commands, "1,2", &versions.join(","))?).await?;
+    shell.one(&format!("LEAKED={}", versions.join(","))).await?;
+    shell.all(&replaced(steps(RECOVERY, "leak-destroy")?, "secret/shop/web", SECRET)?).await?;
 
     for version in versions {
         let old = shell.one(&format!("vault kv get -version={version} {SECRET}")).await?;
         ensure!(!old.contains("leaked"), "{old}");
     }
+
+    let current = shell.one(&format!("vault kv get -field=password {SECRET}")).await?;
+    ensure!(current.trim() == "not-leaked", "{current}");
     Ok(())
 }
 
