@@ -80,9 +80,7 @@ async fn serve_themselves(bed: &Testbed, login: Login) -> Result<()> {
         }
 
         check_without_group(&administrator).await?;
-        if login == Login::ServiceAccount {
-            restart_on_a_change(&teams[2]).await?;
-        }
+        restart_on_a_change(&teams[2], login).await?;
 
         follow(&teams[2].pipeline, "preview-end").await?;
         remove_team(&administrator, &teams[0], &teams[1], login).await
@@ -109,10 +107,7 @@ async fn set_up_cluster(administrator: &Shell, login: Login) -> Result<()> {
     // Many companies let all users browse. That must not hide a team's own rules.
     administrator.one(r#"echo 'path "secret/*" { capabilities = ["list"] }' | vault policy write browse -"#).await?;
 
-    if login == Login::ServiceAccount {
-        follow(administrator, "cluster-service-account").await?;
-    }
-    Ok(())
+    follow(administrator, &format!("cluster-{}", login.suffix())).await.map(drop)
 }
 
 async fn add_team(bed: &Testbed, administrator: &Shell, name: &'static str, login: Login) -> Result<Team> {
@@ -207,9 +202,14 @@ async fn check_without_group(administrator: &Shell) -> Result<()> {
     ensure_refused(administrator, "kubectl --as=a delete namespace blue", WRONG_NAME).await
 }
 
-async fn restart_on_a_change(team: &Team) -> Result<()> {
+async fn restart_on_a_change(team: &Team, login: Login) -> Result<()> {
+    let label = match login {
+        Login::ServiceAccount => "vault-role: applications",
+        Login::AppRole => "vault-approle: shop.apps",
+    };
+
     let adapt = |text: &str| {
-        let text = text.replace("vault-approle: shop.web", "vault-role: applications").replace("shop", team.name);
+        let text = text.replace("vault-approle: shop.web", label).replace("shop", team.name);
 
         // The page's output has the database's name.
         text.replace(&format!("@db/{}", team.name), "@db/shop")
