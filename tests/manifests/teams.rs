@@ -15,7 +15,7 @@ use crate::manual::start_and_change;
 testbed::cases! {
     #[pages(DEVELOPERS, INSTALLATION, PAGE)]
     #[slow] Cluster: teams_serve_themselves_with_service_accounts = with_service_accounts,
-    #[pages(INSTALLATION, PAGE)]
+    #[pages(DEVELOPERS, INSTALLATION, PAGE)]
     #[slow] Cluster: teams_serve_themselves_with_approles = with_approles,
 }
 
