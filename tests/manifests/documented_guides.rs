@@ -25,7 +25,7 @@ async fn follow(bed: &Testbed, shell: &Shell, tool: &str, monitoring: &[String])
     let install: Vec<String> = install.iter().map(|command| command.replace(" --logs", "")).collect();
     let printed = shell.all(&install).await?;
     shows(OTHER, "sample-output", &printed)?;
-    shell.all(&replaced(steps(MONITORING, "certificate")?, "kubernetes-vault-pki", "pki")?).await?;
+    shell.all(&replaced(steps(MONITORING, "certificate")?, "${INSTALLATION:-kubernetes-vault}-pki", "pki")?).await?;
     shell.all(monitoring).await?;
     shell.one("kubectl -n kubernetes-vault get servicemonitor,prometheusrule kubernetes-vault").await?;
     Ok(printed)

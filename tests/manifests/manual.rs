@@ -23,10 +23,15 @@ testbed::cases! {
     #[slow] Cluster: manual_starts_with_a_whole_deployment = whole_deployment,
     #[pages("README.md", FIRST_SECRET, INSTALLATION, "docs/rotating-credentials.md")]
     #[slow] Cluster: manual_rotates_database_credentials = trial_to_production,
-    #[pages(INSTALLATION, APPLICATIONS, MONITORING, RECOVERY, "docs/rotation.md", "docs/several-clusters.md")]
+    #[pages(
+        INSTALLATION, APPLICATIONS, CERTIFICATES, MONITORING, RECOVERY, SERVICE_ACCOUNT_LOGIN,
+        "docs/rotation.md", "docs/several-clusters.md"
+    )]
     #[slow] Cluster: manual_has_the_events_of_a_second_month = second_month,
 }
 
+const CERTIFICATES: &str = "docs/certificates.md";
+const SERVICE_ACCOUNT_LOGIN: &str = "docs/service-account-login.md";
 const FIRST_SECRET: &str = "docs/first-secret.md";
 const DEBUG: &str = "docs/debug-an-application.md";
 const TROUBLESHOOTING: &str = "docs/troubleshooting.md";
@@ -185,9 +190,44 @@ async fn second_month(bed: &Testbed) -> Result<()> {
         shell.one("kubectl delete namespace shop kubernetes-vault").await?;
         compare("docs/several-clusters.md", "second").await?;
         deploy(bed, "staging-secret", &json!({}), "echo $PASSWORD").await?;
-        wait_for_log(shell, "only-for-staging").await
+        wait_for_log(shell, "only-for-staging").await?;
+
+        use_only_the_second_installation(shell).await
     })
     .await
+}
+
+/// The first installation is in the same Vault, so a command with its names would succeed, and change the wrong cluster.
+async fn use_only_the_second_installation(shell: &Shell) -> Result<()> {
+    let read_first = "vault auth list | grep ^kubernetes-vault && vault policy list | grep ^kubernetes-vault &&
+        vault list auth/kubernetes-vault-jwt/role && vault list kubernetes-vault-pki/certs";
+    let first = shell.one(read_first).await?;
+
+    shell.all(&steps(MONITORING, "certificate")?).await?;
+    shell.one("vault read -field=certificate staging-pki/cert/ca | cmp - ca.crt").await?;
+
+    shell.one("NAMESPACE=kubernetes-vault").await?;
+    shell.all(&steps(CERTIFICATES, "prometheus")?).await?;
+    shell.one("vault read auth/staging-jwt/role/kubernetes-vault-scraper | grep staging-scraper").await?;
+    shell.one("vault policy read staging-scraper | grep staging-pki/sign").await?;
+
+    shell.all(&steps(SERVICE_ACCOUNT_LOGIN, "all-applications")?).await?;
+    shell.one("vault kv get -field=password staging-secret/shop/web | grep correct-horse").await?;
+    let values = shell.one("helm get values kubernetes-vault -n kubernetes-vault").await?;
+    ensure!(!values.contains("kubernetes-vault-jwt"), "{values}");
+
+    let login = "vault write auth/staging-jwt/login role=applications \
+        jwt=$(kubectl -n shop create token web --audience=kubernetes-vault-applications)";
+    shell.one(&format!("kubectl -n shop create serviceaccount web; {login}")).await?;
+    shell.all(&steps(RECOVERY, "disable-entity")?).await?;
+    shell.one(&format!("! {login}")).await?;
+
+    shell.all(&[steps(INSTALLATION, "remove-release")?, steps(INSTALLATION, "uninstall")?].concat()).await?;
+    shell.one("! vault auth list | grep ^staging && ! vault secrets list | grep ^staging-pki").await?;
+
+    let after = shell.one(read_first).await?;
+    ensure!(after == first, "the first installation had:\n{first}\nand now has:\n{after}");
+    Ok(())
 }
 
 /// Applies the page's Deployment, with a shell that runs `script`.
