@@ -222,8 +222,14 @@ async fn use_only_the_second_installation(shell: &Shell) -> Result<()> {
     shell.all(&steps(RECOVERY, "disable-entity")?).await?;
     shell.one(&format!("! {login}")).await?;
 
-    shell.all(&[steps(INSTALLATION, "remove-release")?, steps(INSTALLATION, "uninstall")?].concat()).await?;
+    let uninstall = steps(INSTALLATION, "uninstall")?;
+    shell.all(&[steps(INSTALLATION, "remove-release")?, uninstall.clone()].concat()).await?;
     shell.one("! vault auth list | grep ^staging && ! vault secrets list | grep ^staging-pki").await?;
+
+    // With a static token, INSTALLATION names a mount that other systems may use. A pasted block continues after an error.
+    shell.one("vault auth enable -path=staging approle").await?;
+    shell.one(&format!("({}) || true", uninstall.join("\n"))).await?;
+    shell.one("vault read sys/auth/staging").await?;
 
     let after = shell.one(read_first).await?;
     ensure!(after == first, "the first installation had:\n{first}\nand now has:\n{after}");
