@@ -49,7 +49,7 @@ use crate::variables::Command;
 static ALLOCATOR: ZeroAlloc<System> = ZeroAlloc(System);
 
 /// The product's version, which `make set-version` writes. The package has that of the library `wire`.
-const VERSION: &str = "0.8.0";
+const VERSION: &str = "0.9.0";
 
 fn main() -> ExitCode {
     let command = std::env::args().nth(1);
