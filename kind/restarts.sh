@@ -112,6 +112,9 @@ check_verdict_for_sub_path() {
     refresh mounted
     await "Restart the pods" secrets -l app=mounted
     await first kubectl -n restarts exec mounted -c app -- cat /password
+
+    # The manual asks for this pause. A status has whole seconds, so an exit in the second of the change gives `unknown`.
+    sleep 1
     kubectl -n restarts exec mounted -c app -- touch /exit
     secrets -l app=mounted --wait 1m >>"$log" 2>&1 || give_up "a restarted container is not current"
     await second kubectl -n restarts exec mounted -c app -- cat /password

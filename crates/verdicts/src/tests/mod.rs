@@ -217,6 +217,18 @@ fn only_a_mounted_file_keeps_its_old_value() {
 }
 
 #[test]
+fn exit_in_the_second_of_a_change_is_unknown() {
+    let secret = changed(&json!({"file": {"directory": "/vault/secrets", "path": "db/password"}}), [false; 2]);
+
+    for (exited, expected) in [(200, Unknown), (201, Current)] {
+        let mut pod = with_sidecar(exited, 202);
+        pod["spec"]["containers"][0]["volumeMounts"] = json!([{"name": "files", "subPath": "db/password"}]);
+
+        assert_eq!(state(&pod, &line(&secret)), expected, "{exited}");
+    }
+}
+
+#[test]
 fn finished_init_container_counts_if_it_could_write() {
     for (is_read_only, expected) in [(true, Current), (false, Unknown)] {
         let mut pod = with_sidecar(0, 101);
