@@ -1,7 +1,7 @@
 //! No secret is ever shown: the controller runs at every log level and in both formats, with failures, and everything
 //! that it prints, writes and serves is searched for every secret that it has handled.
 //!
-//! docs/operations.md lists what is never logged. `tests/e2e/canary.rs` checks all programs together.
+//! docs/operations.md lists what is never logged. `tests/e2e/controller/canary.rs` checks all programs together.
 
 use std::collections::BTreeMap;
 

@@ -5,34 +5,15 @@
 //! stop servers or look into processes need the testbed. `KV_E2E=kind` runs the suite on a cluster of `kind/up`
 //! (docs/contributing/kind.md), with cases that need a real kubelet; it refuses any other cluster.
 //!
-//! Each case has its own namespaces, AppRole, Vault policy and controller.
+//! Each case has its own namespaces, AppRole, Vault policy and controller. Its directory is its subject, by which
+//! `tests/changed-paths.tsv` selects slow cases.
 
-mod announcements;
-mod authentication;
-mod burst;
-mod canary;
-mod certificates;
-mod commands;
-mod crashes;
-mod damaged_storage;
-mod failover;
+mod controller;
 mod foreign_cluster;
-mod full_disk;
 mod helpers;
-mod identity;
-mod keep;
 mod kind;
-mod login;
-mod membership;
-mod modes;
-mod other_clients;
-mod outages;
-mod peer_certificates;
-mod rollout;
-mod scope;
-mod secrets;
-mod secured;
-mod two_clusters;
+mod replicas;
+mod sidecar;
 
 use std::process::ExitCode;
 
@@ -79,15 +60,15 @@ fn one_by_one() -> Vec<Named> {
         kind::dual_stack::ALL,
         kind::lost_nodes::ALL,
         kind::upgrade::ALL,
-        failover::ALL,
-        rollout::ALL,
-        membership::ALL,
-        other_clients::ALL,
-        full_disk::ALL,
-        damaged_storage::ALL,
-        two_clusters::ALL,
-        peer_certificates::ALL,
-        burst::ALL,
+        replicas::failover::ALL,
+        replicas::rollout::ALL,
+        replicas::membership::ALL,
+        replicas::other_clients::ALL,
+        replicas::full_disk::ALL,
+        replicas::damaged_storage::ALL,
+        replicas::two_clusters::ALL,
+        replicas::peer_certificates::ALL,
+        controller::burst::ALL,
     ];
     parts.concat()
 }
@@ -95,28 +76,28 @@ fn one_by_one() -> Vec<Named> {
 /// The longest first.
 fn beside_each_other() -> Vec<Named> {
     let parts = [
-        secrets::database::ALL,
-        certificates::ALL,
-        login::ALL,
-        keep::ALL,
-        secrets::refresh::ALL,
-        secrets::requests::ALL,
-        secrets::failures::ALL,
-        secrets::kv::ALL,
-        authentication::ALL,
-        crashes::ALL,
-        announcements::ALL,
-        canary::ALL,
-        identity::ALL,
-        commands::ALL,
-        scope::ALL,
-        modes::ALL,
+        sidecar::secrets::database::ALL,
+        controller::certificates::ALL,
+        controller::login::ALL,
+        sidecar::keep::ALL,
+        sidecar::secrets::refresh::ALL,
+        sidecar::secrets::requests::ALL,
+        sidecar::secrets::failures::ALL,
+        sidecar::secrets::kv::ALL,
+        controller::authentication::ALL,
+        controller::crashes::ALL,
+        controller::announcements::ALL,
+        controller::canary::ALL,
+        controller::identity::ALL,
+        controller::commands::ALL,
+        controller::scope::ALL,
+        controller::modes::ALL,
         foreign_cluster::ALL,
         kind::go_version::ALL,
         kind::external_ca::ALL,
         kind::shapes::ALL,
-        outages::ALL,
-        secured::ALL,
+        controller::outages::ALL,
+        controller::secured::ALL,
     ];
     parts.concat()
 }

@@ -1,43 +1,23 @@
-//! The manifests: `deploy/` matches the command's output, a real API server accepts it, the controller has exactly
-//! the permissions that it needs, the documented commands install and remove it, and the Helm chart does the same.
+//! What users install: the chart, `deploy/`, the scripts and the guides, with real servers.
 //!
-//! Each case declares which servers it needs: see `helpers/clusters.rs`.
+//! Each directory is a subject, and `tests/changed-paths.tsv` says which change needs its slow cases. Each case declares
+//! which servers it needs: see `helpers/clusters.rs`.
 
-mod apply;
 mod argo;
 mod certificates;
 mod chart;
-mod chart_bindings;
-mod chart_install;
-mod chart_mesh;
-mod chart_monitoring;
-mod chart_objects;
-mod chart_pods;
-mod chart_values;
-mod clients;
-mod command;
 mod comparison;
-mod component;
-mod documented_commands;
-mod documented_guides;
-mod documented_pod;
-mod gitops;
+mod controller;
+mod deploy;
+mod guides;
 mod helpers;
 mod injection;
-mod install;
 mod lint;
-mod manual;
-mod network_policy;
-mod pages;
-mod permissions;
 mod rotation;
-mod scrape;
+mod secrets;
 mod service_account;
-mod setup;
 mod teams;
-mod tree;
-mod upgrade;
-mod vault_faults;
+mod vault_scripts;
 mod watcher;
 
 use std::process::ExitCode;
@@ -55,7 +35,7 @@ fn main() -> ExitCode {
     if let Err(error) = testbed::helm() {
         eprintln!("The cases of the Helm chart will fail: {error:#}");
     }
-    if let Err(error) = gitops::terraform::tools() {
+    if let Err(error) = vault_scripts::gitops::terraform::tools() {
         eprintln!("The case of the Terraform modules will fail: {error:#}");
     }
     testbed::enter();
@@ -66,35 +46,37 @@ fn main() -> ExitCode {
     let with_argo = Pool::new(1, 1, argo::start_cluster);
     let parts = [
         rotation::ALL,
+        secrets::ALL,
         watcher::ALL,
-        vault_faults::ALL,
-        manual::ALL,
-        install::ALL,
+        controller::vault_faults::ALL,
+        guides::manual::ALL,
+        guides::printed_manifests::ALL,
         teams::ALL,
         lint::ALL,
         service_account::ALL,
-        documented_commands::ALL,
-        documented_guides::ALL,
-        documented_pod::ALL,
-        setup::ALL,
-        gitops::ALL,
-        apply::ALL,
-        permissions::ALL,
-        tree::ALL,
-        command::ALL,
-        clients::ALL,
-        pages::ALL,
-        network_policy::ALL,
+        guides::commands::ALL,
+        guides::static_token::ALL,
+        guides::pods::ALL,
+        vault_scripts::setup::ALL,
+        vault_scripts::gitops::ALL,
+        deploy::apply::ALL,
+        deploy::permissions::ALL,
+        deploy::tree::ALL,
+        deploy::command::ALL,
+        secrets::clients::ALL,
+        guides::pages::ALL,
+        deploy::network_policy::ALL,
         chart::ALL,
-        chart_bindings::ALL,
-        chart_values::ALL,
-        chart_objects::ALL,
-        chart_mesh::ALL,
-        chart_monitoring::ALL,
-        chart_install::ALL,
-        component::ALL,
+        chart::bindings::ALL,
+        chart::values::ALL,
+        chart::objects::ALL,
+        chart::mesh::ALL,
+        chart::monitoring::ALL,
+        chart::install::ALL,
+        injection::component::ALL,
         injection::ALL,
-        upgrade::ALL,
+        chart::upgrade::ALL,
+        deploy::upgrade::ALL,
         certificates::ALL,
         argo::ALL,
     ];

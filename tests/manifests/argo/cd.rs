@@ -8,10 +8,10 @@ use support::process::Process;
 use testbed::Testbed;
 
 use super::{install, peer, wait_for};
+use crate::guides::manual::with_shell;
 use crate::helpers::clusters::file;
 use crate::helpers::pages::steps;
 use crate::helpers::shell::Shell;
-use crate::manual::with_shell;
 use crate::rotation::database::kill_leader;
 
 const GITOPS: &str = "docs/gitops.md";

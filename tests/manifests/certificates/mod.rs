@@ -11,10 +11,10 @@ use support::pages::block;
 use support::paths::repository;
 use testbed::{Image, Testbed, poll_until};
 
+use crate::guides::manual::with_shell;
 use crate::helpers::clusters::{file, with_nodes};
 use crate::helpers::pages::{replaced, steps};
 use crate::helpers::shell::Shell;
-use crate::manual::with_shell;
 
 testbed::cases! {
     #[pages(PAGE)]

@@ -3,6 +3,7 @@
 pub(crate) mod clusters;
 pub(crate) mod helm;
 pub(crate) mod pages;
+pub(crate) mod upgrades;
 
 use std::time::Duration;
 

@@ -14,8 +14,8 @@ use support::programs;
 use testbed::{Testbed, poll_until};
 
 use super::{Release, create_namespace, dry_run, with_release};
+use crate::helpers::upgrades::{RELEASE_0_5, RELEASE_0_6, RELEASE_0_7, released_paths};
 use crate::helpers::{LIMIT, UPDATE};
-use crate::upgrade::{RELEASE_0_5, RELEASE_0_6, RELEASE_0_7, released_paths};
 
 /// Both labels, with reports. The tag is fixed, so that a new version changes no result.
 const VALUES: &str = "--set=injection.image.tag=golden,calls.enabled=true,restarts.enabled=true,\

@@ -4,6 +4,7 @@
 
 mod annotations;
 mod charts;
+pub(crate) mod component;
 mod environment;
 mod golden;
 mod installations;

@@ -7,7 +7,7 @@ use testbed::{Testbed, poll_until};
 use super::{PREFIX, Release, create_namespace, dry_run, pod, post, with_env};
 use crate::helpers::LIMIT;
 use crate::helpers::helm::done;
-use crate::upgrade::{
+use crate::helpers::upgrades::{
     RELEASE_0_4, RELEASE_0_5, RELEASE_0_6, RELEASE_0_7, ensure_rolled_back, ensure_upgraded, objects, released,
 };
 

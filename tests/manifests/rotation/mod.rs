@@ -4,14 +4,8 @@ pub(crate) mod cache;
 pub(crate) mod containers;
 pub(crate) mod database;
 mod guard;
-mod hand_written;
-mod leak;
-mod proof_pods;
-mod proofs;
 pub(crate) mod readiness;
 mod rollouts;
-mod states;
-mod verdicts;
 mod warnings;
 mod workloads;
 
@@ -30,16 +24,7 @@ testbed::cases! {
     #[slow] Cluster: rotation_restarts_each_kind_or_says_why_not = workloads::kinds,
     #[slow] Cluster: rotation_makes_pods_unready_while_it_is_off = readiness::follows_restarts,
     #[slow] Cluster: rotation_restarts_containers_in_place = containers::recover,
-    #[pages("docs/recovery.md", "docs/find-old-secrets.md")]
-    #[slow] Cluster: rotation_replaces_a_leaked_secret_at_once = leak::recipe,
     #[slow] Cluster: pods_with_doubtful_values_get_events = warnings::events,
-    #[pages("docs/find-old-secrets.md")]
-    #[slow] Cluster: secrets_agrees_with_the_containers = verdicts::seeded,
-    #[pages("docs/find-old-secrets.md")]
-    #[slow] Cluster: secrets_proves_only_the_latest_values = proofs::seeded,
-    #[slow] Cluster: secrets_proves_pods_with_hidden_lines = hand_written::remedies,
-    #[pages("docs/find-old-secrets.md")]
-    #[gate] Cluster: secrets_reports_each_state = states::each,
     #[slow] ApiServer: rotation_model_has_the_real_rollouts = rollouts::are_as_in_the_model,
     ApiServer: rotation_may_change_only_the_timestamp = guard::holds,
     ApiServer: rotation_may_change_only_restart_at = guard::holds_for_rollouts,

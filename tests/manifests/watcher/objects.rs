@@ -5,7 +5,7 @@ use serde_json::Value;
 
 use super::NAME;
 use crate::chart::ensure_refused;
-use crate::chart_values::objects;
+use crate::chart::values::objects;
 use crate::helpers::helm::MONITORING;
 
 const CONTROLLER: [&str; 4] = [

@@ -10,7 +10,7 @@ use testbed::{Signal, Testbed, poll_until};
 use tokio::process::Command;
 
 use super::{NAME, get};
-use crate::chart_values::objects;
+use crate::chart::values::objects;
 use crate::helpers::LIMIT;
 use crate::helpers::clusters::file;
 use crate::helpers::helm::MONITORING;

@@ -1,0 +1,284 @@
+//! Runs the commands of the tutorials and of the how-to pages for a running installation, and compares their output.
+
+use anyhow::{Result, ensure};
+use serde_json::{Value, json};
+use support::pages::block;
+use support::postgres::{ADMIN, ADMIN_PASSWORD, Postgres};
+use testbed::network::BRIDGE_IP;
+use testbed::{Testbed, poll_until};
+
+use super::scrape;
+use crate::helpers::LIMIT;
+use crate::helpers::clusters::file;
+use crate::helpers::helm::remove_release;
+use crate::helpers::pages::{
+    APPLICATIONS, DEVELOPERS, INSTALLATION, MONITORING, RECOVERY, shows, steps, wait_until_shown,
+};
+use crate::helpers::shell::Shell;
+
+testbed::cases! {
+    #[pages("README.md", DEBUG, FIRST_SECRET, "docs/init-container.md", TROUBLESHOOTING)]
+    #[slow] Cluster: manual_shows_a_first_secret_and_its_errors = first_secret,
+    #[pages("README.md", DEVELOPERS)]
+    #[slow] Cluster: manual_starts_with_a_whole_deployment = whole_deployment,
+    #[pages("README.md", FIRST_SECRET, INSTALLATION, "docs/rotating-credentials.md")]
+    #[slow] Cluster: manual_rotates_database_credentials = trial_to_production,
+    #[pages(
+        INSTALLATION, APPLICATIONS, CERTIFICATES, MONITORING, RECOVERY, SERVICE_ACCOUNT_LOGIN,
+        "docs/rotation.md", "docs/several-clusters.md"
+    )]
+    #[slow] Cluster: manual_has_the_events_of_a_second_month = second_month,
+}
+
+const CERTIFICATES: &str = "docs/certificates.md";
+const SERVICE_ACCOUNT_LOGIN: &str = "docs/service-account-login.md";
+const FIRST_SECRET: &str = "docs/first-secret.md";
+const DEBUG: &str = "docs/debug-an-application.md";
+const TROUBLESHOOTING: &str = "docs/troubleshooting.md";
+
+/// Runs `case`, and removes what it has installed.
+pub(crate) async fn with_shell(bed: &Testbed, case: impl AsyncFnOnce(&Shell) -> Result<()>) -> Result<()> {
+    let shell = Shell::new(bed, true)?;
+    let result = Box::pin(case(&shell)).await;
+    bed.kubectl(&["delete", "--ignore-not-found", "namespace", "shop"]).await?;
+    for path in ["auth/staging", "auth/staging-jwt", "mounts/staging-pki", "mounts/staging-secret", "mounts/database"] {
+        bed.vault()?.delete(&format!("sys/{path}")).await?;
+    }
+    shell.one("vault policy list | grep -E 'shop|staging|hello' | xargs -r -n 1 vault policy delete || true").await?;
+    result.and(remove_release(bed).await)
+}
+
+async fn first_secret(bed: &Testbed) -> Result<()> {
+    let result = with_shell(bed, async |shell| {
+        let follow = async |marker| shell.all(&steps(FIRST_SECRET, marker)?).await;
+        shell.all(&[steps("README.md", "install")?, steps("README.md", "application")?].concat()).await?;
+        shows(FIRST_SECRET, "first-output", &follow("variable-and-file").await?)?;
+        wait_until_shown(shell, "kubectl -n shop logs deployment/web -c web", FIRST_SECRET, "second-output").await?;
+        shell.one("REGISTRY=localhost/kubernetes-vault").await?;
+        shows(FIRST_SECRET, "token-output", &follow("token").await?)?;
+        for marker in ["other-namespace", "other-role-id"] {
+            follow(marker).await?;
+            wait_until_shown(shell, "kubectl describe pod guest", FIRST_SECRET, &format!("{marker}-output")).await?;
+        }
+        credential_files(shell).await?;
+        debug_as_developer(bed).await?;
+        for marker in ["explain", "check"] {
+            let command = block(TROUBLESHOOTING, marker)?;
+            wait_until_shown(shell, &command, TROUBLESHOOTING, &format!("{marker}-output")).await?;
+        }
+        follow("clean-up").await.map(drop)
+    })
+    .await;
+    let left = ["job/hello", "pod/guest", "configmap/kubernetes-vault-role-ids", "configmap/kubernetes-vault-ca"];
+    bed.kubectl(&[&["delete", "--ignore-not-found", "--cascade=foreground"][..], &left].concat()).await?;
+    result
+}
+
+async fn whole_deployment(bed: &Testbed) -> Result<()> {
+    with_shell(bed, async |shell| {
+        shell.all(&[steps("README.md", "install")?, steps(DEVELOPERS, "platform")?].concat()).await?;
+        start_and_change(shell, str::to_owned).await
+    })
+    .await
+}
+
+/// Follows the developers' first page. `adapt` makes the changes that another page asks for.
+pub(crate) async fn start_and_change(shell: &Shell, adapt: impl Fn(&str) -> String) -> Result<()> {
+    let manifest = adapt(&block(DEVELOPERS, "manifest")?);
+    let log = adapt(&block(DEVELOPERS, "log")?);
+    shell.one(&format!("cat > web.yaml <<'EOF'\n{manifest}EOF")).await?;
+
+    for marker in ["start", "change"] {
+        for command in steps(DEVELOPERS, marker)? {
+            shell.one(&adapt(&command)).await?;
+        }
+        wait_until_shown(shell, &log, DEVELOPERS, &format!("{marker}-output")).await?;
+    }
+    Ok(())
+}
+
+/// This user has the role `edit` in one namespace, and no token for Vault.
+async fn debug_as_developer(bed: &Testbed) -> Result<()> {
+    const BECOME_DEVELOPER: &str = r#"kubectl -n shop create serviceaccount developer &&
+        kubectl -n shop create rolebinding developer --clusterrole=edit --serviceaccount=shop:developer &&
+        kubectl config view --minify --flatten -o json |
+          jq --arg token "$(kubectl -n shop create token developer)" '.users[0].user = {$token}' > developer.json &&
+        KUBECONFIG=developer.json VAULT_TOKEN="#;
+    let shell = Shell::new(bed, true)?;
+    shell.one(BECOME_DEVELOPER).await?;
+    ensure!(shell.one("! kubectl -n kubernetes-vault get pods").await?.contains("Forbidden"));
+    shell.all(&[steps(DEBUG, "typo")?, steps(DEBUG, "no-label")?].concat()).await?;
+    for marker in ["describe", "refused", "secrets", "lint"] {
+        wait_until_shown(&shell, &block(DEBUG, marker)?, DEBUG, &format!("{marker}-output")).await?;
+    }
+    shell.one("kubectl -n shop delete pod no-label").await.map(drop)
+}
+
+async fn credential_files(shell: &Shell) -> Result<()> {
+    for mode in ["token", "secret-id", "wrapped-secret-id"] {
+        let run = format!(
+            "kubectl -n shop run {mode} --restart=Never --image=busybox --labels=pod.boostport.com/vault-approle=shop.web \
+             --annotations=pod.boostport.com/vault-credentials={mode} --command -- \
+             cat /var/run/secrets/boostport.com/vault-{mode}"
+        );
+        shell.one(&run).await?;
+        wait_until_shown(shell, &format!("kubectl -n shop logs {mode}"), "docs/init-container.md", mode).await?;
+    }
+    Ok(())
+}
+
+/// Each page starts where the one before has ended.
+async fn trial_to_production(bed: &Testbed) -> Result<()> {
+    let postgres = Postgres::start().await?;
+    with_shell(bed, async |shell| {
+        let port = postgres.port;
+        shell.one(&format!("PGHOST={BRIDGE_IP} PGPORT={port} PGUSER={ADMIN} PGPASSWORD={ADMIN_PASSWORD}")).await?;
+        shell.all(&[steps("README.md", "install")?, steps(FIRST_SECRET, "variable-and-file")?].concat()).await?;
+        let printed = shell.all(&steps("docs/rotating-credentials.md", "tutorial")?).await?;
+        let users: Vec<&str> =
+            printed.lines().filter(|line| line.starts_with("logged in as v-kubernet-orders-")).collect();
+        ensure!(users.iter().any(|user| *user != users[0]) && printed.contains("WorkloadRestarted"), "{printed}");
+        ensure!(!printed.contains("psql: error"), "{printed}");
+        shows("docs/rotating-credentials.md", "output", &printed)?;
+
+        for marker in ["variables", "vault", "install"] {
+            shell.all(&steps(INSTALLATION, marker)?).await?;
+        }
+        shows(INSTALLATION, "check-output", &shell.all(&steps(INSTALLATION, "check")?).await?)?;
+        let nodes = "kubectl -n kubernetes-vault get pods -o json | jq '[.items[].spec.nodeName] | unique | length'";
+        ensure!(shell.one(nodes).await?.trim() == "3", "the replicas share a node");
+        shell.one("kubectl -n shop rollout restart deployment/web").await?;
+        wait_for_log(shell, "variable: second").await
+    })
+    .await
+}
+
+async fn second_month(bed: &Testbed) -> Result<()> {
+    with_shell(bed, async |shell| {
+        let follow = async |page, marker| shell.all(&steps(page, marker)?).await;
+        let compare = async |page, marker| shows(page, &format!("{marker}-output"), &follow(page, marker).await?);
+        for marker in ["variables", "vault", "install"] {
+            follow(INSTALLATION, marker).await?;
+        }
+        compare(INSTALLATION, "check").await?;
+        compare(APPLICATIONS, "add-application").await?;
+        // So that the lock-out has a token to revoke.
+        deploy(bed, "secret", &json!({"pod.boostport.com/vault-discard-token": "false"}), "echo $PASSWORD").await?;
+        wait_for_log(shell, "correct-horse").await?;
+        monitor(bed, shell).await?;
+
+        shows(APPLICATIONS, "remove-application-output", &follow(RECOVERY, "lock-out").await?)?;
+        ensure!(
+            bed.vault()?.list("sys/leases/lookup/auth/kubernetes-vault/login").await?.is_empty(),
+            "a token is left"
+        );
+        follow(RECOVERY, "let-in").await?;
+        wait_for_log(shell, "a-new-one").await?;
+
+        follow("docs/rotation.md", "enable").await?;
+        follow(RECOVERY, "rebuild").await?;
+        // What a restored Vault has forgotten.
+        shell.one("vault token revoke -mode=path auth/kubernetes-vault-jwt/login").await?;
+        follow(RECOVERY, "restore-vault").await?;
+        certificate(bed, shell).await?;
+        let changed = follow(APPLICATIONS, "change").await?
+            + &shell.one("vault policy read shop.web | grep -c pki || true").await?;
+        ensure!(changed.ends_with("\n0\n"), "{changed}");
+        shows(APPLICATIONS, "change-output", &changed)?;
+
+        follow(INSTALLATION, "remove-release").await?;
+        shell.one("kubectl delete namespace shop kubernetes-vault").await?;
+        compare("docs/several-clusters.md", "second").await?;
+        deploy(bed, "staging-secret", &json!({}), "echo $PASSWORD").await?;
+        wait_for_log(shell, "only-for-staging").await?;
+
+        use_only_the_second_installation(shell).await
+    })
+    .await
+}
+
+/// The first installation is in the same Vault, so a command with its names would succeed, and change the wrong cluster.
+async fn use_only_the_second_installation(shell: &Shell) -> Result<()> {
+    let read_first = "vault auth list | grep ^kubernetes-vault && vault policy list | grep ^kubernetes-vault &&
+        vault list auth/kubernetes-vault-jwt/role && vault list kubernetes-vault-pki/certs";
+    let first = shell.one(read_first).await?;
+
+    shell.all(&steps(MONITORING, "certificate")?).await?;
+    shell.one("vault read -field=certificate staging-pki/cert/ca | cmp - ca.crt").await?;
+
+    shell.one("NAMESPACE=kubernetes-vault").await?;
+    shell.all(&steps(CERTIFICATES, "prometheus")?).await?;
+    shell.one("vault read auth/staging-jwt/role/kubernetes-vault-scraper | grep staging-scraper").await?;
+    shell.one("vault policy read staging-scraper | grep staging-pki/sign").await?;
+
+    shell.all(&steps(SERVICE_ACCOUNT_LOGIN, "all-applications")?).await?;
+    shell.one("vault kv get -field=password staging-secret/shop/web | grep correct-horse").await?;
+    let values = shell.one("helm get values kubernetes-vault -n kubernetes-vault").await?;
+    ensure!(!values.contains("kubernetes-vault-jwt"), "{values}");
+
+    let login = "vault write auth/staging-jwt/login role=applications \
+        jwt=$(kubectl -n shop create token web --audience=kubernetes-vault-applications)";
+    shell.one(&format!("kubectl -n shop create serviceaccount web; {login}")).await?;
+    shell.all(&steps(RECOVERY, "disable-entity")?).await?;
+    shell.one(&format!("! {login}")).await?;
+
+    let uninstall = steps(INSTALLATION, "uninstall")?;
+    shell.all(&[steps(INSTALLATION, "remove-release")?, uninstall.clone()].concat()).await?;
+    shell.one("! vault auth list | grep ^staging && ! vault secrets list | grep ^staging-pki").await?;
+
+    // With a static token, INSTALLATION names a mount that other systems may use. A pasted block continues after an error.
+    shell.one("vault auth enable -path=staging approle").await?;
+    shell.one(&format!("({}) || true", uninstall.join("\n"))).await?;
+    shell.one("vault read sys/auth/staging").await?;
+
+    let after = shell.one(read_first).await?;
+    ensure!(after == first, "the first installation had:\n{first}\nand now has:\n{after}");
+    Ok(())
+}
+
+/// Applies the page's Deployment, with a shell that runs `script`.
+async fn deploy(bed: &Testbed, kv_mount: &str, annotations: &Value, script: &str) -> Result<()> {
+    let text = block(APPLICATIONS, "deployment")?.replace("vault:secret/", &format!("vault:{kv_mount}/"));
+    let mut deployment: Value = serde_yaml::from_str(&text)?;
+    let template = &mut deployment["spec"]["template"];
+    template["metadata"]["annotations"] = annotations.clone();
+    template["spec"]["containers"][0]["image"] = json!("busybox");
+    template["spec"]["containers"][0]["command"] =
+        json!(["sh", "-c", format!("trap exit TERM; {script}; sleep 600 & wait")]);
+    bed.kubectl(&["apply", "-f", &file(bed, "web.json", &deployment.to_string())?]).await.map(drop)
+}
+
+async fn wait_for_log(shell: &Shell, text: &str) -> Result<()> {
+    poll_until(text, LIMIT, || async {
+        Ok(shell
+            .one("kubectl -n shop logs deployment/web -c web")
+            .await
+            .ok()
+            .filter(|log| log.contains(text))
+            .map(drop))
+    })
+    .await
+}
+
+async fn monitor(bed: &Testbed, shell: &Shell) -> Result<()> {
+    let kinds = file(bed, "kinds.yaml", include_str!("../helpers/operator-kinds.yaml"))?;
+    bed.kubectl(&["apply", "--server-side", "-f", &kinds]).await?;
+    bed.kubectl(&["wait", "--for=condition=Established", "--timeout=60s", "-f", &kinds]).await?;
+    let printed = shell.all(&[steps(MONITORING, "certificate")?, steps(MONITORING, "enable")?].concat()).await?;
+    shows(MONITORING, "enable-output", &printed)?;
+
+    scrape::with_the_example(bed, shell).await
+}
+
+async fn certificate(bed: &Testbed, shell: &Shell) -> Result<()> {
+    let allow = "sh $CHART/vault/add-application.sh --apply --issue pki/issue/web shop web";
+    let printed = shell.one(allow).await?;
+    ensure!(printed.contains("no mount for pki/issue/web") && !printed.contains("is ready"), "{printed}");
+    let pki = "vault secrets enable pki && vault write pki/root/generate/internal common_name=root key_type=ec &&
+        vault write pki/roles/web allow_any_name=true key_type=ec ttl=1h";
+    shell.one(pki).await?;
+    ensure!(shell.one(allow).await?.contains("is ready"));
+    let annotations = json!({"pod.boostport.com/vault-secret-files": "tls/=pki/issue/web?common_name=web format=tls"});
+    deploy(bed, "secret", &annotations, "head -qn 1 /vault/secrets/tls/tls.crt /vault/secrets/tls/tls.key").await?;
+    wait_for_log(shell, "BEGIN CERTIFICATE-----\n-----BEGIN EC PRIVATE KEY").await
+}

@@ -1,0 +1,21 @@
+//! The command `secrets`, with real pods. They have the installation of `rotation`.
+
+pub(crate) mod clients;
+mod hand_written;
+mod leak;
+mod proof_pods;
+mod proofs;
+mod states;
+mod verdicts;
+
+testbed::cases! {
+    #[pages("docs/recovery.md", "docs/find-old-secrets.md")]
+    #[slow] Cluster: rotation_replaces_a_leaked_secret_at_once = leak::recipe,
+    #[pages("docs/find-old-secrets.md")]
+    #[slow] Cluster: secrets_agrees_with_the_containers = verdicts::seeded,
+    #[pages("docs/find-old-secrets.md")]
+    #[slow] Cluster: secrets_proves_only_the_latest_values = proofs::seeded,
+    #[slow] Cluster: secrets_proves_pods_with_hidden_lines = hand_written::remedies,
+    #[pages("docs/find-old-secrets.md")]
+    #[gate] Cluster: secrets_reports_each_state = states::each,
+}

@@ -1,0 +1,191 @@
+//! Follows docs/gitops.md the way Argo CD and Flux work: `helm template`, and a server-side apply again and again.
+
+mod applications;
+mod keys;
+mod lifecycle;
+mod login;
+pub(crate) mod terraform;
+mod vanishing;
+
+use anyhow::{Context as _, Result, ensure};
+use serde_json::Value;
+use support::pages::block;
+use testbed::{Testbed, poll_until};
+
+use crate::guides::commands::{KINDS, as_variable};
+use crate::helpers::LIMIT;
+use crate::helpers::clusters::{IN_VAULT, file};
+use crate::helpers::pages::{APPLICATIONS, INSTALLATION, RECOVERY, replaced, steps};
+use crate::helpers::shell::Shell;
+
+const PAGE: &str = "docs/gitops.md";
+const INSTALL: &str = "sh deploy/vault/install.sh";
+const ADD: &str = "sh deploy/vault/add-application.sh";
+const VALIDATION: &str = "kubernetes-vault-kubernetes-vault-validation";
+const POLICY_KINDS: &str =
+    "mutatingadmissionpolicy,mutatingadmissionpolicybinding,validatingadmissionpolicy,validatingadmissionpolicybinding";
+
+testbed::cases! {
+    #[pages(PAGE, INSTALLATION, APPLICATIONS, RECOVERY)]
+    #[slow] Cluster: gitops_guide_installs_serves_and_uninstalls = guide,
+    #[pages(PAGE, INSTALLATION)]
+    #[slow] Cluster: gitops_login_is_bound_and_follows_the_keys = login::bound,
+    NoServer: gitops_keys_are_converted_like_openssl_does = keys::converted,
+    #[pages(PAGE, INSTALLATION)]
+    #[gate] Cluster: gitops_application_gets_only_its_own_paths = applications::added,
+    #[pages(PAGE, INSTALLATION)]
+    Cluster: gitops_scripts_stop_before_they_change_vault = applications::refused,
+    #[pages(PAGE, INSTALLATION)]
+    #[slow] Cluster: gitops_application_is_restored_and_removed = lifecycle::restored_and_removed,
+    #[pages(PAGE, INSTALLATION)]
+    #[slow] Cluster: gitops_scripts_go_on_if_an_object_vanishes = vanishing::scripts_go_on,
+    #[pages(PAGE, INSTALLATION)]
+    #[slow] Cluster: gitops_scripts_are_ready_only_if_checked = lifecycle::checked,
+    #[pages(PAGE, INSTALLATION)]
+    #[slow] Cluster: gitops_no_namespace_reaches_other_secrets = lifecycle::reserved_names,
+    #[pages(PAGE, INSTALLATION)]
+    #[slow] Cluster: gitops_terraform_creates_what_the_scripts_do = terraform::same,
+}
+
+/// A shell with the page's variables.
+async fn shell(bed: &Testbed) -> Result<Shell> {
+    let shell = Shell::new(bed, true)?;
+    shell.all(&[steps(INSTALLATION, "variables")?, steps(PAGE, "variables")?].concat()).await?;
+    Ok(shell)
+}
+
+/// Runs a command that must fail and say `part`.
+async fn fails(shell: &Shell, command: &str, part: &str) -> Result<()> {
+    let output = shell.one(&format!("! {command}")).await?;
+    ensure!(output.contains(part), "{command} does not say {part:?}:\n{output}");
+    Ok(())
+}
+
+async fn guide(bed: &Testbed) -> Result<()> {
+    let shell = shell(bed).await?;
+    shell.all(&[steps(INSTALLATION, "vault")?, steps(PAGE, "chart")?].concat()).await?;
+    write_values(bed, &shell).await?;
+    let policy = format!("/{}/Mutating", bed.control_plane().mutating_policy_version());
+    let install = replaced(steps(PAGE, "install")?, "/v1/Mutating", &policy)?;
+    let template = install.last().and_then(|command| command.split(" | ").next()).context("no helm template")?;
+    tools_render_the_same(&shell, template).await?;
+
+    shell.all(&install).await?;
+    let used = use_installation(bed, &shell, &install, template).await;
+    // Also after a failure, because the policies would affect other cases.
+    shell.one("kubectl delete --ignore-not-found namespace shop team-a").await?;
+    shell.all(&replaced(steps(PAGE, "remove-release")?, "/v1/Mutating", &policy)?).await?;
+    shell.all(&steps(INSTALLATION, "uninstall")?).await?;
+    used?;
+    let left = format!("kubectl get -A -o name {KINDS},{POLICY_KINDS} | grep kubernetes-vault || true");
+    let left = shell.one(&left).await?;
+    ensure!(left.is_empty(), "this is left in the cluster:\n{left}");
+    for path in IN_VAULT.iter().filter(|path| path.contains("kubernetes-vault")) {
+        ensure!(bed.vault()?.read(path).await.is_err(), "{path} is left in Vault");
+    }
+    Ok(())
+}
+
+async fn write_values(bed: &Testbed, shell: &Shell) -> Result<()> {
+    let ca = bed.vault()?.ca().context("Vault serves no TLS")?;
+    let values = block(PAGE, "values")?
+        .replace("registry.example/", "localhost/")
+        .replace("https://vault.example:8200", bed.vault()?.address())
+        .replace("-----BEGIN CERTIFICATE-----", &ca.trim().replace('\n', "\n    "));
+    let path = file(bed, "values.yaml", &values)?;
+    shell.one(&format!("cp '{path}' \"$REPO/kubernetes-vault/values.yaml\"")).await.map(drop)
+}
+
+/// The Application and the HelmRelease name the chart, the release and the values of the page's own command.
+async fn tools_render_the_same(shell: &Shell, template: &str) -> Result<()> {
+    let expected = shell.one(template).await?;
+    let (_, api) = template.split_once("--api-versions").context("no --api-versions")?;
+    let argo: Value = serde_yaml::from_str(&block(PAGE, "argo-cd")?)?;
+    let (source, destination) = (&argo["spec"]["source"], &argo["spec"]["destination"]);
+    let flux = &serde_yaml::from_str::<Value>(&block(PAGE, "flux")?)?["spec"];
+    let chart = &flux["chart"]["spec"];
+    // Argo CD's files are relative to the chart, and Flux's to the repository. A JSON string is a word of the shell.
+    let (dot, argo_name) = (Value::from("."), &argo["metadata"]["name"]);
+    for (directory, release, chart, namespace, files) in [
+        (&source["path"], argo_name, &dot, &destination["namespace"], &source["helm"]["valueFiles"]),
+        (&dot, &flux["releaseName"], &chart["chart"], &flux["targetNamespace"], &chart["valuesFiles"]),
+    ] {
+        let files: Vec<String> = files.as_array().context("no values")?.iter().map(Value::to_string).collect();
+        let helm = format!("helm template {release} {chart} -n {namespace} -f {}", files.join(" -f "));
+        let rendered = shell.one(&format!("(cd \"$REPO\"/{directory} && {helm} --api-versions{api})")).await?;
+        ensure!(rendered == expected, "{helm} renders other objects");
+    }
+    Ok(())
+}
+
+async fn use_installation(bed: &Testbed, shell: &Shell, install: &[String], template: &str) -> Result<()> {
+    shell.all(&steps(INSTALLATION, "check")?).await?;
+    let logins = bed.vault()?.list("sys/leases/lookup/auth/kubernetes-vault-jwt/login").await?;
+    ensure!(logins.len() >= 3, "only {} replicas have logged in with JWT", logins.len());
+    let secrets = shell.one("kubectl -n kubernetes-vault get secret -o name").await?;
+    ensure!(secrets.is_empty(), "the installation has {secrets}");
+
+    // A change of the status also changes the resourceVersion.
+    for (object, status) in [
+        ("statefulset/kubernetes-vault", "{.status.availableReplicas}=3"),
+        ("poddisruptionbudget/kubernetes-vault", "{.status.currentHealthy}=3"),
+        (&format!("validatingadmissionpolicy/{VALIDATION}"), "{.status.observedGeneration}=1"),
+    ] {
+        shell.one(&format!("kubectl -n kubernetes-vault wait --for=jsonpath={status} {object}")).await?;
+    }
+    let columns = "KIND:.kind,NAME:.metadata.name,VERSION:.metadata.resourceVersion";
+    let versions = format!("{template} | kubectl get -f - -o custom-columns={columns}");
+    let before = shell.one(&versions).await?;
+    ensure!(before.contains("MutatingAdmissionPolicy") && before.contains("StatefulSet"), "{before}");
+    shell.all(install).await?;
+    serves_only_its_namespace(bed, shell).await?;
+    let after = shell.one(&versions).await?;
+    ensure!(after == before, "the second apply or the application has changed\n{before}\nto\n{after}");
+
+    // Argo CD reads Helm's annotation only when it deletes an Application.
+    let policy = format!("validatingadmissionpolicy,validatingadmissionpolicybinding {VALIDATION}");
+    let annotations = shell.one(&format!("kubectl get {policy} -o jsonpath='{{..annotations}}'")).await?;
+    for annotation in ["\"helm.sh/resource-policy\":\"keep\"", "Prune=false", "IgnoreExtraneous"] {
+        ensure!(annotations.matches(annotation).count() == 2, "no {annotation} in {annotations}");
+    }
+    shell.all(&[steps(RECOVERY, "restore")?, steps(APPLICATIONS, "remove-application")?].concat()).await?;
+    shell.all(&steps(APPLICATIONS, "retire")?).await?;
+    shell.one("! vault kv get -version=1 secret/shop/web").await.map(drop)
+}
+
+async fn serves_only_its_namespace(bed: &Testbed, shell: &Shell) -> Result<()> {
+    let output = shell.all(&steps(APPLICATIONS, "add-application")?).await?;
+    ensure!(output.contains("The application is ready") && !output.contains("exists already"), "{output}");
+    let again = shell.all(&steps(APPLICATIONS, "add-application")?).await?;
+    ensure!(again.contains("The AppRole shop.web exists already"), "{again}");
+    let image = "busybox\n          command: [sh, -c, 'echo $PASSWORD; exec sleep 600']";
+    let deployment = block(APPLICATIONS, "deployment")?
+        .replace("registry.example/shop/web", image)
+        .replace("      containers:", "      terminationGracePeriodSeconds: 1\n      containers:");
+    let path = file(bed, "web.yaml", &deployment)?;
+    shell.one(&format!("kubectl apply -f '{path}' && kubectl -n shop rollout status deployment/web")).await?;
+    let pod = shell.one("kubectl -n shop get pod -l app=web -o jsonpath='{.items[0].metadata.name}'").await?;
+    poll_until("the password in the application's log", LIMIT, || async {
+        Ok((bed.logs("shop", &pod, "web")?.trim() == as_variable(bed, "correct-horse")).then_some(()))
+    })
+    .await?;
+
+    // Another namespace has the same manifest, and even the role_id.
+    let role_id = &bed.vault()?.read("auth/kubernetes-vault/role/shop.web/role-id").await?["data"]["role_id"];
+    let copy = [
+        "kubectl create namespace team-a".to_owned(),
+        format!("kubectl -n team-a create configmap kubernetes-vault-role-ids --from-literal=shop.web={role_id}"),
+        format!("sed 's/namespace: shop/namespace: team-a/' '{path}' | kubectl apply -f -"),
+    ];
+    shell.all(&copy).await?;
+    poll_until("the refusal of another namespace's AppRole", LIMIT, || async {
+        Ok(bed.kubectl(&["-n", "team-a", "get", "events"]).await?.contains("AppRoleNotAllowed").then_some(()))
+    })
+    .await?;
+    let phase = shell.one("kubectl -n team-a get pod -l app=web -o jsonpath='{.items[0].status.phase}'").await?;
+    ensure!(phase == "Pending", "the other namespace's pod is {phase}");
+    // The first pod has revoked its unused token.
+    let tokens = bed.vault()?.list("sys/leases/lookup/auth/kubernetes-vault/login").await?;
+    ensure!(tokens.is_empty(), "{} tokens are left", tokens.len());
+    Ok(())
+}

@@ -1,0 +1,4 @@
+//! The scripts and the Terraform modules that set up Vault.
+
+pub(crate) mod gitops;
+pub(crate) mod setup;
