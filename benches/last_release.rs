@@ -1,9 +1,10 @@
 //! Fail-over, a replica's memory and the ledger's rate, each divided by that of the last release.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;
+use support::releases;
 use tokio::process::Command;
 
 use crate::helpers::controller::Settings;
@@ -27,7 +28,8 @@ struct Figures {
 
 /// Stops the servers of `rig`.
 pub(crate) async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Result<()> {
-    let released = PathBuf::from(std::env::var_os("KV_0_7_BIN").context("KV_0_7_BIN is not set: run `make bench`")?);
+    let released =
+        releases::named(RELEASE).controller_of_image().context("the release is not built: run `make bench`")?;
 
     report.say("three replicas, and three of the last release");
     let ours = run_replicas(rig, sizes, &rig.controller, 0).await?;

@@ -5,6 +5,7 @@
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
+use support::releases;
 use testbed::fake_pods::{self, FakePod, simulated_ip};
 
 use crate::helpers::controller::{Controller, Settings};
@@ -22,7 +23,7 @@ const ADDRESSES: u16 = 40_000;
 const LIMIT: Duration = Duration::from_secs(180);
 
 pub(crate) async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Result<()> {
-    let released = std::env::var_os("KV_RELEASED_BIN").context("KV_RELEASED_BIN is not set: run `make bench`")?;
+    let released = releases::named("0.1.0").controller_of_image().context("0.1.0 is not built: run `make bench`")?;
     let mut ratios = Vec::new();
     for round in 0..ROUNDS {
         let start = async |namespace: &str, program| {
@@ -31,8 +32,7 @@ pub(crate) async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Re
                 Controller::start_with(rig, format!("{namespace}-{round}"), namespace, settings).await?;
             controller.wait_until_ready().await.map(|()| controller)
         };
-        let (ours, theirs) =
-            (start(NAMESPACES[0], None).await?, start(NAMESPACES[1], Some(released.clone().into())).await?);
+        let (ours, theirs) = (start(NAMESPACES[0], None).await?, start(NAMESPACES[1], Some(released.clone())).await?);
         let before = (ours.cpu_ms()?, theirs.cpu_ms()?);
         live(rig, sizes.burst).await?;
         // A controller that serves a later pod has handled all deletions.

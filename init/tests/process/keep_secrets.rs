@@ -285,7 +285,10 @@ sandboxed_test!(state_of_released_versions_is_taken_over, async {
     const TOKENS: [&str; 2] = [CLIENT_TOKEN, "hvs.CANARY-second"];
     const TTL: u32 = 3_000_000_000;
     let files = "user=db/creds/app#username\nkv=old/a#k\npassword=db/static-creds/app#password";
-    for version in ["0.3.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0"] {
+    let table = include_str!("../../../tests/fixtures/released/releases.tsv");
+    let first = table.find("0.3.0").unwrap();
+    for row in table[first..].lines() {
+        let version = row.split('\t').next().unwrap();
         let (pod, _) = Pod::start(&[("SECRET_FILES", files)], |path, _| match path {
             RENEW => Some(lease(TTL)),
             RENEW_LEASE => Some(renewed(TTL)),
@@ -298,7 +301,7 @@ sandboxed_test!(state_of_released_versions_is_taken_over, async {
         let credentials = files_with_token(TOKENS[1], &pod.vault.address(), TTL, true);
         let released = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/process/released").join(version);
         for name in ["keep-state", "keep-secrets"] {
-            let state = std::fs::read(released.join(format!("{name}.json"))).unwrap();
+            let state = std::fs::read(released.join(format!("{name}.json"))).expect(version);
             std::fs::write(credentials.path().join(format!(".{name}")), state).unwrap();
         }
         let mut keep = pod.keep(credentials);

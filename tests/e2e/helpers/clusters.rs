@@ -5,12 +5,13 @@ use std::sync::Arc;
 use anyhow::Result;
 use futures::future::LocalBoxFuture;
 use support::installation::cluster::{Cluster, Place};
+use support::releases;
 use testbed::runner::{Access, Case, Pool, Runner};
 
 use crate::kind;
 
-/// The variables that name the controllers of the released commits.
-pub(crate) const RELEASED: [&str; 2] = ["KV_RELEASED_BIN", "KV_PREVIOUS_BIN"];
+/// The releases whose controllers know nothing of secrets.
+pub(crate) const RELEASED: [&str; 2] = ["0.1.0", "0.2.0"];
 
 /// On the shared testbed. Cases mostly wait: twice as many as cores. With many more, cases miss their time limits.
 const CASES_AT_ONCE: usize = 4;
@@ -38,7 +39,7 @@ pub(crate) enum On {
     Testbed,
     /// A testbed with OpenBao, which has namespaces: `KV_OPENBAO` is set.
     OpenBao,
-    /// A testbed, with the released controllers in `KV_RELEASED_BIN` and `KV_PREVIOUS_BIN`.
+    /// A testbed, with the controllers of [`RELEASED`], which `scripts/released` builds.
     Released,
     /// A testbed whose servers the case may stop, with Vault over TLS. No other case uses it meanwhile.
     Breakable,
@@ -47,6 +48,7 @@ pub(crate) enum On {
 impl On {
     pub(crate) fn runs_at(self, place: Place) -> bool {
         let is_set = |variable| std::env::var_os(variable).is_some_and(|value| !value.is_empty());
+        let is_built = |version| releases::named(version).controller().is_some();
         match self {
             Self::Any => true,
             Self::Node => place != Place::Attached,
@@ -55,7 +57,7 @@ impl On {
             Self::EarlierImage => Self::ThreeNodes.runs_at(place) && kind::has_earlier_image(),
             Self::DualStack => place == Place::Kind && kind::shape() == "dual-stack",
             Self::OpenBao => place == Place::Testbed && is_set("KV_OPENBAO"),
-            Self::Released => place == Place::Testbed && RELEASED.into_iter().all(is_set),
+            Self::Released => place == Place::Testbed && RELEASED.into_iter().all(is_built),
             Self::Testbed | Self::Breakable => place == Place::Testbed,
         }
     }
@@ -82,10 +84,11 @@ impl Pools {
 
     pub(crate) fn add(&self, runner: &mut Runner, name: &str, on: On, case: Function, access: Access) {
         if !on.runs_at(self.place) {
-            let needs = if self.place == Place::Testbed {
-                "kind: make e2e-kind".to_owned()
-            } else {
-                format!("the cluster On::{on:?}")
+            let needs = match (self.place, on) {
+                (Place::Testbed, On::Released) => "make test-formats".to_owned(),
+                (Place::Testbed, On::OpenBao) => "KV_OPENBAO=default".to_owned(),
+                (Place::Testbed, _) => "kind: make e2e-kind".to_owned(),
+                _ => format!("the cluster On::{on:?}"),
             };
             return runner.add_ignored(name, &needs);
         }

@@ -3,23 +3,35 @@
 //! Only the API server takes part: it refuses changes of immutable fields.
 
 use anyhow::{Context as _, Result};
+use support::releases::{self, Release};
 use testbed::Testbed;
 
 use crate::helpers::helm::done;
-use crate::helpers::upgrades::{RELEASES, ensure_rolled_back, ensure_upgraded, objects, released};
+use crate::helpers::upgrades::{FIRST_WITH_CHART, ensure_rolled_back, ensure_upgraded, objects, released};
 
 testbed::cases! {
-    #[gate] ApiServer: the_released_chart_upgrades_and_rolls_back = chart,
+    #[gate] ApiServer: the_released_chart_upgrades_and_rolls_back = first_and_last,
+    #[slow] ApiServer: the_other_released_charts_upgrade_and_roll_back = others,
 }
 
 const KINDS: &str = "statefulset,deployment,service,configmap,serviceaccount,role,rolebinding,networkpolicy,\
                      poddisruptionbudget,clusterrole,clusterrolebinding,priorityclass";
 
-async fn chart(bed: &Testbed) -> Result<()> {
-    for commit in RELEASES {
-        chart_of(bed, commit).await.context(commit)?;
+async fn first_and_last(bed: &Testbed) -> Result<()> {
+    charts(bed, releases::first_and_last(FIRST_WITH_CHART)).await
+}
+
+async fn others(bed: &Testbed) -> Result<()> {
+    charts(bed, releases::between_first_and_last(FIRST_WITH_CHART)).await
+}
+
+async fn charts(bed: &Testbed, releases: Vec<Release>) -> Result<()> {
+    for release in releases {
+        chart_of(bed, release.commit).await.context(release.version)?;
     }
-    bed.kubectl(&["delete", "namespace", "released", "--ignore-not-found", "--wait=false"]).await.map(drop)
+
+    // The namespace stays, because the next case could not use it while it is being deleted.
+    Ok(())
 }
 
 async fn chart_of(bed: &Testbed, commit: &str) -> Result<()> {

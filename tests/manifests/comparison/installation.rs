@@ -5,9 +5,9 @@ use std::path::PathBuf;
 
 use anyhow::{Result, ensure};
 use serde_json::{Value, json};
-use support::paths::repository;
 use support::postgres::Postgres;
 use support::programs::{self, CONTROLLER_IMAGE, controller_image};
+use support::releases;
 use testbed::{Image, Testbed, VaultOptions};
 
 use super::profile::Profile;
@@ -19,7 +19,7 @@ use crate::injection::dry_run;
 
 pub(super) const NAMESPACE: &str = "shop";
 /// These words stand for their whole warning, which has the name of the workload.
-pub(super) const LOGIN_IS_OFF: &str = "that login is off";
+const LOGIN_IS_OFF: &str = "that login is off";
 
 pub(super) const FIRST_PASSWORD: &str = "first-password";
 pub(super) const SECOND_PASSWORD: &str = "second-password";
@@ -49,9 +49,9 @@ impl Release {
         Ok(Self { controller: programs::controller()?, init: programs::init()?, chart: helm::chart() })
     }
 
-    /// The variable has the output of `scripts/released`.
-    pub(super) fn named_by(variable: &str) -> Option<Self> {
-        let controller = repository().join(std::env::var_os(variable)?);
+    /// `None` if `scripts/released` has not built it.
+    pub(super) fn built(release: releases::Release) -> Option<Self> {
+        let controller = release.controller()?;
         let init = controller.with_file_name("kubernetes-vault-init");
         let chart = controller.with_file_name("charts/kubernetes-vault");
         Some(Self { controller, init, chart })

@@ -17,12 +17,14 @@ use std::collections::BTreeSet;
 
 use anyhow::{Result, ensure};
 use domain::label::{ERROR_ANNOTATION, ESCAPED_ANNOTATION, POLICY_ANNOTATIONS};
+use support::releases;
 use testbed::runner::{Access, Marks, Pool, Runner};
 
-use self::allowed::{ALLOWED, waits_with_revoked_variable};
+use self::allowed::ALLOWED;
 use self::difference::{Difference, describe};
 use self::installation::Release;
 use self::profile::Profile;
+use self::stages::Stage;
 use self::workload::Workload;
 
 const SEED: u64 = 1;
@@ -31,25 +33,25 @@ const SEED: u64 = 1;
 const COMPARISONS_AT_ONCE: usize = 2;
 
 pub(crate) fn add_cases(runner: &mut Runner) {
-    let updates = Marks::NONE.updates();
-    runner.marked(updates).add_without_servers("comparison_has_each_annotation", has_each_annotation);
-    runner.marked(updates).add_without_servers("comparison_tells_binary_files_apart", view::binary_files_differ);
+    runner.add_without_servers("comparison_has_each_annotation", has_each_annotation);
+    runner.add_without_servers("comparison_tells_binary_files_apart", view::binary_files_differ);
 
+    let updates = Marks::NONE.updates();
     let pool = Pool::new(1, COMPARISONS_AT_ONCE, async || Ok(()));
     for profile in Profile::ALL {
         let name = format!("comparison_with_the_last_release_{}", profile.name());
         runner.marked(updates);
-        match Release::named_by("KV_0_7_BIN") {
+        match Release::built(releases::last()) {
             Some(last) => runner.add(&name, pool, Access::Shared, async move |()| with_last(&last, profile).await),
-            None => runner.add_ignored(&name, "KV_0_7_BIN=$(scripts/released 0.7.0)"),
+            None => runner.add_ignored(&name, &releases::last().build_command()),
         }
     }
 
     let name = "comparison_finds_what_0_7_broke";
     runner.marked(updates);
-    match Release::named_by("KV_0_6_BIN").zip(Release::named_by("KV_0_7_BIN")) {
+    match Release::built(releases::named("0.6.0")).zip(Release::built(releases::named("0.7.0"))) {
         Some((old, new)) => runner.add(name, pool, Access::Shared, async move |()| known_break(&old, &new).await),
-        None => runner.add_ignored(name, "KV_0_6_BIN=$(scripts/released 0.6.0) KV_0_7_BIN=$(scripts/released 0.7.0)"),
+        None => runner.add_ignored(name, "scripts/released 0.6.0 && scripts/released 0.7.0"),
     }
 }
 
@@ -107,6 +109,17 @@ async fn known_break(old: &Release, new: &Release) -> Result<()> {
         println!("0.7.0 has broken {difference}");
     }
     Ok(())
+}
+
+/// Whether the pod belongs to a StatefulSet that asks for restarts and readiness, and has a revoked user in a variable.
+fn waits_with_revoked_variable(difference: &Difference<'_>) -> bool {
+    let workload = difference.workload;
+
+    difference.stage == Stage::Changed
+        && workload.kind.is_stateful_set()
+        && workload.option("on-change") == Some("restart")
+        && workload.option("readiness") == Some("true")
+        && difference.other_fact("app variable DATABASE_USER") == Some(view::REVOKED_USER)
 }
 
 async fn compare<'a>(

@@ -61,10 +61,6 @@ impl Workload {
         self.pod["metadata"]["annotations"][format!("{PREFIX}{name}")] = json!(value);
     }
 
-    pub(super) fn label(&self) -> Option<&str> {
-        self.pod["metadata"]["labels"][format!("{PREFIX}{}", self.login.label())].as_str()
-    }
-
     pub(super) fn set_label(&mut self, value: &str) {
         self.pod["metadata"]["labels"][format!("{PREFIX}{}", self.login.label())] = json!(value);
     }

@@ -4,18 +4,19 @@
 
 use anyhow::{Context as _, Result};
 use serde_json::json;
+use support::releases;
 use testbed::Testbed;
 
 use crate::helpers::clusters::{deploy, file};
-use crate::helpers::upgrades::{RELEASES, ensure_rolled_back, ensure_upgraded, objects, released};
+use crate::helpers::upgrades::{FIRST_WITH_CHART, ensure_rolled_back, ensure_upgraded, objects, released};
 
 testbed::cases! {
     #[slow] ApiServer: released_profiles_upgrade_and_roll_back = profiles,
 }
 
 async fn profiles(bed: &Testbed) -> Result<()> {
-    for commit in RELEASES {
-        profiles_of(bed, commit).await.context(commit)?;
+    for release in releases::since(FIRST_WITH_CHART) {
+        profiles_of(bed, release.commit).await.context(release.version)?;
     }
     Ok(())
 }

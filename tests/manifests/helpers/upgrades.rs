@@ -9,13 +9,8 @@ use support::paths::repository;
 use tempfile::TempDir;
 use testbed::Testbed;
 
-/// 0.2.0, the first release with a chart.
-const FIRST: &str = "941e476";
-pub(crate) const RELEASE_0_4: &str = "9571d57";
-pub(crate) const RELEASE_0_5: &str = "09f64f6";
-pub(crate) const RELEASE_0_6: &str = "2007c19";
-pub(crate) const RELEASE_0_7: &str = "928f4e1";
-pub(crate) const RELEASES: [&str; 5] = [FIRST, RELEASE_0_4, RELEASE_0_5, RELEASE_0_6, RELEASE_0_7];
+/// The first release with a chart, and with today's profiles in `deploy/`.
+pub(crate) const FIRST_WITH_CHART: &str = "0.2.0";
 
 /// Objects by kind and name: each with its UID, and without the fields that every write changes.
 pub(crate) type Objects = BTreeMap<String, Value>;

@@ -10,11 +10,11 @@ use anyhow::{Context as _, Result, ensure};
 use regex::Regex;
 use serde_json::Value;
 use support::paths::repository;
-use support::programs;
+use support::{programs, releases};
 use testbed::{Testbed, poll_until};
 
 use super::{Release, create_namespace, dry_run, with_release};
-use crate::helpers::upgrades::{RELEASE_0_5, RELEASE_0_6, RELEASE_0_7, released_paths};
+use crate::helpers::upgrades::released_paths;
 use crate::helpers::{LIMIT, UPDATE};
 
 /// Both labels, with reports. The tag is fixed, so that a new version changes no result.
@@ -89,8 +89,8 @@ pub(super) fn agree_with_lint() -> Result<()> {
 /// The pods come from the commit of each release, so `make generate` cannot rewrite them.
 async fn released_pods_are_admitted(release: &Release<'_>) -> Result<()> {
     const PODS: &str = "tests/manifests/injection/golden/pods";
-    const RELEASES_WITH_GOLDEN_PODS: &[&str] = &[RELEASE_0_5, RELEASE_0_6, RELEASE_0_7];
-    for commit in RELEASES_WITH_GOLDEN_PODS {
+    const FIRST_WITH_GOLDEN_PODS: &str = "0.5.0";
+    for releases::Release { commit, .. } in releases::since(FIRST_WITH_GOLDEN_PODS) {
         let Some(released) = released_paths(commit, &[PODS])? else { continue };
         for (name, pod) in read(&released.path().join(PODS))? {
             if name.starts_with("refused-") || (name == NEEDS_1_36 && !release.bed.control_plane().is_at_least(36)) {

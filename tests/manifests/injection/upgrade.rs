@@ -2,14 +2,13 @@
 
 use anyhow::{Context as _, Result, anyhow, ensure};
 use serde_json::{Value, json};
+use support::releases;
 use testbed::{Testbed, poll_until};
 
 use super::{PREFIX, Release, create_namespace, dry_run, pod, post, with_env};
 use crate::helpers::LIMIT;
 use crate::helpers::helm::done;
-use crate::helpers::upgrades::{
-    RELEASE_0_4, RELEASE_0_5, RELEASE_0_6, RELEASE_0_7, ensure_rolled_back, ensure_upgraded, objects, released,
-};
+use crate::helpers::upgrades::{ensure_rolled_back, ensure_upgraded, objects, released};
 
 const NAME: &str = "upgraded";
 const NAMESPACE: &str = "--namespace=upgraded";
@@ -20,13 +19,22 @@ const POLICIES: [&str; 2] = [
     "mutatingadmissionpolicy,mutatingadmissionpolicybinding,validatingadmissionpolicy,validatingadmissionpolicybinding",
     "--selector=app.kubernetes.io/instance=upgraded",
 ];
-/// The commit of each release, and the tag of its images.
-const RELEASES: [(&str, &str); 4] =
-    [(RELEASE_0_4, "0.1.0"), (RELEASE_0_5, "0.5.0"), (RELEASE_0_6, "0.6.0"), (RELEASE_0_7, "0.7.0")];
+const FIRST_WITH_POLICIES: &str = "0.4.0";
 
-pub(super) async fn policies(bed: &Testbed) -> Result<()> {
-    for (commit, tag) in RELEASES {
-        policies_of(bed, commit, tag).await.context(commit)?;
+pub(super) async fn first_and_last(bed: &Testbed) -> Result<()> {
+    policies(bed, releases::first_and_last(FIRST_WITH_POLICIES)).await
+}
+
+pub(super) async fn others(bed: &Testbed) -> Result<()> {
+    policies(bed, releases::between_first_and_last(FIRST_WITH_POLICIES)).await
+}
+
+async fn policies(bed: &Testbed, releases: Vec<releases::Release>) -> Result<()> {
+    for release in releases {
+        // Up to 0.4.0, all images had the first version as their tag.
+        let tag = if release.version == FIRST_WITH_POLICIES { "0.1.0" } else { release.version };
+
+        policies_of(bed, release.commit, tag).await.context(release.version)?;
     }
     Ok(())
 }

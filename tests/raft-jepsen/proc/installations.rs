@@ -1,12 +1,12 @@
 //! A released installation is upgraded to this version and rolled back. Meanwhile up to 50 pods start each second, and
 //! sidecars of both versions renew and replace their tokens, and update their secrets.
 //!
-//! `scripts/released` builds the released controllers. The table in `main.rs` has the variables that name them.
+//! `scripts/released` builds the released controllers.
 
 use std::path::Path;
 use std::sync::Arc;
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result, bail, ensure};
 use futures::future::try_join_all;
 use support::installation::cluster::{Cluster, image};
 use support::installation::controller::{NAME, documents};
@@ -63,20 +63,31 @@ pub(crate) struct Part {
     first_pod: u16,
 }
 
-pub(crate) const FROM_0_2: &[Part] = &[
+const FROM_0_2: &[Part] = &[
     Part { name: "by-chart", way: Way::Chart, secrets: Secrets::None, first_pod: 45_000 },
     Part { name: "by-manifests", way: Way::Manifests, secrets: Secrets::None, first_pod: 55_000 },
 ];
-pub(crate) const FROM_0_3: &[Part] =
+const FROM_0_3: &[Part] =
     &[Part { name: "with-secrets", way: Way::Chart, secrets: Secrets::ForwardOnly, first_pod: 35_000 }];
-pub(crate) const FROM_0_4: &[Part] =
-    &[Part { name: "from-0-4", way: Way::Chart, secrets: Secrets::BothWays, first_pod: 25_000 }];
-pub(crate) const FROM_0_5: &[Part] =
-    &[Part { name: "from-0-5", way: Way::Chart, secrets: Secrets::BothWays, first_pod: 9_000 }];
-pub(crate) const FROM_0_6: &[Part] =
-    &[Part { name: "from-0-6", way: Way::Chart, secrets: Secrets::BothWays, first_pod: 57_500 }];
-pub(crate) const FROM_0_7: &[Part] =
-    &[Part { name: "from-0-7", way: Way::Chart, secrets: Secrets::BothWays, first_pod: 27_500 }];
+const FROM_0_4: &[Part] = &[Part { name: "from-0-4", way: Way::Chart, secrets: Secrets::BothWays, first_pod: 25_000 }];
+const FROM_0_5: &[Part] = &[Part { name: "from-0-5", way: Way::Chart, secrets: Secrets::BothWays, first_pod: 9_000 }];
+const FROM_0_6: &[Part] = &[Part { name: "from-0-6", way: Way::Chart, secrets: Secrets::BothWays, first_pod: 57_500 }];
+const FROM_0_7: &[Part] = &[Part { name: "from-0-7", way: Way::Chart, secrets: Secrets::BothWays, first_pod: 27_500 }];
+const FROM_0_8: &[Part] = &[Part { name: "from-0-8", way: Way::Chart, secrets: Secrets::BothWays, first_pod: 37_500 }];
+
+/// Returns the name and the parts of the case that starts from this release.
+pub(crate) fn case_of(version: &str) -> Result<(&'static str, &'static [Part])> {
+    Ok(match version {
+        "0.2.0" => ("installations", FROM_0_2),
+        "0.3.0" => ("installations_with_secrets", FROM_0_3),
+        "0.4.0" => ("installations_from_0_4", FROM_0_4),
+        "0.5.0" => ("installations_from_0_5", FROM_0_5),
+        "0.6.0" => ("installations_from_0_6", FROM_0_6),
+        "0.7.0" => ("installations_from_0_7", FROM_0_7),
+        "0.8.0" => ("installations_from_0_8", FROM_0_8),
+        _ => bail!("no case upgrades from {version}: add one to tests/raft-jepsen/proc/installations.rs"),
+    })
+}
 
 pub(crate) async fn run(cluster: &Arc<Cluster>, previous: &Path, parts: &[Part]) -> Result<()> {
     for part in parts {

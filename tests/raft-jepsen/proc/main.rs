@@ -24,18 +24,8 @@ use std::sync::Arc;
 use anyhow::{Context as _, Result};
 use helpers::number;
 use support::installation::cluster::Cluster;
-use support::paths::repository;
+use support::releases;
 use testbed::runner::{Access, Marks, Pool, Runner};
-
-/// Each case of [`installations`], with the variable that names its released controller, and the version of that.
-const INSTALLATIONS: [(&str, &str, &str, &[installations::Part]); 6] = [
-    ("installations", "KV_PREVIOUS_BIN", "0.2.0", installations::FROM_0_2),
-    ("installations_with_secrets", "KV_LAST_BIN", "0.3.0", installations::FROM_0_3),
-    ("installations_from_0_4", "KV_0_4_BIN", "0.4.0", installations::FROM_0_4),
-    ("installations_from_0_5", "KV_0_5_BIN", "0.5.0", installations::FROM_0_5),
-    ("installations_from_0_6", "KV_0_6_BIN", "0.6.0", installations::FROM_0_6),
-    ("installations_from_0_7", "KV_0_7_BIN", "0.7.0", installations::FROM_0_7),
-];
 
 fn main() -> Result<ExitCode> {
     // Nothing can be downloaded in the sandbox.
@@ -58,21 +48,26 @@ fn main() -> Result<ExitCode> {
         .marked(Marks::NONE.slow())
         .add("sidecars", tls, access, async move |cluster| sidecars::run(cluster, seed).await.with_context(replay));
     runner.marked(alone).add("followers", plain, access, followers::run);
-    let released = |variable| std::env::var_os(variable).map(|path| repository().join(path));
+
+    let first = releases::named("0.1.0");
     runner.marked(Marks::NONE.updates());
-    match released("KV_RELEASED_BIN") {
+    match first.controller() {
         Some(old) => runner.add("updates", plain, access, async move |cluster| update::run(cluster, &old).await),
-        None => runner.add_ignored("updates", "KV_RELEASED_BIN=$(scripts/released 0.1.0)"),
+        None => runner.add_ignored("updates", &first.build_command()),
     }
-    for (name, variable, version, parts) in INSTALLATIONS {
+
+    for release in releases::since("0.2.0") {
+        let (name, parts) = installations::case_of(release.version)?;
+
         runner.marked(Marks::NONE.updates());
-        match released(variable) {
+        match release.controller() {
             Some(old) => {
                 runner.add(name, plain, access, async move |cluster| installations::run(cluster, &old, parts).await);
             }
-            None => runner.add_ignored(name, &format!("{variable}=$(scripts/released {version})")),
+            None => runner.add_ignored(name, &release.build_command()),
         }
     }
+
     vault_cluster::add_cases(&mut runner, previous_vault, seed);
     Ok(runner.run())
 }

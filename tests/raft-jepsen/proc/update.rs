@@ -1,7 +1,7 @@
 //! Rolling updates from the released version to this one and back, while 50 pods start each second. Then the
 //! upgrade of the format, after which the released version is refused.
 //!
-//! `KV_RELEASED_BIN` names the released controller: `scripts/released` builds it.
+//! `scripts/released 0.1.0` builds the released controller.
 
 use std::path::Path;
 use std::process::Command;
@@ -161,7 +161,7 @@ fn seeded_set() -> Result<Value> {
 /// The fixture's next snapshot is due after a few hundred deliveries.
 fn unpack(folder: &Path) -> Result<()> {
     std::fs::create_dir_all(folder)?;
-    let archive = repository().join("tests/fixtures/released/storage.tar.gz");
+    let archive = repository().join("tests/fixtures/released/storage/0.1.0.tar.gz");
     let unpacked = Command::new("tar").arg("-xzf").arg(archive).arg("-C").arg(folder).status()?;
     ensure!(unpacked.success(), "tar: {unpacked}");
     Ok(())

@@ -9,6 +9,7 @@
 //! | controllers in pods, from `deploy/` | [`installation`] |
 //! | a client for the real Vault | `testbed::VaultApi` |
 //! | three nodes of Vault | `testbed::VaultCluster` |
+//! | the programs of a release | [`releases`] |
 //! | the commands of a page | [`pages`] and [`shell::Shell`] |
 //! | a Vault that fails | `tests/component/helpers/fault_proxy.rs`, in front of the real one |
 //!
@@ -28,5 +29,6 @@ pub mod ports;
 pub mod postgres;
 pub mod process;
 pub mod programs;
+pub mod releases;
 pub mod shell;
 pub mod simulated_init_container;

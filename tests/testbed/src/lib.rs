@@ -43,7 +43,7 @@ pub use pki::{new_key, tls_provider};
 pub use process::poll_until;
 pub use rustix::process::Signal;
 pub use sandbox::{ROOT, enter, find_running, host_pid, is_inside, join_command};
-pub use servers::{Servers, helm, locate, previous_vault};
+pub use servers::{Servers, cache_directory, helm, locate, previous_vault};
 pub use testbed::{Builder, Testbed};
 pub use vault::{
     ControllerPolicy, KV_MOUNT, ROOT_TOKEN, StatusError, TokenRole, Vault, VaultApi, VaultCluster, VaultNode,

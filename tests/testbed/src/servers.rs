@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use anyhow::Result;
 use serde::{Deserialize, Serialize};
+pub use servers::cache_directory;
 use servers::{ETCD, HELM, KUBERNETES, PREVIOUS_VAULT};
 
 #[derive(Clone, Debug, Serialize, Deserialize)]

@@ -7,8 +7,8 @@ use serde_json::{Value, json};
 use support::installation::cluster::Cluster;
 use support::installation::setup::{Plan, Setup};
 use support::installation::workload::INIT;
-use support::paths::repository;
 use support::programs::controller_image;
+use support::releases;
 
 use crate::helpers::clusters::RELEASED;
 use crate::helpers::secret_pod::{SecretPod, allow};
@@ -155,8 +155,8 @@ async fn main_job_reads_from_a_vault_namespace(cluster: Arc<Cluster>) -> Result<
 }
 
 async fn released_controllers_serve_pods_with_secrets(cluster: Arc<Cluster>) -> Result<()> {
-    for (variable, name) in RELEASED.into_iter().zip(["secrets-released", "secrets-previous"]) {
-        let program = repository().join(std::env::var(variable)?);
+    for (version, name) in RELEASED.into_iter().zip(["secrets-released", "secrets-previous"]) {
+        let program = releases::named(version).controller().context("the release is not built")?;
         cluster.bed()?.nodes().first().context("no node")?.add_image(name, controller_image(program))?;
         let setup = Setup::up(&cluster, Plan { image: name.to_owned(), secret_id_uses: 0, ..Plan::new(name) }).await?;
         // Without the `identity` volume, which the first release does not support.

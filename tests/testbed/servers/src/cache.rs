@@ -14,19 +14,21 @@ use tempfile::TempDir;
 /// Enough for a release and its archive, or for a build with Go's temporary files.
 const NEEDED_MIB: u64 = 2_000;
 
+/// `${KV_CACHE:-~/.cache/kubernetes-vault}`.
+pub fn cache_directory() -> Result<PathBuf> {
+    if let Some(path) = env::var_os("KV_CACHE").filter(|path| !path.is_empty()) {
+        return Ok(PathBuf::from(path));
+    }
+
+    let home = env::var_os("HOME").context("neither KV_CACHE nor HOME is set")?;
+    Ok(Path::new(&home).join(".cache/kubernetes-vault"))
+}
+
 pub(super) struct Cache(PathBuf);
 
 impl Cache {
-    /// `${KV_CACHE:-~/.cache/kubernetes-vault}/servers`.
     pub(super) fn open() -> Result<Self> {
-        let base = match env::var_os("KV_CACHE") {
-            Some(path) if !path.is_empty() => PathBuf::from(path),
-            _ => {
-                let home = env::var_os("HOME").context("neither KV_CACHE nor HOME is set")?;
-                Path::new(&home).join(".cache/kubernetes-vault")
-            }
-        };
-        Self::at(base.join("servers"))
+        Self::at(cache_directory()?.join("servers"))
     }
 
     pub(super) fn at(directory: PathBuf) -> Result<Self> {

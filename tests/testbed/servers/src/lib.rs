@@ -22,6 +22,7 @@ use std::process::Command;
 use anyhow::{Context as _, Result, bail, ensure};
 
 use cache::Cache;
+pub use cache::cache_directory;
 use failures::Failures;
 use table::{Release, Source, Version, Wanted, releases};
 
