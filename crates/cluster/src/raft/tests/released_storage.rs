@@ -1,6 +1,6 @@
-//! Opens a storage directory that the released version wrote. `tests/fixtures/released/storage.rs` says what is in it.
+//! Opens the storage directories that releases wrote. `tests/fixtures/released/storage/write.rs` says what is in them.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
@@ -17,10 +17,29 @@ use domain::ledger::{AttemptState, Ledger, LedgerRules, Reply, Verdict};
 const OWNER: &str = "upgrade-system/kubernetes-vault/";
 const DELIVERIES: u64 = 2_300;
 
-fn unpack() -> TempDir {
+fn fixtures() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/fixtures/released")
+}
+
+fn archive(version: &str) -> PathBuf {
+    fixtures().join(format!("storage/{version}.tar.gz"))
+}
+
+/// Returns the version of each release, and the stored format that it was the first to write.
+fn releases() -> Vec<(String, String)> {
+    let table = std::fs::read_to_string(fixtures().join("releases.tsv")).unwrap();
+    let mut releases = Vec::new();
+
+    for row in table.lines().filter(|line| !line.starts_with('#')) {
+        let columns: Vec<&str> = row.split('\t').collect();
+        releases.push((columns[0].to_owned(), columns[2].to_owned()));
+    }
+    releases
+}
+
+fn unpack(version: &str) -> TempDir {
     let dir = tempfile::tempdir().unwrap();
-    let archive = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/fixtures/released/storage.tar.gz");
-    let unpacked = Command::new("tar").arg("-xzf").arg(archive).arg("-C").arg(dir.path()).status().unwrap();
+    let unpacked = Command::new("tar").arg("-xzf").arg(archive(version)).arg("-C").arg(dir.path()).status().unwrap();
     assert!(unpacked.success());
     dir
 }
@@ -34,9 +53,45 @@ fn states(ledger: &Ledger, number: u64) -> Option<Vec<AttemptState>> {
     Some(entry.attempts.iter().map(|attempt| attempt.state).collect())
 }
 
+fn ledger(sim: &Simulation, n: u8) -> Ledger {
+    sim.replicas[&n].running().unwrap().ledger.read(|now| now.ledger.clone())
+}
+
+#[test]
+fn each_format_and_the_last_release_have_storage() {
+    let releases = releases();
+
+    for (index, (version, format)) in releases.iter().enumerate() {
+        if format.starts_with("raft-") || index == releases.len() - 1 {
+            assert!(archive(version).exists(), "run scripts/released --storage {version}");
+        }
+    }
+}
+
 #[tokio::test(start_paused = true)]
 async fn released_storage_opens_grows_and_upgrades() {
-    let dir = unpack();
+    let (sim, _directory) = open_and_grow("0.1.0", Format::V1, 57).await;
+
+    let mut expected = ledger(&sim, 1);
+    assert_eq!(expected.format(), Format::V1);
+    expected.rules = LedgerRules::V2 { leader: None };
+    sim.until("the same entries in format 2", |sim| (1..=3).all(|n| ledger(sim, n) == expected)).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn released_storage_of_format_2_opens_and_grows() {
+    for (version, _) in &releases()[1..] {
+        if archive(version).exists() {
+            println!("the storage of {version}");
+            // In this format, a new leader lets nothing expire at first.
+            open_and_grow(version, Format::V2, 60).await;
+        }
+    }
+}
+
+/// Starts a replica on the storage, checks its ledger, and adds two more replicas.
+async fn open_and_grow(version: &str, format: Format, tombstones: usize) -> (Simulation, TempDir) {
+    let dir = unpack(version);
     let store = Store::inline(RocksEngine::open(dir.path()).unwrap());
     assert!(store.last(Family::Snapshot).unwrap().is_some());
     let mut sim = Simulation::new();
@@ -45,7 +100,6 @@ async fn released_storage_opens_grows_and_upgrades() {
     sim.list(&[1]);
     sim.start_on(1, store.clone(), OWNER).await;
     sim.until("a leader", |sim| sim.leader() == Some(1)).await;
-    let ledger = |sim: &Simulation, n: u8| sim.replicas[&n].running().unwrap().ledger.read(|now| now.ledger.clone());
     let read = ledger(&sim, 1);
     let over = Some(vec![AttemptState::Over(Verdict::Accepted)]);
     assert_eq!(states(&read, 0), None, "it has expired");
@@ -55,7 +109,8 @@ async fn released_storage_opens_grows_and_upgrades() {
         assert_eq!(states(&read, number), Some(vec![state]));
     }
     assert_eq!(states(&read, DELIVERIES + 3), over);
-    assert_eq!((read.open().count(), read.tombstones()), (3, 57));
+    assert_eq!((read.open().count(), read.tombstones()), (3, tombstones));
+    assert_eq!(read.format(), format);
 
     let last = || store.last(Family::Log).unwrap().and_then(|(key, _)| keys::log_index(&key)).unwrap();
     let before = last();
@@ -70,8 +125,5 @@ async fn released_storage_opens_grows_and_upgrades() {
     })
     .await;
 
-    let mut expected = ledger(&sim, 1);
-    assert_eq!(expected.format(), Format::V1);
-    expected.rules = LedgerRules::V2 { leader: None };
-    sim.until("the same entries in format 2", |sim| (1..=3).all(|n| ledger(sim, n) == expected)).await;
+    (sim, dir)
 }
