@@ -19,7 +19,10 @@ let
       "tests"
       "tests.rs"
     ];
+  # The filter would ignore a path that has moved, and only a build would fail.
+  missing = builtins.filter (path: !builtins.pathExists (../. + "/${path}")) paths;
 in
+assert missing == [ ] || throw "nix/ names files that do not exist: ${toString missing}";
 builtins.path {
   # The build directory's name. It is part of the paths that rust.nix removes from the binaries.
   name = "source";

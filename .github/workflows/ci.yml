@@ -32,8 +32,9 @@ jobs:
         with:
           fetch-depth: 0
           persist-credentials: false
+      - uses: ./.github/actions/nix
       - uses: ./.github/actions/cargo
-      - run: make ci
+      - run: make ci KV_IMAGES_WITH=nix
 
   # Unlike `make deny`, this fails if the database cannot be fetched.
   advisories:
