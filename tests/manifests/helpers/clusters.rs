@@ -7,7 +7,7 @@ use anyhow::{Context as _, Result, ensure};
 use futures::future::LocalBoxFuture;
 use support::paths::repository;
 use support::programs;
-use testbed::{Builder, Image, Testbed, VaultOptions};
+use testbed::{Builder, ControlPlaneOptions, Image, Testbed, VaultOptions};
 
 use super::shell::Shell;
 
@@ -81,7 +81,10 @@ const IN_CLUSTER: &str = "kubectl delete --ignore-not-found namespace kubernetes
     kubectl -n default delete --ignore-not-found deployment/sample-app secret/sample-app";
 
 pub(crate) async fn start_api_server() -> Result<Testbed> {
-    Testbed::builder().nodes(0).without_vault().start().await
+    // These cases install the policies again and again. The clusters with nodes keep the checks.
+    let options = ControlPlaneOptions { without_type_checks: true, ..ControlPlaneOptions::default() };
+
+    Testbed::builder().control_plane(options).nodes(0).without_vault().start().await
 }
 
 /// Removes what an earlier case has left.

@@ -22,7 +22,7 @@ testbed::cases! {
     #[pages(PAGE)]
     Cluster: lint_refuses_in_helm_with_the_cause = without_pods,
     #[pages(PAGE)]
-    Cluster: lint_patches_give_the_result_of_fix = patches::equal_fix,
+    #[slow] Cluster: lint_patches_give_the_result_of_fix = patches::equal_fix,
     #[pages("docs/lint.md")]
     #[gate] NoServer: lint_prints_what_its_page_shows = findings::examples,
 }

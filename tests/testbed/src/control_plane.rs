@@ -218,7 +218,7 @@ impl ControlPlane {
 
     async fn start_others(&self) -> Result<()> {
         let (directory, ip) = (&self.directory, self.ip);
-        let manager = flags::controller_manager(directory, ip, self.minor_version());
+        let manager = flags::controller_manager(directory, ip, self.minor_version(), &self.options);
         let scheduler = flags::scheduler(directory, ip, self.minor_version());
         self.others.lock().await.extend([
             Server::spawn("kube-controller-manager", &self.servers.controller_manager, &manager, directory)?,

@@ -38,6 +38,8 @@ impl Server {
         let child = Command::new(program)
             .args(arguments)
             .env("HOME", directory)
+            // Go then collects garbage half as often. The tests are short of CPU time, and not of memory.
+            .env("GOGC", "200")
             .stdin(Stdio::null())
             .stdout(file.try_clone()?)
             .stderr(file)

@@ -6,6 +6,6 @@ mod proxy;
 mod settings;
 
 testbed::cases! {
-    ApiServer: client_settings_work_as_in_kubectl_and_vault = settings::compare,
+    #[slow] ApiServer: client_settings_work_as_in_kubectl_and_vault = settings::compare,
     ApiServer: client_settings_show_no_credential = markers::search,
 }

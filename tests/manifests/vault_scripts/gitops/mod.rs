@@ -34,7 +34,7 @@ testbed::cases! {
     #[pages(PAGE, INSTALLATION)]
     #[gate] Cluster: gitops_application_gets_only_its_own_paths = applications::added,
     #[pages(PAGE, INSTALLATION)]
-    Cluster: gitops_scripts_stop_before_they_change_vault = applications::refused,
+    #[slow] Cluster: gitops_scripts_stop_before_they_change_vault = applications::refused,
     #[pages(PAGE, INSTALLATION)]
     #[slow] Cluster: gitops_application_is_restored_and_removed = lifecycle::restored_and_removed,
     #[pages(PAGE, INSTALLATION)]

@@ -13,6 +13,9 @@ pub struct ControlPlaneOptions {
     pub audit: bool,
     /// Additional flags for the API server.
     pub api_server_flags: Vec<String>,
+    /// Turns off the controller that writes warnings into the status of each new admission policy. It needs seconds of CPU
+    /// time for our chart, and admission does not depend on it.
+    pub without_type_checks: bool,
 }
 
 /// Logs requests without bodies, which is enough to count them.
@@ -27,6 +30,9 @@ const GATES: [&str; 2] = [
     "--feature-gates=EnvFiles=true,MutatingAdmissionPolicy=true",
     "--runtime-config=admissionregistration.k8s.io/v1beta1=true",
 ];
+
+/// An older controller manager may refuse the name of that controller.
+const FIRST_WITH_TYPE_CHECKS: u32 = 30;
 
 /// etcd listens on a loopback address, which pods cannot reach.
 fn loopback(ip: Ipv4Addr) -> Ipv4Addr {
@@ -91,7 +97,12 @@ pub(super) fn api_server(directory: &Path, ip: Ipv4Addr, minor: u32, options: &C
     flags
 }
 
-pub(super) fn controller_manager(directory: &Path, ip: Ipv4Addr, minor: u32) -> Vec<String> {
+pub(super) fn controller_manager(
+    directory: &Path,
+    ip: Ipv4Addr,
+    minor: u32,
+    options: &ControlPlaneOptions,
+) -> Vec<String> {
     let file = |name: &str| directory.join(name).display().to_string();
     let mut flags = vec![
         format!("--kubeconfig={}", file("system-kube-controller-manager.kubeconfig")),
@@ -102,6 +113,9 @@ pub(super) fn controller_manager(directory: &Path, ip: Ipv4Addr, minor: u32) -> 
         format!("--bind-address={}", loopback(ip)),
         "--profiling=false".into(),
     ];
+    if options.without_type_checks && minor >= FIRST_WITH_TYPE_CHECKS {
+        flags.push("--controllers=*,-validatingadmissionpolicy-status-controller".into());
+    }
     flags.extend(CLIENT_RATE.map(str::to_owned));
     flags.extend(no_insecure_port(minor));
     flags
