@@ -1,4 +1,4 @@
-# The commands of this project. `make` alone lists them.
+# The commands of this project. `make` alone lists the main ones, and `make help-all` the rest.
 #
 # What changes seldom (RocksDB, the control plane, Vault, command-line tools) is downloaded or built once a machine, into
 # $(KV_CACHE): it survives `git clean` and serves every clone. scripts/cargo is cargo with that RocksDB.
@@ -17,9 +17,12 @@ export CARGO_INCREMENTAL ?= 0
 
 TARGET := $(or $(CARGO_TARGET_DIR),$(CURDIR)/target)
 
+# A line with `##@` starts a group of targets. Those below the line `## More` are only in the second list.
+LIST := awk -F ':.*\#\# ' '/^\#\#@ / { printf "%s%s\n", groups++ ? "\n" : "", substr($$0, 5) } /^[a-z0-9%-]+:.*\#\# / { sub(/%/, "NAME", $$1); printf "  make %-17s %s\n", $$1, $$2 }'
+
 .PHONY: help
 help:
-	@awk -F ':.*## ' '/^##@ / { printf "%s%s\n", groups++ ? "\n" : "", substr($$0, 5) } /^[a-z0-9-]+:.*## / { printf "  make %-17s %s\n", $$1, $$2 }' Makefile
+	@sed '/^## More$$/q' Makefile | $(LIST)
 
 ##@ Start here
 
@@ -47,25 +50,22 @@ images: ## the images and the Helm chart, in target/images. REGISTRY=registry.ex
 docs: ## builds the manual into target/manual, and checks its links
 	@scripts/docs
 
-.PHONY: clean
-clean: ## removes what was built from this clone (the cache stays)
-	@cargo clean
-
-##@ Before a pull request
+##@ Change the code
 
 .PHONY: ci
-ci: ## the gate for each change: `make lint`, `make test`, `make test-newer` and a few slow cases
+ci: ## the gate for each change: `make lint`, `make test`, the evaluation of the flake, and a few slow cases
 	@scripts/ci
 
-.PHONY: test-newer
-test-newer: ## after `make test` on an older Kubernetes: the cases that need a newer one. It may compile Kubernetes
-	@scripts/test --newer
-
 .PHONY: test-changed
-test-changed: ## `make ci`, unless only pages have changed, and the longer checks that the changes since BASE (origin/main) need
+test-changed: ## before a pull request: `make ci`, and the checks of the subjects that have changed since BASE (origin/main)
 	@[[ -n $$(scripts/changed-targets --pages $(BASE)) && -z $$(scripts/changed-targets --code $(BASE)) ]] || $(MAKE) ci
 	@targets=$$(scripts/changed-targets $(BASE)) && echo "The changes also need:" $${targets:-nothing} && \
 		{ [[ -z $$targets ]] || $(MAKE) --keep-going $$targets; }
+
+.PHONY: test-all
+test-all: check test-flake ## for a release: everything, with all old releases, the seeded bugs, the images, Nix and kind
+	@KV_KUBERNETES=$${KV_KUBERNETES:-default} $(MAKE) test
+	@$(MAKE) test-rest
 
 .PHONY: lint
 lint: ## format, clippy, licences and bans, scripts, workflows, and the manual's links
@@ -75,15 +75,6 @@ lint: ## format, clippy, licences and bans, scripts, workflows, and the manual's
 	@scripts/workflows
 	@$(MAKE) docs deny
 	@scripts/cargo clippy --workspace --all-targets -- -D warnings
-
-.PHONY: check
-check: lint rustdoc ## `make lint` and `make rustdoc`
-
-.PHONY: deny
-deny: ## licences, bans and sources of all dependencies, and advisories if their database can be fetched
-	@scripts/tool cargo-deny --workspace --log-level error check bans licenses sources
-	@if timeout 120 scripts/tool cargo-deny fetch db &>/dev/null; then scripts/tool cargo-deny --workspace --log-level error check advisories; \
-		else echo "The advisories are not checked, because their database cannot be fetched."; fi
 
 .PHONY: fmt
 fmt: ## formats the code
@@ -98,25 +89,59 @@ generate: ready ## writes the files that .gitattributes marks as generated
 	@# Afterwards, because it installs the chart with its new copies.
 	@scripts/suite manifests injection_gives_the_golden
 
-##@ All tests, and their parts
+.PHONY: help-all
+help-all: ## lists the other targets too
+	@$(LIST) Makefile
 
-.PHONY: test-all
-test-all: check ## `make check`, `make test`, and the parts from test-slow to test-apps
-	@KV_KUBERNETES=$${KV_KUBERNETES:-default} $(MAKE) test
-	@$(MAKE) test-rest
+## More
+
+##@ Parts of `make ci`
+
+.PHONY: deny
+deny: ## licences, bans and sources of all dependencies, and advisories if their database can be fetched
+	@scripts/tool cargo-deny --workspace --log-level error check bans licenses sources
+	@if timeout 120 scripts/tool cargo-deny fetch db &>/dev/null; then scripts/tool cargo-deny --workspace --log-level error check advisories; \
+		else echo "The advisories are not checked, because their database cannot be fetched."; fi
+
+.PHONY: test-flake
+test-flake: ## evaluates the flake, and builds nothing (left out without Nix)
+	@scripts/flake
+
+.PHONY: test-newer
+test-newer: ## after `make test` on an older Kubernetes: the cases that need a newer one. It may compile Kubernetes
+	@scripts/test --newer
+
+##@ Checks of one subject. tests/changed-paths.tsv says which change needs which
+
+# One run has the cases of all subjects on the command line, so that they share their clusters.
+test-subject-%: subjects ## the slow cases in tests/*/NAME that the gate does not run, such as test-subject-watcher
+	@:
+
+.PHONY: subjects
+subjects:
+	@scripts/test --subjects $(patsubst test-subject-%,%,$(filter test-subject-%,$(MAKECMDGOALS)))
+
+.PHONY: test-formats test-comparison
+test-formats: ## upgrades and rollbacks under load, from the last release and from one for each stored format
+test-comparison: ## pods see the same as with the last release
+test-formats test-comparison:
+	@scripts/test-rest $(@:test-%=%)
+
+##@ Parts of `make test-all`
+
+.PHONY: check
+check: lint rustdoc ## `make lint` and `make rustdoc`
 
 .PHONY: test-rest
-test-rest: test-slow ## only what `make test-all` adds to `make check` and `make test`
+test-rest: test-slow ## test-slow, and the parts from test-demo to test-apps
 	@scripts/test-rest
 
 .PHONY: test-slow
 test-slow: ## the next three parts, side by side where they can be
 	@scripts/test --slow
 
-# The parts of `make test-all`. tests/changed-paths.tsv says which change needs which.
-
 .PHONY: test-slow-cases test-faults test-scripts test-pages rustdoc
-test-slow-cases: ## whole installation guides, rolling updates, outages, expiring leases
+test-slow-cases: ## the slow cases of all subjects: whole installation guides, rolling updates, outages, expiring leases
 	@scripts/test --slow-cases
 
 test-faults: ## three replicas, sidecars and three nodes of Vault under faults, on real servers
@@ -197,7 +222,11 @@ fuzz: prerequisites ## each parser under libFuzzer for SECONDS (600), JOBS (1) a
 nix: ## without internet: builds the images twice with Nix, and compares them (ARGS=--everything for all of it)
 	@offline/test-nix $(ARGS)
 
-##@ Releases
+##@ Builds and releases
+
+.PHONY: clean
+clean: ## removes what was built from this clone (the cache stays)
+	@cargo clean
 
 .PHONY: release
 release: ## images, the kubectl plugin, SBOM, manifests and checksums into dist/, from a clean tree

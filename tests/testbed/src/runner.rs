@@ -129,7 +129,7 @@ impl Runner {
 
     /// `add` gets a case that needs servers, and adds it with their pool.
     pub fn add_case<N, F>(&mut self, case: Case<N, F>, add: impl FnOnce(&mut Self, N, F)) {
-        self.marks = case.marks;
+        self.marks = case.marks_with_subject();
         match case.body {
             Body::NoServer(function) => self.add_without_servers(case.name, function),
             Body::On(needs, function) => add(self, needs, function),
@@ -243,6 +243,8 @@ mod tests {
             ("--when=test", "plain"),
             ("--when=gate", "gate"),
             ("--when=slow", "gate slow"),
+            ("--when=beyond-gate", "slow"),
+            ("--when=updates", "updates"),
             ("--when=slow --alone=false", "slow"),
             ("--page=a.md", "slow"),
             ("--page=b.md", ""),
@@ -250,9 +252,22 @@ mod tests {
             let mut runner = runner(&Vec::from_iter(arguments.split(' ')));
             runner.marked(Marks::NONE.gate().alone()).add_without_servers("gate", || Ok(()));
             runner.add_without_servers("plain", || Ok(()));
+            runner.marked(Marks::NONE.updates()).add_without_servers("updates", || Ok(()));
             runner.marked(Marks::NONE.slow().pages(&["a.md"])).add_without_servers("slow", || Ok(()));
             assert_eq!(Vec::from_iter(runner.trials.iter().map(Trial::name)).join(" "), expected, "{arguments}");
         }
+    }
+
+    #[test]
+    fn directory_of_a_case_is_its_subject() {
+        let mut runner = runner(&["--subject=lint,watcher"]);
+
+        for module in ["suite::lint", "suite::lint_pages", "suite::chart::lint", "suite::watcher::alerts"] {
+            let case: Case<(), ()> = Case { module, name: module, marks: Marks::NONE, body: Body::NoServer(|| Ok(())) };
+            runner.add_case(case, |_, (), ()| ());
+        }
+
+        assert_eq!(Vec::from_iter(runner.trials.iter().map(Trial::name)), ["suite::lint", "suite::watcher::alerts"]);
     }
 
     #[test]

@@ -32,6 +32,15 @@ pub struct Case<N, F> {
     pub body: Body<N, F>,
 }
 
+impl<N, F> Case<N, F> {
+    /// Returns its marks with its subject, which is its directory in the suite.
+    pub(super) fn marks_with_subject(&self) -> Marks {
+        let subject = self.module.split("::").nth(1).unwrap_or_default();
+
+        Marks { subject, ..self.marks }
+    }
+}
+
 #[derive(Clone, Copy)]
 pub enum Body<N, F> {
     NoServer(fn() -> Result<()>),
@@ -47,6 +56,7 @@ pub struct Marks {
     needs_releases: bool,
     is_alone: bool,
     pages: &'static [&'static str],
+    subject: &'static str,
 }
 
 impl Marks {
@@ -57,9 +67,10 @@ impl Marks {
         needs_releases: false,
         is_alone: false,
         pages: &[],
+        subject: "",
     };
 
-    /// It runs with `make test-slow`, and not with `make test`.
+    /// It runs after a change of its subject, and not with `make test`.
     pub const fn slow(self) -> Self {
         Self { is_slow: true, ..self }
     }
@@ -74,7 +85,7 @@ impl Marks {
         Self { is_repeated_on_newer: true, ..self }
     }
 
-    /// `make test-updates` runs it with the released programs.
+    /// `make test-updates` runs it with the released programs, and `make test` does not.
     pub const fn updates(self) -> Self {
         Self { needs_releases: true, ..self }
     }
@@ -99,6 +110,8 @@ enum When {
     Test,
     Gate,
     Slow,
+    /// The slow cases that the gate does not run.
+    BeyondGate,
     Newer,
     Updates,
 }
@@ -114,14 +127,18 @@ pub(super) struct Selection {
     /// Run only the cases that read one of these pages.
     #[arg(long = "page", value_delimiter = ',')]
     pages: Vec<String>,
+    /// Run only the cases in these directories of the suite.
+    #[arg(long = "subject", value_delimiter = ',')]
+    subjects: Vec<String>,
 }
 
 impl Selection {
     pub(super) fn has(&self, marks: Marks) -> bool {
         let is_due = match self.when {
             None => true,
-            Some(When::Test) => !marks.is_slow,
+            Some(When::Test) => !marks.is_slow && !marks.needs_releases,
             Some(When::Slow) => marks.is_slow,
+            Some(When::BeyondGate) => marks.is_slow && !marks.is_in_gate,
             Some(When::Gate) => marks.is_in_gate,
             Some(When::Newer) => marks.is_repeated_on_newer,
             Some(When::Updates) => marks.needs_releases,
@@ -129,5 +146,6 @@ impl Selection {
         is_due
             && self.alone.is_none_or(|alone| alone == marks.is_alone)
             && (self.pages.is_empty() || self.pages.iter().any(|page| marks.reads(page)))
+            && (self.subjects.is_empty() || self.subjects.iter().any(|subject| subject == marks.subject))
     }
 }
