@@ -27,7 +27,7 @@ testbed::cases! {
     #[slow] Cluster: pods_with_doubtful_values_get_events = warnings::events,
     #[slow] ApiServer: rotation_model_has_the_real_rollouts = rollouts::are_as_in_the_model,
     ApiServer: rotation_may_change_only_the_timestamp = guard::holds,
-    ApiServer: rotation_may_change_only_restart_at = guard::holds_for_rollouts,
+    #[gate] ApiServer: rotation_may_change_only_restart_at = guard::holds_for_rollouts,
 }
 
 pub(crate) const NAMESPACE: &str = "rotation";
