@@ -58,7 +58,8 @@ ci: ## the gate for each change: `make lint`, `make test`, the evaluation of the
 
 .PHONY: test-changed
 test-changed: ## before a pull request: `make ci`, and the checks of the subjects that have changed since BASE (origin/main)
-	@[[ -n $$(scripts/changed-targets --pages $(BASE)) && -z $$(scripts/changed-targets --code $(BASE)) ]] || $(MAKE) ci
+	@pages=$$(scripts/changed-targets --pages $(BASE)) && \
+		{ [[ -n $$pages && -z $$(scripts/changed-targets --code $(BASE)) ]] || $(MAKE) ci; }
 	@targets=$$(scripts/changed-targets $(BASE)) && echo "The changes also need:" $${targets:-nothing} && \
 		{ [[ -z $$targets ]] || $(MAKE) --keep-going $$targets; }
 

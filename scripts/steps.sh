@@ -57,6 +57,11 @@ summary() {
         wait "$group" || { echo "a sequence of steps has stopped early" && all_failed=$((all_failed + 1)); }
     done
     groups=()
+    if [[ ! -s $RESULTS ]]; then
+        echo "No step has run, so nothing is tested: see the errors above." >&2
+        return 1
+    fi
+
     while read -r name code seconds; do
         ((code != 0)) || continue
         printf '\n==== %s has failed. Its failed cases, and the end of %s:\n' "$name" "$LOGS/$name.log"

@@ -89,6 +89,8 @@ jobs:
         with:
           fetch-depth: 0
           persist-credentials: false
+      - if: matrix.target == 'test-scripts'
+        uses: ./.github/actions/nix
       - uses: ./.github/actions/cargo
       - if: matrix.target == 'test-arm64'
         run: |
