@@ -32,7 +32,8 @@ pub(crate) async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Re
                 Controller::start_with(rig, format!("{namespace}-{round}"), namespace, settings).await?;
             controller.wait_until_ready().await.map(|()| controller)
         };
-        let (ours, theirs) = (start(NAMESPACES[0], None).await?, start(NAMESPACES[1], Some(released.clone())).await?);
+        let ours = start(NAMESPACES[0], None).await?;
+        let theirs = start(NAMESPACES[1], Some(released.clone())).await?;
         let before = (ours.cpu_ms()?, theirs.cpu_ms()?);
         live(rig, sizes.burst).await?;
         // A controller that serves a later pod has handled all deletions.
