@@ -70,6 +70,7 @@ async fn check(context: &Context, flags: &CheckFlags) -> Checked {
     findings.extend(unusable);
     findings.extend(peers(&config.raft.identity));
     findings.extend(address_for_pods(&config));
+    findings.extend(restarts(&config));
     let watched = namespace.filter(|namespace| config.kubernetes.watch_namespace.matches(namespace));
     if let (Some(namespace), None) = (namespace, watched) {
         let text = format!("kubernetes.watchNamespace does not include the namespace {namespace}");
@@ -127,6 +128,16 @@ fn peers(identity: &PeerIdentity) -> Option<Finding> {
     let PeerIdentity::None { why } = identity else { return None };
     let text = format!("there can be only one replica: replicas could not authenticate each other ({why})");
     Some(Finding::new(Group::Configuration, Level::Warning, text).remedy("set raft.secrets, or run one replica"))
+}
+
+/// This is not a warning, because many installations want no restarts.
+fn restarts(config: &Config) -> Option<Finding> {
+    if config.restarts.is_some() {
+        return None;
+    }
+
+    let text = "rolling restarts are off, so vault-on-change: restart has no effect: restarts.enabled turns them on";
+    Some(Finding::ok(Group::Configuration, text))
 }
 
 /// Pods get `vault.addr` as written, and it may lead them to another address than the controller.
