@@ -17,11 +17,11 @@ app.kubernetes.io/name: {{ .Values.fullnameOverride }}
 {{- end }}
 
 {{/* From `root`, and if they differ from most objects': `name`, `namespace` (empty if it has none), `labels` and
-`annotations`. */}}
+`annotations`. YAML reads a name such as 2024 as a number, so names have quotes. */}}
 {{- define "kubernetes-vault.metadata" -}}
-name: {{ .name | default .root.Values.fullnameOverride }}
+name: {{ .name | default .root.Values.fullnameOverride | quote }}
 {{- with ternary .namespace .root.Release.Namespace (hasKey . "namespace") }}
-namespace: {{ . }}
+namespace: {{ quote . }}
 {{- end }}
 labels:
   {{- merge (include "kubernetes-vault.labels" .root | fromYaml) (.labels | default dict) | toYaml | nindent 2 }}
@@ -66,6 +66,28 @@ annotations:
 {{- end -}}
 {{- $repository -}}
 {{- if .image.digest }}@{{ .image.digest }}{{ else }}:{{ .image.tag | default .root.Chart.AppVersion }}{{ end -}}
+{{- end }}
+
+{{/* The values whose image is not that of image.yaml, or has another version as its tag. Any other tag says nothing. */}}
+{{- define "kubernetes-vault.otherImages" -}}
+{{- $built := .Files.Get "image.yaml" | fromYaml -}}
+{{- $images := dict "injection.image" (list (.Values.injection).image ($built.injection).image) -}}
+{{- if or (include "kubernetes-vault.hasController" .) (.Values.watcher).enabled -}}
+{{- $_ := set $images "image" (list .Values.image $built.image) -}}
+{{- end -}}
+
+{{- $others := list -}}
+{{- range $key, $pair := $images -}}
+{{- $used := first $pair | default dict -}}
+{{- $digest := (last $pair | default dict).digest -}}
+{{- $tag := toString $used.tag -}}
+{{- if and $used.digest $digest (ne $used.digest $digest) -}}
+{{- $others = append $others (print $key ".digest") -}}
+{{- else if and (not $used.digest) (regexMatch `^[0-9]+\.[0-9]+\.[0-9]+$` $tag) (ne $tag $.Chart.AppVersion) -}}
+{{- $others = append $others (print $key ".tag") -}}
+{{- end -}}
+{{- end -}}
+{{- join " and " $others -}}
 {{- end }}
 
 {{- define "kubernetes-vault.config" -}}
@@ -146,7 +168,7 @@ tolerations:
 {{/* What the replicas and the pod of `helm test` have in common. `volumes` and `volumeMounts` come last, so that the
 StatefulSet can add one. */}}
 {{- define "kubernetes-vault.pod" -}}
-serviceAccountName: {{ include "kubernetes-vault.account" . }}
+serviceAccountName: {{ include "kubernetes-vault.account" . | quote }}
 {{- include "kubernetes-vault.placement" . }}
 volumes:
   - name: config
@@ -160,7 +182,7 @@ volumes:
   {{- with .Values.tls.existingSecret }}
   - name: tls
     secret:
-      secretName: {{ . }}
+      secretName: {{ quote . }}
   {{- end }}
   {{- with .Values.extraVolumes }}
   {{- toYaml . | nindent 2 }}
@@ -180,7 +202,7 @@ env:
   - name: {{ $variable }}
     valueFrom:
       secretKeyRef:
-        name: {{ $.Values.vault.existingSecret }}
+        name: {{ quote $.Values.vault.existingSecret }}
         key: {{ include "kubernetes-vault.secretKey" (list $ ($variable | trimPrefix "VAULT_" | lower)) | quote }}
   {{- end }}
   {{- end }}

@@ -14,8 +14,6 @@ app.kubernetes.io/name: {{ include "kubernetes-vault.watcher.name" . }}
 {{- $name := include "kubernetes-vault.watcher.name" .root -}}
 {{- $metadata := include "kubernetes-vault.metadata" (set . "name" (.name | default $name)) | fromYaml -}}
 {{- $_ := set $metadata.labels "app.kubernetes.io/name" $name -}}
-{{- /* YAML reads a name such as 2024 as a number. */ -}}
-{{- with .namespace }}{{ $_ := set $metadata "namespace" . }}{{ end -}}
 {{- toYaml $metadata -}}
 {{- end }}
 

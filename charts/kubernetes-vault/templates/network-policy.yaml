@@ -28,7 +28,7 @@ spec:
       from:
         - namespaceSelector:
             matchLabels:
-              kubernetes.io/metadata.name: {{ .Values.networkPolicy.prometheusNamespace }}
+              kubernetes.io/metadata.name: {{ quote .Values.networkPolicy.prometheusNamespace }}
     {{- if .Values.calls.enabled }}
     - ports:
         - port: 45680

@@ -66,11 +66,11 @@ rules:
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: {{ $role.kind }}
-  name: {{ $role.name }}
+  name: {{ quote $role.name }}
 subjects:
   - kind: ServiceAccount
-    name: {{ $account }}
-    namespace: {{ $.Release.Namespace }}
+    name: {{ quote $account }}
+    namespace: {{ quote $.Release.Namespace }}
 {{- end }}
 {{- end }}
 {{- end }}

@@ -25,7 +25,7 @@ spec:
       # Time to finish pushes in progress (10 s) and to leave the cluster cleanly.
       terminationGracePeriodSeconds: 30
       {{- with include "kubernetes-vault.priorityClass" . }}
-      priorityClassName: {{ . }}
+      priorityClassName: {{ quote . }}
       {{- end }}
       securityContext:
         {{- $context := deepCopy (.Values.podSecurityContext | default dict) }}
@@ -103,7 +103,7 @@ spec:
       spec:
         accessModes: [ReadWriteOnce]
         {{- with .Values.persistence.storageClassName }}
-        storageClassName: {{ . }}
+        storageClassName: {{ quote . }}
         {{- end }}
         resources:
           requests:

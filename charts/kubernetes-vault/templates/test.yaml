@@ -6,7 +6,7 @@ apiVersion: v1
 kind: Pod
 metadata:
   name: {{ $name }}
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ quote .Release.Namespace }}
   labels:
     # Not the selector's label: the Service would treat this pod as a replica.
     {{- merge (dict "app.kubernetes.io/name" $name) (include "kubernetes-vault.labels" . | fromYaml) | toYaml | nindent 4 }}

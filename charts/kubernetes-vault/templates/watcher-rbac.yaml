@@ -35,7 +35,7 @@ roleRef:
 subjects:
   - kind: ServiceAccount
     name: {{ $name }}
-    namespace: {{ $.Release.Namespace }}
+    namespace: {{ quote $.Release.Namespace }}
 {{- end }}
 {{- end }}
 

@@ -81,7 +81,7 @@ spec:
                   path: token
               {{- with include "kubernetes-vault.watcher.caConfigMap" . }}
               - configMap:
-                  name: {{ . }}
+                  name: {{ quote . }}
                   items:
                     - key: {{ $.Values.serviceAccountLogin.caConfigMap.key | default "ca.crt" | quote }}
                       path: vault-ca.crt
@@ -119,7 +119,7 @@ spec:
       from:
         - namespaceSelector:
             matchLabels:
-              kubernetes.io/metadata.name: {{ .Values.networkPolicy.prometheusNamespace }}
+              kubernetes.io/metadata.name: {{ quote .Values.networkPolicy.prometheusNamespace }}
     {{- include "kubernetes-vault.mesh.probes" (list . 9090) }}
 {{- end }}
 {{- end }}
