@@ -132,11 +132,7 @@ has_valid_user() {
 # This follows the recipe for a leaked secret.
 check_stateful_set_recovers() {
     local ready=(kubectl -n restarts get statefulset queue '--output=jsonpath=ready={.status.readyReplicas}')
-    {
-        helm upgrade kubernetes-vault "$IMAGES_DIR/kubernetes-vault" -n kubernetes-vault --reuse-values \
-            --set restarts.enabled=true --wait
-        kubectl -n restarts apply -f "$KIND_DIR/restarts-queue.yaml"
-    } >>"$log"
+    kubectl -n restarts apply -f "$KIND_DIR/restarts-queue.yaml" >>"$log"
     await ready=2 "${ready[@]}"
     vault lease revoke -sync -prefix database/creds/web >>"$log"
     refresh --selector=app=queue

@@ -1,6 +1,6 @@
 # shellcheck shell=bash disable=SC2154
 # Follows docs/watcher.md: one `vault kv put` must end in one rolling restart. kind/readme sources this, and leak.sh has
-# created the AppRole shop.web, after restarts.sh has turned restarts on.
+# created the AppRole shop.web.
 
 # The variable of each pod, including those that are being deleted.
 watched_passwords() {

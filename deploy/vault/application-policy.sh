@@ -96,12 +96,10 @@ is_extensible() {
     [ "$(grants_of "$1" | head -n 2)" = "$(echo "$2" | head -n 2)" ]
 }
 
-read_policy() {
-  run "$vault" read -field=policy "sys/policies/acl/$policy_name"
-}
-
 # Vault overwrites a policy that has changed since it was read, but the API server creates an object only once.
 lock_policy() {
+  [ -z "$dry_run" ] || return 0
+
   lock=kubernetes-vault-lock.$app
   created=$(run kubectl -n "$app_namespace" create configmap "$lock" -o name)
   [ -n "$created" ] || stop "another run is changing $approle. Run this again after it. If none is running: \
@@ -110,9 +108,18 @@ kubectl -n $app_namespace delete configmap $lock"
   trap 'exit 130' HUP INT TERM
 }
 
-# write_application_policy GRANTS REPLACE HAS_APPROLE: adds the grants to the policy, or replaces it. Sets $grants to all.
+# write_application_policy POLICY OLD_POLICY
 write_application_policy() {
-  policy=$(read_policy)
+  if [ -z "$dry_run" ]; then
+    current=$(read_policy "$policy_name")
+    [ "$current" = "$2" ] || stop "another run has just changed $approle. Run this again."
+  fi
+  printf '%s\n' "$1" | change "$vault" policy write "$policy_name" -
+}
+
+# plan_application_policy GRANTS REPLACE HAS_APPROLE: adds the grants to the policy, or replaces it. Sets $grants to all.
+plan_application_policy() {
+  policy=$(read_policy "$policy_name")
   existing=$(grants_of "$policy")
   grants=$1
   if [ -n "$policy" ] && [ -z "$2" ] && [ "$(rules_of "$policy")" != "$(policy_of "$1")" ]; then
@@ -132,10 +139,8 @@ KV_MOUNT. To replace it, pass --replace."
     only_in "$existing" "$grants" | sed 's/^/- /' >&2
     only_in "$grants" "$existing" | sed 's/^/+ /' >&2
   fi
-  if [ -z "$dry_run" ]; then
-    lock_policy
-    current=$(read_policy)
-    [ "$current" = "$policy" ] || stop "another run has just changed $approle. Run this again."
-  fi
-  printf '%s\n' "$content" | change "$vault" policy write "$policy_name" -
+
+  needs update "sys/policies/acl/$policy_name"
+  plan lock_policy
+  plan write_application_policy "$content" "$policy"
 }

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Sets up Vault's PKI for deploy/production, after setup.sh: a CA for the metrics endpoint, for replicas and for Prometheus.
-# Existing objects stay as they are (common.sh), so you can run it again.
+# Existing objects stay as they are (plan.sh), so you can run it again.
 #
 # Vault's own certificate may come from this CA or from another one. If it comes from this one, let pods reach Vault by
 # name: the role for the metrics endpoint allows any IP address.
@@ -18,7 +18,7 @@ deploy/production. Run setup.sh first.
 
   PKI_MOUNT        the path of the mount; default: pki
   VAULT_ADDR       Vault's address
-  VAULT_TOKEN      a token that may administer Vault
+  VAULT_TOKEN      a token with the rules of administrator-policy.sh --static-token
   POD_VAULT_ADDR   the address at which pods reach Vault, if it differs from VAULT_ADDR
   NAMESPACE        the controller's namespace in Kubernetes; default: kubernetes-vault
   SERVICE          the name of its Service, if the Helm chart's fullnameOverride changes it
@@ -68,7 +68,7 @@ choose_another="Set PKI_MOUNT to a new path, such as kubernetes-vault-pki"
 found=$(mount_of secrets "$mount")
 is_own=yes
 case $found in
-  '') run "$vault" secrets enable -path="$mount" -description="$description" -max-lease-ttl=87600h pki ;;
+  '') plan_pki_mount "$mount" "$description" ;;
   *"\"description\": \"$description\""*) ;;
   *'"type": "pki"'*)
     is_own=
@@ -79,22 +79,28 @@ certificates for any IP address from that CA. $choose_another, or pass --use-exi
   *) stop "$mount/ exists, and is not a PKI mount. $choose_another." ;;
 esac
 
-# The CA, valid for ten years. Its key never leaves Vault. A mount with a key but no CA waits for its intermediate
-# certificate, and a new root would become its default issuer.
-if ! has_ca "$mount"; then
+# A mount with a key but no CA waits for its intermediate certificate, and a new root would become its default issuer.
+if [ -z "$found" ]; then
+  plan_ca "$mount"
+elif ! has_ca "$mount"; then
   keys=$(run "$vault" list "$mount/keys")
   [ -n "$is_own" ] && [ -z "$keys" ] ||
     stop "$mount/ has no CA certificate yet. $choose_another, or import the certificate first."
-  run "$vault" write "$mount/root/generate/internal" common_name=kubernetes-vault ttl=87600h > /dev/null
+  plan_ca "$mount"
 fi
 
-write_pki_roles "$mount" "$service"
+plan_pki_roles "$mount" "$service"
 
 # A separate policy, so that neither a script nor a new AppRole removes the permissions of the other. setup.sh has already
 # added its name to the controller's token: no restart is needed.
 to_mount="s|\"pki/|\"$mount/|"
 content=$(sed "$to_mount" "$here/pki.hcl")
-write_policy kubernetes-vault-pki "$content" "sed '$to_mount' $here/pki.hcl | $vault policy write kubernetes-vault-pki -"
+plan_policy kubernetes-vault-pki "$content" "sed '$to_mount' $here/pki.hcl | $vault policy write kubernetes-vault-pki -"
+
+name_cluster || true
+show_servers
+echo
+run_plan
 
 # An object that was kept may belong to another installation, or be older than setup.sh.
 must_have() { # must_have PATH FIELD TEXT

@@ -5,7 +5,7 @@ set -eu
 
 usage() {
   cat <<EOF
-usage: sh $0 [--apply] [--read PATH]... [--issue PATH]... [--replace] NAMESPACE NAME
+usage: sh $0 [--apply] [--read PATH]... [--issue PATH]... [--replace] [--force] NAMESPACE NAME
 
 Creates the policy and the AppRole NAMESPACE.NAME, which may read secret/NAMESPACE/NAME and everything below it. Writes the
 role_id into a ConfigMap in the Kubernetes namespace NAMESPACE. Run install.sh first.
@@ -14,12 +14,13 @@ role_id into a ConfigMap in the Kubernetes namespace NAMESPACE. Run install.sh f
   --read PATH    also read this path, such as database/creds/shop or 'secret/shared/*'
   --issue PATH   also issue certificates with this PKI role, such as pki/issue/shop
   --replace      remove all rules of the application's policy that this command does not name
+  --force        go on although the cluster, Vault and the installation do not seem to belong together
 
   VAULT_ADDR          Vault's address
-  VAULT_TOKEN         a token that may administer Vault
-  INSTALLATION        as for install.sh; default: kubernetes-vault
-  SERVICE             as for install.sh; default: kubernetes-vault
-  KV_MOUNT            the KV store, of version 1 or 2; default: secret
+  VAULT_TOKEN         a token with the rules of administrator-policy.sh
+  INSTALLATION        default: the installation of kubectl's cluster
+  SERVICE             as for install.sh; default: that of the installation
+  KV_MOUNT            the KV store, of version 1 or 2; default: that of the installation, or else secret
   ROLE_ID_CONFIGMAP   the chart's injection.roleIdConfigMap; default: kubernetes-vault-role-ids
 
 For OpenBao, set BAO_ADDR and BAO_TOKEN. The script then uses the bao command.
@@ -33,6 +34,7 @@ usage_error() {
 here=$(dirname "$0")
 apply=
 replace=
+is_forced=
 names=0
 # Moves each --read and --issue with its value to the end of the arguments, and removes all others.
 left=$#
@@ -40,6 +42,7 @@ while [ "$left" != 0 ]; do
   case $1 in
     --apply) apply=yes ;;
     --replace) replace=yes ;;
+    --force) is_forced=yes ;;
     --read | --issue)
       [ "$left" != 1 ] || usage_error "$1 needs a path"
       set -- "$@" "$1" "$2" && shift && left=$((left - 1))
@@ -57,40 +60,26 @@ done
 
 . "$here/common.sh"
 . "$here/application.sh"
-. "$here/application-policy.sh"
 [ -n "$apply" ] || dry_run=yes
+force=$is_forced
+only_adds=yes
 name_application "$app_namespace" "$app"
 
-# Everything is read and checked first, so that an error leaves nothing half done.
 has_namespace "$app_namespace" ||
   stop "the namespace $app_namespace does not exist. Create it: kubectl create namespace $app_namespace"
-check_installation
+use_installation
+find_kv_store
+check_default_store
 read_kv_store
 wanted=$(wanted_grants "$@")
 unmounted=$(missing_mounts "$wanted")
-role=$(run "$vault" read "$role_path")
 
-#  secret_id_num_uses=1  a secret_id is good for one login, so that a stolen one is noticed
-#  secret_id_ttl         an unused one expires by itself
-#  token_period          `keep` renews the token without a limit, so its leases never end early. The token survives a
-#                        Vault that is sealed for three hours. Without `keep`, it expires after six hours
-write_approle() {
-  write_role "$role_path" token_policies="$policy_name" bind_secret_id=true secret_id_num_uses=1 secret_id_ttl=10m \
-    token_period=6h
-  stop_if_permissions_differ "$approle"
-}
-if [ -n "$role" ]; then
-  write_approle
-  write_application_policy "$wanted" "$replace" has-approle
-else
-  write_application_policy "$wanted" "$replace" ''
-  write_approle
-fi
+show_installation "with the KV store $kv/"
+plan_addition "$wanted" "$replace"
+run_plan
 
-publish_role_id "$app_namespace"
-[ -z "$gone" ] || stop "$approle is not ready, because $gone. Run this again, or run remove-application.sh."
 [ -z "$unmounted" ] || printf '\n%s\n' "$unmounted"
-[ -z "$role" ] || cat <<EOF
+[ -z "$had_approle" ] || cat <<EOF
 
 The AppRole $approle exists already. If the namespace $app_namespace had another owner before, its pods can now read
 that owner's secrets: see "Retire a namespace" in docs/manage-applications.md.

@@ -1,12 +1,18 @@
 # shellcheck shell=sh disable=SC2154,SC2034
 # Shared functions of the scripts in this directory, which set $here to it.
-#
-# These functions only add to Vault. Existing objects may belong to another application, so they are not changed.
 
-# stop TEXT: prints one line and exits with 1.
-stop() {
-  echo "$(basename "$0"): $1" >&2
-  exit 1
+. "$here/names.sh"
+. "$here/plan.sh"
+. "$here/cluster.sh"
+
+# Each script with the option --force sets it afterwards.
+force=
+# installation.sh explains this.
+needs_evidence=
+
+# warn TEXT
+warn() {
+  echo "WARNING: $1" >&2
 }
 
 # left_alone WHAT COMMAND: says what the script did not change and why, and the command that does.
@@ -34,6 +40,8 @@ run() {
   case "$1: $error" in
     kubectl:*) stop "\`$*\` failed: $cause. Check the cluster in your kubeconfig, and your permissions there." ;;
     *"No value found"* | *"check-and-set parameter did not match"* | *"invalid accessor"*) return 0 ;;
+    *secret-id-accessor/destroy*"failed to find accessor"*) return 0 ;;
+    *cert/ca*"Code: 400"*"no default issuer"*) return 0 ;;
     # The token has expired between the lookup of its accessor and its own.
     *lookup-accessor*"bad token"*) return 0 ;;
     *"Vault is sealed"*) stop "Vault at $VAULT_ADDR is sealed. Unseal it: $vault operator unseal" ;;
@@ -43,10 +51,26 @@ run() {
       stop "$VAULT_ADDR has the wrong scheme ($cause). Correct http:// or https:// in ${prefix}_ADDR." ;;
     *"Code: 40"[34]*)
       stop "Vault refuses \`$*\`: $cause. Use a ${prefix}_TOKEN that may administer Vault${VAULT_NAMESPACE:+, \
-and a ${prefix}_NAMESPACE that exists ($VAULT_NAMESPACE)}." ;;
+and a ${prefix}_NAMESPACE that exists ($VAULT_NAMESPACE)}. $(rule_for "$error")" ;;
     *"Code: "*) stop "Vault refuses \`$*\`: $cause" ;;
     *) stop "\`$*\` failed: $cause. Check that ${prefix}_ADDR=$VAULT_ADDR is correct and that Vault is running." ;;
   esac
+}
+
+# rule_for ERROR: names the rule for the request that Vault has refused.
+rule_for() {
+  request=$(echo "$1" | sed -n 's|^URL: \([A-Z]*\) .*://[^ ]*/v1/\(.*\)|\1 \2|p' | head -n 1)
+  case $request in
+    '') return ;;
+    *auth/token/accessors*) capabilities='"list", "sudo"' ;;
+    *'?list=true') capabilities='"list"' ;;
+    GET*) capabilities='"read"' ;;
+    DELETE*) capabilities='"delete"' ;;
+    *) capabilities='"create", "update"' ;;
+  esac
+
+  request=${request#* }
+  echo "It needs this rule, which administrator-policy.sh has: path \"${request%%[?]*}\" { capabilities = [$capabilities] }"
 }
 
 # change COMMAND...: runs a command that changes something. With $dry_run, prints it and its standard input (-) instead.
@@ -77,119 +101,46 @@ quoted() {
   done
 }
 
-# mount_of auth|secrets PATH: prints the JSON of a mount, or nothing if it does not exist.
+# mount_in MOUNTS PATH: prints the JSON of one of these mounts, or nothing if it does not exist.
+mount_in() {
+  printf '%s\n' "$1" | awk -v first="  \"$2/\": {" '$0 == first, /^  }/'
+}
+
+# mount_of auth|secrets PATH
 mount_of() {
   mounts=$(run "$vault" "$1" list -format=json) || exit
-  printf '%s\n' "$mounts" | awk -v first="  \"$2/\": {" '$0 == first, /^  }/'
+  mount_in "$mounts" "$2"
 }
 
-# rules_of POLICY: prints a policy without its comments, which differ between releases.
-rules_of() {
-  printf '%s\n' "$1" | sed '/^ *#/d; /^ *$/d'
+# field_of JSON NAME: prints the first string with this name, from the JSON that the command vault prints.
+field_of() {
+  printf '%s\n' "$1" | awk -F '"' -v name="$2" '$2 == name && !count++ { print $4 }' | sed 's/\\u0026/\&/g'
 }
 
-# Set if an existing policy or role differs in who may log in, or in what a token may do.
-permissions_differ=
-
-# write_policy NAME POLICY COMMAND: adds a policy. COMMAND would replace an existing one.
-write_policy() {
-  policy=$(run "$vault" read -field=policy "sys/policies/acl/$1")
-  if [ -z "$policy" ]; then
-    printf '%s\n' "$2" | change "$vault" policy write "$1" -
-  elif [ "$(rules_of "$policy")" != "$(rules_of "$2")" ]; then
-    left_alone "the policy $1, which has other rules" "$3"
-    permissions_differ=yes
-  fi
+# has_line LINES LINE
+has_line() {
+  printf '%s\n' "$1" | grep -qxF -e "$2"
 }
 
-# write_policy_file NAME: adds the policy in NAME.hcl.
-write_policy_file() {
-  content=$(cat "$here/$1.hcl")
-  write_policy "$1" "$content" "$vault policy write $1 $here/$1.hcl"
+# add_line LINES LINE
+add_line() {
+  [ -z "$1" ] || printf '%s\n' "$1"
+  printf '%s\n' "$2"
 }
 
-# write_role PATH KEY=VALUE...: adds a role.
-write_role() {
-  role=$(run "$vault" read "$1")
-  if [ -z "$role" ]; then change "$vault" write "$@" && return; fi
-  # Vault prints "key   [a b]" for key=a,b.
-  role=$(echo "$role" | sed 's/  */=/; s/[][]//g; y/ /,/')
-  write="$vault write $(quoted "$@")"
-  path=$1
-  shift
-  missing=
-  for setting; do
-    ! echo "$role" | grep -qxF "$setting" || continue
-    case $setting in
-      # Vault prints a map as "map[a:b c:d]".
-      claim_mappings=*)
-        echo "$role" | sed -n 's/^claim_mappings=map//p' | tr , '\n' | grep -qxF "$(echo "${setting#*=}" | tr = :)" ||
-          { missing=$setting && permissions_differ=yes && break; }
-        ;;
-      *ttl=* | *period=* | *num_uses=*) missing=${missing:-$setting} ;;
-      *) missing=$setting && permissions_differ=yes && break ;;
-    esac
-  done
-  [ -z "$missing" ] || left_alone "$path, which exists without $missing" "$write"
+# is_one_line LINES
+is_one_line() {
+  [ "$(printf '%s\n' "$1" | grep -c .)" = 1 ]
 }
 
-# stop_if_permissions_differ WHAT
-stop_if_permissions_differ() {
-  [ -z "$permissions_differ" ] ||
-    stop "$1 is not ready: what was not changed decides who may log in, or what a token may do. Check the variables \
-of this script. If they are right, run the commands above, and then this script again."
+# in_one_line LINES
+in_one_line() {
+  printf '%s\n' "$1" | awk '{ printf "%s%s", separator, $0; separator = ", " }'
 }
 
-# has_ca MOUNT
-has_ca() {
-  "$vault" read -field=certificate "$1/cert/ca" 2> /dev/null | grep -q CERTIFICATE
-}
-
-# write_pki_roles MOUNT SERVICE: one role per purpose, so that a certificate for one purpose cannot be used for another.
-write_pki_roles() {
-  # The metrics endpoint: the Service's name and the pods' names.
-  #  client_flag=false  it is for a server only, so it opens no other metrics endpoint
-  #  max_ttl=24h        the controller renews it by itself, at half of its life
-  write_role "$1/roles/kubernetes-vault-metrics" \
-    allow_bare_domains=true allow_glob_domains=true allow_localhost=false \
-    allowed_domains="$2,$2-*" client_flag=false max_ttl=24h > /dev/null
-  # Replicas: only their peer URI, and no other name.
-  #  max_ttl=72h  how long Vault may be sealed before replicas lose each other; they renew it at half of its life
-  write_role "$1/roles/kubernetes-vault-peer" \
-    require_cn=false allow_ip_sans=false allow_localhost=false max_ttl=72h \
-    allowed_uri_sans="kubernetes-vault://$namespace/$2/peer" > /dev/null
-  # Prometheus: only clients with such a certificate may read metrics.
-  #  server_flag=false  it is for a client only
-  #  max_ttl=2160h      90 days: it goes into a Secret, and you renew it (docs/monitoring.md)
-  write_role "$1/roles/prometheus" \
-    allow_bare_domains=true allowed_domains=prometheus server_flag=false max_ttl=2160h > /dev/null
-}
-
-# check_name VARIABLE VALUE: the value goes into commands and YAML, so it must be an RFC 1123 label.
-check_name() {
-  case $2 in '' | *[!abcdefghijklmnopqrstuvwxyz0-9-]* | -* | *-) ;; *) [ ${#2} -gt 63 ] || return 0 ;; esac
-  stop "$1 must be a Kubernetes name: at most 63 of a to z, 0 to 9 and '-', with a letter or digit first and last."
-}
-
-# check_path WHAT VALUE: the value goes into policies, so it must have no quotes, wildcards or templates.
-check_path() {
-  case /$2/ in *[!A-Za-z0-9_./-]* | *//* | */./* | */../* | /-*)
-    stop "$1 must be a path such as team/name, with only letters, digits, '-', '_' and '.' in each part."
-  esac
-}
-
-# read_installation: sets the names that install.sh and the scripts for applications share.
-read_installation() {
-  installation=${INSTALLATION:-kubernetes-vault}
-  check_name INSTALLATION "$installation"
-  kv=${KV_MOUNT:-secret}
-  kv=${kv%/}
-  check_path KV_MOUNT "$kv"
-  service=${SERVICE:-kubernetes-vault}
-  check_name SERVICE "$service"
-  [ "$service" = kubernetes-vault ] || variables="${variables}SERVICE=$service "
-  [ "$installation" = kubernetes-vault ] || variables="${variables}INSTALLATION=$installation "
-  [ "$kv" = secret ] || variables="${variables}KV_MOUNT=$kv "
+show_servers() {
+  echo "Cluster:      $cluster_name"
+  echo "Vault:        $VAULT_ADDR${VAULT_NAMESPACE:+, namespace $VAULT_NAMESPACE}"
 }
 
 # The description of the mounts of install.sh. deploy/terraform sets the same one.

@@ -13,7 +13,7 @@ Sets up Vault for kubernetes-vault, and prints the commands that install the con
   --no-sample   leave out the sample application: its secret, its policy and its AppRole
 
   VAULT_ADDR       Vault's address
-  VAULT_TOKEN      a token that may administer Vault
+  VAULT_TOKEN      a token with the rules of administrator-policy.sh --static-token
   POD_VAULT_ADDR   the address at which pods reach Vault, if it differs from VAULT_ADDR
   NAMESPACE        the controller's namespace in Kubernetes; default: kubernetes-vault
 
@@ -56,8 +56,9 @@ lock=-user-lockout-disable=true
 audit=-audit-non-hmac-request-keys
 approle=$(mount_of auth approle)
 if [ -z "$approle" ]; then
-  run "$vault" auth enable approle
-  run "$vault" auth tune "$lock" "$audit=metadata" approle/
+  plan_auth_mount approle approle
+  needs update sys/mounts/auth/approle/tune
+  plan change "$vault" auth tune "$lock" "$audit=metadata" approle/
 else
   "$vault" read sys/auth/approle/tune 2> /dev/null | grep -q '^user_lockout_disable *true' ||
     left_alone "approle/, which locks AppRoles after failed logins, so that one misconfigured pod can lock out the others" \
@@ -71,15 +72,14 @@ else
   fi
 fi
 
-# Sets $role_id, unless the sample application would print a secret that is not its own.
-write_sample() {
+plan_sample() {
   # Its policy, and an AppRole that grants it.
   #  secret_id_num_uses=1  a secret_id is good for one login, so that a stolen one is noticed
   #  secret_id_ttl         an unused one expires by itself: longer than vault.wrappingTTL, but not much longer
   #  token_period          a token lives for 6 h, and indefinitely while the application renews it; for applications
   #                        that do not renew, use token_ttl and token_max_ttl
-  write_policy_file sample-app
-  write_role auth/approle/role/sample-app \
+  plan_policy_file sample-app
+  plan_role auth/approle/role/sample-app \
     token_policies=sample-app secret_id_num_uses=1 secret_id_ttl=10m token_period=6h
 
   # Its secret, in a KV store of version 2. -cas=0 only writes a new secret, but version 1 ignores it and would
@@ -88,8 +88,10 @@ write_sample() {
   case $store in
     *'"version": "2"'*) ;;
     '')
-      run "$vault" secrets enable -path=secret -version=2 kv
-      sleep 1 # until the new store accepts secrets
+      needs update sys/mounts/secret
+      needs create secret/data/sample
+      plan change "$vault" secrets enable -path=secret -version=2 kv
+      plan sleep 1 # until the new store accepts secrets
       ;;
     *)
       left_alone "secret/, which is not the KV version 2 store that the sample application needs" \
@@ -97,6 +99,11 @@ write_sample() {
       return
       ;;
   esac
+  plan write_sample_secret
+}
+
+# Sets $role_id, unless the sample application would print a secret that is not its own.
+write_sample_secret() {
   message="hello from Vault"
   written=$(run "$vault" kv put -cas=0 secret/sample message="$message")
   if [ -n "$written" ]; then
@@ -108,15 +115,23 @@ write_sample() {
   role_id=$(run "$vault" read -field=role_id auth/approle/role/sample-app/role-id)
 }
 role_id=
-[ -z "$wants_sample" ] || write_sample
+[ -z "$wants_sample" ] || plan_sample
 
 # The controller: its policy, and a token role. With a period and without a maximum TTL, its token can be renewed
 # forever. orphan: the token must not expire with the token that created it. The controller renews it at half of the
 # period, so it survives a Vault that is sealed over a weekend. pki.sh writes the policy kubernetes-vault-pki. Tokens
 # have it from the start; until then it grants nothing.
-write_policy_file kubernetes-vault
-write_role auth/token/roles/kubernetes-vault \
+plan_policy_file kubernetes-vault
+plan_role auth/token/roles/kubernetes-vault \
   allowed_policies=kubernetes-vault,kubernetes-vault-pki period=168h orphan=true renewable=true
+
+if [ -n "$apply" ] && [ -z "$secret" ]; then
+  needs update auth/token/create/kubernetes-vault
+fi
+name_cluster || true
+show_servers
+echo
+run_plan
 
 # The quick start and the sample application need these Secrets. An existing one is kept, with its token.
 if [ -n "$apply" ]; then

@@ -8,8 +8,7 @@ watcher_marker="# install.sh --watcher writes this policy again. Remove this lin
 # so no rule has a wildcard in place of the mount.
 watcher_paths() {
   mounts=$(run "$vault" secrets list -format=json) || exit
-  # A dry run has not created the KV store.
-  [ -n "$apply$kv_mount" ] || echo "$kv/subkeys/*"
+  [ -z "$creates_kv_store" ] || echo "$kv/subkeys/*"
 
   printf '%s\n' "$mounts" | awk -F '"' '
     /^  "/ { mount = $0; sub(/^  "/, "", mount); sub(/": [{]$/, "", mount); type = ""; version = "" }
@@ -23,7 +22,7 @@ watcher_paths() {
     }'
 }
 
-write_watcher_role() {
+plan_watcher_role() {
   name=$installation-watcher
   paths=$(watcher_paths)
   content=$(
@@ -31,15 +30,15 @@ write_watcher_role() {
     { echo auth/token/lookup-self && printf '%s\n' "$paths" | LC_ALL=C sort; } | awk 'NF { print "path \"" $0 "\" {\n  capabilities = [\"read\"]\n}" }'
   )
 
-  existing=$(run "$vault" read -field=policy "sys/policies/acl/$name")
+  existing=$(read_policy "$name")
   case $existing in
     "$content") ;;
-    "$watcher_marker"*) printf '%s\n' "$content" | change "$vault" policy write "$name" - ;;
-    *) write_policy "$name" "$content" "$vault policy delete $name" ;;
+    "$watcher_marker"*) plan_policy_write "$name" "$content" ;;
+    *) plan_policy "$name" "$content" "$vault policy delete $name" ;;
   esac
 
   # It logs in again after half of the TTL.
-  write_role "auth/$jwt/role/kubernetes-vault-watcher" role_type=jwt user_claim=sub \
+  plan_role "auth/$jwt/role/kubernetes-vault-watcher" role_type=jwt user_claim=sub \
     bound_subject="system:serviceaccount:$namespace:$service-watcher" bound_audiences=kubernetes-vault-login \
     token_policies="$name" token_no_default_policy=true token_ttl=1h token_max_ttl=1h
 }

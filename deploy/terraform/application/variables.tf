@@ -50,7 +50,7 @@ variable "kv_version" {
 }
 
 variable "read" {
-  description = "More paths that the application may read, such as database/creds/shop or secret/shared/*."
+  description = "More paths that the application may read, such as database/creds/shop or secret/shared/*. In another KV store of version 2 than kv_mount, write STORE/data/PATH."
   type        = list(string)
   default     = []
   validation {

@@ -3,6 +3,7 @@
 module "installation" {
   source      = "../installation"
   public_keys = file("${path.module}/cluster-keys.pem")
+  kv_mount    = "secret"
 }
 
 module "web" {

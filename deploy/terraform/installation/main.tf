@@ -13,6 +13,8 @@ locals {
   # install.sh recognises its mounts by this text.
   description = "Created for kubernetes-vault"
   public_keys = regexall("-----BEGIN PUBLIC KEY-----[^-]+-----END PUBLIC KEY-----", replace(var.public_keys, "\r", ""))
+  account     = coalesce(var.controller_account, var.service)
+  kv_mount    = coalesce(var.kv_mount, "secret")
 }
 
 # The applications' AppRoles.
@@ -39,6 +41,37 @@ resource "vault_generic_endpoint" "approle_settings" {
   }
 }
 
+# The record with which the scripts find this installation. deploy/vault/record.sh explains it.
+locals {
+  key_ids = [for key in local.public_keys : substr(regex("KEY-----([^-]+)", replace(key, "/\\s/", ""))[0], 44, 20)]
+
+  record = merge(
+    {
+      cluster_keys         = join(" ", local.key_ids)
+      cluster_keys_url     = var.jwks_url == null ? "" : var.jwks_url
+      controller_namespace = var.namespace
+      controller_service   = var.service
+      controller_account   = local.account
+    },
+    # The default would be a guess, because each application may name another store.
+    var.kv_mount == null ? {} : { kv_mount = var.kv_mount },
+  )
+}
+
+resource "vault_generic_endpoint" "record" {
+  path           = "sys/auth/${vault_auth_backend.approle.path}/tune"
+  disable_read   = true
+  disable_delete = true
+
+  # Vault removes an option with an empty value.
+  data_json = jsonencode({ options = local.record })
+
+  depends_on = [vault_generic_endpoint.approle_settings]
+  lifecycle {
+    replace_triggered_by = [vault_auth_backend.approle]
+  }
+}
+
 # The certificates of the replicas, of the metrics endpoint and of Prometheus.
 
 resource "vault_mount" "pki" {
@@ -53,6 +86,12 @@ resource "vault_pki_secret_backend_root_cert" "ca" {
   type        = "internal"
   common_name = "kubernetes-vault"
   ttl         = "87600h"
+
+  # A new version of the provider can add a default that would replace the CA, as 5.10.0 does.
+  lifecycle {
+    ignore_changes       = all
+    replace_triggered_by = [vault_mount.pki.path]
+  }
 }
 
 resource "vault_pki_secret_backend_role" "metrics" {
@@ -126,7 +165,7 @@ resource "vault_jwt_auth_backend_role" "controller" {
   role_name       = "kubernetes-vault"
   role_type       = "jwt"
   user_claim      = "sub"
-  bound_subject   = "system:serviceaccount:${var.namespace}:${var.service}"
+  bound_subject   = "system:serviceaccount:${var.namespace}:${local.account}"
   bound_audiences = ["kubernetes-vault-login"]
   token_policies  = [vault_policy.controller.name]
   token_ttl       = 3600
@@ -137,7 +176,7 @@ resource "vault_jwt_auth_backend_role" "controller" {
 
 locals {
   metadata = "identity.entity.aliases.${vault_jwt_auth_backend.cluster.accessor}.metadata"
-  own_path = "${var.kv_mount}/data/{{${local.metadata}.namespace}}/{{${local.metadata}.service_account}}"
+  own_path = "${local.kv_mount}/data/{{${local.metadata}.namespace}}/{{${local.metadata}.service_account}}"
 }
 
 resource "vault_policy" "applications" {

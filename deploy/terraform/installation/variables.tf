@@ -40,6 +40,16 @@ variable "service" {
   }
 }
 
+variable "controller_account" {
+  description = "The chart's serviceAccount.name, if it is set."
+  type        = string
+  default     = null
+  validation {
+    condition     = can(regex("^[a-z0-9]([-a-z0-9.]{0,251}[a-z0-9])?$", coalesce(var.controller_account, "default")))
+    error_message = "It must be the name of a service account: a to z, 0 to 9, '-' and '.', with a letter or digit first and last."
+  }
+}
+
 variable "service_account_login" {
   description = "Creates the role `applications`, with which each pod may read KV_MOUNT/NAMESPACE/SERVICEACCOUNT and below."
   type        = bool
@@ -47,11 +57,11 @@ variable "service_account_login" {
 }
 
 variable "kv_mount" {
-  description = "For service_account_login and watcher: the applications' KV store, which must have version 2."
+  description = "The applications' KV store, which Vault records for the scripts. service_account_login and watcher need version 2, and use `secret` by default."
   type        = string
-  default     = "secret"
+  default     = null
   validation {
-    condition     = can(regex("^\\w[-\\w.]*(/\\w[-\\w.]*)*$", var.kv_mount))
+    condition     = can(regex("^\\w[-\\w.]*(/\\w[-\\w.]*)*$", var.kv_mount == null ? "secret" : var.kv_mount))
     error_message = "It must be a path of letters, digits, '_', '-' and '.', such as secret."
   }
 }

@@ -1,7 +1,7 @@
 # The watcher's policy and role, like install.sh --watcher. The policy allows no path that returns a value.
 
 locals {
-  watcher_kv_mounts = var.watcher ? toset(var.watcher_kv_mounts == null ? [var.kv_mount] : var.watcher_kv_mounts) : []
+  watcher_kv_mounts = var.watcher ? toset(var.watcher_kv_mounts == null ? [local.kv_mount] : var.watcher_kv_mounts) : []
   watcher_paths = concat(["auth/token/lookup-self"], sort(concat(
     [for mount in local.watcher_kv_mounts : "${mount}/subkeys/*"],
     [for mount in toset(var.watcher_database_mounts) : "${mount}/static-roles/*"],

@@ -61,9 +61,7 @@ async fn follow_the_page(bed: &Testbed) -> Result<()> {
         let source = repository().join(HERE).join("Peer.java");
         shell.one(&format!("$KV_JAVA/bin/javac -Xlint:all -Werror -d {results:?} {source:?}")).await?;
         shell.all(&steps("README.md", "install")?).await?;
-        shell
-            .all(&replaced(steps("docs/rotation.md", "enable")?, "=true", "=true,restarts.interval=1s --wait")?)
-            .await?;
+        shell.all(&replaced(steps("docs/rotation.md", "enable")?, "true}", "true, interval: 1s}")?).await?;
         shell.all(&replaced(steps(PAGE, "create")?, "ttl=24h", &format!("ttl={}", FIRST_TTL.as_secs()))?).await?;
         ensure!(follow("connect").await?.ends_with("Hello, CN=client.shop.svc\n"));
 

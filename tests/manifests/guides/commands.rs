@@ -11,7 +11,7 @@ use testbed::{Testbed, poll_until};
 use super::{chart_pods, pods};
 use crate::helpers::LIMIT;
 use crate::helpers::clusters::IN_VAULT;
-use crate::helpers::pages::{INSTALLATION, other_steps, page, printed_commands, steps};
+use crate::helpers::pages::{INSTALLATION, other_steps, page, printed_commands, replaced, steps};
 use crate::helpers::shell::Shell;
 
 /// The last line of the sample application's log starts with this.
@@ -111,7 +111,8 @@ async fn trial(bed: &Testbed) -> Result<()> {
     let printed = shell.all(&other_steps(&["trial", "trial-sample"])?).await?;
     ensure!(printed.contains(READ), "the sample has read no secret:\n{printed}");
     pods::run(bed, &shell).await?;
-    let printed = shell.all(&steps("README.md", "replicas")?).await?;
+    let replicas = replaced(steps("README.md", "replicas")?, "recommended.yaml", "static-token-trial.yaml")?;
+    let printed = shell.all(&replicas).await?;
     ensure!(printed.contains("kubernetes-vault-2"), "status does not show three replicas:\n{printed}");
     shell.all(&other_steps(&["variables"])?).await?;
     uninstall(bed, &shell, &other_steps(&REMOVE_RELEASE)?).await

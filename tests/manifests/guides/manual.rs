@@ -24,13 +24,14 @@ testbed::cases! {
     #[pages("README.md", FIRST_SECRET, INSTALLATION, "docs/rotating-credentials.md")]
     #[slow] Cluster: manual_rotates_database_credentials = trial_to_production,
     #[pages(
-        INSTALLATION, APPLICATIONS, CERTIFICATES, MONITORING, RECOVERY, SERVICE_ACCOUNT_LOGIN,
+        INSTALLATION, APPLICATIONS, CERTIFICATES, COMMANDS, MONITORING, RECOVERY, SERVICE_ACCOUNT_LOGIN,
         "docs/rotation.md", "docs/several-clusters.md"
     )]
     #[slow] Cluster: manual_has_the_events_of_a_second_month = second_month,
 }
 
 const CERTIFICATES: &str = "docs/certificates.md";
+const COMMANDS: &str = "docs/commands.md";
 const SERVICE_ACCOUNT_LOGIN: &str = "docs/service-account-login.md";
 const FIRST_SECRET: &str = "docs/first-secret.md";
 const DEBUG: &str = "docs/debug-an-application.md";
@@ -141,6 +142,7 @@ async fn trial_to_production(bed: &Testbed) -> Result<()> {
         ensure!(!printed.contains("psql: error"), "{printed}");
         shows("docs/rotating-credentials.md", "output", &printed)?;
 
+        shell.one("sed -i '/# for a trial/d' values.yaml").await?;
         for marker in ["variables", "vault", "install"] {
             shell.all(&steps(INSTALLATION, marker)?).await?;
         }
@@ -157,17 +159,14 @@ async fn second_month(bed: &Testbed) -> Result<()> {
     with_shell(bed, async |shell| {
         let follow = async |page, marker| shell.all(&steps(page, marker)?).await;
         let compare = async |page, marker| shows(page, &format!("{marker}-output"), &follow(page, marker).await?);
-        for marker in ["variables", "vault", "install"] {
-            follow(INSTALLATION, marker).await?;
-        }
-        compare(INSTALLATION, "check").await?;
+        install_for_production(bed, shell).await?;
         compare(APPLICATIONS, "add-application").await?;
         // So that the lock-out has a token to revoke.
         deploy(bed, "secret", &json!({"pod.boostport.com/vault-discard-token": "false"}), "echo $PASSWORD").await?;
         wait_for_log(shell, "correct-horse").await?;
         monitor(bed, shell).await?;
 
-        shows(APPLICATIONS, "remove-application-output", &follow(RECOVERY, "lock-out").await?)?;
+        compare(RECOVERY, "lock-out").await?;
         ensure!(
             bed.vault()?.list("sys/leases/lookup/auth/kubernetes-vault/login").await?.is_empty(),
             "a token is left"
@@ -188,6 +187,8 @@ async fn second_month(bed: &Testbed) -> Result<()> {
 
         follow(INSTALLATION, "remove-release").await?;
         shell.one("kubectl delete namespace shop kubernetes-vault").await?;
+        // Both installations trust the one cluster of this case, so it must say which one it means.
+        shell.one("INSTALLATION=staging").await?;
         compare("docs/several-clusters.md", "second").await?;
         deploy(bed, "staging-secret", &json!({}), "echo $PASSWORD").await?;
         wait_for_log(shell, "only-for-staging").await?;
@@ -197,24 +198,56 @@ async fn second_month(bed: &Testbed) -> Result<()> {
     .await
 }
 
+/// From built images to a first application takes at most nine commands, and one run of Helm.
+async fn install_for_production(bed: &Testbed, shell: &Shell) -> Result<()> {
+    let kinds = file(bed, "kinds.yaml", include_str!("../helpers/operator-kinds.yaml"))?;
+    bed.kubectl(&["apply", "--server-side", "-f", &kinds]).await?;
+    bed.kubectl(&["wait", "--for=condition=Established", "--timeout=60s", "-f", &kinds]).await?;
+
+    let mut commands = Vec::new();
+    for marker in ["variables", "vault", "alerts", "install", "certificate", "check", "application"] {
+        commands.extend(steps(INSTALLATION, marker)?);
+    }
+    let runs_of_helm = commands.iter().filter(|command| command.starts_with("helm ")).count();
+    ensure!(commands.len() <= 9 && runs_of_helm == 1, "{commands:#?}");
+    shows(INSTALLATION, "check-output", &shell.all(&commands).await?)?;
+
+    shell
+        .one("kubectl -n kubernetes-vault get deployment/kubernetes-vault-watcher prometheusrule/kubernetes-vault")
+        .await?;
+    let printed =
+        shell.one("kubectl wait --for=condition=Complete job/hello && kubectl logs job/hello -c hello").await?;
+    ensure!(printed.contains("swordfish"), "{printed}");
+    shell.one("kubectl delete job hello && sh $CHART/vault/remove-application.sh --apply default hello").await?;
+
+    let printed = shell.all(&steps(COMMANDS, "check-in-pod")?).await?;
+    ensure!(printed.contains("0 errors"), "{printed}");
+
+    shell.all(&steps(INSTALLATION, "administrator")?).await?;
+    shell.one("vault policy delete kubernetes-vault-administrator").await.map(drop)
+}
+
 /// The first installation is in the same Vault, so a command with its names would succeed, and change the wrong cluster.
 async fn use_only_the_second_installation(shell: &Shell) -> Result<()> {
     let read_first = "vault auth list | grep ^kubernetes-vault && vault policy list | grep ^kubernetes-vault &&
         vault list auth/kubernetes-vault-jwt/role && vault list kubernetes-vault-pki/certs";
     let first = shell.one(read_first).await?;
 
-    shell.all(&steps(MONITORING, "certificate")?).await?;
-    shell.one("vault read -field=certificate staging-pki/cert/ca | cmp - ca.crt").await?;
+    shell.all(&[steps(MONITORING, "certificate")?, steps(MONITORING, "files")?].concat()).await?;
+    shell.one("vault read -field=certificate staging-pki/cert/ca | diff --ignore-trailing-space - ca.crt").await?;
 
     shell.one("NAMESPACE=kubernetes-vault").await?;
     shell.all(&steps(CERTIFICATES, "prometheus")?).await?;
     shell.one("vault read auth/staging-jwt/role/kubernetes-vault-scraper | grep staging-scraper").await?;
     shell.one("vault policy read staging-scraper | grep staging-pki/sign").await?;
 
-    shell.all(&steps(SERVICE_ACCOUNT_LOGIN, "all-applications")?).await?;
-    shell.one("vault kv get -field=password staging-secret/shop/web | grep correct-horse").await?;
-    let values = shell.one("helm get values kubernetes-vault -n kubernetes-vault").await?;
-    ensure!(!values.contains("kubernetes-vault-jwt"), "{values}");
+    let install = steps(SERVICE_ACCOUNT_LOGIN, "all-applications")?.remove(0);
+    let refusal = shell.one(&format!("! {install}")).await?;
+    ensure!(refusal.contains("values.yaml belongs to the installation kubernetes-vault"), "{refusal}");
+
+    let printed = shell.one(&install.replace("values.yaml", "staging.yaml")).await?;
+    ensure!(printed.contains("  mount: 'staging-jwt'\n") && !printed.contains("kubernetes-vault-jwt"), "{printed}");
+    shell.one("vault policy read staging-applications | grep staging-secret/data/").await?;
 
     let login = "vault write auth/staging-jwt/login role=applications \
         jwt=$(kubectl -n shop create token web --audience=kubernetes-vault-applications)";
@@ -226,9 +259,9 @@ async fn use_only_the_second_installation(shell: &Shell) -> Result<()> {
     shell.all(&[steps(INSTALLATION, "remove-release")?, uninstall.clone()].concat()).await?;
     shell.one("! vault auth list | grep ^staging && ! vault secrets list | grep ^staging-pki").await?;
 
-    // With a static token, INSTALLATION names a mount that other systems may use. A pasted block continues after an error.
+    // With a static token, INSTALLATION names a mount that other systems may use.
     shell.one("vault auth enable -path=staging approle").await?;
-    shell.one(&format!("({}) || true", uninstall.join("\n"))).await?;
+    shell.all(&uninstall).await?;
     shell.one("vault read sys/auth/staging").await?;
 
     let after = shell.one(read_first).await?;
@@ -261,12 +294,10 @@ async fn wait_for_log(shell: &Shell, text: &str) -> Result<()> {
 }
 
 async fn monitor(bed: &Testbed, shell: &Shell) -> Result<()> {
-    let kinds = file(bed, "kinds.yaml", include_str!("../helpers/operator-kinds.yaml"))?;
-    bed.kubectl(&["apply", "--server-side", "-f", &kinds]).await?;
-    bed.kubectl(&["wait", "--for=condition=Established", "--timeout=60s", "-f", &kinds]).await?;
     let printed = shell.all(&[steps(MONITORING, "certificate")?, steps(MONITORING, "enable")?].concat()).await?;
     shows(MONITORING, "enable-output", &printed)?;
 
+    shell.all(&steps(MONITORING, "files")?).await?;
     scrape::with_the_example(bed, shell).await
 }
 

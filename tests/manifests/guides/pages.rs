@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 
-use anyhow::{Result, ensure};
+use anyhow::{Context as _, Result, ensure};
 use regex::Regex;
 use support::paths::repository;
 
@@ -40,17 +40,27 @@ fn quoted(text: &str) -> impl Iterator<Item = String> {
 
 /// The chart in `charts/` names the image `localhost/...`, which only the node that built it has.
 fn one_chart() -> Result<()> {
-    for name in
-        ["README.md", "docs/install.md", "docs/other-installations.md", "docs/operations.md", "docs/upgrading.md"]
-    {
-        let text = page(name)?;
-        let is_helm = |command: &String| command.starts_with("helm install") || command.starts_with("helm upgrade k");
-        let all: Vec<String> = all_steps(name)?.into_iter().chain(quoted(&text)).filter(is_helm).collect();
-        ensure!(!all.is_empty(), "{name} has no such commands");
-        for command in all {
-            ensure!(!command.contains("charts/"), "{name} names another chart than `make images` writes: {command}");
-            let has_image = command.contains("/image.yaml") || command.contains("reuse-values");
-            ensure!(has_image, "{name} leaves the image out of the release's values: {command}");
+    let install = all_steps("docs/install.md")?;
+    let the_command = install.iter().find(|command| command.starts_with("helm upgrade")).context("no Helm command")?;
+    let has_files = ["/image.yaml", "/recommended.yaml", " values.yaml"].iter().all(|file| the_command.contains(file));
+    ensure!(has_files && !the_command.contains("charts/"), "{the_command}");
+
+    let mut names = vec!["README.md".to_owned()];
+    for entry in std::fs::read_dir(repository().join("docs"))? {
+        names.push(format!("docs/{}", entry?.file_name().to_string_lossy()));
+    }
+
+    let changes_ours = Regex::new(r"^helm (install|upgrade)( --install)? kubernetes-vault ")?;
+    for name in names.iter().filter(|name| Path::new(name).extension().is_some_and(|end| end == "md")) {
+        for command in all_steps(name)?.into_iter().chain(quoted(&page(name)?)) {
+            if !changes_ours.is_match(&command) || command.replace("staging.yaml", "values.yaml") == *the_command {
+                continue;
+            }
+
+            let has_own_profile = command.contains("/static-token") && command.contains("/image.yaml");
+            let is_trial_on_kind = command.contains("/no-controller.yaml") && name == "docs/try-on-kind.md";
+            ensure!(has_own_profile || is_trial_on_kind, "{name} has another command than docs/install.md: {command}");
+            ensure!(!command.contains("reuse-values") && !command.contains("charts/"), "{name}: {command}");
         }
     }
     Ok(())

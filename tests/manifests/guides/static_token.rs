@@ -25,7 +25,7 @@ async fn follow(bed: &Testbed, shell: &Shell, tool: &str, monitoring: &[String])
     let install: Vec<String> = install.iter().map(|command| command.replace(" --logs", "")).collect();
     let printed = shell.all(&install).await?;
     shows(OTHER, "sample-output", &printed)?;
-    shell.all(&replaced(steps(MONITORING, "certificate")?, "${INSTALLATION:-kubernetes-vault}-pki", "pki")?).await?;
+    shell.all(&replaced(steps(MONITORING, "certificate")?, "sh $CHART", "INSTALLATION=approle sh $CHART")?).await?;
     shell.all(monitoring).await?;
     shell.one("kubectl -n kubernetes-vault get servicemonitor,prometheusrule kubernetes-vault").await?;
     Ok(printed)
@@ -49,14 +49,19 @@ async fn remove(bed: &Testbed, markers: &[&str]) -> Result<()> {
     uninstall(bed, &shell, &other_steps(markers)?).await
 }
 
+/// The commands of another page, with this installation's files in place of the recommended one.
+fn with_static_token(page: &str, marker: &str) -> Result<Vec<String>> {
+    replaced(steps(page, marker)?, "recommended.yaml", "static-token.yaml --values $CHART/values/team-bindings.yaml")
+}
+
 async fn helm(bed: &Testbed) -> Result<()> {
     let shell = Shell::new(bed, true)?;
-    let printed = follow(bed, &shell, "helm", &steps(MONITORING, "enable")?).await?;
+    let printed = follow(bed, &shell, "helm", &with_static_token(MONITORING, "enable")?).await?;
     ensure!(printed.contains("Phase:          Succeeded"), "helm test has not passed:\n{printed}");
     let kept = shell.one("kubectl -n kubernetes-vault get pod kubernetes-vault-test").await;
     kept.context("Helm 3 cannot show the log of a test whose pod is deleted")?;
-    let scale = steps("docs/operations.md", "scale-with-helm")?;
-    for scale in [replaced(scale.clone(), "replicaCount=3", "replicaCount=1")?, scale] {
+    let scale = with_static_token("docs/operations.md", "scale-with-helm")?;
+    for scale in [replaced(scale.clone(), "replicaCount: 3", "replicaCount: 1")?, scale] {
         shell.all(&scale).await?;
         shell.one(WAIT).await?;
     }

@@ -78,6 +78,7 @@ pub(crate) const IN_VAULT: [&str; 13] = [
 const IN_CLUSTER: &str = "kubectl delete --ignore-not-found namespace kubernetes-vault team-a vault-system &&
     kubectl delete --ignore-not-found -k deploy/production &&
     kubernetes-vault manifests production --namespace=vault-system | kubectl delete --ignore-not-found -f - &&
+    kubectl delete configmaps --all-namespaces --field-selector metadata.name=kubernetes-vault-role-ids &&
     kubectl -n default delete --ignore-not-found deployment/sample-app secret/sample-app";
 
 pub(crate) async fn start_api_server() -> Result<Testbed> {

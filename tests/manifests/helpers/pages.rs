@@ -53,6 +53,9 @@ pub(crate) fn all_steps(page: &str) -> Result<Vec<String>> {
     Ok(commands(shell_blocks(page)?.lines()))
 }
 
+/// For a case that has installed the chart with its own options: writes the file that the pages expect.
+pub(crate) const WRITE_VALUES: &str = "helm get values kubernetes-vault -n kubernetes-vault -o yaml > values.yaml";
+
 /// Replaces a placeholder in the page's commands.
 pub(crate) fn replaced(commands: Vec<String>, text: &str, by: &str) -> Result<Vec<String>> {
     ensure!(commands.iter().any(|command| command.contains(text)), "the page does not say {text}");

@@ -38,7 +38,6 @@ async fn add_secret(shell: &Shell, variables: &str, password: &str) -> Result<()
 
 /// Returns the page's pod.
 async fn let_pods_choose(bed: &Testbed, shell: &Shell) -> Result<Value> {
-    shell.one(&format!("cp {} .", file(bed, "per-pod.yaml", &block(PAGE, "values")?)?)).await?;
     shell.all(&steps(PAGE, "per-pod")?).await?;
     wait_for_policy(bed, "example.com/vault-auth-mount").await?;
     Ok(serde_yaml::from_str(&block(PAGE, "pod")?)?)
@@ -71,7 +70,8 @@ async fn second_vault(bed: &Testbed, shell: &Shell) -> Result<()> {
     add_login(shell, variables, "kubernetes").await?;
     add_secret(shell, variables, "from-the-second").await?;
     shell.one("kubectl create namespace payments && kubectl -n payments create serviceaccount internal-app").await?;
-    shell.all(&steps(PAGE, "second-vault")?).await?;
+    shell.all(&steps(PAGE, "first-vault")?).await?;
+    shell.one(&format!("(set -e && export {variables}\n{})", block(PAGE, "second-vault")?)).await?;
 
     let plain = pod("internal-app", "internal-app", PASSWORD);
     let path = file(bed, "plain.json", &plain.to_string())?;

@@ -101,20 +101,29 @@ async fn set_up_cluster(administrator: &Shell, login: Login) -> Result<()> {
         administrator.all(&steps(INSTALLATION, marker)?).await?;
     }
 
-    administrator.one(&format!("cat > previews.yaml <<'EOF'\n{}EOF", block(PAGE, "previews")?)).await?;
+    follow(administrator, "variables").await?;
     follow(administrator, "cluster").await?;
 
     // Many companies let all users browse. That must not hide a team's own rules.
     administrator.one(r#"echo 'path "secret/*" { capabilities = ["list"] }' | vault policy write browse -"#).await?;
 
-    follow(administrator, &format!("cluster-{}", login.suffix())).await.map(drop)
+    if login == Login::ServiceAccount {
+        follow(administrator, "cluster-service-account").await?;
+    }
+    Ok(())
+}
+
+/// The page's commands are for the team `red`.
+fn for_team(commands: &str, name: &str) -> Result<String> {
+    Ok(Regex::new(r"\bred\b")?.replace_all(commands, name).into_owned())
 }
 
 async fn add_team(bed: &Testbed, administrator: &Shell, name: &'static str, login: Login) -> Result<Team> {
-    administrator.one(&block(PAGE, "team-name")?.replace("red", name)).await?;
-    follow(administrator, "team").await?;
-    follow(administrator, &format!("team-{}", login.suffix())).await?;
-    let token = administrator.one(&block(PAGE, "team-token")?.replace("create", "create -policy=browse")).await?;
+    let commands = block(PAGE, &format!("team-{}", login.suffix()))?;
+    administrator.one(&format!("set -e\n{}", for_team(&commands, name)?)).await?;
+
+    let create_token = for_team(&block(PAGE, "team-token")?, name)?;
+    let token = administrator.one(&create_token.replace("create", "create -policy=browse")).await?;
 
     let developer = user(bed, name, &format!(r#""team:{name}", "previews:{name}""#), &token, login).await?;
     let pipeline = user(bed, name, &format!(r#""previews:{name}""#), "", login).await?;
@@ -221,9 +230,15 @@ async fn restart_on_a_change(team: &Team, login: Login) -> Result<()> {
 /// The other team's name starts with that of the removed team.
 async fn remove_team(administrator: &Shell, team: &Team, other: &Team, login: Login) -> Result<()> {
     let name = team.name;
-    administrator.one(&format!("TEAM={name}")).await?;
-    follow(administrator, &format!("remove-{}", login.suffix())).await?;
     follow(administrator, "remove").await?;
+    administrator
+        .one(&format!("kubectl wait --for=delete namespace/{name} namespace/{name}--pr-7 --timeout=90s"))
+        .await?;
+
+    if login == Login::AppRole {
+        administrator.one(&format!("sed -i '/^  {name}--previews:/,+5d' values.yaml")).await?;
+        administrator.all(&steps(INSTALLATION, "install")?).await?;
+    }
 
     let everything = "kubectl get namespaces,clusterrolebindings -o name && vault policy list &&
         vault list auth/kubernetes-vault-jwt/role && { vault list auth/kubernetes-vault/role || true; } &&

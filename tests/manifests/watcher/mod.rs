@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use testbed::{Testbed, poll_until};
 
 use crate::helpers::LIMIT;
-use crate::helpers::pages::{replaced, steps};
+use crate::helpers::pages::{WRITE_VALUES, replaced, steps};
 use crate::helpers::shell::Shell;
 use crate::rotation::{NAMESPACE, STAY, template, workload};
 
@@ -30,8 +30,11 @@ testbed::cases! {
 
 /// Follows the page for an existing installation.
 async fn install(shell: &Shell) -> Result<()> {
-    shell.all(&replaced(steps(PAGE, "install")?, "{shop}", &format!("{{{NAMESPACE}}}"))?).await?;
-    shell.all(&steps(PAGE, "refresh")?).await.map(drop)
+    shell.one(WRITE_VALUES).await?;
+    let commands = [replaced(steps(PAGE, "install")?, "shop", NAMESPACE)?, steps(PAGE, "refresh")?].concat();
+
+    // One case has no controller, and the file has all values.
+    shell.all(&replaced(commands, "--values $CHART/values/recommended.yaml", "")?).await.map(drop)
 }
 
 /// Returns the address of the watcher's pod, once a rollout has left only one.

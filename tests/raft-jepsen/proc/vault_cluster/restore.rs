@@ -38,6 +38,7 @@ pub(super) async fn follow_the_manual(installation: &Installation) -> Result<()>
     shell.one(AFTER_SNAPSHOT).await?;
     ensure!(can_log_in(installation, &renewed_user).await? && static_role_works(installation).await?);
 
+    shell.one("helm get values kubernetes-vault -n kubernetes-vault -o yaml > values.yaml").await?;
     follow("restarts-off").await?;
     vault.restore(snapshot).await?;
     ensure!(!static_role_works(installation).await?, "the static role has kept its password");
