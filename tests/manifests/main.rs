@@ -59,6 +59,7 @@ fn main() -> ExitCode {
         guides::pods::ALL,
         vault_scripts::setup::ALL,
         vault_scripts::gitops::ALL,
+        vault_scripts::installations::ALL,
         deploy::apply::ALL,
         deploy::permissions::ALL,
         deploy::tree::ALL,

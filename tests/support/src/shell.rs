@@ -1,7 +1,7 @@
 //! Runs documented commands in a folder with `deploy/`, `charts/` and the chart of `make images`, on the testbed's cluster
 //! and Vault.
 
-use std::os::unix::fs::symlink;
+use std::os::unix::fs::{PermissionsExt as _, symlink};
 use std::path::Path;
 use std::process::Stdio;
 use std::time::Duration;
@@ -20,6 +20,17 @@ use crate::programs;
 const LIMIT: Duration = Duration::from_secs(120);
 
 const PLUGIN: &str = "kubectl-vault_secrets";
+
+/// With this `sh`, no script for Vault gets the root token.
+fn write_sh(directory: &Path) -> Result<()> {
+    let tools = std::env::var("PATH").unwrap_or_default();
+    let scripts = repository().join("deploy/vault");
+    let variables = format!("tools='{tools}' scripts='{}' root='{ROOT_TOKEN}'", scripts.display());
+
+    let path = directory.join("sh");
+    std::fs::write(&path, format!("#!/bin/bash\n{variables}\n{}", include_str!("administrator.sh")))?;
+    Ok(std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o755))?)
+}
 
 pub struct Shell {
     folder: TempDir,
@@ -66,6 +77,7 @@ impl Shell {
         symlink(testbed::helm()?, bin.join("helm"))?;
         symlink(programs::controller()?, bin.join("kubernetes-vault"))?;
         symlink(target_directory().join("debug").join(PLUGIN), bin.join(PLUGIN))?;
+        write_sh(&bin)?;
         std::fs::write(folder.path().join("vault-ca.crt"), ca)?;
         let path = format!("{}:{}", bin.display(), std::env::var("PATH").unwrap_or_default());
         environment.push(("PATH".to_owned(), path));

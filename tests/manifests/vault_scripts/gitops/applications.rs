@@ -100,7 +100,9 @@ pub(super) async fn refused(bed: &Testbed) -> Result<()> {
     let (vault, shell) = (bed.vault()?, shell(bed).await?);
     let objects = async || {
         let mounts = [vault.read("sys/auth").await?["data"].clone(), vault.read("sys/mounts").await?["data"].clone()];
-        anyhow::Ok((mounts, vault.list("sys/policies/acl").await?))
+        let mut policies = vault.list("sys/policies/acl").await?;
+        policies.retain(|name| name != "tests-administrator");
+        anyhow::Ok((mounts, policies))
     };
     shell.one("kubectl create namespace team-a").await?;
     let before = objects().await?;

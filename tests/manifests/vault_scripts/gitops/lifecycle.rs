@@ -12,7 +12,7 @@ pub(super) const RESTORE: &str = "sh deploy/vault/restore-role-ids.sh";
 const ROLE_IDS: &str = "kubectl -n team-a get configmap kubernetes-vault-role-ids -o jsonpath='{.data}'";
 
 /// Returns the token that a pod of this AppRole has.
-pub(super) async fn log_in(bed: &Testbed, mount: &str, role: &str) -> Result<String> {
+pub(crate) async fn log_in(bed: &Testbed, mount: &str, role: &str) -> Result<String> {
     let vault = bed.vault()?;
     let role_id = vault.read(&format!("auth/{mount}/role/{role}/role-id")).await?;
     let secret_id = vault.write(&format!("auth/{mount}/role/{role}/secret-id"), &json!({})).await?;
@@ -21,7 +21,7 @@ pub(super) async fn log_in(bed: &Testbed, mount: &str, role: &str) -> Result<Str
     Ok(login["auth"]["client_token"].as_str().context("no token")?.to_owned())
 }
 
-pub(super) async fn is_valid(bed: &Testbed, token: &str) -> Result<bool> {
+pub(crate) async fn is_valid(bed: &Testbed, token: &str) -> Result<bool> {
     Ok(bed.vault()?.call(Method::GET, "auth/token/lookup-self", Some(token), None).await.is_ok())
 }
 
@@ -69,7 +69,7 @@ pub(super) async fn checked(bed: &Testbed) -> Result<()> {
     let keys = vault.read(config).await?["data"]["jwt_validation_pubkeys"].take();
     let own = json!({"jwt_validation_pubkeys": keys, "bound_issuer": "a b", "jwt_supported_algs": ["RS256", "ES256"]});
     vault.write(config, &own).await?;
-    let output = shell.one(&format!("! {INSTALL} --apply")).await?;
+    let output = shell.one(&format!("! NAMESPACE=kubernetes-vault {INSTALL} --apply")).await?;
     ensure!(output.contains("Vault is not ready") && output.contains("exists without bound_subject"), "{output}");
     let remedies = output.lines().filter_map(|line| Some(line.split_once("To change that: ")?.1.to_owned()));
     shell.all(&remedies.collect::<Vec<_>>()).await?;

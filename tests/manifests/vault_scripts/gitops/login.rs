@@ -60,16 +60,21 @@ pub(super) async fn bound(bed: &Testbed) -> Result<()> {
         ensure!(*allowed == json!(["deny"]), "the controller has {allowed} on {path}");
     }
 
-    let listener = TcpListener::bind("127.0.0.1:0").await?;
-    let url = format!("http://{}/keys", listener.local_addr()?);
-    let _issuer = AbortOnDropHandle::new(tokio::spawn(serve(listener, shell.one("cat jwks").await?)));
+    let (url, _issuer) = publish(shell.one("cat jwks").await?).await?;
     shell.one(&format!("{INSTALL} --apply --jwks-url {url} --replace-keys")).await?;
     let config = &vault.read("auth/kubernetes-vault-jwt/config").await?["data"];
     ensure!(config["jwks_url"] == url.as_str() && config["jwt_validation_pubkeys"] == json!([]), "{config}");
     controller().await.map(drop)
 }
 
-/// The public issuer of a managed cluster.
+/// Starts the public issuer of a managed cluster, and returns the URL of its keys.
+pub(crate) async fn publish(jwks: String) -> Result<(String, AbortOnDropHandle<Result<()>>)> {
+    let listener = TcpListener::bind("127.0.0.1:0").await?;
+    let url = format!("http://{}/keys", listener.local_addr()?);
+
+    Ok((url, AbortOnDropHandle::new(tokio::spawn(serve(listener, jwks)))))
+}
+
 async fn serve(listener: TcpListener, jwks: String) -> Result<()> {
     loop {
         let (mut stream, _) = listener.accept().await?;

@@ -2,20 +2,20 @@
 
 mod applications;
 mod keys;
-mod lifecycle;
-mod login;
+pub(super) mod lifecycle;
+pub(super) mod login;
 pub(crate) mod terraform;
-mod vanishing;
+pub(super) mod vanishing;
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;
 use support::pages::block;
 use testbed::{Testbed, poll_until};
 
-use crate::guides::commands::{KINDS, as_variable};
+use crate::guides::commands::{KINDS, WAIT, as_variable};
 use crate::helpers::LIMIT;
 use crate::helpers::clusters::{IN_VAULT, file};
-use crate::helpers::pages::{APPLICATIONS, INSTALLATION, RECOVERY, replaced, steps};
+use crate::helpers::pages::{APPLICATIONS, INSTALLATION, RECOVERY, replaced, shows, steps};
 use crate::helpers::shell::Shell;
 
 const PAGE: &str = "docs/gitops.md";
@@ -55,7 +55,7 @@ async fn shell(bed: &Testbed) -> Result<Shell> {
 }
 
 /// Runs a command that must fail and say `part`.
-async fn fails(shell: &Shell, command: &str, part: &str) -> Result<()> {
+pub(super) async fn fails(shell: &Shell, command: &str, part: &str) -> Result<()> {
     let output = shell.one(&format!("! {command}")).await?;
     ensure!(output.contains(part), "{command} does not say {part:?}:\n{output}");
     Ok(())
@@ -64,7 +64,8 @@ async fn fails(shell: &Shell, command: &str, part: &str) -> Result<()> {
 async fn guide(bed: &Testbed) -> Result<()> {
     let shell = shell(bed).await?;
     shell.all(&[steps(INSTALLATION, "vault")?, steps(PAGE, "chart")?].concat()).await?;
-    write_values(bed, &shell).await?;
+    let images = file(bed, "images.yaml", &block(PAGE, "values")?.replace("registry.example/", "localhost/"))?;
+    shell.one(&format!("cat '{images}' >> \"$REPO/kubernetes-vault/values.yaml\"")).await?;
     let policy = format!("/{}/Mutating", bed.control_plane().mutating_policy_version());
     let install = replaced(steps(PAGE, "install")?, "/v1/Mutating", &policy)?;
     let template = install.last().and_then(|command| command.split(" | ").next()).context("no helm template")?;
@@ -84,16 +85,6 @@ async fn guide(bed: &Testbed) -> Result<()> {
         ensure!(bed.vault()?.read(path).await.is_err(), "{path} is left in Vault");
     }
     Ok(())
-}
-
-async fn write_values(bed: &Testbed, shell: &Shell) -> Result<()> {
-    let ca = bed.vault()?.ca().context("Vault serves no TLS")?;
-    let values = block(PAGE, "values")?
-        .replace("registry.example/", "localhost/")
-        .replace("https://vault.example:8200", bed.vault()?.address())
-        .replace("-----BEGIN CERTIFICATE-----", &ca.trim().replace('\n', "\n    "));
-    let path = file(bed, "values.yaml", &values)?;
-    shell.one(&format!("cp '{path}' \"$REPO/kubernetes-vault/values.yaml\"")).await.map(drop)
 }
 
 /// The Application and the HelmRelease name the chart, the release and the values of the page's own command.
@@ -119,6 +110,7 @@ async fn tools_render_the_same(shell: &Shell, template: &str) -> Result<()> {
 }
 
 async fn use_installation(bed: &Testbed, shell: &Shell, install: &[String], template: &str) -> Result<()> {
+    shell.one(WAIT).await?;
     shell.all(&steps(INSTALLATION, "check")?).await?;
     let logins = bed.vault()?.list("sys/leases/lookup/auth/kubernetes-vault-jwt/login").await?;
     ensure!(logins.len() >= 3, "only {} replicas have logged in with JWT", logins.len());
@@ -148,7 +140,9 @@ async fn use_installation(bed: &Testbed, shell: &Shell, install: &[String], temp
     for annotation in ["\"helm.sh/resource-policy\":\"keep\"", "Prune=false", "IgnoreExtraneous"] {
         ensure!(annotations.matches(annotation).count() == 2, "no {annotation} in {annotations}");
     }
-    shell.all(&[steps(RECOVERY, "restore")?, steps(APPLICATIONS, "remove-application")?].concat()).await?;
+    shell.all(&steps(RECOVERY, "restore")?).await?;
+    lifecycle::log_in(bed, "kubernetes-vault", "shop.web").await?;
+    shows(APPLICATIONS, "remove-application-output", &shell.all(&steps(APPLICATIONS, "remove-application")?).await?)?;
     shell.all(&steps(APPLICATIONS, "retire")?).await?;
     shell.one("! vault kv get -version=1 secret/shop/web").await.map(drop)
 }

@@ -11,9 +11,10 @@ use testbed::Testbed;
 use super::{ADD, INSTALL, PAGE, fails, shell};
 use crate::helpers::clusters::file;
 use crate::helpers::pages::steps;
+use crate::helpers::shell::Shell;
 
 const TOFU: &str = "tofu -chdir=\"$REPO/terraform/example\"";
-const OBJECTS: [&str; 16] = [
+const OBJECTS: [&str; 24] = [
     "sys/auth/kubernetes-vault/tune",
     "sys/auth/kubernetes-vault-jwt/tune",
     "sys/mounts/kubernetes-vault-pki/tune",
@@ -30,7 +31,29 @@ const OBJECTS: [&str; 16] = [
     "sys/policies/acl/shop.web",
     "sys/policies/acl/shop.orders",
     "auth/kubernetes-vault/role/shop.orders",
+    "sys/policies/acl/red--developers",
+    "sys/policies/acl/red--previews",
+    "auth/kubernetes-vault-jwt/role/red--previews",
+    "sys/policies/acl/blue--developers",
+    "sys/policies/acl/blue--previews",
+    "sys/policies/acl/blue.apps",
+    "auth/kubernetes-vault/role/blue.apps",
+    "auth/kubernetes-vault/role/blue--previews",
 ];
+const TEAMS: &str = r#"module "red" {
+  source       = "../team"
+  installation = module.installation.name
+  name         = "red"
+  login        = "service-account"
+}
+module "blue" {
+  source       = "../team"
+  installation = module.installation.name
+  name         = "blue"
+  login        = "approle"
+}
+output "blue" { value = module.blue.manifests }"#;
+const ADD_TEAM: &str = "sh deploy/vault/add-team.sh --apply";
 /// Inputs of the module `application` that must not become policy text.
 const INVALID: &str = r#"-var namespace=a.b -var name=Web -var 'installation=a"' -var 'kv_mount=a/../b' -var kv_version=3 \
     -var 'read=["*"]' -var 'issue=["sys/policies/acl/a"]'"#;
@@ -53,6 +76,12 @@ async fn read_objects(bed: &Testbed) -> Result<Vec<Value>> {
             let rules = policy.lines().filter(|line| !line.is_empty() && !line.trim_start().starts_with('#'));
             object["policy"] = json!(rules.map(|line| line.replace(accessor, "ACCESSOR")).collect::<Vec<_>>());
         }
+        // The provider writes the value of a claim as a list.
+        if let Some(claims) = object.get_mut("bound_claims").and_then(Value::as_object_mut) {
+            for value in claims.values_mut().filter(|value| value.is_string()) {
+                *value = json!([value.take()]);
+            }
+        }
         object.as_object_mut().with_context(|| format!("{path} is empty"))?.retain(|_, value| *value != json!({}));
         objects.push(object);
     }
@@ -66,6 +95,28 @@ fn with_options(input: &str) -> String {
     format!("echo '{module}' > \"$REPO/terraform/example/override.tf\"")
 }
 
+async fn add_teams(shell: &Shell) -> Result<()> {
+    shell.one(&format!("echo '{TEAMS}' > \"$REPO/terraform/example/teams.tf\" && {TOFU} init && {TOFU} apply")).await?;
+    shell.one(&format!("{TOFU} output -raw blue | kubectl apply -f -")).await?;
+
+    let printed = shell.one(&format!("{ADD_TEAM} --login approle blue")).await?;
+    ensure!(
+        !printed.contains("Success") && !printed.contains("Not changed"),
+        "the script finds differences:\n{printed}"
+    );
+    Ok(())
+}
+
+/// A changed attribute stands for a new default of the provider.
+async fn keeps_the_ca(shell: &Shell) -> Result<()> {
+    let module = "\"$REPO/terraform/installation/main.tf\"";
+    shell
+        .one(&format!("sed -i 's/common_name = .*/common_name = \"changed\"/' {module} && grep changed {module}"))
+        .await?;
+
+    shell.one(&format!("{TOFU} plan -detailed-exitcode")).await.context("the plan replaces the CA").map(drop)
+}
+
 pub(super) async fn same(bed: &Testbed) -> Result<()> {
     let (tools, shell) = (tools()?, shell(bed).await?);
     let mirror = format!("provider_installation {{\n  filesystem_mirror {{ path = \"{tools}/providers\" }}\n}}\n");
@@ -77,6 +128,8 @@ pub(super) async fn same(bed: &Testbed) -> Result<()> {
     shell.one(&with_options(r#"watcher_kv_mounts = ["old"]"#)).await?;
     fails(&shell, &format!("{TOFU} plan"), "must be a KV store of version 2").await?;
     shell.one(&format!("{} && {TOFU} apply", with_options(r#"watcher_database_mounts = ["database"]"#))).await?;
+    add_teams(&shell).await?;
+    keeps_the_ca(&shell).await?;
     shell.one(&format!("{TOFU} plan -detailed-exitcode")).await.context("the second plan is not empty")?;
     shell.one("kubectl get namespace shop || kubectl create namespace shop").await?;
     let apply = "kubectl apply --dry-run=server -f \"$REPO/shop-role-ids.yaml\" -o jsonpath='{.data}'";
@@ -94,7 +147,12 @@ pub(super) async fn same(bed: &Testbed) -> Result<()> {
             "{INSTALL} --apply --service-account-login --watcher && {ADD} --apply shop web && {ADD} --apply {paths} shop orders"
         ))
         .await?;
+    shell
+        .one(&format!("{ADD_TEAM} --login service-account red && {ADD_TEAM} --login approle --take-over blue"))
+        .await?;
     let from_scripts = read_objects(bed).await?;
+    shell.one("for team in red blue; do sh deploy/vault/remove-team.sh --apply $team || exit; done").await?;
+    shell.one("kubectl delete --ignore-not-found namespace red blue").await?;
     shell
         .one("kubectl delete namespace shop && vault policy delete shop.web && vault policy delete shop.orders")
         .await?;

@@ -8,7 +8,7 @@ use super::{ADD, INSTALL, fails, shell};
 use crate::helpers::shell::Shell;
 
 /// Stands in for kubectl and vault. It runs `$FAULT` just before the first command that contains `$BEFORE`.
-const WRAPPER: &str = r#"mkdir faulty && cat > faulty/kubectl <<'EOF'
+pub(crate) const WRAPPER: &str = r#"mkdir faulty && cat > faulty/kubectl <<'EOF'
 #!/bin/sh
 PATH=${PATH#*:}
 case $* in *"$BEFORE"*) mkdir fault-has-run 2> /dev/null && eval "$FAULT" > /dev/null ;; esac
@@ -17,7 +17,7 @@ EOF
 chmod +x faulty/kubectl && cp faulty/kubectl faulty/vault"#;
 
 /// The command fails if the script fails, or if it has never reached the step `before`.
-fn with_fault(script: &str, before: &str, fault: &str) -> String {
+pub(crate) fn with_fault(script: &str, before: &str, fault: &str) -> String {
     let variables = format!("PATH=$PWD/faulty:$PATH BEFORE='{before}' FAULT='{fault}'");
 
     format!("{{ rm -rf fault-has-run && {variables} {script} && rmdir fault-has-run; }}")
@@ -46,7 +46,7 @@ async fn removal_revokes_the_tokens(bed: &Testbed, shell: &Shell) -> Result<()> 
         shell.one(&format!("{ADD} --apply leaving web")).await?;
         let token = log_in(bed, "kubernetes-vault", "leaving.web").await?;
 
-        let result = shell.one(&with_fault(&remove, "patch configmap", fault)).await;
+        let result = shell.one(&with_fault(&remove, "patch configmap ", fault)).await;
         ensure!(!is_valid(bed, &token).await?, "the token stays after `{fault}`: {result:?}");
         ensure!(result.is_ok() == succeeds, "after `{fault}`: {result:?}");
     }
@@ -62,7 +62,11 @@ async fn restore_reaches_the_other_applications(shell: &Shell) -> Result<()> {
     for (namespace, before, fault) in [
         ("early-1", "early-1 create configmap", "kubectl delete namespace early-1 --wait=false"),
         ("early-2", "early-2 patch configmap", "kubectl delete namespace early-2"),
-        ("early-3", "early-3.web/role-id", "vault delete auth/kubernetes-vault/role/early-3.web"),
+        (
+            "early-3",
+            "=role_id auth/kubernetes-vault/role/early-3.web",
+            "vault delete auth/kubernetes-vault/role/early-3.web",
+        ),
     ] {
         let output = shell.one(&with_fault(&format!("{RESTORE} --apply"), before, fault)).await?;
 
@@ -75,8 +79,8 @@ async fn restore_reaches_the_other_applications(shell: &Shell) -> Result<()> {
 
 async fn addition_needs_no_lock_at_its_end(shell: &Shell) -> Result<()> {
     let delete_lock = "kubectl -n late delete configmap kubernetes-vault-lock.db";
-    shell.one(&with_fault(&format!("{ADD} --apply late db"), "patch configmap", delete_lock)).await?;
+    shell.one(&with_fault(&format!("{ADD} --apply late db"), "patch configmap ", delete_lock)).await?;
 
-    let add = with_fault(&format!("{ADD} --apply late cache"), "/role-id", "kubectl delete namespace late");
+    let add = with_fault(&format!("{ADD} --apply late cache"), "=role_id auth", "kubectl delete namespace late");
     fails(shell, &add, "late.cache is not ready, because its namespace was deleted").await
 }
