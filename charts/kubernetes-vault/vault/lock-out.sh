@@ -126,6 +126,7 @@ lock_out_account() {
   check_account NAME "$2"
   app_namespace=$1
   app=$2
+  is_uid_known=yes
   use_mount -jwt
 
   case $mount_type in
@@ -133,20 +134,26 @@ lock_out_account() {
     kubernetes)
       # Each role chooses one of these two names.
       plan_disabled_entity "$1/$2"
-      uid=$(ask_cluster -n "$1" get serviceaccount "$2" -o 'jsonpath={.metadata.uid}')
-      if [ -n "$uid" ]; then
-        plan_disabled_entity "$uid"
-      else
-        warn "the cluster does not show the account's UID. This revokes its tokens, but if the account exists, it may still \
-log in. Run this again when the cluster answers."
-      fi
+      uid=$(read_account_uid) || is_uid_known=
+      [ -z "$uid" ] || plan_disabled_entity "$uid"
       ;;
     *) stop "auth/$mount is neither JWT auth nor Kubernetes auth. Check --mount." ;;
   esac
 
   plan_revocation is_account_token
   run_plan
+
+  [ -n "$is_uid_known" ] || stop "the cluster does not show the account's UID, so it may still log in. \
+${apply:+Revoked tokens: $revoked. }Run this again when the cluster answers, with the permission to get the service account."
   advice="It stays locked out until you run:$(enabling_commands)"
+}
+
+# Prints nothing if the account does not exist. Returns 1 if the cluster does not tell.
+read_account_uid() {
+  [ -n "$is_reachable" ] || return 1
+
+  kubectl -n "$app_namespace" get serviceaccount "$app" --ignore-not-found -o 'jsonpath={.metadata.uid}' \
+    ${timeout_option:+"$timeout_option"} 2> /dev/null < /dev/null
 }
 
 # is_account_token TOKEN

@@ -2,6 +2,7 @@
 
 use anyhow::{Result, ensure};
 use reqwest::Method;
+use serde_json::json;
 use testbed::Testbed;
 
 use super::{is_refused, log_in_as, run, start_cluster, token_with};
@@ -160,6 +161,7 @@ pub(super) async fn usual_administrator(_: &Testbed) -> Result<()> {
     bed.vault()?.write_policy("usual", &format!("{USUAL}\n{pki}")).await?;
     run(&shell, "run install --service-account-login && run add-application shop web").await?;
     locks_out(&bed, &shell).await?;
+    locks_out_of_kubernetes_auth(&bed, &shell).await?;
 
     let token = log_in(&bed, "kubernetes-vault", "shop.web").await?;
     let uninstall = "sh deploy/vault/uninstall.sh --apply";
@@ -202,9 +204,33 @@ async fn locks_out(bed: &Testbed, shell: &Shell) -> Result<()> {
     log_in(bed, "by/hand", "old").await?;
 
     for _ in 0..50 {
-        bed.vault()?.write("auth/token/create", &serde_json::json!({"policies": ["default"]})).await?;
+        bed.vault()?.write("auth/token/create", &json!({"policies": ["default"]})).await?;
     }
     let printed = shell.one("sh deploy/vault/lock-out.sh shop web").await?;
     ensure!(printed.contains("Looked at 50 of"), "the search shows no progress:\n{printed}");
     Ok(())
+}
+
+/// The account's own token lets Vault review it. By default, its alias is its UID, which only the cluster knows.
+async fn locks_out_of_kubernetes_auth(bed: &Testbed, shell: &Shell) -> Result<()> {
+    let (vault, api) = (bed.vault()?, bed.control_plane());
+    shell.one("vault auth enable kubernetes && kubectl -n shop create serviceaccount job").await?;
+    shell
+        .one("kubectl create clusterrolebinding job --clusterrole=system:auth-delegator --serviceaccount=shop:job")
+        .await?;
+
+    let config = json!({"kubernetes_host": api.url(), "kubernetes_ca_cert": api.ca(), "disable_local_ca_jwt": true});
+    vault.write("auth/kubernetes/config", &config).await?;
+    let role = json!({"bound_service_account_names": "job", "bound_service_account_namespaces": "shop"});
+    vault.write("auth/kubernetes/role/job", &role).await?;
+
+    let log_in = "vault write -field=token auth/kubernetes/login role=job jwt=$(kubectl -n shop create token job)";
+    let token = shell.one(log_in).await?;
+    let lock_out = "sh deploy/vault/lock-out.sh --apply --account --mount kubernetes --force shop job";
+    fails(shell, &format!("KUBECONFIG=missing {lock_out}"), "it may still log in").await?;
+    ensure!(!is_valid(bed, &token).await?, "the token stays while the cluster is down");
+
+    shell.one(&format!("{log_in} && {lock_out}")).await?;
+    fails(shell, log_in, "permission denied").await?;
+    shell.one(&format!("kubectl -n shop delete serviceaccount job && {lock_out}")).await.map(drop)
 }
