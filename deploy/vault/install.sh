@@ -206,8 +206,10 @@ fi
 [ -z "$service_account_login" ] || cat <<EOF
 
 A pod with the label pod.boostport.com/vault-role: applications may read $kv/NAMESPACE/SERVICEACCOUNT and below.
-For its Events and restarts, it needs serviceAccountLogin.rolesHaveAudience=true, if all roles in Vault have an audience.
 EOF
+if [ -n "$service_account_login" ] && [ "${values_file:+$roles_have_audience}" != true ]; then
+  echo "For its Events and restarts, it needs serviceAccountLogin.rolesHaveAudience=true, if all roles in Vault have an audience."
+fi
 cat <<EOF
 
 Then add each application:
