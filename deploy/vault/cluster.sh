@@ -13,10 +13,15 @@ cluster_issuer=
 # Only install.sh --jwks-url sets it.
 cluster_keys_url=
 
+# try_kubectl ARGUMENT...: runs kubectl, and hides its errors. Fails if the cluster does not tell.
+try_kubectl() {
+  [ -n "$is_reachable" ] || return 1
+  kubectl "$@" ${timeout_option:+"$timeout_option"} 2> /dev/null < /dev/null
+}
+
 # ask_cluster ARGUMENT...: runs kubectl, and ignores its errors.
 ask_cluster() {
-  [ -n "$is_reachable" ] || return 0
-  kubectl "$@" ${timeout_option:+"$timeout_option"} 2> /dev/null < /dev/null || true
+  try_kubectl "$@" || true
 }
 
 # name_cluster: sets $cluster_name from the kubeconfig. Returns 1 if kubectl has no cluster.

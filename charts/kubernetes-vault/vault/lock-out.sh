@@ -134,7 +134,7 @@ lock_out_account() {
     kubernetes)
       # Each role chooses one of these two names.
       plan_disabled_entity "$1/$2"
-      uid=$(read_account_uid) || is_uid_known=
+      uid=$(try_kubectl -n "$1" get serviceaccount "$2" --ignore-not-found -o 'jsonpath={.metadata.uid}') || is_uid_known=
       [ -z "$uid" ] || plan_disabled_entity "$uid"
       ;;
     *) stop "auth/$mount is neither JWT auth nor Kubernetes auth. Check --mount." ;;
@@ -146,14 +146,6 @@ lock_out_account() {
   [ -n "$is_uid_known" ] || stop "the cluster does not show the account's UID, so it may still log in. \
 ${apply:+Revoked tokens: $revoked. }Run this again when the cluster answers, with the permission to get the service account."
   advice="It stays locked out until you run:$(enabling_commands)"
-}
-
-# Prints nothing if the account does not exist. Returns 1 if the cluster does not tell.
-read_account_uid() {
-  [ -n "$is_reachable" ] || return 1
-
-  kubectl -n "$app_namespace" get serviceaccount "$app" --ignore-not-found -o 'jsonpath={.metadata.uid}' \
-    ${timeout_option:+"$timeout_option"} 2> /dev/null < /dev/null
 }
 
 # is_account_token TOKEN
