@@ -213,12 +213,13 @@ async fn locks_out(bed: &Testbed, shell: &Shell) -> Result<()> {
 
 /// The account's own token lets Vault review it. By default, its alias is its UID, which only the cluster knows.
 async fn locks_out_of_kubernetes_auth(bed: &Testbed, shell: &Shell) -> Result<()> {
-    let (vault, api) = (bed.vault()?, bed.control_plane());
     shell.one("vault auth enable kubernetes && kubectl -n shop create serviceaccount job").await?;
     shell
         .one("kubectl create clusterrolebinding job --clusterrole=system:auth-delegator --serviceaccount=shop:job")
         .await?;
 
+    let vault = bed.vault()?;
+    let api = bed.control_plane();
     let config = json!({"kubernetes_host": api.url(), "kubernetes_ca_cert": api.ca(), "disable_local_ca_jwt": true});
     vault.write("auth/kubernetes/config", &config).await?;
     let role = json!({"bound_service_account_names": "job", "bound_service_account_namespaces": "shop"});

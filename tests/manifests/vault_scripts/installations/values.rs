@@ -117,11 +117,13 @@ pub(super) async fn are_written(_: &Testbed) -> Result<()> {
     let install = format!("sh target/images/kubernetes-vault/vault/install.sh --apply {options}");
     let printed = shell.one(&format!("{names} POD_VAULT_ADDR=https://localhost:1 {install}")).await?;
     ensure!(printed.contains("is a loopback address"), "{printed}");
+    ensure!(!printed.contains("rolesHaveAudience=true"), "it asks for a value that it has written:\n{printed}");
     let helm = crate::helpers::pages::printed_commands(&printed).into_iter().next().context("no Helm command")?;
 
     let written = shell.one("cat values.yaml").await?;
     let values: Value = serde_yaml::from_str(&written)?;
     ensure!(values["restarts"]["enabled"] == true && !written.contains("PRIVATE"), "{written}");
+    ensure!(values["serviceAccountLogin"]["rolesHaveAudience"] == true, "{written}");
     shell.one(&install).await?;
     ensure!(shell.one("cat values.yaml").await? == written, "a second run has changed the file");
 
