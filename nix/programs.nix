@@ -31,8 +31,6 @@ in
     paths = [
       "src"
       "crates"
-      "init/build.rs"
-      "init/wire"
       "deploy/monitoring"
       "charts/kubernetes-vault/policies"
     ];
@@ -49,6 +47,7 @@ in
     profile = "init";
     paths = [
       "crates/references"
+      "crates/wire"
       "init"
     ];
   };
@@ -60,8 +59,6 @@ in
     profile = "image";
     paths = [
       "crates"
-      "init/build.rs"
-      "init/wire"
       "charts/kubernetes-vault/policies"
     ];
   };
