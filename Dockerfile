@@ -17,6 +17,7 @@ FROM c-compiler AS build-init
 WORKDIR /source
 COPY . .
 RUN cargo build --locked --target host-tuple --profile init --package kubernetes-vault-init \
+        --no-default-features --features aws-lc-rs \
     && bash release/layer init target/*/init /layer
 
 FROM scratch AS init

@@ -10,7 +10,7 @@ case $* in
 esac
 umask 077
 
-[ -e ca.key ] || openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 3650 \
+[ -e ca.key ] || openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-384 -nodes -days 3650 \
   -subj "/CN=example CA" -keyout ca.key -out ca.crt
 
 issue() { # issue NAME SUBJECT_ALT_NAMES

@@ -44,9 +44,12 @@ in
   };
   init = static {
     package = "kubernetes-vault-init";
+    features = [ "aws-lc-rs" ];
     profile = "init";
     paths = [
+      "crates/crypto"
       "crates/references"
+      "crates/short-rsa"
       "crates/wire"
       "init"
     ];
@@ -65,6 +68,10 @@ in
   sample-app = static {
     package = "sample-app";
     profile = "init";
-    paths = [ "examples/sample-app" ];
+    paths = [
+      "crates/crypto"
+      "crates/short-rsa"
+      "examples/sample-app"
+    ];
   };
 }

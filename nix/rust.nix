@@ -6,6 +6,8 @@
   package,
   # Their programs are built too, with the same dependencies.
   otherPackages ? [ ],
+  # If there are any, they replace the package's default features.
+  features ? [ ],
   # Builds this test of the package, instead of its programs.
   test ? null,
   mainProgram ? if test == null then package else test,
@@ -27,8 +29,12 @@ let
     # the second derivation, and compile bindgen and RocksDB's crates again.
     env = env // {
       NIX_OUTPATH_USED_AS_RANDOM_SEED = "kubernetes";
+      # As in .cargo/config.toml.
+      AWS_LC_SYS_NO_JITTER_ENTROPY = "1";
     };
     buildType = profile;
+    buildFeatures = features;
+    buildNoDefaultFeatures = features != [ ];
     cargoBuildFlags = [
       "--locked"
       "--package=${package}"

@@ -1,13 +1,13 @@
 //! Pods prove their identity with tokens of the real API server.
 
 use anyhow::{Context as _, Result, anyhow, ensure};
+use aws_lc_rs::hmac;
+use aws_lc_rs::rand::SystemRandom;
+use aws_lc_rs::signature::{ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair};
 use futures::future::try_join_all;
 use k8s_openapi::api::authentication::v1::TokenReview;
 use kube::api::{Api, PostParams};
 use rcgen::KeyPair;
-use ring::hmac;
-use ring::rand::SystemRandom;
-use ring::signature::{ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair};
 use serde_json::{Value, json};
 use support::simulated_init_container::{Reaction, Receiver};
 use testbed::{fake_pods, poll_until};
@@ -156,7 +156,7 @@ fn forge(suite: &Suite, real: &str, case: &str) -> Result<String> {
         "unsigned" | "alg-none" => String::new(),
         "alg-hs256" => base64(hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, key.public_key_raw()), signed.as_bytes())),
         _ => {
-            let key = EcdsaKeyPair::from_pkcs8(&ECDSA_P256_SHA256_FIXED_SIGNING, &key.serialize_der(), &random);
+            let key = EcdsaKeyPair::from_pkcs8(&ECDSA_P256_SHA256_FIXED_SIGNING, &key.serialize_der());
             base64(
                 key.map_err(|error| anyhow!("{error}"))?
                     .sign(&random, signed.as_bytes())

@@ -68,6 +68,7 @@ fn one_by_one() -> Vec<Named> {
         replicas::damaged_storage::ALL,
         replicas::two_clusters::ALL,
         replicas::peer_certificates::ALL,
+        replicas::last_release::ALL,
         controller::burst::ALL,
     ];
     parts.concat()
@@ -85,6 +86,7 @@ fn beside_each_other() -> Vec<Named> {
         sidecar::secrets::failures::ALL,
         sidecar::secrets::kv::ALL,
         controller::authentication::ALL,
+        controller::key_exchange::ALL,
         controller::crashes::ALL,
         controller::announcements::ALL,
         controller::canary::ALL,

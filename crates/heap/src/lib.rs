@@ -1,5 +1,5 @@
-//! How the controller's memory is set up and given back. Both calls of glibc have no safe wrapper, so this is the only
-//! package of the project that may use `unsafe`.
+//! How the controller's memory is set up and given back. Both calls of glibc have no safe wrapper, so this package
+//! may use `unsafe`.
 
 /// Makes all threads share one heap. Call it first in `main`, because existing heaps stay. Returns whether it worked.
 ///

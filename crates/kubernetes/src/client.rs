@@ -154,6 +154,12 @@ mod tests {
 
     use super::*;
 
+    /// `main` installs the provider. In a build of the whole workspace, rustls has two and chooses none.
+    fn build(config: &Config) -> Result<Client, impl std::fmt::Debug> {
+        let _ = crypto::provider().install_default();
+        super::build(config)
+    }
+
     #[tokio::test]
     async fn rounds_of_parallel_reads_reuse_connections() {
         const PARALLEL: usize = 16;

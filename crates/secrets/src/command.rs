@@ -37,7 +37,7 @@ struct Command<'a> {
 /// Returns the exit code.
 pub fn run(flags: &Flags, namespace: Option<&str>) -> u8 {
     // This fails only if the program has already chosen a provider.
-    let _ = crate::request::tls_provider().install_default();
+    let _ = crypto::provider().install_default();
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(Error::Runtime);
     let result = runtime.and_then(|runtime| {
         let result = runtime.block_on(Box::pin(report(flags, namespace)));

@@ -7,12 +7,12 @@
 //!
 //! The seed is wiped. The libraries do not wipe the keys, but the process's memory holds the secret itself as well.
 
+use aws_lc_rs::hkdf;
+use aws_lc_rs::signature::{Ed25519KeyPair, KeyPair as _};
 use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
     KeyUsagePurpose, PKCS_ED25519, PublicKeyData, SanType, SignatureAlgorithm, SigningKey, date_time_ymd,
 };
-use ring::hkdf;
-use ring::signature::{Ed25519KeyPair, KeyPair as _};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer};
 use secrecy::{ExposeSecret, SecretString};
 use zeroize::Zeroizing;
@@ -74,7 +74,7 @@ impl DerivedCa {
     }
 }
 
-fn seed(secret: &[u8], scope: &Scope) -> Result<Zeroizing<[u8; SEED_BYTES]>, ring::error::Unspecified> {
+fn seed(secret: &[u8], scope: &Scope) -> Result<Zeroizing<[u8; SEED_BYTES]>, aws_lc_rs::error::Unspecified> {
     // Each part follows its length: otherwise namespace "a" with service "bc" would equal namespace "ab" with service
     // "c".
     let parts = [&scope.namespace, &scope.service, &scope.cluster];
@@ -98,7 +98,7 @@ impl hkdf::KeyType for Seed {
     }
 }
 
-/// Lets rcgen sign with ring's key, so that no PKCS#8 copy has to be wiped.
+/// Lets rcgen sign with this key, so that no PKCS#8 copy has to be wiped.
 struct Signer<'k>(&'k Ed25519KeyPair);
 
 impl PublicKeyData for Signer<'_> {

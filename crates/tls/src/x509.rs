@@ -3,7 +3,7 @@
 use std::fmt;
 use std::path::Path;
 
-use ring::digest::{SHA256, digest};
+use aws_lc_rs::digest::{SHA256, digest};
 use rustls::RootCertStore;
 use rustls::pki_types::CertificateDer;
 use x509_parser::prelude::{ExtendedKeyUsage, FromDer, X509Certificate};

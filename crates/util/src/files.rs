@@ -6,7 +6,7 @@ use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use ring::digest::{Context, SHA256};
+use aws_lc_rs::digest::{Context, SHA256};
 use zeroize::Zeroizing;
 
 /// Certificate chains, CA bundles and tokens take a few kilobytes; a larger file is the wrong one.

@@ -3,6 +3,7 @@
 //!
 //! It never creates a `secret_id` and changes nothing. A token from its own login is revoked at the end.
 
+mod key_exchange;
 mod policy;
 mod roles;
 
@@ -126,6 +127,9 @@ async fn connect(options: &Options, limited: bool, findings: &mut Vec<Finding>) 
     };
     let serves = health.level < Level::Error;
     findings.push(health);
+    if let Some((hello, key_exchange)) = whole.last_handshake().filter(|_| url.scheme() == "https") {
+        findings.push(key_exchange::finding(hello, key_exchange));
+    }
     if !serves {
         return Ok(None);
     }

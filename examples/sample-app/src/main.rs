@@ -22,8 +22,8 @@ use crate::settings::Settings;
 use crate::vault::Vault;
 
 fn main() -> ExitCode {
-    // Fails only if a provider is already installed, and ring is the only one here.
-    let _ = vault::tls_provider().install_default();
+    // Fails only if a provider is already installed.
+    let _ = crypto::provider().install_default();
     match block_on(run()) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
@@ -46,7 +46,7 @@ async fn run() -> Result<()> {
     // Installed first, so that the pod ends at once if it is deleted during a request to Vault.
     let mut terminated = signal(SignalKind::terminate())?;
     let mut interrupted = signal(SignalKind::interrupt())?;
-    let (vault, renewable) = tokio::select! {
+    let (mut vault, renewable) = tokio::select! {
         result = show(&settings) => result?,
         _ = terminated.recv() => return Ok(()),
         _ = interrupted.recv() => return Ok(()),
@@ -75,6 +75,7 @@ async fn show(settings: &Settings) -> Result<(Vault, bool)> {
             Some(_) => format!("cannot create a Vault client with {CA_BUNDLE}"),
             None => "cannot create a Vault client".to_owned(),
         })?;
+    vault.choose_tls_hello().await?;
     let renewable = match &credentials {
         Credentials::Token(file) => {
             vault.use_token(&file.client_token)?;

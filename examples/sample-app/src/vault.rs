@@ -3,16 +3,19 @@
 //! Redirects are not followed, because they would send the token to another host. Errors never contain a token.
 
 use std::convert::Infallible;
+use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, Error, Result, anyhow, ensure};
+use crypto::{ClientConfigs, HttpClient};
 use reqwest::StatusCode;
 use reqwest::header::HeaderValue;
 use reqwest::redirect::Policy;
 use rustify::errors::ClientError as HttpError;
+use rustls::RootCertStore;
+use rustls::client::WebPkiServerVerifier;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
-use rustls::{ClientConfig, RootCertStore};
 use serde::Deserialize;
 use serde_json::{Map, Value};
 use url::{Position, Url};
@@ -28,7 +31,10 @@ use crate::secret::Secret;
 const REQUEST_LIMIT: Duration = Duration::from_secs(10);
 const RENEWAL_RETRY: Duration = Duration::from_secs(60);
 
-pub(crate) struct Vault(VaultClient);
+pub(crate) struct Vault {
+    client: VaultClient,
+    with_fallback: HttpClient,
+}
 
 #[derive(Deserialize)]
 struct SecretId {
@@ -40,19 +46,19 @@ impl Vault {
     pub(crate) fn new(address: &str, namespace: Option<&str>, bundle: Option<&[u8]>) -> Result<Self> {
         let url = Url::parse(address).with_context(|| format!("{address} is not a URL"))?;
 
-        // `VaultClient::new` would also trust the system's roots, and follow redirects.
-        let mut http = reqwest::Client::builder()
-            .tls_backend_preconfigured(tls(bundle)?)
-            .redirect(Policy::none())
-            .timeout(REQUEST_LIMIT);
-
-        // reqwest would send the token for an agent on loopback to HTTP_PROXY.
         let host = url.host_str().unwrap_or_default().trim_matches(['[', ']']);
-        if host == "localhost" || host.parse::<std::net::IpAddr>().is_ok_and(|ip| ip.is_loopback()) {
-            http = http.no_proxy();
-        }
+        let is_loopback = host == "localhost" || host.parse::<std::net::IpAddr>().is_ok_and(|ip| ip.is_loopback());
 
-        let http = http.build().context("cannot set up the HTTP client")?;
+        // `VaultClient::new` would also trust the system's roots, and follow redirects.
+        let builder = || {
+            let builder = reqwest::Client::builder().redirect(Policy::none()).timeout(REQUEST_LIMIT);
+
+            // reqwest would send the token for an agent on loopback to HTTP_PROXY.
+            if is_loopback { builder.no_proxy() } else { builder }
+        };
+        let with_fallback = HttpClient::new(&url.origin().ascii_serialization(), builder, &tls(bundle)?)
+            .context("cannot set up the HTTP client")?;
+
         let settings = VaultClientSettingsBuilder::default().address(&url).token("").build()?;
         let middle = EndpointMiddleware {
             token: String::new(),
@@ -61,13 +67,28 @@ impl Vault {
             wrap: None,
             namespace: namespace.map(|name| header("the namespace", name)).transpose()?,
         };
-        let http = rustify::clients::reqwest::Client::new(&url[..Position::BeforePath], http);
-        Ok(Self(VaultClient { http, middle, settings }))
+        let http =
+            rustify::clients::reqwest::Client::new(&url[..Position::BeforePath], with_fallback.current().clone());
+        Ok(Self { client: VaultClient { http, middle, settings }, with_fallback })
+    }
+
+    /// Some firewalls drop a post-quantum TLS hello. vaultrs cannot repeat a request with another hello, so a request
+    /// without a token finds the one that works.
+    pub(crate) async fn choose_tls_hello(&mut self) -> Result<()> {
+        if !self.client.http.base.starts_with("https:") {
+            return Ok(());
+        }
+
+        let health = format!("{}{}/sys/health", self.client.http.base, self.client.middle.version);
+        self.with_fallback.send(|http| http.head(&health)).await.context("Vault cannot be reached")?;
+
+        self.client.http.http = self.with_fallback.current().clone();
+        Ok(())
     }
 
     /// Sends this token with all further requests.
     pub(crate) fn use_token(&mut self, token: &Secret) -> Result<()> {
-        self.0.set_token(&header("the token", token.expose())?);
+        self.client.set_token(&header("the token", token.expose())?);
         Ok(())
     }
 
@@ -75,41 +96,41 @@ impl Vault {
     /// wrapped other data, but cannot forge the path.
     pub(crate) async fn unwrap_secret_id(&mut self, mount: &str, wrapping: &Secret) -> Result<Secret> {
         self.use_token(wrapping)?;
-        let created = wrapping::lookup(&self.0, wrapping.expose())
+        let created = wrapping::lookup(&self.client, wrapping.expose())
             .await
             .map_err(explain)
             .context("the wrapping token cannot be looked up; it is valid for one use, and only within its TTL")?;
         ensure!(
-            is_creation_path(&created.creation_path, mount, self.0.middle.namespace.as_deref()),
+            is_creation_path(&created.creation_path, mount, self.client.middle.namespace.as_deref()),
             "the wrapping token was made at {}, not at auth/{mount}/role/<role>/secret-id: an attacker may have \
              replaced the secret_id",
             created.creation_path
         );
         let found: SecretId =
-            wrapping::unwrap(&self.0, None).await.map_err(explain).context("the secret_id cannot be unwrapped")?;
+            wrapping::unwrap(&self.client, None).await.map_err(explain).context("the secret_id cannot be unwrapped")?;
         Ok(found.secret_id)
     }
 
     /// Logs in, and sends the new token with all further requests.
     pub(crate) async fn log_in(&mut self, mount: &str, role_id: &str, secret_id: &Secret) -> Result<AuthInfo> {
-        self.0.set_token("");
-        let login = approle::login(&self.0, mount, role_id, secret_id.expose()).await.map_err(explain);
+        self.client.set_token("");
+        let login = approle::login(&self.client, mount, role_id, secret_id.expose()).await.map_err(explain);
         let login = login.with_context(|| {
             format!(
                 "cannot log in at auth/{mount}/login; a secret_id is valid for one use unless its role says otherwise"
             )
         })?;
-        self.0.set_token(&login.client_token);
+        self.client.set_token(&login.client_token);
         Ok(login)
     }
 
     /// Reads a secret from version 2 of the KV store if the path has `/data/`, otherwise from version 1.
     pub(crate) async fn read(&self, path: &str) -> Result<Map<String, Value>> {
         let secret = if let Some((mount, name)) = path.split_once("/data/") {
-            kv2::read(&self.0, mount, name).await
+            kv2::read(&self.client, mount, name).await
         } else {
             let (mount, name) = path.split_once('/').unwrap_or((path, ""));
-            kv1::get(&self.0, mount, name).await
+            kv1::get(&self.client, mount, name).await
         };
         secret
             .map_err(explain)
@@ -117,18 +138,22 @@ impl Vault {
     }
 
     /// Renews the token at once, because the file does not tell how old it is, and then at half of each lease.
-    pub(crate) async fn keep_token(&self) -> Infallible {
+    pub(crate) async fn keep_token(&mut self) -> Infallible {
         loop {
-            let pause = match self.0.renew(None).await {
+            let pause = match self.renew().await {
                 Ok(renewed) => Duration::from_secs((renewed.lease_duration / 2).max(1)),
                 Err(error) => {
-                    let error = explain(error);
                     eprintln!("sample-app: cannot renew the token; if it has expired, delete this pod: {error:#}");
                     RENEWAL_RETRY
                 }
             };
             tokio::time::sleep(pause).await;
         }
+    }
+
+    async fn renew(&mut self) -> Result<AuthInfo> {
+        self.choose_tls_hello().await?;
+        self.client.renew(None).await.map_err(explain)
     }
 }
 
@@ -177,7 +202,7 @@ fn is_creation_path(path: &str, mount: &str, namespace: Option<&str>) -> bool {
         .is_some_and(|role| !matches!(role, "" | "." | "..") && !role.contains('/'))
 }
 
-fn tls(bundle: Option<&[u8]>) -> Result<ClientConfig> {
+fn tls(bundle: Option<&[u8]>) -> Result<ClientConfigs> {
     let mut roots = RootCertStore::empty();
     match bundle {
         None => roots.extend(webpki_roots::TLS_SERVER_ROOTS.iter().cloned()),
@@ -189,15 +214,10 @@ fn tls(bundle: Option<&[u8]>) -> Result<ClientConfig> {
             ensure!(added > 0, "there is no usable certificate in the CA bundle");
         }
     }
-    let builder = ClientConfig::builder_with_provider(tls_provider().into())
-        .with_safe_default_protocol_versions()
-        .context("TLS cannot be set up")?;
-    Ok(builder.with_root_certificates(roots).with_no_client_auth())
-}
 
-#[expect(deprecated, reason = "ring has no post-quantum algorithms, but it is our one provider: see deny.toml")]
-pub(crate) fn tls_provider() -> rustls::crypto::CryptoProvider {
-    rustls::crypto::ring::default_provider()
+    let provider = Arc::new(crypto::provider());
+    let verifier = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), Arc::clone(&provider)).build()?;
+    ClientConfigs::new(&provider, verifier, None).context("TLS cannot be set up")
 }
 
 #[cfg(test)]

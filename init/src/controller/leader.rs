@@ -24,7 +24,7 @@ use super::identity_volume::IdentityVolume;
 use super::verifier;
 use crate::exit::{Cause, ExitError};
 use crate::net::http_client::{self, CONNECT_MAX, Stream, describe};
-use crate::net::{body, resolve, tls};
+use crate::net::{body, resolve};
 
 /// glibc's two attempts at a silent name server. The next call joins a lookup that takes longer.
 const RESOLVE_MAX: Duration = Duration::from_secs(10);
@@ -154,7 +154,7 @@ async fn ask(
 }
 
 fn connector(identity: &IdentityVolume) -> Result<TlsConnector, ExitError> {
-    let mut config = ClientConfig::builder_with_provider(Arc::new(tls::provider()))
+    let mut config = ClientConfig::builder_with_provider(Arc::new(crypto::provider()))
         .with_protocol_versions(&[&TLS13])
         .map_err(|e| ExitError::new(Cause::Internal, e.to_string()))?
         .dangerous()

@@ -24,7 +24,7 @@ impl ControllerVerifier {
     pub(crate) fn new(cas: Vec<CertificateDer<'static>>, uri: String) -> Result<Self, Error> {
         let mut roots = RootCertStore::empty();
         cas.into_iter().try_for_each(|ca| roots.add(ca))?;
-        Ok(Self { roots, uri, algorithms: crate::net::tls::provider().signature_verification_algorithms })
+        Ok(Self { roots, uri, algorithms: crypto::provider().signature_verification_algorithms })
     }
 
     /// A replica's certificate is for servers and clients, so one check serves both directions.

@@ -7,6 +7,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
+use crypto::{ClientConfigs, Handshake, Hello, Hellos};
 use http_body_util::Full;
 use hyper::body::{Bytes, Incoming};
 use hyper::client::conn::http1::{self, SendRequest};
@@ -28,6 +29,7 @@ use super::body;
 use super::endpoint::Endpoint;
 use super::proxy::Proxy;
 use super::resolve::{self, LookupError};
+use crate::log;
 
 /// The time limit for one address. Shorter than the limit of a request, so that the next address is tried.
 pub(crate) const CONNECT_MAX: Duration = Duration::from_secs(3);
@@ -129,8 +131,8 @@ pub(crate) struct Client {
     endpoint: Endpoint,
     /// The name in the server's certificate, if it is not the endpoint's host.
     server_name: Option<String>,
-    tls: Option<Arc<ClientConfig>>,
-    proxy: Option<(Proxy, Option<Arc<ClientConfig>>)>,
+    tls: Option<ClientConfigs>,
+    proxy: Option<(Proxy, Option<ClientConfigs>)>,
     connection: Option<Connection>,
     /// A connection that is opened before its first request. The set cancels its task when it is dropped.
     opening: JoinSet<Option<Connection>>,
@@ -141,8 +143,8 @@ impl Client {
     pub(crate) fn new(
         endpoint: Endpoint,
         server_name: Option<String>,
-        tls: Option<Arc<ClientConfig>>,
-        proxy: Option<(Proxy, Option<Arc<ClientConfig>>)>,
+        tls: Option<ClientConfigs>,
+        proxy: Option<(Proxy, Option<ClientConfigs>)>,
     ) -> Self {
         Self { endpoint, server_name, tls, proxy, connection: None, opening: JoinSet::new() }
     }
@@ -265,18 +267,46 @@ impl Client {
         self.proxy.as_ref().map_or(&self.endpoint, |(proxy, _)| &proxy.endpoint)
     }
 
-    /// Returns the result of the first connection that succeeds or fails.
+    /// Returns the result of the first connection that succeeds or fails, unless the other TLS hello may help.
     async fn open(&self, deadline: Instant) -> Result<Connection, Error> {
         let mut addresses = addresses(&self.first_hop().host, deadline).await?;
         let time_left = deadline.saturating_duration_since(Instant::now());
         let interval = NEXT_CONNECTION_AFTER.min(time_left / PARALLEL_CONNECTIONS_MAX);
+
+        let server = self.endpoint.to_string();
+        let mut hellos = Hellos::for_address(&server);
         let mut connections = JoinSet::new();
+
         for number in 1..=PARALLEL_CONNECTIONS_MAX {
-            connections.spawn(self.another().connect(addresses.clone()));
-            let until = if number == PARALLEL_CONNECTIONS_MAX { deadline } else { Instant::now() + interval };
+            let hello = hellos.next();
+            let handshake = Handshake::default();
+            connections.spawn(self.another().try_hello(addresses.clone(), hello, handshake.clone()));
+
+            let is_last = number == PARALLEL_CONNECTIONS_MAX;
+            let until = if is_last { deadline } else { Instant::now() + interval };
             if let Ok(Some(ended)) = timeout_at(until.min(deadline), connections.join_next()).await {
-                return ended.map_err(|panic| Error::Connect(panic.to_string().into()))?;
+                let (result, sent_hello) = ended.map_err(|panic| Error::Connect(panic.to_string().into()))?;
+                let Some(sent_hello) = sent_hello else { return result };
+
+                if let Err(Error::Connect(problem) | Error::Certificate(problem)) = &result
+                    && hellos.on_failure(sent_hello, &problem.text)
+                    && !is_last
+                {
+                    continue;
+                }
+
+                if result.is_ok()
+                    && let Some(warning) = hellos.on_success(sent_hello)
+                {
+                    log::warning(&format!("{warning}."));
+                }
+                return result;
             }
+
+            if handshake.has_sent_hello() {
+                hellos.on_failure(hello, "no answer to the TLS hello");
+            }
+
             // The connection hangs at the first address that has not refused it.
             FAILED.sort(&mut addresses);
             if let Some(address) = addresses.first() {
@@ -286,22 +316,35 @@ impl Client {
         Err(Error::Timeout { sent: false })
     }
 
-    async fn connect(self, mut addresses: Vec<IpAddr>) -> Result<Connection, Error> {
+    /// Also returns the hello, if it was sent.
+    async fn try_hello(
+        self,
+        addresses: Vec<IpAddr>,
+        hello: Hello,
+        handshake: Handshake,
+    ) -> (Result<Connection, Error>, Option<Hello>) {
+        let result = handshake.record(self.connect(addresses, hello)).await;
+        (result, handshake.has_sent_hello().then_some(hello))
+    }
+
+    async fn connect(self, mut addresses: Vec<IpAddr>, hello: Hello) -> Result<Connection, Error> {
         FAILED.sort(&mut addresses);
         let (tcp, address) = dial(self.first_hop(), addresses).await?;
-        let sender = self.start_http(Box::new(tcp)).await.inspect_err(|_| FAILED.add(address))?;
+        let sender = self.start_http(Box::new(tcp), hello).await.inspect_err(|_| FAILED.add(address))?;
         Ok(Connection { sender, address })
     }
 
-    async fn start_http(&self, tcp: Box<TcpStream>) -> Result<Sender, Error> {
+    async fn start_http(&self, tcp: Box<TcpStream>, hello: Hello) -> Result<Sender, Error> {
         let stream: Box<dyn Stream> = match &self.proxy {
             None => tcp,
             Some((proxy, tls)) => {
-                let stream = secured(tcp, &proxy.endpoint, None, tls.as_ref()).await?;
+                let stream = secured(tcp, &proxy.endpoint, None, tls.as_ref().map(|tls| tls.get(hello))).await?;
                 if self.endpoint.https { tunnel(stream, proxy, &self.endpoint).await? } else { stream }
             }
         };
-        let stream = secured(stream, &self.endpoint, self.server_name.as_deref(), self.tls.as_ref()).await?;
+
+        let tls = self.tls.as_ref().map(|tls| tls.get(hello));
+        let stream = secured(stream, &self.endpoint, self.server_name.as_deref(), tls).await?;
         handshake(stream, false).await
     }
 }

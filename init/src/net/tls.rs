@@ -4,10 +4,7 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use rustls::crypto::{CryptoProvider, KeyProvider, ring};
-use rustls::pki_types::PrivateKeyDer;
-use rustls::sign::SigningKey;
-use rustls::{ClientConfig, Error};
+use crypto::{ClientConfigs, provider};
 use wire::verifier::{Verifier, certificates};
 
 /// The causes are texts, because `wire` returns them as such.
@@ -23,27 +20,10 @@ pub(crate) enum TrustError {
     Provider(String),
 }
 
-/// The TLS provider of this program, without loading of private keys.
-///
-/// Only this module calls `ring::default_provider`, so that the linker can remove RSA signing.
-#[expect(deprecated, reason = "ring has no post-quantum algorithms, but it is our one provider: see deny.toml")]
-pub(crate) fn provider() -> CryptoProvider {
-    CryptoProvider { key_provider: &NoKeys, ..ring::default_provider() }
-}
-
-#[derive(Debug)]
-struct NoKeys;
-
-impl KeyProvider for NoKeys {
-    fn load_private_key(&self, _: PrivateKeyDer<'static>) -> Result<Arc<dyn SigningKey>, Error> {
-        Err(Error::General("loading private keys is not supported".to_owned()))
-    }
-}
-
-/// A client configuration that trusts only `bundle`, or the public roots if there is none.
+/// Client configurations that trust only `bundle`, or the public roots if there is none.
 ///
 /// `public_roots`: the file in SSL_CERT_FILE, which replaces the built-in public roots.
-pub(crate) fn client(bundle: Option<&[u8]>, public_roots: Option<&Path>) -> Result<Arc<ClientConfig>, TrustError> {
+pub(crate) fn client(bundle: Option<&[u8]>, public_roots: Option<&Path>) -> Result<ClientConfigs, TrustError> {
     let provider = Arc::new(provider());
     let trusting = |pem: &[u8]| Verifier::with_roots(certificates(pem)?, Arc::clone(&provider));
     let verifier = match (bundle, public_roots) {
@@ -54,13 +34,7 @@ pub(crate) fn client(bundle: Option<&[u8]>, public_roots: Option<&Path>) -> Resu
         }
         (None, None) => Verifier::with_public_roots(Arc::clone(&provider)).map_err(TrustError::Provider)?,
     };
-    let config = ClientConfig::builder_with_provider(provider)
-        .with_safe_default_protocol_versions()
-        .map_err(|e| TrustError::Provider(e.to_string()))?
-        .dangerous()
-        .with_custom_certificate_verifier(Arc::new(verifier))
-        .with_no_client_auth();
-    Ok(Arc::new(config))
+    ClientConfigs::new(&provider, Arc::new(verifier), None).map_err(|e| TrustError::Provider(e.to_string()))
 }
 
 #[cfg(test)]

@@ -8,6 +8,7 @@ pub(crate) mod certificates;
 pub(crate) mod commands;
 pub(crate) mod crashes;
 pub(crate) mod identity;
+pub(crate) mod key_exchange;
 pub(crate) mod login;
 pub(crate) mod modes;
 pub(crate) mod outages;

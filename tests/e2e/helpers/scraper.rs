@@ -52,6 +52,10 @@ impl FileCa {
 
     /// A certificate for servers and clients.
     pub(crate) fn issue(&self, names: &[&str]) -> Result<Pair> {
+        self.issue_for(names, LIFE)
+    }
+
+    pub(crate) fn issue_for(&self, names: &[&str], life: Duration) -> Result<Pair> {
         let mut params = CertificateParams::default();
         for name in names {
             params.subject_alt_names.push(SanType::DnsName((*name).try_into()?));
@@ -59,7 +63,7 @@ impl FileCa {
         params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
         let now = rcgen::date_time_ymd(1970, 1, 1)
             + Duration::try_from(Timestamp::now().duration_since(Timestamp::UNIX_EPOCH))?;
-        (params.not_before, params.not_after) = (now - Duration::from_secs(5), now + LIFE);
+        (params.not_before, params.not_after) = (now - Duration::from_secs(5), now + life);
         let key = KeyPair::generate()?;
         let certificate = params.signed_by(&key, &self.0)?.pem();
         Ok(Pair { certificate, key: key.serialize_pem() })

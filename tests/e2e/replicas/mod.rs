@@ -3,6 +3,7 @@
 pub(crate) mod damaged_storage;
 pub(crate) mod failover;
 pub(crate) mod full_disk;
+pub(crate) mod last_release;
 pub(crate) mod membership;
 pub(crate) mod other_clients;
 pub(crate) mod peer_certificates;

@@ -69,9 +69,8 @@ pub(crate) fn signing_key() -> Result<(String, String)> {
     Ok((key.serialize_pem(), key.public_key_pem()))
 }
 
-#[expect(deprecated, reason = "ring has no post-quantum algorithms, but it is our one provider: see deny.toml")]
 pub fn tls_provider() -> rustls::crypto::CryptoProvider {
-    rustls::crypto::ring::default_provider()
+    rustls::crypto::aws_lc_rs::default_provider()
 }
 
 /// The default curve of rcgen differs between its versions. Tokens must be signed with ES256, and benchmarks must compare.

@@ -45,7 +45,7 @@ struct Header {
 
 impl Keys {
     pub(super) fn new(set: KeySet, issuer: &str, audience: Arc<str>) -> Self {
-        super::signatures::install();
+        super::short_keys::install();
         let usable = |key: Key| {
             let algorithm = key.alg.parse().ok()?;
             let public = match algorithm {

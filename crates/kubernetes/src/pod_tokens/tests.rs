@@ -1,9 +1,9 @@
 //! tests/component/proofs.rs compares tokens with the real API server's TokenReview.
 
+use aws_lc_rs::rand::SystemRandom;
+use aws_lc_rs::signature::{ECDSA_P384_SHA384_FIXED_SIGNING as P384, EcdsaKeyPair, KeyPair};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
-use ring::rand::SystemRandom;
-use ring::signature::{ECDSA_P384_SHA384_FIXED_SIGNING as P384, EcdsaKeyPair, KeyPair};
 use serde_json::{Value, json};
 
 use super::*;
@@ -21,7 +21,7 @@ const OTHER: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 0, 0, 2));
 fn key_and_token(change: impl FnOnce(&mut Value, &mut Value)) -> (Answer, String) {
     let random = SystemRandom::new();
     let key = EcdsaKeyPair::generate_pkcs8(&P384, &random).unwrap();
-    let key = EcdsaKeyPair::from_pkcs8(&P384, key.as_ref(), &random).unwrap();
+    let key = EcdsaKeyPair::from_pkcs8(&P384, key.as_ref()).unwrap();
     let (x, y) = key.public_key().as_ref()[1..].split_at(48);
     let keys =
         [json!({"kid": "b", "alg": "ES512"}), json!({"kid": "a", "alg": "ES384", "x": base64(x), "y": base64(y)})];
@@ -209,4 +209,18 @@ async fn trying_a_token_tells_how_it_was_verified() {
     let reviewed = tried("c", review(|status| status["audiences"] = json!(["api"]))).await;
     assert!(matches!(reviewed, Ok(VerifiedBy::TokenReview(why)) if why.cause().contains("key id")));
     assert!(tried("c", Answer::Json(403, json!({}))).await.unwrap_err().to_string().contains("--token-review"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn key_of_2047_bits_verifies_tokens() {
+    let keys: Value = serde_json::from_str(include_str!("short-key.json")).unwrap();
+    let token = keys["token"].as_str().unwrap().to_owned();
+    let (api, tokens) = verifier(Answer::Json(200, keys), review(|_| {}));
+
+    assert_eq!(tokens.verify(token.as_bytes(), POD).await.unwrap().pod.to_string(), "shop/web");
+
+    let (signed, _) = token.rsplit_once('.').unwrap();
+    let forged = format!("{signed}.{}", base64([1; 256]));
+    assert_eq!(tokens.verify(forged.as_bytes(), POD).await.err(), Some(TokenError::Signature));
+    assert!(reviews(&api).is_empty());
 }

@@ -4,10 +4,10 @@
 
 use std::collections::{BTreeMap, HashMap};
 
+use aws_lc_rs::digest::{SHA1_FOR_LEGACY_USE_ONLY, SHA256, SHA512, digest};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use references::text::searchable;
-use ring::digest::{SHA1_FOR_LEGACY_USE_ONLY, SHA256, SHA512, digest};
 use zeroize::Zeroizing;
 
 use super::keys::Keys;

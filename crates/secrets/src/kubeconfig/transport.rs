@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use crypto::Hello;
 use futures::lock::Mutex;
 use http::header::AUTHORIZATION;
 use http::{Request, Uri};
@@ -19,7 +20,6 @@ use wire::verifier::Verifier;
 use super::credentials::Credentials;
 use crate::error::Cause;
 use crate::proxy::Proxy;
-use crate::request::tls_provider;
 use crate::tls::{self, Trust};
 use crate::user_info::UserInfo;
 
@@ -30,7 +30,9 @@ const SOCKS_PORT: u16 = 1080;
 
 pub(super) async fn client(mut config: Config, proxy: Option<Proxy>) -> Result<Client, Cause> {
     let credentials = Credentials::take_from(&mut config.auth_info).await?;
-    let tls = tls::config(trust(&config)?, &credentials.identity(&config.auth_info)?)?;
+    let configs = tls::configs(trust(&config)?, &credentials.identity(&config.auth_info)?)?;
+    // There is no fallback, because kubectl sends this hello too.
+    let tls = ClientConfig::clone(configs.get(Hello::Hybrid));
 
     let mut tcp = HttpConnector::new();
     tcp.enforce_http(false);
@@ -63,7 +65,7 @@ fn trust(config: &Config) -> Result<Trust, Cause> {
     }
     let Some(cas) = config.root_cert.clone() else { return Ok(Trust::System) };
 
-    let verifier = Verifier::with_roots(cas.into_iter().map(Into::into).collect(), Arc::new(tls_provider()));
+    let verifier = Verifier::with_roots(cas.into_iter().map(Into::into).collect(), Arc::new(crypto::provider()));
     Ok(Trust::Only(verifier.map_err(|why| format!("certificate-authority: {why}"))?))
 }
 

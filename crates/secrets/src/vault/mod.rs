@@ -13,6 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::time::Duration;
 
+use crypto::HttpClient;
 use futures::{StreamExt as _, stream};
 use http::{HeaderMap, Method};
 use references::key::DEPTH_MAX;
@@ -33,7 +34,7 @@ const REQUEST_LIMIT: Duration = Duration::from_secs(10);
 const REQUESTS_AT_ONCE: usize = 8;
 
 pub(crate) struct Vault {
-    client: reqwest::Client,
+    pub(crate) client: HttpClient,
     address: String,
     namespace: String,
     headers: HeaderMap,
@@ -127,13 +128,11 @@ impl Vault {
             limits.waits = Duration::ZERO;
         }
 
-        let start = async || {
-            let mut request = self.client.request(method.clone(), url).headers(self.headers.clone());
-            if !body.is_empty() {
-                request = request.body(body.to_vec());
-            }
-            request.send().await.map(http::Response::<reqwest::Body>::from).map_err(reqwest::Error::without_url)
+        let request = |client: &reqwest::Client| {
+            let request = client.request(method.clone(), url).headers(self.headers.clone());
+            if body.is_empty() { request } else { request.body(body.to_vec()) }
         };
+        let start = async || self.client.send(request).await.map(http::Response::<reqwest::Body>::from);
         let reply = request::send(limits, start).await;
 
         self.retry_after.set(reply.as_ref().ok().and_then(|reply| reply.retry_after));

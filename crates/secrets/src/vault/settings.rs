@@ -12,8 +12,8 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use crypto::HttpClient;
 use http::header::AUTHORIZATION;
-use reqwest::ClientBuilder;
 use rustls::pki_types::ServerName;
 use url::Url;
 use wire::verifier::{Verifier, certificates};
@@ -122,17 +122,28 @@ impl Settings<'_> {
         })
     }
 
-    fn client(&self, vault: &Url) -> Result<reqwest::Client, Error> {
-        // A redirect could take the token to another server, and so could reqwest's own choice of a proxy.
-        let mut builder = reqwest::Client::builder().redirect(reqwest::redirect::Policy::none()).no_proxy();
+    fn proxy_for_reqwest(&self, vault: &Url) -> Result<Option<reqwest::Proxy>, Error> {
+        let Some(proxy) = self.proxy(vault).map_err(|error| Error::VaultSetting("the proxy", error.into()))? else {
+            return Ok(None);
+        };
 
-        if let Some(path) = self.socket() {
-            builder = builder.unix_socket(path);
-        } else if let Some(proxy) = self.proxy(vault).map_err(|error| Error::VaultSetting("the proxy", error.into()))? {
-            let proxy = reqwest::Proxy::all(proxy.url)
-                .map_err(|error| Error::VaultSetting("the proxy", error.without_url().into()))?;
-            builder = builder.proxy(proxy);
-        }
+        reqwest::Proxy::all(proxy.url)
+            .map(Some)
+            .map_err(|error| Error::VaultSetting("the proxy", error.without_url().into()))
+    }
+
+    fn client(&self, vault: &Url) -> Result<HttpClient, Error> {
+        let socket = self.socket();
+        let proxy = if socket.is_some() { None } else { self.proxy_for_reqwest(vault)? };
+        let builder = || {
+            // A redirect could take the token to another server, and so could reqwest's own choice of a proxy.
+            let builder = reqwest::Client::builder().redirect(reqwest::redirect::Policy::none()).no_proxy();
+            match (&socket, &proxy) {
+                (Some(path), _) => builder.unix_socket(path.clone()),
+                (None, Some(proxy)) => builder.proxy(proxy.clone()),
+                (None, None) => builder,
+            }
+        };
 
         let mut identity = Zeroizing::new(Vec::new());
         for path in ["CLIENT_CERT", "CLIENT_KEY"].into_iter().filter_map(|name| self.get(name)) {
@@ -162,13 +173,13 @@ impl Settings<'_> {
 
     fn with_tls(
         &self,
-        builder: ClientBuilder,
+        builder: impl Fn() -> reqwest::ClientBuilder,
         vault: &Url,
         cas: &[u8],
         identity: &[u8],
-    ) -> Result<reqwest::Client, Cause> {
-        let tls = tls::config(self.trust(vault, cas)?, identity)?;
-        Ok(builder.tls_backend_preconfigured(tls).build()?)
+    ) -> Result<HttpClient, Cause> {
+        let tls = tls::configs(self.trust(vault, cas)?, identity)?;
+        Ok(HttpClient::new(&vault.origin().ascii_serialization(), builder, &tls)?)
     }
 
     fn trust(&self, vault: &Url, cas: &[u8]) -> Result<Trust, Cause> {
@@ -181,7 +192,7 @@ impl Settings<'_> {
             return Ok(Trust::System);
         }
 
-        let provider = Arc::new(crate::request::tls_provider());
+        let provider = Arc::new(crypto::provider());
         let verifier = match cas {
             [] => Verifier::with_public_roots(provider)?,
             pem => Verifier::with_roots(certificates(pem)?, provider)?,

@@ -68,10 +68,11 @@ impl<'a> Session<'a> {
     }
 
     async fn with_settings(flags: &'a Flags, settings: Settings<'a>) -> Result<Self, Error> {
-        let vault = match flags.vault_role {
+        let mut vault = match flags.vault_role {
             Some(_) => Vault::with_token(&settings, &[])?,
             None => Vault::find(&settings).await?.ok_or(Error::NoLogin)?,
         };
+        vault.client.warn = log_fallback;
 
         let now = Instant::now();
         Ok(Self {
@@ -246,6 +247,11 @@ impl<'a> Session<'a> {
         let mut vault = Vault::with_token(&self.settings, token)?;
 
         vault.rate_limit = Some(Rc::clone(&self.rate_limit));
+        vault.client.warn = log_fallback;
         Ok(vault)
     }
+}
+
+fn log_fallback(warning: &crypto::Warning) {
+    tracing::warn!("{warning}");
 }

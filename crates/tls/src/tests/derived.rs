@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use ring::digest;
+use aws_lc_rs::digest;
 use rustls::version::TLS13;
 
 use super::*;

@@ -4,8 +4,10 @@
 use std::error::Error as StdError;
 use std::time::Duration;
 
+use crypto::{ClientConfigs, Handshake, Hello, Hellos, KeyExchange};
 use http::header::{CONTENT_TYPE, LOCATION, RETRY_AFTER};
 use http::{HeaderMap, HeaderName, HeaderValue, Method};
+use parking_lot::Mutex;
 use tokio::time::Instant;
 use url::Url;
 use zeroize::Zeroizing;
@@ -47,6 +49,8 @@ pub(crate) struct Client {
     issuers: String,
     /// `vault.namespace`.
     namespace: Option<HeaderValue>,
+    /// For `check`.
+    last_handshake: Mutex<Option<(Hello, KeyExchange)>>,
 }
 
 enum ResponseOrRedirect {
@@ -58,7 +62,7 @@ impl Client {
     pub(crate) fn new(
         address: &Url,
         namespace: Option<&str>,
-        tls: Option<rustls::ClientConfig>,
+        tls: Option<ClientConfigs>,
         proxies: &Proxies,
     ) -> Result<Self, FatalError> {
         let namespace = namespace.map(HeaderValue::from_str).transpose();
@@ -77,6 +81,7 @@ impl Client {
             address: address_text,
             issuers: "a known CA".to_owned(),
             namespace,
+            last_handshake: Mutex::default(),
         })
     }
 
@@ -97,6 +102,10 @@ impl Client {
         above
     }
 
+    pub(crate) fn last_handshake(&self) -> Option<(Hello, KeyExchange)> {
+        *self.last_handshake.lock()
+    }
+
     /// Sends a request. Only a 2xx response is a success.
     pub(crate) async fn send(&self, request: &Request) -> Result<Response, VaultError> {
         let response = self.exchange(request).await?;
@@ -107,8 +116,9 @@ impl Client {
     pub(crate) async fn exchange(&self, request: &Request) -> Result<Response, VaultError> {
         let deadline = Instant::now() + REQUEST_TIMEOUT;
         let mut retries = Retries::start();
+        let mut hellos = Hellos::for_address(&self.address);
         let response = loop {
-            let result = self.send_following_redirect(request, deadline).await;
+            let result = self.send_following_redirect(request, &mut hellos, deadline).await;
             match retries.wait_after(&result) {
                 Some(wait) => tokio::time::sleep(wait).await,
                 None => break result.map_err(|failure| failure.error)?,
@@ -122,14 +132,19 @@ impl Client {
     }
 
     /// A standby behind a load balancer may redirect to that same address, so a redirect takes another connection.
-    async fn send_following_redirect(&self, request: &Request, deadline: Instant) -> Result<Response, Failure> {
+    async fn send_following_redirect(
+        &self,
+        request: &Request,
+        hellos: &mut Hellos<'_>,
+        deadline: Instant,
+    ) -> Result<Response, Failure> {
         let url = self.base.join(request.path.encoded());
         let url = url.map_err(|_| VaultError::Unreachable("invalid request path".into()))?;
-        let to = match self.send_to_one_node(request, url, deadline).await? {
+        let to = match self.send_to_one_node(request, url, hellos, deadline).await? {
             ResponseOrRedirect::Response(response) => return Ok(response),
             ResponseOrRedirect::Redirect(_, to) => to,
         };
-        match self.send_to_one_node(request, to, deadline).await? {
+        match self.send_to_one_node(request, to, hellos, deadline).await? {
             ResponseOrRedirect::Response(response) => Ok(response),
             ResponseOrRedirect::Redirect(_, to) => {
                 Err(VaultError::Redirected(format!("{}, for the second time", host(&to))).into())
@@ -142,10 +157,16 @@ impl Client {
         &self,
         request: &Request,
         url: Url,
+        hellos: &mut Hellos<'_>,
         deadline: Instant,
     ) -> Result<ResponseOrRedirect, Failure> {
-        let connection = self.connections.take().map_err(|error| self.request_error(error))?;
-        let mut result = self.send_once(&connection, request, url.clone(), deadline).await;
+        let connection = self.connections.take(hellos.next()).map_err(|error| self.request_error(error))?;
+        let handshake = Handshake::default();
+        let mut result = handshake.record(self.send_once(&connection, request, url.clone(), deadline)).await;
+        if handshake.has_sent_hello() {
+            self.after_handshake(&handshake, connection.hello, result.as_ref().err(), hellos);
+        }
+
         if let Ok(ResponseOrRedirect::Redirect(status, to)) = &result {
             // Only 307 and 308 preserve the method POST.
             let keeps_method = matches!(status, 307 | 308) || request.method == Method::GET;
@@ -158,6 +179,19 @@ impl Client {
         let has_worked = matches!(&result, Ok(ResponseOrRedirect::Response(response)) if keeps_connection(response));
         self.connections.release(connection, has_worked);
         result
+    }
+
+    /// `retry.rs` decides whether there is another connection, so the fallback adds no time to an outage.
+    fn after_handshake(&self, handshake: &Handshake, hello: Hello, failure: Option<&Failure>, hellos: &mut Hellos<'_>) {
+        if let Some(Failure { connect_error: Some(cause), .. }) = failure {
+            hellos.on_failure(hello, cause);
+            return;
+        }
+
+        *self.last_handshake.lock() = handshake.key_exchange().map(|key_exchange| (hello, key_exchange));
+        if let Some(warning) = hellos.on_success(hello) {
+            tracing::warn!("{warning}");
+        }
     }
 
     async fn send_once(
@@ -189,9 +223,10 @@ impl Client {
         if let Some(body) = &request.body {
             builder = builder.header(CONTENT_TYPE, HeaderValue::from_static("application/json")).body(body.clone());
         }
-        let response = builder.send().await;
-        let response =
-            response.map_err(|error| Failure { was_sent: !error.is_connect(), error: self.request_error(error) })?;
+        let response = builder.send().await.map_err(|error| Failure {
+            connect_error: error.is_connect().then(|| causes(&error)),
+            error: self.request_error(error),
+        })?;
         let status = response.status().as_u16();
         if let Some(location) = response.headers().get(LOCATION).filter(|_| matches!(status, 301..=303 | 307 | 308)) {
             let to = location.to_str().ok().and_then(|location| url.join(location).ok());
@@ -226,13 +261,7 @@ impl Client {
         if error.is_timeout() && !error.is_connect() {
             return VaultError::TimedOut(self.address.clone());
         }
-        let causes = match error.source() {
-            _ if error.is_timeout() => format!("no connection within {} s", CONNECT_TIMEOUT.as_secs()),
-            // The outermost error only says that a request failed.
-            Some(cause) => with_causes(cause),
-            None => error.to_string(),
-        };
-        VaultError::Unreachable(no_response(&self.address, &error, &causes, &self.issuers))
+        VaultError::Unreachable(no_response(&self.address, &error, &causes(&error), &self.issuers))
     }
 
     /// A standby that does not forward requests redirects them to the active node. `sys/health`, which needs no token,
@@ -244,6 +273,15 @@ impl Client {
             return false;
         };
         matches!(health.status, 472..=474) || health.says_standby()
+    }
+}
+
+fn causes(error: &reqwest::Error) -> String {
+    match error.source() {
+        _ if error.is_timeout() => format!("no connection within {} s", CONNECT_TIMEOUT.as_secs()),
+        // The outermost error only says that a request failed.
+        Some(cause) => with_causes(cause),
+        None => error.to_string(),
     }
 }
 

@@ -8,10 +8,11 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use rustls::ClientConfig;
+use crypto::ClientConfigs;
 use rustls::client::danger::ServerCertVerifier;
 use rustls::crypto::CryptoProvider;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
+use rustls::sign::CertifiedKey;
 use url::Url;
 use wire::verifier::Verifier;
 use zeroize::Zeroizing;
@@ -40,7 +41,7 @@ pub(crate) enum Trust<'a> {
 
 /// The TLS configuration for `url`, or `None` for plain http. `bundle` holds the CAs that were loaded, if any are
 /// configured.
-pub(crate) fn config_for(url: &Url, bundle: Option<&str>, tls: &Tls) -> Result<Option<ClientConfig>, FatalError> {
+pub(crate) fn config_for(url: &Url, bundle: Option<&str>, tls: &Tls) -> Result<Option<ClientConfigs>, FatalError> {
     let roots = match (&tls.public_roots, bundle, url.scheme()) {
         (Some(path), None, "https") => Some(read_text(ROOTS, path)?),
         _ => None,
@@ -59,16 +60,18 @@ pub(crate) fn config_for(url: &Url, bundle: Option<&str>, tls: &Tls) -> Result<O
     client_config(&trust, tls).map(Some)
 }
 
-pub(crate) fn client_config(trust: &Trust<'_>, tls: &Tls) -> Result<ClientConfig, FatalError> {
+pub(crate) fn client_config(trust: &Trust<'_>, tls: &Tls) -> Result<ClientConfigs, FatalError> {
     let provider = Arc::new(provider());
     let verifier = verifier(trust, tls.server_name.as_deref(), &provider)?;
-    let failed = |cause: rustls::Error| FatalError::Client(cause.to_string());
-    let builder =
-        ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions().map_err(failed)?;
-    let builder = builder.dangerous().with_custom_certificate_verifier(verifier);
-    let Some(client) = &tls.client else { return Ok(builder.with_no_client_auth()) };
+    let certificate = tls.client.as_ref().map(|client| certified_key(client, &provider)).transpose()?;
+
+    ClientConfigs::new(&provider, verifier, certificate).map_err(|cause| FatalError::Client(cause.to_string()))
+}
+
+fn certified_key(client: &ClientCertificate, provider: &CryptoProvider) -> Result<CertifiedKey, FatalError> {
     let (chain, key) = read_identity(client)?;
-    builder.with_client_auth_cert(chain, key).map_err(|cause| {
+
+    CertifiedKey::from_der(chain, key, provider).map_err(|cause| {
         unusable(CLIENT_KEY, &client.key, &x509::refused_key(&cause, CLIENT_CERT, &client.certificate))
     })
 }

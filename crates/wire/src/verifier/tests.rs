@@ -36,7 +36,7 @@ fn issued(name: &str) -> (Made, Made) {
 }
 
 fn verify(roots: &str, shown: &Made, name: &str) -> Result<(), Error> {
-    let provider = Arc::new(provider_of_ring());
+    let provider = Arc::new(provider());
     let verifier = Verifier::with_roots(certificates(roots.as_bytes()).unwrap(), provider).unwrap();
     let name = ServerName::try_from(name.to_owned()).unwrap();
     verifier.verify_server_cert(&shown.der, &[], &name, &[], UnixTime::since_unix_epoch(NOW)).map(drop)
@@ -116,7 +116,7 @@ fn unusable_certificates_are_ignored() {
     let broken = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n";
     let (ca, leaf) = issued("vault");
     assert!(verify(&format!("{broken}{}", ca.pem), &leaf, "vault").is_ok());
-    let alone = Verifier::with_roots(certificates(broken.as_bytes()).unwrap(), Arc::new(provider_of_ring()));
+    let alone = Verifier::with_roots(certificates(broken.as_bytes()).unwrap(), Arc::new(provider()));
     assert!(alone.is_err());
 }
 
@@ -124,7 +124,7 @@ fn unusable_certificates_are_ignored() {
 fn another_name_may_be_expected() {
     let (ca, leaf) = issued("vault.internal");
     let verify = |expected: Option<&str>| {
-        let provider = Arc::new(provider_of_ring());
+        let provider = Arc::new(provider());
         let verifier = Verifier::with_roots(certificates(ca.pem.as_bytes()).unwrap(), provider).unwrap();
         let expected = expected.map(|name| ServerName::try_from(name.to_owned()).unwrap());
         let address = ServerName::try_from("10.0.0.1").unwrap();
@@ -136,13 +136,12 @@ fn another_name_may_be_expected() {
 
 #[test]
 fn public_roots_reject_a_private_ca() {
-    let verifier = Verifier::with_public_roots(Arc::new(provider_of_ring())).unwrap();
+    let verifier = Verifier::with_public_roots(Arc::new(provider())).unwrap();
     let (own, name) = (self_signed("vault", true, 2030), ServerName::try_from("vault").unwrap());
     let now = UnixTime::since_unix_epoch(NOW);
     assert!(verifier.verify_server_cert(&own.der, &[], &name, &[], now).is_err());
 }
 
-#[expect(deprecated, reason = "ring has no post-quantum algorithms, but it is our one provider: see deny.toml")]
-fn provider_of_ring() -> rustls::crypto::CryptoProvider {
-    rustls::crypto::ring::default_provider()
+fn provider() -> rustls::crypto::CryptoProvider {
+    rustls::crypto::aws_lc_rs::default_provider()
 }

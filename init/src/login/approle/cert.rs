@@ -8,12 +8,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use jiff::SignedDuration;
-use rcgen::{CertificateParams, DnType, ExtendedKeyUsagePurpose, KeyPair, KeyUsagePurpose, PublicKeyData, SanType};
+use rcgen::{CertificateParams, DnType, ExtendedKeyUsagePurpose, KeyPair, KeyUsagePurpose, SanType};
 use rustls::ServerConfig;
-use rustls::crypto::ring;
 use rustls::pki_types::{PrivateKeyDer, PrivatePkcs8KeyDer};
 use rustls::server::NoServerSessionStorage;
-use rustls::sign::{CertifiedKey, SigningKey, SingleCertAndKey};
+use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::version::TLS13;
 
 use crate::clock;
@@ -33,40 +32,17 @@ fn failed(what: &str, e: &dyn std::fmt::Display) -> ExitError {
     ExitError::new(Cause::Internal, format!("Cannot create a certificate ({what}): {e}."))
 }
 
-/// Signs with rustls. rcgen's own signing would link RSA, too.
-struct EcdsaKey<'a> {
-    pair: KeyPair,
-    signer: &'a dyn SigningKey,
-}
-
-impl PublicKeyData for EcdsaKey<'_> {
-    fn der_bytes(&self) -> &[u8] {
-        self.pair.der_bytes()
-    }
-
-    fn algorithm(&self) -> &'static rcgen::SignatureAlgorithm {
-        self.pair.algorithm()
-    }
-}
-
-impl rcgen::SigningKey for EcdsaKey<'_> {
-    fn sign(&self, message: &[u8]) -> Result<Vec<u8>, rcgen::Error> {
-        let signer = self.signer.choose_scheme(&[rustls::SignatureScheme::ECDSA_NISTP256_SHA256]);
-        signer.and_then(|signer| signer.sign(message).ok()).ok_or(rcgen::Error::RemoteKeyError)
-    }
-}
-
 pub(crate) fn create(timeout: SignedDuration) -> Result<Arc<SingleCertAndKey>, ExitError> {
     Ok(Arc::new(certified_key(timeout)?.into()))
 }
 
 fn certified_key(timeout: SignedDuration) -> Result<CertifiedKey, ExitError> {
-    // The signer below needs this curve, and the default of rcgen has changed between its versions.
+    // Each controller can verify this curve. The default of rcgen has changed between its versions.
     let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).map_err(|e| failed("key", &e))?;
-    let der = PrivateKeyDer::from(PrivatePkcs8KeyDer::from(key.serialize_der()));
-    let signer = ring::sign::any_ecdsa_type(&der).map_err(|e| failed("key", &e))?;
-    let key = EcdsaKey { pair: key, signer: &*signer };
     let certificate = params(timeout, own_addresses()).self_signed(&key).map_err(|e| failed("signature", &e))?;
+
+    let der = PrivateKeyDer::from(PrivatePkcs8KeyDer::from(key.serialize_der()));
+    let signer = crypto::provider().key_provider.load_private_key(der).map_err(|e| failed("key", &e))?;
     Ok(CertifiedKey::new(vec![certificate.der().clone()], signer))
 }
 
@@ -76,7 +52,7 @@ pub(crate) fn server(
     identity: Option<&IdentityVolume>,
 ) -> Result<Arc<ServerConfig>, ExitError> {
     let versions = if identity.is_some() { &[&TLS13] } else { rustls::DEFAULT_VERSIONS };
-    let builder = ServerConfig::builder_with_provider(Arc::new(crate::net::tls::provider()))
+    let builder = ServerConfig::builder_with_provider(Arc::new(crypto::provider()))
         .with_protocol_versions(versions)
         .map_err(|e| failed("versions", &e))?;
     let builder = match identity {
@@ -129,7 +105,7 @@ mod tests {
         use rustls::pki_types::UnixTime;
         let key = certified_key(SignedDuration::from_mins(5)).unwrap();
         let anchors = [webpki::anchor_from_trusted_cert(&key.cert[0]).unwrap()];
-        let algorithms = crate::net::tls::provider().signature_verification_algorithms.all;
+        let algorithms = crypto::provider().signature_verification_algorithms.all;
         let (leaf, usage) = (webpki::EndEntityCert::try_from(&key.cert[0]).unwrap(), webpki::KeyUsage::server_auth());
         leaf.verify_for_usage(algorithms, &anchors, &[], UnixTime::now(), usage, None, None).unwrap();
     }

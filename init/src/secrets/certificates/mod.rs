@@ -86,10 +86,13 @@ impl<'a> Identity<'a> {
         if identity.has_other_key() { Err(CertificateError::OtherKey) } else { Ok(identity) }
     }
 
-    /// rustls cannot check some valid keys, such as those of P-521. They pass.
-    #[expect(deprecated, reason = "ring has no post-quantum algorithms, but it is our one provider: see deny.toml")]
+    /// rustls cannot check some valid keys, such as those of Ed448. They pass.
     fn has_other_key(&self) -> bool {
-        let provider = rustls::crypto::ring::default_provider();
+        if self.chain.leaf.has_rare_key_encoding {
+            return false;
+        }
+
+        let provider = crypto::provider();
         let checked = CertifiedKey::from_der(vec![self.chain.leaf.der.clone()], self.key.clone_key(), &provider);
         matches!(checked, Err(rustls::Error::InconsistentKeys(InconsistentKeys::KeyMismatch)))
     }

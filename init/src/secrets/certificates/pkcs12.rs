@@ -1,10 +1,10 @@
 //! Writes keystores and truststores for Java, with AES-256 and HMAC-SHA-256.
 
+use aws_lc_rs::digest::{SHA256, digest};
 use p12_keystore::{KeyStore, KeyStoreEntry, Pkcs12Archive, Pkcs12Limits, PrivateKey, PrivateKeyChain};
 use pkcs8::der::Encode as _;
 use pkcs8::der::asn1::OctetStringRef;
 use pkcs8::{PrivateKeyInfoRef, SubjectPublicKeyInfoRef};
-use ring::digest::{SHA256, digest};
 use rustls::pki_types::PrivateKeyDer;
 
 use super::chain::Certificate;

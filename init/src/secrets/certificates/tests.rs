@@ -148,6 +148,16 @@ fn secret_must_be_a_certificate_with_its_key() {
     }
 }
 
+/// OpenSSL has written these with `-conv_form compressed` and with `-param_enc explicit`.
+#[test]
+fn key_in_a_rare_encoding_belongs_to_its_certificate() {
+    let secrets: [Value; 2] = serde_json::from_str(include_str!("rare-encodings.json")).unwrap();
+
+    for secret in secrets {
+        assert_eq!(Identity::of(&values(&secret), NOW).err(), None);
+    }
+}
+
 #[test]
 fn truststore_has_each_root_once_however_it_is_saved() {
     let [old, new] = [root(), root()];

@@ -16,7 +16,7 @@ use crate::secrets::plan::{Entry, Plan};
 
 /// Returns the digests of each source that has a place.
 ///
-/// ring's SHA-256 would leave a block of the value on the stack. If another build hashes differently, the pod is `unknown`.
+/// A library's SHA-256 may leave a block of the value on the stack. If another build hashes differently, the pod is `unknown`.
 pub(super) fn digests(plan: &Plan, trees: &Trees, only: Option<usize>) -> BTreeMap<usize, Digests> {
     let is_wanted = |entry: &&Entry| only.is_none_or(|source| source == entry.source);
     let mut hashes: BTreeMap<(usize, Place), DefaultHasher> = BTreeMap::new();

@@ -6,8 +6,8 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
+use aws_lc_rs::digest::{Context, SHA256, SHA256_OUTPUT_LEN};
 use references::line::Target;
-use ring::digest::{Context, SHA256, SHA256_OUTPUT_LEN};
 use rustix::fs::{StatVfsMountFlags, fstatvfs};
 use wire::warning::Warning;
 use zeroize::Zeroizing;

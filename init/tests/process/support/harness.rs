@@ -366,7 +366,6 @@ impl ServerCertVerifier for NoVerification {
     }
 }
 
-#[expect(deprecated, reason = "ring has no post-quantum algorithms, but it is our one provider: see deny.toml")]
 pub(crate) fn tls_provider() -> rustls::crypto::CryptoProvider {
-    rustls::crypto::ring::default_provider()
+    rustls::crypto::aws_lc_rs::default_provider()
 }
