@@ -2,6 +2,7 @@
 
 use std::collections::HashMap;
 use std::net::IpAddr;
+use std::path::Path;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
@@ -152,6 +153,20 @@ pub(crate) async fn with_settings(
     controller.stop().await?;
     pods.run(rig).await?;
     Ok((rate(&arrived)?.0, cores))
+}
+
+/// One burst for this program: its CPU time for a delivery, as in [`measure`].
+pub(crate) async fn cpu_ms_of(rig: &Rig, sizes: &Sizes, program: &Path, round: u16) -> Result<f64> {
+    let mut pods = Waiting::all(rig, sizes, SECTION, ADDRESSES, round).await?;
+    let settings = Settings { program: Some(program.to_owned()), ..Settings::default() };
+    let controller = Controller::start_with(rig, format!("bench-cpu-{round}"), SECTION, settings).await?;
+
+    pods.receivers.collect(sizes.burst.into(), LIMIT).await?;
+    let cpu_ms = controller.cpu_ms()? / f64::from(sizes.burst);
+
+    controller.stop().await?;
+    pods.run(rig).await?;
+    Ok(cpu_ms)
 }
 
 /// One burst for controllers that run already.

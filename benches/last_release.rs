@@ -1,4 +1,4 @@
-//! Fail-over, a replica's memory and the ledger's rate, each divided by that of the last release.
+//! Fail-over, a replica's memory, a delivery's CPU time and the ledger's rate, each divided by that of a release.
 
 use std::path::Path;
 
@@ -7,6 +7,7 @@ use serde_json::Value;
 use support::releases;
 use tokio::process::Command;
 
+use crate::burst;
 use crate::helpers::controller::Settings;
 use crate::helpers::replicas::Replicas;
 use crate::helpers::report::{Report, Target, median};
@@ -18,7 +19,7 @@ const RELEASE: &str = "0.7.0";
 /// How much worse than the release a figure may be.
 const TOLERANCE: f64 = 0.05;
 /// The versions take turns, because the machine's speed changes within minutes.
-const LEDGER_PAIRS: u16 = 3;
+const PAIRS: u16 = 3;
 
 struct Figures {
     idle: Idle,
@@ -38,6 +39,7 @@ pub(crate) async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Re
     let target = Target::AtMost(1.0 + TOLERANCE);
     report.row("failover_to_release_ratio", ours.fail_over_ms / theirs.fail_over_ms, "", target, "-");
     report.row("rss_to_release_ratio", ours.idle.rss_mib / theirs.idle.rss_mib, "", target, "-");
+    report.row("handover_to_release_ratio", ours.handover_ms / theirs.handover_ms, "", Target::AtMost(1.1), "-");
     for (version, Figures { idle, fail_over_ms, handover_ms }) in [("this version", ours), (RELEASE, theirs)] {
         report.note(format!(
             "{version}: a fail-over takes {fail_over_ms:.0} ms, and a handover {handover_ms:.0} ms; \
@@ -45,6 +47,8 @@ pub(crate) async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Re
             idle.rss_mib, idle.cpu_percent
         ));
     }
+
+    compare_bursts(rig, sizes, &released, report).await?;
 
     rig.bed.stop().await;
     compare_ledgers(&released.with_file_name("bench"), report).await
@@ -66,9 +70,23 @@ async fn run_replicas(rig: &Rig, sizes: &Sizes, program: &Path, turn: u16) -> Re
     Ok(Figures { idle, fail_over_ms: median(fail_overs)?, handover_ms: median(handovers)? })
 }
 
+async fn compare_bursts(rig: &Rig, sizes: &Sizes, released: &Path, report: &mut Report) -> Result<()> {
+    let mut ratios = Vec::new();
+    for pair in 0..PAIRS {
+        let ours = burst::cpu_ms_of(rig, sizes, &rig.controller, 2 * pair).await?;
+        let theirs = burst::cpu_ms_of(rig, sizes, released, 2 * pair + 1).await?;
+
+        report.note(format!("a delivery in a burst: {ours:.2} ms of CPU, and {theirs:.2} ms with {RELEASE}"));
+        ratios.push(ours / theirs);
+    }
+
+    report.row("cpu_to_release_ratio", median(ratios)?, "", Target::AtMost(1.0), "-");
+    Ok(())
+}
+
 async fn compare_ledgers(released_benchmark: &Path, report: &mut Report) -> Result<()> {
     let mut ratios = Vec::new();
-    for _ in 0..LEDGER_PAIRS {
+    for _ in 0..PAIRS {
         let ours = ledger_rate(&std::env::current_exe()?).await?;
         let theirs = ledger_rate(released_benchmark).await?;
 

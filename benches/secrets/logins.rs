@@ -1,11 +1,13 @@
 //! The same files with each login, and with a Vault that is far away. It needs a Vault with TLS.
 
+use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
 use serde_json::json;
+use support::releases;
 
-use super::runs::{Runs, SECTION, set_up_vault};
+use super::runs::{COMPARED, Runs, SECTION, set_up_vault};
 use crate::helpers::controller::{Controller, Settings};
 use crate::helpers::distance;
 use crate::helpers::report::{Report, Target, quantile};
@@ -15,8 +17,12 @@ use crate::helpers::vault_agent::Login;
 
 const ROUND_TRIP: Duration = Duration::from_millis(20);
 
+/// The last one without a post-quantum key exchange.
+const RELEASE: &str = "0.8.0";
+
 pub(crate) async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Result<()> {
     report.say("both logins, beside Vault Agent");
+    let released = releases::named(RELEASE).init_of_image().context("the release is not built: run `make bench`")?;
     set_up_vault(rig).await?;
     let (vault, ca) = (rig.bed.vault()?, rig.bed.directory().join("vault-ca.crt"));
     std::fs::write(&ca, vault.ca().context("Vault serves no TLS")?)?;
@@ -29,11 +35,12 @@ pub(crate) async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Re
 
     let account_token = Some(rig.enable_kubernetes_auth(vault, SECTION).await?);
     let near = Login { address: vault.plain_address(), ca: None, account_token: account_token.clone() };
-    let mut runs = Runs { rig, role_id: rig.role_id(SECTION).await?, login: far.clone(), count: 0 };
+    let far_with_account = Login { account_token, ..far.clone() };
+    let mut runs = Runs { rig, init: &rig.init, role_id: rig.role_id(SECTION).await?, login: far.clone(), count: 0 };
     for (name, login, target) in [
         ("login_account_share", near, 0.125),
-        ("login_account_far_share", Login { account_token, ..far.clone() }, 0.6),
-        ("login_approle_far_share", far, 0.6),
+        ("login_account_far_share", far_with_account.clone(), 0.6),
+        ("login_approle_far_share", far.clone(), 0.6),
     ] {
         runs.login = login;
         let (mut ours, mut agent) = (Vec::new(), Vec::new());
@@ -45,5 +52,51 @@ pub(crate) async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Re
         report.row(name, ours / agent, "", Target::AtMost(target), "-");
         report.note(format!("{name}: {ours:.1} ms, and Vault Agent {agent:.0} ms"));
     }
+
+    let near_with_tls = Login { address: vault.address().to_owned(), ..far_with_account.clone() };
+    let logins = [("login_near_to_release_ratio", near_with_tls), ("login_far_to_release_ratio", far_with_account)];
+    for (name, login) in logins {
+        runs.login = login;
+        compare_times(&mut runs, &released, sizes, name, report).await?;
+    }
+
+    runs.login = far;
+    compare_sidecars(&mut runs, &released, report).await?;
     controller.stop().await
+}
+
+async fn compare_times<'a>(
+    runs: &mut Runs<'a>,
+    released: &'a Path,
+    sizes: &Sizes,
+    name: &'static str,
+    report: &mut Report,
+) -> Result<()> {
+    let mut ours = Vec::new();
+    let mut theirs = Vec::new();
+    for _ in 0..sizes.init_starts {
+        runs.init = released;
+        theirs.push(runs.with_login().await?.until_files_ms);
+
+        runs.init = &runs.rig.init;
+        ours.push(runs.with_login().await?.until_files_ms);
+    }
+
+    let ours = quantile(&mut ours, 0.5)?;
+    let theirs = quantile(&mut theirs, 0.5)?;
+    report.row(name, ours / theirs, "", Target::AtMost(1.05), "-");
+    report.note(format!("{name}: {ours:.1} ms, and {theirs:.1} ms with {RELEASE}"));
+    Ok(())
+}
+
+async fn compare_sidecars<'a>(runs: &mut Runs<'a>, released: &'a Path, report: &mut Report) -> Result<()> {
+    runs.init = released;
+    let theirs = runs.keep_at_rest(COMPARED).await?;
+
+    runs.init = &runs.rig.init;
+    let ours = runs.keep_at_rest(COMPARED).await?;
+
+    report.row("keep_to_release_ratio", ours / theirs, "", Target::AtMost(1.15), "-");
+    report.note(format!("a sidecar with TLS: {ours:.2} MiB, and {theirs:.2} MiB with {RELEASE}"));
+    Ok(())
 }

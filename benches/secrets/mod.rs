@@ -26,7 +26,8 @@ pub(crate) async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Re
     set_up_vault(rig).await?;
     let mut controller = Controller::start(rig, "bench-secrets", SECTION).await?;
     controller.wait_until_ready().await?;
-    let mut runs = Runs { rig, role_id: rig.role_id(SECTION).await?, login: Login::with_approle(rig)?, count: 0 };
+    let mut runs =
+        Runs { rig, init: &rig.init, role_id: rig.role_id(SECTION).await?, login: Login::with_approle(rig)?, count: 0 };
     let (mut ours, mut agent, mut few, mut many) = (Vec::new(), Vec::new(), Vec::new(), Vec::new());
     for _ in 0..sizes.init_starts {
         ours.push(runs.init_container(COMPARED).await?);

@@ -56,6 +56,8 @@ pub(super) struct Run {
 
 pub(super) struct Runs<'a> {
     pub(super) rig: &'a Rig,
+    /// The program of the init container and the sidecar.
+    pub(super) init: &'a Path,
     pub(super) role_id: String,
     pub(super) login: Login,
     pub(super) count: u16,
@@ -119,7 +121,7 @@ impl Runs<'_> {
 
     pub(super) fn our_command(&self, wanted: Wanted, directory: &Path) -> Command {
         let lines: String = wanted.files().map(|(name, reference, _)| format!("{name}={reference}\n")).collect();
-        let mut command = Command::new(&self.rig.init);
+        let mut command = Command::new(self.init);
         command.env_clear().env("VAULT_ROLE_ID", &self.role_id).env("CREDENTIALS_PATH", directory);
         command.env("SECRET_FILES", lines).env("SECRETS_PATH", directory.join(SECTION));
         // So that the memory of `keep` includes its work.

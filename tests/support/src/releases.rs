@@ -4,6 +4,8 @@ use std::path::PathBuf;
 
 const TABLE: &str = include_str!("../../fixtures/released/releases.tsv");
 
+const CONTROLLER: &str = "kubernetes-vault";
+
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub struct Release {
     pub version: &'static str,
@@ -59,13 +61,19 @@ impl Release {
     /// Returns the controller, if it is built. From 0.2.0, the init container and the chart are beside it.
     #[must_use]
     pub fn controller(self) -> Option<PathBuf> {
-        built(self.version)
+        built(self.version, CONTROLLER)
     }
 
     /// Returns the controller as in its image, if `scripts/released --image` has built it.
     #[must_use]
     pub fn controller_of_image(self) -> Option<PathBuf> {
-        built(&format!("{}-image", self.version))
+        built(&format!("{}-image", self.version), CONTROLLER)
+    }
+
+    /// Returns the init container as in its image, if `scripts/released --init` has built it.
+    #[must_use]
+    pub fn init_of_image(self) -> Option<PathBuf> {
+        built(&format!("{}-init", self.version), "kubernetes-vault-init")
     }
 
     /// Returns the command that builds it.
@@ -75,8 +83,8 @@ impl Release {
     }
 }
 
-fn built(directory: &str) -> Option<PathBuf> {
-    let program = testbed::cache_directory().ok()?.join("released").join(directory).join("kubernetes-vault");
+fn built(directory: &str, name: &str) -> Option<PathBuf> {
+    let program = testbed::cache_directory().ok()?.join("released").join(directory).join(name);
 
     program.is_file().then_some(program)
 }
