@@ -11,6 +11,8 @@ FROM ${BASE} AS c-compiler
 RUN apt-get update && apt-get install --yes --no-install-recommends gcc libc6-dev && rm -rf /var/lib/apt/lists/*
 # The flags of nix/programs.nix. With --target, they do not apply to build scripts.
 ENV RUSTFLAGS="--cfg tokio_unstable -C target-feature=+crt-static -C link-arg=-Wl,-z,pack-relative-relocs"
+# As in .cargo/config.toml, which is not part of the context.
+ENV AWS_LC_SYS_NO_JITTER_ENTROPY=1
 
 # The init image comes first, because Docker without BuildKit runs all stages before its target.
 FROM c-compiler AS build-init

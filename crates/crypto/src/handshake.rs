@@ -45,6 +45,11 @@ impl Handshake {
         *self.0.borrow() != Progress::NoHello
     }
 
+    /// With TLS 1.2 this stays false.
+    pub fn has_finished(&self) -> bool {
+        matches!(*self.0.borrow(), Progress::Agreed(_))
+    }
+
     /// Returns when the request of this task has sent a hello, which may be never.
     pub async fn wait_for_hello() {
         let handshake = CURRENT.try_with(Self::clone).unwrap_or_default();

@@ -3,11 +3,12 @@
 use std::error::Error;
 use std::time::Duration;
 
+use reqwest::header::CONTENT_TYPE;
 use reqwest::{ClientBuilder, RequestBuilder, Response};
 use rustls::ClientConfig;
 use tower::util::MapFutureLayer;
 
-use crate::{ClientConfigs, Handshake, Hello, Hellos, Warning};
+use crate::{ClientConfigs, Handshake, Hello, Hellos, Warning, is_from_another_server};
 
 /// As long as the controller and the init container wait before they start another connection.
 const ANSWER_LIMIT: Duration = Duration::from_secs(2);
@@ -47,7 +48,7 @@ impl HttpClient {
         }
     }
 
-    /// Repeats only a request that has found no connection, at most twice. An error does not contain the URL.
+    /// Repeats only a request that has not reached Vault, at most twice. An error does not contain the URL.
     pub async fn send(&self, request: impl Fn(&reqwest::Client) -> RequestBuilder) -> reqwest::Result<Response> {
         let mut hellos = Hellos::for_address(&self.address);
 
@@ -57,25 +58,38 @@ impl HttpClient {
 
             let handshake = Handshake::default();
             let result = handshake.record(request(client).send()).await.map_err(reqwest::Error::without_url);
-            if !handshake.has_sent_hello() {
-                return result;
-            }
-
-            if let Err(error) = &result
-                && error.is_connect()
-            {
-                if hellos.on_failure(hello, &innermost_cause(error)) {
-                    continue;
+            let response = match result {
+                Ok(response) => response,
+                Err(error) => {
+                    let is_of_handshake = error.is_connect() && handshake.has_sent_hello();
+                    if is_of_handshake && hellos.on_failure(hello, &innermost_cause(&error)) {
+                        continue;
+                    }
+                    return Err(error);
                 }
-                return result;
+            };
+
+            if is_misrouted(&response) {
+                if hello == Hello::Classical {
+                    return Ok(response);
+                }
+                hellos.on_another_server(response.status().as_u16());
+                continue;
             }
 
             if let Some(warning) = hellos.on_success(hello) {
                 (self.warn)(&warning);
             }
-            return result;
+            return Ok(response);
         }
     }
+}
+
+fn is_misrouted(response: &Response) -> bool {
+    let kind = response.headers().get(CONTENT_TYPE);
+    let is_json = kind.is_some_and(|kind| kind.as_bytes().starts_with(b"application/json"));
+
+    response.url().scheme() == "https" && is_from_another_server(response.status().as_u16(), is_json)
 }
 
 /// Ends `connecting` if its handshake hangs. The time starts with the hello, so slow DNS does not count.

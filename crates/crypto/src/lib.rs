@@ -18,7 +18,7 @@ mod tests;
 pub use self::any_certificate::AnyCertificate;
 #[cfg(feature = "aws-lc-rs")]
 pub use self::aws_lc::provider;
-pub use self::fallback::{Hellos, Warning};
+pub use self::fallback::{Hellos, Warning, is_from_another_server};
 pub use self::handshake::{Handshake, KeyExchange};
 pub use self::hello::{ClientConfigs, Hello};
 #[cfg(feature = "http")]

@@ -2,9 +2,11 @@
 //!
 //! Must never happen: an error of the PEM parser in a message. It quotes a line, which may be the whole key.
 
+mod no_verification;
+
 use std::sync::Arc;
 
-use crypto::{AnyCertificate, ClientConfigs, provider};
+use crypto::{ClientConfigs, provider};
 use rustls::InconsistentKeys;
 use rustls::client::danger::ServerCertVerifier;
 use rustls::pki_types::PrivateKeyDer;
@@ -12,6 +14,7 @@ use rustls::pki_types::pem::PemObject as _;
 use rustls::sign::CertifiedKey;
 use wire::verifier::{Verifier, certificates};
 
+use self::no_verification::NoVerification;
 use crate::error::Cause;
 
 pub(crate) enum Trust {
@@ -26,7 +29,7 @@ pub(crate) enum Trust {
 pub(crate) fn configs(trust: Trust, identity: &[u8]) -> Result<ClientConfigs, Cause> {
     let provider = Arc::new(provider());
     let verifier: Arc<dyn ServerCertVerifier> = match trust {
-        Trust::AnyServer => Arc::new(AnyCertificate::default()),
+        Trust::AnyServer => Arc::new(NoVerification),
         Trust::System => Arc::new(rustls_platform_verifier::Verifier::new(Arc::clone(&provider))?),
         Trust::Only(verifier) => Arc::new(verifier),
     };

@@ -27,6 +27,7 @@ testbed::cases! {
     Testbed: programs_reach_vault_behind_a_firewall_that_resets,
     Testbed: programs_reach_vault_behind_a_firewall_that_sends_an_alert,
     Testbed: programs_reach_vault_behind_a_proxy_with_its_own_certificate,
+    Testbed: programs_reach_vault_behind_a_proxy_with_a_trusted_certificate,
     Breakable: each_connection_has_a_post_quantum_key_exchange,
 }
 
@@ -141,10 +142,19 @@ async fn programs_reach_vault_behind_a_proxy_with_its_own_certificate(cluster: A
     programs_reach_vault(&cluster, "hello-certificate", Reaction::OwnCertificate).await
 }
 
+async fn programs_reach_vault_behind_a_proxy_with_a_trusted_certificate(cluster: Arc<Cluster>) -> Result<()> {
+    programs_reach_vault(&cluster, "hello-trusted", Reaction::TrustedCertificate).await
+}
+
 async fn programs_reach_vault(cluster: &Cluster, name: &'static str, reaction: Reaction) -> Result<()> {
     let mut cluster = cluster.with_own_vault().await?;
     let firewall = Firewall::start(&cluster.vault.for_pods, reaction).await?;
-    Arc::get_mut(&mut cluster).context("the cluster is shared")?.vault.for_pods = firewall.url.clone();
+
+    let vault = &mut Arc::get_mut(&mut cluster).context("the cluster is shared")?.vault;
+    vault.for_pods = firewall.url.clone();
+    if matches!(reaction, Reaction::TrustedCertificate) {
+        vault.ca.as_mut().context("Vault has no TLS")?.push_str(&firewall.certificate);
+    }
 
     let setup = Setup::up(&cluster, Plan::new(name)).await?;
     cluster.vault.write(&format!("auth/approle/role/{name}"), &json!({"token_period": "10s"})).await?;
@@ -168,8 +178,11 @@ async fn programs_reach_vault(cluster: &Cluster, name: &'static str, reaction: R
     let cause = finding["cause"].as_str().unwrap_or_default();
     ensure!(finding["level"] == "warning" && cause.contains("which is not post-quantum"), "{finding}");
 
-    // Each program has tried the hybrid once: the five above, and `check`.
-    ensure!(firewall.long_hellos() == logs.len() + 1, "{} long hellos", firewall.long_hellos());
+    // The five programs above, and `check`, have each tried the hybrid. They repeat it once after a quick failure.
+    let programs = logs.len() + 1;
+    let most = if matches!(reaction, Reaction::Silence) { programs } else { 2 * programs };
+    ensure!((programs..=most).contains(&firewall.long_hellos()), "{} long hellos", firewall.long_hellos());
+
     cluster.delete_pod(name, "web").await
 }
 

@@ -10,7 +10,7 @@ use crate::Hellos;
 /// Returns the warning.
 fn connect_behind_firewall(address: &str) -> Option<String> {
     let mut hellos = Hellos::for_address(address);
-    if hellos.next() == Hybrid {
+    while hellos.next() == Hybrid {
         assert!(hellos.on_failure(Hybrid, "a\x1breset"));
     }
 
@@ -39,7 +39,9 @@ async fn fallback_lasts_a_minute_and_then_an_hour_each_time() {
 #[tokio::test(start_paused = true)]
 async fn parallel_requests_warn_once() {
     let mut slower = Hellos::for_address("parallel");
+    advance(Duration::from_secs(2)).await;
     slower.on_failure(Hybrid, "silence");
+    assert_eq!(slower.next(), Classical);
 
     assert!(connect_behind_firewall("parallel").is_some());
     assert!(slower.on_success(Classical).is_none());
@@ -51,6 +53,7 @@ async fn parallel_requests_warn_once() {
 #[tokio::test(start_paused = true)]
 async fn outage_starts_no_fallback() {
     let mut hellos = Hellos::for_address("down");
+    assert!(hellos.on_failure(Hybrid, "a reset"));
     assert!(hellos.on_failure(Hybrid, "a reset"));
     assert!(!hellos.on_failure(Classical, "a reset"));
 
@@ -67,4 +70,12 @@ async fn server_that_requires_the_hybrid_ends_the_fallback() {
     assert!(hellos.on_success(Hybrid).is_none());
 
     assert_eq!(Hellos::for_address("strict").next(), Hybrid);
+}
+
+#[tokio::test(start_paused = true)]
+async fn one_quick_failure_starts_no_fallback() {
+    let mut hellos = Hellos::for_address("balanced");
+
+    assert!(hellos.on_failure(Hybrid, "a reset"));
+    assert_eq!(hellos.next(), Hybrid);
 }

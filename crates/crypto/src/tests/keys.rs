@@ -83,6 +83,16 @@ fn short_key_signs_with_each_scheme() {
 }
 
 #[test]
+fn both_hellos_refuse_a_certificate_of_another_ca() {
+    let client = ClientConfigs::new(&provider(), trusting(RSA_2041), None).unwrap();
+
+    for hello in [Hello::Hybrid, Hello::Classical] {
+        let result = connect(client.get(hello), server(provider(), &TLS13, load(RSA_2047, RSA_2047_KEY).unwrap()));
+        assert!(matches!(result, Err(Error::InvalidCertificate(_))), "{result:?}");
+    }
+}
+
+#[test]
 fn shorter_key_stays_refused() {
     assert!(!accepts(RSA_2040, &certificate(RSA_2040)));
     assert!(load(RSA_2040, include_bytes!("keys/rsa-2040.key")).is_err());

@@ -8,7 +8,7 @@ use domain::findings::{Finding, Group, Level};
 /// A server without the hybrid is no warning, because many installations cannot change theirs.
 pub(super) fn finding(hello: Hello, key_exchange: KeyExchange) -> Finding {
     let name = match key_exchange {
-        KeyExchange::Tls12 => "one of TLS 1.2".to_owned(),
+        KeyExchange::Tls12 => "that of TLS 1.2".to_owned(),
         KeyExchange::Tls13(NamedGroup::secp256r1) => "P-256".to_owned(),
         KeyExchange::Tls13(NamedGroup::secp384r1) => "P-384".to_owned(),
         KeyExchange::Tls13(group) => format!("{group:?}"),
@@ -23,7 +23,7 @@ pub(super) fn finding(hello: Hello, key_exchange: KeyExchange) -> Finding {
         return Finding::ok(Group::Vault, format!("{text}: the server has not chosen X25519MLKEM768"));
     }
 
-    Finding::new(Group::Vault, Level::Warning, format!("{text}: a handshake with X25519MLKEM768 has failed"))
+    Finding::new(Group::Vault, Level::Warning, format!("{text}: a connection with X25519MLKEM768 has failed"))
         .remedy("if this repeats, let each firewall and proxy on the way pass a TLS hello of two packets")
 }
 

@@ -4,7 +4,7 @@
 use std::error::Error as StdError;
 use std::time::Duration;
 
-use crypto::{ClientConfigs, Handshake, Hello, Hellos, KeyExchange};
+use crypto::{ClientConfigs, Handshake, Hello, Hellos, KeyExchange, is_from_another_server};
 use http::header::{CONTENT_TYPE, LOCATION, RETRY_AFTER};
 use http::{HeaderMap, HeaderName, HeaderValue, Method};
 use parking_lot::Mutex;
@@ -160,13 +160,7 @@ impl Client {
         hellos: &mut Hellos<'_>,
         deadline: Instant,
     ) -> Result<ResponseOrRedirect, Failure> {
-        let connection = self.connections.take(hellos.next()).map_err(|error| self.request_error(error))?;
-        let handshake = Handshake::default();
-        let mut result = handshake.record(self.send_once(&connection, request, url.clone(), deadline)).await;
-        if handshake.has_sent_hello() {
-            self.after_handshake(&handshake, connection.hello, result.as_ref().err(), hellos);
-        }
-
+        let (connection, mut result) = self.send_with_fallback(request, &url, hellos, deadline).await?;
         if let Ok(ResponseOrRedirect::Redirect(status, to)) = &result {
             // Only 307 and 308 preserve the method POST.
             let keeps_method = matches!(status, 307 | 308) || request.method == Method::GET;
@@ -181,16 +175,45 @@ impl Client {
         result
     }
 
-    /// `retry.rs` decides whether there is another connection, so the fallback adds no time to an outage.
-    fn after_handshake(&self, handshake: &Handshake, hello: Hello, failure: Option<&Failure>, hellos: &mut Hellos<'_>) {
-        if let Some(Failure { connect_error: Some(cause), .. }) = failure {
-            hellos.on_failure(hello, cause);
-            return;
-        }
+    /// After a failed handshake, `retry.rs` decides whether there is another connection. So the fallback adds no time to
+    /// an outage.
+    async fn send_with_fallback(
+        &self,
+        request: &Request,
+        url: &Url,
+        hellos: &mut Hellos<'_>,
+        deadline: Instant,
+    ) -> Result<(Connection, Result<ResponseOrRedirect, Failure>), VaultError> {
+        loop {
+            let wanted = hellos.next();
+            let connection = self.connections.take(wanted).map_err(|error| self.request_error(error))?;
+            let hello = connection.hello;
 
-        *self.last_handshake.lock() = handshake.key_exchange().map(|key_exchange| (hello, key_exchange));
-        if let Some(warning) = hellos.on_success(hello) {
-            tracing::warn!("{warning}");
+            let handshake = Handshake::default();
+            let result = handshake.record(self.send_once(&connection, request, url.clone(), deadline)).await;
+            if !handshake.has_sent_hello() {
+                return Ok((connection, result));
+            }
+
+            match &result {
+                Ok(ResponseOrRedirect::Response(response)) if is_misrouted(url, response) => {
+                    if wanted == Hello::Hybrid {
+                        hellos.on_another_server(response.status);
+                        continue;
+                    }
+                }
+                Err(Failure { connect_error: Some(cause), .. }) => _ = hellos.on_failure(hello, cause),
+                // The request's time may have ended during the handshake.
+                Err(_) if !handshake.has_finished() => {}
+                _ => {
+                    *self.last_handshake.lock() = handshake.key_exchange().map(|key_exchange| (hello, key_exchange));
+                    if let Some(warning) = hellos.on_success(hello) {
+                        tracing::warn!("{warning}");
+                    }
+                }
+            }
+
+            return Ok((connection, result));
         }
     }
 
@@ -274,6 +297,10 @@ impl Client {
         };
         matches!(health.status, 472..=474) || health.says_standby()
     }
+}
+
+fn is_misrouted(url: &Url, response: &Response) -> bool {
+    url.scheme() == "https" && is_from_another_server(response.status, response.body.starts_with(b"{"))
 }
 
 fn causes(error: &reqwest::Error) -> String {

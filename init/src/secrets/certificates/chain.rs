@@ -8,8 +8,6 @@ use jiff::Timestamp;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
 use x509_parser::extensions::ParsedExtension;
-use x509_parser::oid_registry::OID_KEY_TYPE_EC_PUBLIC_KEY;
-use x509_parser::x509::SubjectPublicKeyInfo;
 use zeroize::Zeroizing;
 
 use super::CertificateError;
@@ -27,8 +25,8 @@ pub(super) struct Certificate {
     pub(super) der: CertificateDer<'static>,
     /// This is the SubjectPublicKeyInfo.
     pub(super) public_key: Vec<u8>,
-    /// The same key would have other bytes in the usual encoding.
-    pub(super) has_rare_key_encoding: bool,
+    /// The key alone, without the first byte, which says whether an elliptic point is compressed.
+    pub(super) key_numbers: Vec<u8>,
     subject: Vec<u8>,
     issuer: Vec<u8>,
     key_id: Option<Vec<u8>>,
@@ -75,7 +73,7 @@ impl Certificate {
             }
         }
         Some(Self {
-            has_rare_key_encoding: has_rare_encoding(parsed.public_key()),
+            key_numbers: parsed.public_key().subject_public_key.data.iter().skip(1).copied().collect(),
             public_key: parsed.public_key().raw.to_vec(),
             subject: parsed.subject().as_raw().to_vec(),
             issuer: parsed.issuer().as_raw().to_vec(),
@@ -115,18 +113,6 @@ impl Certificate {
             && self.issuer_key_id == other.issuer_key_id
             && self.not_after > other.not_after
     }
-}
-
-/// Whether an elliptic key has a compressed point, or the parameters of its curve instead of the name.
-fn has_rare_encoding(key: &SubjectPublicKeyInfo<'_>) -> bool {
-    const UNCOMPRESSED: u8 = 4;
-
-    if key.algorithm.algorithm != OID_KEY_TYPE_EC_PUBLIC_KEY {
-        return false;
-    }
-
-    let names_curve = key.algorithm.parameters.as_ref().is_some_and(|parameters| parameters.as_oid().is_ok());
-    !names_curve || key.subject_public_key.data.first() != Some(&UNCOMPRESSED)
 }
 
 pub(super) struct Chain {

@@ -88,13 +88,18 @@ impl<'a> Identity<'a> {
 
     /// rustls cannot check some valid keys, such as those of Ed448. They pass.
     fn has_other_key(&self) -> bool {
-        if self.chain.leaf.has_rare_key_encoding {
+        let leaf = &self.chain.leaf;
+        let Ok(key) = crypto::provider().key_provider.load_private_key(self.key.clone_key()) else { return false };
+
+        let pair = CertifiedKey::new(vec![leaf.der.clone()], key);
+        if pair.keys_match() != Err(InconsistentKeys::KeyMismatch.into()) {
             return false;
         }
 
-        let provider = crypto::provider();
-        let checked = CertifiedKey::from_der(vec![self.chain.leaf.der.clone()], self.key.clone_key(), &provider);
-        matches!(checked, Err(rustls::Error::InconsistentKeys(InconsistentKeys::KeyMismatch)))
+        // The same key has other bytes if its point is compressed, or if it has the parameters of its curve.
+        let public = pair.key.public_key();
+        let numbers = leaf.key_numbers.as_slice();
+        !public.is_some_and(|public| public.windows(numbers.len().max(1)).any(|part| part == numbers))
     }
 
     /// As with cert-manager, there is no `ca.crt` if no issuer is known.

@@ -153,8 +153,11 @@ fn secret_must_be_a_certificate_with_its_key() {
 fn key_in_a_rare_encoding_belongs_to_its_certificate() {
     let secrets: [Value; 2] = serde_json::from_str(include_str!("rare-encodings.json")).unwrap();
 
-    for secret in secrets {
+    for mut secret in secrets {
         assert_eq!(Identity::of(&values(&secret), NOW).err(), None);
+
+        secret["private_key"] = KeyPair::generate().unwrap().serialize_pem().into();
+        assert_eq!(Identity::of(&values(&secret), NOW).err(), Some(CertificateError::OtherKey));
     }
 }
 
