@@ -79,6 +79,9 @@ pub(crate) fn set_up() -> Result<()> {
         run_blocking("ip", &["netns", verb, "first"])?;
     }
     std::fs::write("/proc/sys/net/ipv4/ip_forward", "1").context("cannot enable IP forwarding")?;
+
+    // Some init containers run outside of a pod, and could not listen if an outgoing connection had got their port.
+    std::fs::write("/proc/sys/net/ipv4/ip_local_reserved_ports", "50000").context("cannot reserve a port")?;
     Ok(())
 }
 
