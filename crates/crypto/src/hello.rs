@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use rustls::client::danger::ServerCertVerifier;
-use rustls::client::{ResolvesClientCert, Resumption};
-use rustls::crypto::CryptoProvider;
+use rustls::client::{KeyShareSelection, KeyShareSelector, ResolvesClientCert, Resumption};
+use rustls::crypto::{CryptoProvider, SupportedKxGroup};
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::{ClientConfig, Error};
 
@@ -42,6 +42,15 @@ impl ClientConfigs {
         })
     }
 
+    /// For a connection that nothing waits for yet. It keeps the stored sessions.
+    #[must_use]
+    pub fn with_one_key_share(&self) -> Self {
+        let mut hybrid = ClientConfig::clone(&self.hybrid);
+        hybrid.kx_selector = &OneKeyShare;
+
+        Self { hybrid: Arc::new(hybrid), classical: Arc::clone(&self.classical) }
+    }
+
     pub fn get(&self, hello: Hello) -> &Arc<ClientConfig> {
         match hello {
             Hello::Hybrid => &self.hybrid,
@@ -65,4 +74,15 @@ fn config(
     // Each hello has its own store, because rustls starts with the group that the store remembers.
     config.resumption = Resumption::store(Arc::new(RecordingStore::new()));
     Ok(Arc::new(config))
+}
+
+/// rustls would add a key share of P-384 to the hybrid one, which costs more than the whole hybrid exchange. Without it,
+/// a server that lacks the hybrid needs another round trip.
+#[derive(Debug)]
+pub struct OneKeyShare;
+
+impl KeyShareSelector for OneKeyShare {
+    fn select_key_shares(&self, remembered: Option<usize>, _: &[&'static dyn SupportedKxGroup]) -> KeyShareSelection {
+        KeyShareSelection::new().with(remembered.unwrap_or(0))
+    }
 }

@@ -20,7 +20,7 @@ pub use self::any_certificate::AnyCertificate;
 pub use self::aws_lc::provider;
 pub use self::fallback::{Hellos, Warning, is_from_another_server};
 pub use self::handshake::{Handshake, KeyExchange};
-pub use self::hello::{ClientConfigs, Hello};
+pub use self::hello::{ClientConfigs, Hello, OneKeyShare};
 #[cfg(feature = "http")]
 pub use self::http::HttpClient;
 #[cfg(not(feature = "aws-lc-rs"))]

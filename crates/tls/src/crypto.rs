@@ -1,6 +1,6 @@
 //! The cryptography of all TLS connections of this process.
 
-pub use crypto::AnyCertificate;
+pub use crypto::{AnyCertificate, OneKeyShare};
 use rustls::CipherSuite;
 use rustls::crypto::CryptoProvider;
 

@@ -154,7 +154,7 @@ impl Client {
 
     /// Like [`Client::another`], but it starts to connect now.
     pub(crate) fn another_opening(&self) -> Self {
-        let client = self.another();
+        let client = Self { tls: self.tls.as_ref().map(ClientConfigs::with_one_key_share), ..self.another() };
         let mut opening = JoinSet::new();
         opening.spawn(async move { client.open(Instant::now() + OPEN_EARLY_MAX).await.ok() });
         Self { opening, ..self.another() }

@@ -56,6 +56,18 @@ async fn both_hellos_reach_a_server_with_one_curve() {
     }
 }
 
+#[test]
+fn hello_with_one_key_share_is_shorter_and_reaches_each_server() {
+    let new_configs = || ClientConfigs::new(&provider(), Arc::new(AnyCertificate::default()), None).unwrap();
+
+    for group in [X25519MLKEM768, SECP256R1, SECP384R1, X25519] {
+        let hello_bytes = |configs: ClientConfigs| {
+            connect(configs.get(Hello::Hybrid), server(with_only(group), &TLS13, key())).unwrap()
+        };
+        assert!(hello_bytes(new_configs().with_one_key_share()) < hello_bytes(new_configs()));
+    }
+}
+
 #[tokio::test]
 async fn our_hybrid_agrees_with_that_of_rustls() {
     let ours: &dyn SupportedKxGroup = &X25519MlKem768;

@@ -6,12 +6,11 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use rustls::client::{KeyShareSelection, KeyShareSelector, ResolvesClientCert, Resumption};
-use rustls::crypto::SupportedKxGroup;
+use rustls::client::{ResolvesClientCert, Resumption};
 use rustls::sign::CertifiedKey;
 use rustls::{ClientConfig, Error, SignatureScheme};
 
-use tls::crypto::{AnyCertificate, provider};
+use tls::crypto::{AnyCertificate, OneKeyShare, provider};
 
 pub(super) fn client_config() -> Result<ClientConfig, Error> {
     let provider = Arc::new(provider());
@@ -25,19 +24,9 @@ pub(super) fn client_config() -> Result<ClientConfig, Error> {
     config.resumption = Resumption::disabled();
     // A server in Go ends the handshake if it knows none of the protocols.
     config.alpn_protocols = vec![wire::proof::PROTOCOL.into(), "http/1.1".into()];
-    config.kx_selector = &HybridShareOnly;
+    // Only an init container of an earlier release needs another share.
+    config.kx_selector = &OneKeyShare;
     Ok(config)
-}
-
-/// rustls would also make a key of P-384 for each hello, which costs more than the whole hybrid exchange. An older init
-/// container asks for that key, which takes a round trip.
-#[derive(Debug)]
-struct HybridShareOnly;
-
-impl KeyShareSelector for HybridShareOnly {
-    fn select_key_shares(&self, _: Option<usize>, _: &[&'static dyn SupportedKxGroup]) -> KeyShareSelection {
-        KeyShareSelection::new().with(0)
-    }
 }
 
 /// Shows the replica's certificate, and records whether the server requests one. With TLS 1.3 the client's handshake
