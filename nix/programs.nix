@@ -44,7 +44,10 @@ in
   };
   init = static {
     package = "kubernetes-vault-init";
-    features = [ "aws-lc-rs" ];
+    featureFlags = [
+      "--no-default-features"
+      "--features=aws-lc-rs"
+    ];
     profile = "init";
     paths = [
       "crates/crypto"

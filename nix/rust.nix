@@ -6,8 +6,7 @@
   package,
   # Their programs are built too, with the same dependencies.
   otherPackages ? [ ],
-  # If there are any, they replace the package's default features.
-  features ? [ ],
+  featureFlags ? [ ],
   # Builds this test of the package, instead of its programs.
   test ? null,
   mainProgram ? if test == null then package else test,
@@ -33,12 +32,11 @@ let
       AWS_LC_SYS_NO_JITTER_ENTROPY = "1";
     };
     buildType = profile;
-    buildFeatures = features;
-    buildNoDefaultFeatures = features != [ ];
     cargoBuildFlags = [
       "--locked"
       "--package=${package}"
     ]
+    ++ featureFlags
     ++ map (name: "--package=${name}") otherPackages
     ++ ifTest [ "--test=${test}" ] [ ];
     postPatch = workspace.standIns;
