@@ -69,7 +69,7 @@ impl Handshake {
 }
 
 fn report(progress: Progress) {
-    // reqwest finishes a connection in another task if its request has found an idle one. Nobody listens then.
+    // reqwest finishes a connection in another task if its request has found an idle one. That task has no handshake.
     let _ = CURRENT.try_with(|handshake| handshake.0.send_replace(progress));
 }
 

@@ -137,7 +137,7 @@ impl Key {
     }
 
     /// # Safety
-    /// `rsa` is null, or a reference to a key that nobody else frees.
+    /// `rsa` is null, or a reference to a key that the caller does not free.
     unsafe fn own(rsa: *mut sys::RSA) -> Option<Self> {
         let key = Self(NonNull::new(rsa)?);
 

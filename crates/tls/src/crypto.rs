@@ -19,7 +19,9 @@ mod tests {
 
     #[test]
     fn all_suites_remain_and_the_fastest_comes_first() {
-        let (suites, usual_suites) = (provider().cipher_suites, crypto::provider().cipher_suites);
+        let suites = provider().cipher_suites;
+        let usual_suites = crypto::provider().cipher_suites;
+
         assert_eq!(suites[0].suite(), CipherSuite::TLS13_AES_128_GCM_SHA256);
         assert_eq!(suites.len(), usual_suites.len());
         assert!(usual_suites.iter().all(|suite| suites.contains(suite)));
