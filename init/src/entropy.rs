@@ -3,7 +3,7 @@
 /// A random number from the kernel. `None` only if the kernel refuses, and then TLS fails, too.
 pub(crate) fn random() -> Option<u64> {
     let mut bytes = [0; 8];
-    crypto::provider().secure_random.fill(&mut bytes).ok()?;
+    aws_lc_rs::rand::fill(&mut bytes).ok()?;
     Some(u64::from_ne_bytes(bytes))
 }
 
