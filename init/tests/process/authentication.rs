@@ -9,7 +9,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
 use crate::support::fake_vault::{Answer, FakeVault};
-use crate::support::harness::{Init, NoVerification, push_body, sandboxed_test};
+use crate::support::harness::{Init, push_body, sandboxed_test};
 use crate::support::identity::{AUDIENCE, Ca, URI, token, variable, volume};
 
 const INIT: &str = "127.0.0.1:50000";
@@ -19,7 +19,8 @@ const GET_PROOF: &str = "GET /proof HTTP/1.1\r\nconnection: close\r\n\r\n";
 async fn ask(address: &str, certificate: Option<CertifiedKey>, request: &str) -> String {
     let builder = ClientConfig::builder_with_provider(crate::support::harness::tls_provider().into())
         .with_safe_default_protocol_versions();
-    let builder = builder.unwrap().dangerous().with_custom_certificate_verifier(Arc::new(NoVerification));
+    let builder =
+        builder.unwrap().dangerous().with_custom_certificate_verifier(Arc::new(crypto::AnyCertificate::default()));
     let config = match certificate {
         Some(certificate) => builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(certificate))),
         None => builder.with_no_client_auth(),
