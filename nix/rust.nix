@@ -62,6 +62,8 @@ let
         for package in ${toString workspace.packages}; do
           rm -rf target/*/${profile}/.fingerprint/$package-*
         done
+        # The entries of this cache have a random order.
+        rm target/.rustc_info.json
         mkdir -p $out
         cp -r --preserve=timestamps target $out/target
       '';
