@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use wire::refused_value::RefusedValue;
 use wire::report::Failure;
 use wire::warning::Warning;
 
@@ -68,6 +69,8 @@ pub enum Announcement {
     /// Vault has returned an older version of a KV secret than the pod had.
     RolledBack,
     RefreshFailed(Failure),
+    /// The refresh fails, because no variable can hold a new value.
+    ValueRefused(RefusedValue),
     RefreshRecovered,
     /// The token or a secret in the volumes expires after this time.
     SecretExpiring(Duration),
@@ -126,7 +129,7 @@ impl Announcement {
             Self::EditRefused | Self::FromPod(Warning::EditNotApplied, _) => "EditNotApplied",
             Self::ReferenceNotResolved(_) | Self::Oversight(_) | Self::FromPod(..) => "ReferenceNotResolved",
             Self::RolledBack => "SecretRolledBack",
-            Self::RefreshFailed(_) => "SecretRefreshFailed",
+            Self::RefreshFailed(_) | Self::ValueRefused(_) => "SecretRefreshFailed",
             Self::RefreshRecovered => "SecretRefreshRecovered",
             Self::SecretExpiring(_) | Self::ReplacedSecretExpiring(_) => "SecretExpiring",
             Self::SecretNotRenewed(_) | Self::SecretOutlivesJob(_) => "SecretNotRenewed",
@@ -188,6 +191,7 @@ impl Announcement {
             Self::EditRefused => "A Secret or ConfigMap of this pod was edited, but the pod keeps its last text: the edit has a new or invalid reference, or cannot be written. The log of keep has the cause. Restart the pod to get the edit.".into(),
             Self::RolledBack => "Vault has an older version of a KV secret than this pod had, as after a restored snapshot. The pod follows Vault, and the log of keep names the secret. If that value is outdated, write the current one again: see docs/recovery.md.".into(),
             Self::RefreshFailed(failure) => format!("keep cannot refresh this pod's secrets: {}", sentences(&refresh_problem(*failure))),
+            Self::ValueRefused(refused) => format!("keep cannot refresh this pod's secrets: a new value cannot be written. {}", refused.text()),
             Self::RefreshRecovered => "keep refreshes this pod's secrets again.".into(),
             Self::SecretExpiring(left) => format!("The token or a secret of this pod expires {}, and keep has no new one. The log of keep has the cause.", time_left(*left)),
             Self::ReplacedSecretExpiring(left) => format!("The application still has credentials that expire {}. keep has new ones, but they reach it only in a restart or a reload. Delete the pod if neither comes in time, and see docs/rotation.md.", time_left(*left)),
@@ -238,7 +242,10 @@ fn not_injected(label: &str, value: &str) -> String {
 pub(super) fn refresh_problem(failure: Failure) -> Problem {
     let (cause, remedy) = match failure {
         Failure::VaultUnavailable => ("Vault does not answer, is sealed, or is not trusted", "check Vault"),
-        Failure::NotWritten => ("a new value cannot be written", "check its key and its value, and the volume's size"),
+        Failure::NotWritten => (
+            "a new value cannot be written",
+            "check its key and its value, because new pods may not start either, and the volume's size",
+        ),
         Failure::NoToken => ("the token has expired or was revoked, and there is no new one", "check the pod's role"),
         Failure::Reload => {
             ("the application does not accept the request to reload", "check the URL in vault-on-change")

@@ -20,6 +20,7 @@ pub mod limits;
 mod message;
 mod no_proxy;
 pub mod proof;
+pub mod refused_value;
 pub mod report;
 #[cfg(feature = "verifier")]
 pub mod verifier;

@@ -1,10 +1,11 @@
-//! What `keep` reports to the controller: fixed codes and times, and never a value or free text.
+//! What `keep` reports to the controller: fixed codes, times and the name of a key, and never a value or free text.
 //!
 //! A report is `POST` [`PATH`] at the port for calls, with the pod's token and [`Report::query`]. `keep` repeats it while
 //! it holds, so a new leader needs no stored state. Commit 43b6d7f answers it with [`NOT_SUPPORTED`].
 
 use std::time::Duration;
 
+use crate::refused_value::RefusedValue;
 use crate::warning::Warning;
 
 /// The path of a report.
@@ -118,6 +119,7 @@ pub struct Report {
     null_value: bool,
     kept_escape: bool,
     certificate_expired: bool,
+    refused_value: Option<RefusedValue>,
 }
 
 impl Report {
@@ -130,6 +132,17 @@ impl Report {
     /// See [`Report::is_rolled_back`]. Version 0.5.0 ignores it.
     pub fn set_rolled_back(&mut self, rolled_back: bool) {
         self.rolled_back = rolled_back;
+    }
+
+    /// The cause of [`Failure::NotWritten`], if it is a value that no variable can hold.
+    #[must_use]
+    pub fn refused_value(&self) -> Option<RefusedValue> {
+        self.refused_value
+    }
+
+    /// See [`Report::refused_value`]. Version 0.8.0 ignores it.
+    pub fn set_refused_value(&mut self, refused: Option<RefusedValue>) {
+        self.refused_value = refused;
     }
 
     /// Whether a new value needs this warning.
@@ -170,6 +183,7 @@ impl Report {
             self.null_value.then(|| "null-value".to_owned()),
             self.kept_escape.then(|| "kept-escape".to_owned()),
             self.certificate_expired.then(|| "certificate-expired".to_owned()),
+            self.refused_value.map(|refused| format!("refused-value={}", refused.code())),
         ];
         parts.into_iter().flatten().collect::<Vec<_>>().join("&")
     }
@@ -188,6 +202,7 @@ impl Report {
                 ("null-value", "") => report.null_value = true,
                 ("kept-escape", "") => report.kept_escape = true,
                 ("certificate-expired", "") => report.certificate_expired = true,
+                ("refused-value", code) => report.refused_value = RefusedValue::parse(code),
                 ("failure", code) => report.failure = Some(Failure::ALL.into_iter().find(|one| one.code() == code)?),
                 ("expires-in", seconds) => report.expires_in = Some(seconds.parse().ok()?),
                 ("replaced-expires-in", seconds) => report.replaced_expires_in = Some(seconds.parse().ok()?),
@@ -217,7 +232,7 @@ mod tests {
     #[test]
     fn report_is_parsed_from_its_query() {
         let full = "outdated&failure=no-token&expires-in=0&replaced-expires-in=4294967295&recovered&edit-refused&not-encoded\
-             &rolled-back&null-value&kept-escape&certificate-expired";
+             &rolled-back&null-value&kept-escape&certificate-expired&refused-value=quote:password";
         assert_eq!(Report::parse(full).unwrap().query(), full);
         for failure in Failure::ALL {
             let report = Report { failure: Some(failure), ..Report::default() };

@@ -26,6 +26,10 @@ pub enum Warning {
     InArgoTemplate,
     /// A stored certificate has expired. Version 0.7.0 ignores this warning.
     CertificateExpired,
+    /// A reference inside a text lacks `${...}`, and stays text. Version 0.8.0 ignores this warning and the next.
+    NoBraces,
+    /// A line of `vault-secret-env` seems to contain the next one.
+    JoinedLines,
 }
 
 impl Warning {
@@ -42,6 +46,8 @@ impl Warning {
         Self::KeyMismatch,
         Self::InArgoTemplate,
         Self::CertificateExpired,
+        Self::NoBraces,
+        Self::JoinedLines,
     ];
 
     /// Part of the protocol: never changes.
@@ -58,6 +64,8 @@ impl Warning {
             Self::KeyMismatch => "key-mismatch=",
             Self::InArgoTemplate => "in-argo-template=",
             Self::CertificateExpired => "certificate-expired=",
+            Self::NoBraces => "no-braces=",
+            Self::JoinedLines => "joined-lines=",
         }
     }
 
@@ -118,6 +126,15 @@ impl Warning {
             Self::CertificateExpired => format!(
                 "The certificate in {place} has expired, so a peer that verifies it refuses the connection. Write a \
                  new one to Vault, or let the PKI engine issue it."
+            ),
+            Self::NoBraces => format!(
+                "The reference in {place} is only a part of the value, so the application gets it as text. Write \
+                 ${{vault:PATH#KEY}}, without a space after the brace. If that text is meant, add the annotation \
+                 pod.boostport.com/vault-unresolved-references: ignore."
+            ),
+            Self::JoinedLines => format!(
+                "The line of vault-secret-env for {place} seems to contain the next line, whose variable is then not \
+                 set. In YAML, start the annotation with | in place of >."
             ),
         }
     }

@@ -301,6 +301,7 @@ impl Entry {
             restarted_at: origin.restarted_at.clone(),
             created: origin.created,
             is_ready: origin.is_ready,
+            start_time: origin.start_time,
             expires: self.replaced_expires(),
             since: *since,
             confirmed_until: self.confirmed_until,
@@ -346,7 +347,8 @@ impl Entry {
         }
         if let Some(failure) = self.report.failure.filter(|failure| self.announced.failure != Some(*failure)) {
             self.announced.failure = Some(failure);
-            return Some(Announcement::RefreshFailed(failure));
+            let refused = self.report.refused_value().filter(|_| failure == Failure::NotWritten);
+            return Some(refused.map_or(Announcement::RefreshFailed(failure), Announcement::ValueRefused));
         }
         if let Some(obstacle) = self.obstacle().filter(|now| self.announced.obstacle.as_ref() != Some(now)).cloned() {
             self.announced.obstacle = Some(obstacle.clone());

@@ -13,7 +13,7 @@ const STUCK_AFTER: Duration = Duration::from_secs(600);
 /// An Argo Rollout does not show the progress of a restart, so each of its pods adds this time.
 const EVICTION_TIME: Duration = Duration::from_secs(60);
 
-/// An outdated pod of an Argo Rollout gets this time to become ready, because it may still be starting.
+/// An outdated pod gets at least this time to become ready, because it may still be starting.
 const START_TIME: Duration = Duration::from_secs(30);
 
 /// A rollout that takes longer frees its place. Credentials with a TTL of an hour can wait for eight of them.
@@ -62,6 +62,8 @@ pub(super) struct Entry {
     restarts: Vec<Timestamp>,
     /// After the last of them.
     own_template: Option<u64>,
+    /// How long the pods before that restart needed to become ready.
+    pub(super) start_time: Option<Duration>,
     place_until: Timestamp,
     /// Failed attempts in a row.
     pub(super) failures: u32,
@@ -99,8 +101,12 @@ impl Entry {
 
     /// It has no outdated pod and no place. Returns whether its restarts still matter.
     pub(super) fn keep_only_restarts(&mut self, interval: Duration, now: Timestamp) -> bool {
-        *self =
-            Self { restarts: std::mem::take(&mut self.restarts), own_template: self.own_template, ..Self::default() };
+        *self = Self {
+            restarts: std::mem::take(&mut self.restarts),
+            own_template: self.own_template,
+            start_time: self.start_time,
+            ..Self::default()
+        };
         self.restarts.first().is_some_and(|at| now < at.plus(MEMORY.max(interval)))
     }
 
@@ -156,7 +162,13 @@ impl Entry {
         let mut restarts = std::mem::take(&mut self.restarts);
         restarts.insert(0, now);
         restarts.truncate(OFTEN);
-        *self = Self { restarts, own_template: Some(workload.template), read_at: Some(now), ..Self::default() };
+        *self = Self {
+            restarts,
+            own_template: Some(workload.template),
+            start_time: self.start_time,
+            read_at: Some(now),
+            ..Self::default()
+        };
         self.place_until = now.plus(PLACE_MAX);
         self.follow_rollout(&workload, now);
         self.workload = Some(Ok(workload));
@@ -203,22 +215,27 @@ impl Entry {
         if workload.is_argo_rollout() && is_stuck {
             return RestartState::Blocked(Obstacle::NotEvicted);
         }
+
         // During a rollout, the pod may be a new one that is still starting.
-        let may_be_starting = !is_older && !workload.status.has_completed && !is_stuck;
+        let is_overdue = self.is_overdue(request, now) && !workload.is_argo_rollout();
+        let may_be_starting = !is_older && !workload.status.has_completed && !is_stuck && !is_overdue;
         if workload.is_ordered && !request.is_ready && !may_be_starting {
             return RestartState::Blocked(Obstacle::Unready);
         }
+
+        // The new pod has got a wrong value, which a later change may have corrected.
+        let is_own_rollout = self.own_template == Some(workload.template);
+        let needs_repeating = is_own_rollout && !is_older && !request.is_ready;
         if is_stuck {
-            let is_own_rollout = self.own_template == Some(workload.template);
-            let needs_repeating = is_own_rollout && !is_older && !request.is_ready;
             if !needs_repeating {
                 return RestartState::Blocked(Obstacle::Stuck);
             }
         } else if is_older {
             return RestartState::Started;
-        } else if self.progress.is_some() {
+        } else if self.progress.is_some() && !(needs_repeating && is_overdue) {
             return RestartState::TooSoon;
         }
+
         // The pod has the current timestamp, although it is older than these restarts.
         if self.restarts.get(UNDONE_MAX - 1).is_some_and(|at| request.created < *at) {
             return RestartState::Blocked(Obstacle::Undone(workload.operator.clone()));
@@ -233,6 +250,14 @@ impl Entry {
         } else {
             RestartState::Due
         }
+    }
+
+    /// Whether the pod should be ready by now, to judge by the pods before it. Its sidecar may just have written new files.
+    fn is_overdue(&self, request: &Request, now: Timestamp) -> bool {
+        let Some(usual) = self.start_time else { return false };
+        let expected = request.created.plus(usual.saturating_mul(2)).max(request.since);
+
+        expected.plus(START_TIME) <= now
     }
 
     fn is_stuck(&self, workload: &Workload) -> bool {

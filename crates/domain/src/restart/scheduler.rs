@@ -153,11 +153,22 @@ impl Scheduler {
             let Some(next) = self.next_turn(&due) else { break };
             let is_retry = self.entries[&next.owner].failures > 0;
             self.running.insert(next.owner.clone(), if is_retry { Running::Retry } else { Running::FirstAttempt });
+            self.note_start_time(&next.owner, &due);
             self.turns += 1;
             self.last_turns.insert(next.owner.namespace.clone(), self.turns);
             steps.push(Step::Restart(next.clone()));
         }
         steps
+    }
+
+    /// The restart replaces the pods that show it.
+    fn note_start_time(&mut self, owner: &Owner, due: &[&Request]) {
+        let own = due.iter().filter(|request| request.owner == *owner);
+        let shortest = own.filter_map(|request| request.start_time).min();
+
+        if let Some(entry) = self.entries.get_mut(owner) {
+            entry.start_time = shortest.or(entry.start_time);
+        }
     }
 
     fn free_places(&self, now: Timestamp) -> usize {

@@ -24,6 +24,7 @@ fn request(namespace: &str, name: &str, expires: Option<u64>) -> Request {
         restarted_at: None,
         created: at(0),
         is_ready: true,
+        start_time: None,
         expires: expires.map(at),
         since: at(0),
         confirmed_until: Timestamp(u64::MAX),
@@ -80,7 +81,8 @@ fn stuck_is_the_deadline_or_ten_minutes_and_min_ready() {
 fn refused_reports_keep_a_place_but_start_no_restart() {
     let web = request("a", "web", None);
     let pod = Arc::new(mk_pod("a", "web", "web", Target::Missing));
-    let origin = Origin { owner: Ok(web.owner.clone()), restarted_at: None, created: at(0), is_ready: true };
+    let origin =
+        Origin { owner: Ok(web.owner.clone()), restarted_at: None, created: at(0), is_ready: true, start_time: None };
     let outdated = Report::parse("outdated").unwrap();
     let mut table = Table::new(at(0));
     table.record(pod.clone(), None, Some(origin.clone()), outdated, at(0)).unwrap();
@@ -99,7 +101,8 @@ fn refused_reports_keep_a_place_but_start_no_restart() {
 fn refused_request_after_a_withdrawal_starts_no_restart() {
     let web = request("a", "web", None);
     let pod = Arc::new(mk_pod("a", "web", "web", Target::Missing));
-    let origin = Origin { owner: Ok(web.owner.clone()), restarted_at: None, created: at(0), is_ready: true };
+    let origin =
+        Origin { owner: Ok(web.owner.clone()), restarted_at: None, created: at(0), is_ready: true, start_time: None };
     let outdated = Report::parse("outdated").unwrap();
     let failing = Report::parse("outdated&failure=vault-unavailable").unwrap();
     let mut table = Table::new(at(0));

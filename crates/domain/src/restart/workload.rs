@@ -61,12 +61,20 @@ pub struct Origin {
     pub restarted_at: Option<Arc<str>>,
     pub created: Timestamp,
     pub is_ready: bool,
+    /// From its creation until it last became ready, so its start took at most this long. `None` while it is not ready.
+    pub start_time: Option<Duration>,
 }
 
 impl Origin {
     /// Of a pod that gets no restart.
     pub fn blocked(obstacle: Obstacle) -> Self {
-        Self { owner: Err(obstacle), restarted_at: None, created: Timestamp::default(), is_ready: true }
+        Self {
+            owner: Err(obstacle),
+            restarted_at: None,
+            created: Timestamp::default(),
+            is_ready: true,
+            start_time: None,
+        }
     }
 }
 
@@ -78,6 +86,7 @@ pub struct Request {
     pub restarted_at: Option<Arc<str>>,
     pub created: Timestamp,
     pub is_ready: bool,
+    pub start_time: Option<Duration>,
     /// Of the credentials with which the application has started.
     pub expires: Option<Timestamp>,
     /// Of its first report.

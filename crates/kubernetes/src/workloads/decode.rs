@@ -13,11 +13,16 @@ use domain::restart::{
 
 pub(super) fn origin(namespace: &str, pod: &Value) -> Origin {
     let metadata = &pod["metadata"];
+    let created = text(&metadata["creationTimestamp"]).and_then(time).unwrap_or_default();
+    let ready = condition(pod, "Ready").filter(|ready| ready["status"] == "True");
+    let ready_since = ready.and_then(|ready| text(&ready["lastTransitionTime"])).and_then(time);
+
     Origin {
         owner: owner(namespace, metadata, &[OwnerKind::ReplicaSet, OwnerKind::StatefulSet, OwnerKind::DaemonSet]),
         restarted_at: restarted_at(metadata).map(Into::into),
-        created: text(&metadata["creationTimestamp"]).and_then(time).unwrap_or_default(),
-        is_ready: condition(pod, "Ready").is_some_and(|ready| ready["status"] == "True"),
+        created,
+        is_ready: ready.is_some(),
+        start_time: ready_since.map(|since| since.since(created)),
     }
 }
 

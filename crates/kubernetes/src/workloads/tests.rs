@@ -30,6 +30,16 @@ fn forged_owner_never_becomes_a_path() {
 }
 
 #[test]
+fn only_a_ready_pod_has_a_start_time() {
+    for (status, seconds) in [("True", Some(90)), ("False", None)] {
+        let ready = json!({"type": "Ready", "status": status, "lastTransitionTime": "2027-01-01T00:01:30Z"});
+        let pod = json!({"metadata": {"creationTimestamp": "2027-01-01T00:00:00Z"}, "status": {"conditions": [ready]}});
+
+        assert_eq!(decode::origin("shop", &pod).start_time.map(|time| time.as_secs()), seconds);
+    }
+}
+
+#[test]
 fn spec_can_forbid_a_restart() {
     let obstacle = |object: Value| decode::workload(&owner("StatefulSet"), &object).obstacle;
     assert_eq!(obstacle(json!({})), Some(Obstacle::NotRequested));

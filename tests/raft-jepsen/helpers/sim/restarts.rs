@@ -156,7 +156,13 @@ impl Workloads for Api {
         let owner = Owner { namespace: pod.namespace.clone(), kind: OwnerKind::Deployment, uid: name.clone(), name };
         let restarted_at = timestamp(numbers(&pod.name).0.into());
         // No client undoes a restart here, so the pod's age does not matter.
-        Ok(Some(Origin { owner: Ok(owner), restarted_at, created: Timestamp(u64::MAX), is_ready: true }))
+        Ok(Some(Origin {
+            owner: Ok(owner),
+            restarted_at,
+            created: Timestamp(u64::MAX),
+            is_ready: true,
+            start_time: None,
+        }))
     }
 
     async fn read(&self, owner: &Owner) -> Result<Workload, Obstacle> {

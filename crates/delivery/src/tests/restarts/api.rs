@@ -84,6 +84,8 @@ impl Workloads for Api {
                 restarted_at: timestamp(found.template),
                 created: found.created,
                 is_ready: found.state == PodState::Ready,
+                start_time: (found.state == PodState::Ready)
+                    .then(|| std::time::Duration::from_secs(application.spec.start_seconds)),
             })
         }))
     }

@@ -184,7 +184,7 @@ impl Application {
         if self.outdated_pods().next().is_none() || self.restarts_left == 0 {
             self.violate("Cause", "a restart without a change", now);
         }
-        if status.old_pods > 0 && now < self.workload.progressed.plus(STUCK_AFTER) {
+        if status.old_pods > 0 && now < self.workload.progressed.plus(STUCK_AFTER) && !self.has_failed_new_pod(now) {
             self.violate("Progress", "a restart interrupts a rollout", now);
         }
         let template = self.workload.template;
@@ -196,6 +196,15 @@ impl Application {
         self.due_since = None;
         self.workload.set_template(Template { restarted_at: Some(now), ..template }, now);
         self.workload.reconcile(now);
+    }
+
+    /// An outdated pod with the current template is not ready, long after a working one would be.
+    fn has_failed_new_pod(&self, now: Timestamp) -> bool {
+        let limit = Duration::from_secs(2 * self.spec.start_seconds);
+
+        self.outdated_pods().any(|pod| {
+            pod.template == self.workload.template && pod.state != PodState::Ready && pod.created.plus(limit) < now
+        })
     }
 
     pub(super) fn announce(&mut self, pod: usize, what: Announcement, now: Timestamp) {

@@ -107,6 +107,33 @@ async fn rollout_with_a_wrong_value_is_repeated() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn corrected_value_needs_no_stuck_rollout() {
+    for (kind, restarts) in [(Kind::Deployment, 2), (Kind::Parallel, 2), (Kind::OrderedReady, 1)] {
+        let rig = Rig::with(Spec { kind, start_seconds: 5, ..Spec::HEALTHY }).await;
+        rig.run_for(60).await;
+        rig.change_secret(true);
+        rig.run_for(30).await;
+        rig.change_secret(false);
+        rig.run_for(60).await;
+
+        rig.ensure(restarts, 2 - restarts);
+        if kind == Kind::OrderedReady {
+            rig.ensure_blocked("delete the pod");
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn slow_start_is_not_interrupted() {
+    let rig = Rig::changed(Spec { start_seconds: 250, ..Spec::HEALTHY }).await;
+    rig.run_for(60).await;
+    rig.change_secret(false);
+    rig.run_for(180).await;
+
+    rig.ensure(1, 2);
+}
+
+#[tokio::test(start_paused = true)]
 async fn unready_stateful_set_is_told_at_once() {
     let rig = Rig::changed(Spec { kind: Kind::OrderedReady, fault: Some(Fault::Unready), ..THREE }).await;
     rig.run_for(20).await;

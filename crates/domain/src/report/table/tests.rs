@@ -68,7 +68,8 @@ fn first_answer_says_that_restarts_are_off() {
 #[test]
 fn only_a_setting_rules_a_restart_out() {
     let owner = Owner { namespace: "shop".into(), kind: OwnerKind::StatefulSet, name: "web".into(), uid: "1".into() };
-    let origin = Origin { owner: Ok(owner), restarted_at: None, created: Timestamp(0), is_ready: false };
+    let origin =
+        Origin { owner: Ok(owner), restarted_at: None, created: Timestamp(0), is_ready: false, start_time: None };
     let pod = Arc::new(mk_pod("shop", "web", "web", Target::Missing));
     let report = Report::parse("outdated").unwrap();
 
