@@ -17,38 +17,73 @@ use domain::pod::{Oversight, Pod};
 const RATE: Rate = Rate::per_second(2);
 const BURST: u64 = 100;
 
+/// Kubernetes supports no more pods. Only pods whose deletion was missed can fill the memory of warnings.
+const REMEMBERED_MAX: usize = 150_000;
+
+/// Each source of warnings has its own, so that it cannot use up those of a new pod with our label.
+struct Buckets {
+    new: Bucket,
+    /// The pods of bank-vaults, for example.
+    unlabelled: Bucket,
+    /// Pods whose start this leader has not seen, or has forgotten. Most have got their warnings before.
+    old: Bucket,
+}
+
 /// Never returns. With `ignores_missing_label`, the references in unlabelled pods are for another program.
 pub async fn warn_starting_pods(ports: &Ports, ignores_missing_label: bool) {
-    let mut bucket = Bucket::with_burst(RATE, BURST, ports.clock.now().0);
-    // The pods of bank-vaults must not use up the warnings for ours.
-    let mut unlabelled_bucket = Bucket::with_burst(RATE, BURST, ports.clock.now().0);
+    let full = || Bucket::with_burst(RATE, BURST, ports.clock.now().0);
+    let mut buckets = Buckets { new: full(), unlabelled: full(), old: full() };
+
+    // It has running pods too, because each change of such a pod is another `Removed`.
     let mut announced: HashMap<PodUid, Vec<Announcement>> = HashMap::new();
+    // During a list, it has the pods that the list has not shown yet.
+    let mut before_list: Option<HashMap<PodUid, Vec<Announcement>>> = None;
+
     let mut events = ports.feed.events();
     while let Some(event) = events.next().await {
         let pod = match &event {
             PodEvent::Applied(pod) | PodEvent::Removed(pod) => pod,
-            PodEvent::Restarted | PodEvent::Synced => {
-                announced.clear();
+            PodEvent::Restarted => {
+                before_list.get_or_insert_default().extend(announced.drain());
+                continue;
+            }
+            PodEvent::Synced => {
+                before_list = None;
                 continue;
             }
         };
-        let now = ports.clock.now();
-        let earlier = announced.remove(&pod.reference.uid).unwrap_or_default();
+
+        let uid = &pod.reference.uid;
+        let earlier = announced.remove(uid).or_else(|| before_list.as_mut()?.remove(uid));
+        let is_starting = matches!(event, PodEvent::Applied(_));
         let lacks_label = matches!(pod.oversight, Some(Oversight::ReferenceWithoutLabel(_)));
         if lacks_label && ignores_missing_label {
             continue;
         }
-        let bucket = if lacks_label { &mut unlabelled_bucket } else { &mut bucket };
+
+        let bucket = if lacks_label {
+            &mut buckets.unlabelled
+        } else if earlier.is_none() && (before_list.is_some() || !is_starting) {
+            &mut buckets.old
+        } else {
+            &mut buckets.new
+        };
+
+        let now = ports.clock.now();
         let current = warnings(pod, now);
         for warning in &current {
             // The time until an expiry differs each time.
-            let is_known = earlier.iter().any(|other| discriminant(other) == discriminant(warning));
+            let is_known = earlier.iter().flatten().any(|other| discriminant(other) == discriminant(warning));
             if !is_known && bucket.take(now.0).is_ok() {
                 ports.recorder.announce(&pod.reference, warning.clone());
             }
         }
-        if !current.is_empty() && matches!(event, PodEvent::Applied(_)) {
-            announced.insert(pod.reference.uid.clone(), current);
+
+        if announced.len() >= REMEMBERED_MAX {
+            announced.clear();
+        }
+        if is_starting || !current.is_empty() {
+            announced.insert(uid.clone(), current);
         }
     }
 }

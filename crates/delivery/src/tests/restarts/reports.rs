@@ -3,6 +3,7 @@
 use super::application::Spec;
 use super::kubernetes::{Kind, PodState};
 use super::{Rig, api, deadline};
+use crate::ports::PodEvent;
 use crate::tests::env::TestEnv;
 use crate::tests::fixtures::{pod, token_of, with_status};
 use domain::pod::{ContainerState, Pod, Termination};
@@ -94,6 +95,34 @@ async fn each_warning_of_a_starting_pod_comes_once() {
         ["ReferenceNotResolved", "SecretNotEncoded", "SecretsPathConflict"].map(|reason| env.announced(reason)),
         [2, 1, 1]
     );
+}
+
+#[tokio::test(start_paused = true)]
+async fn known_pods_leave_room_for_the_warning_of_a_new_one() {
+    let env = TestEnv::new();
+    let ports = env.ports();
+    tokio::spawn(async move { crate::reports::warn_starting_pods(&ports, false).await });
+    let with = |name: &str, oversight| Pod { oversight: Some(oversight), ..pod(name, "10.0.0.1") };
+    let old =
+        (0..150).map(|number| with(&number.to_string(), domain::pod::Oversight::ReferenceInArguments("a".into())));
+
+    for round in 1..=2 {
+        env.send(PodEvent::Restarted).await;
+        for pod in old.clone() {
+            env.apply(&pod).await;
+        }
+        env.send(PodEvent::Synced).await;
+
+        // The pods now run, and change twice.
+        for pod in old.clone().chain(old.clone()) {
+            env.send(PodEvent::Removed(pod.into())).await;
+        }
+        env.apply(&with(&format!("new-{round}"), domain::pod::Oversight::NoLabel)).await;
+        env.advance(60).await;
+
+        assert_eq!(env.announced("PodNotInjected"), round);
+        assert_eq!(env.announced("ReferenceNotResolved"), 100);
+    }
 }
 
 #[tokio::test(start_paused = true)]
