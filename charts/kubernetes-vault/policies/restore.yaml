@@ -12,11 +12,10 @@ matchConstraints:
       - {key: velero.io/restore-name, operator: Exists}
   resourceRules:
     - {apiGroups: [""], apiVersions: [v1], operations: [CREATE], resources: [pods], scope: "*"}
+# The bindings select our labels. With Kubernetes 1.37, a condition that runs for another pod can break the policies of others.
 matchConditions:
   - name: has-the-init-container
-    expression: |-
-      ['approle', 'role'].exists(login, 'pod.boostport.com/vault-' + login in object.metadata.labels) &&
-        object.spec.?initContainers.orValue([]).exists(c, c.name == 'vault-init')
+    expression: object.spec.?initContainers.orValue([]).exists(c, c.name == 'vault-init')
 mutations:
   - patchType: JSONPatch
     jsonPatch:

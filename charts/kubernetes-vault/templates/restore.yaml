@@ -1,11 +1,18 @@
 {{- $login := .Values.serviceAccountLogin | default dict -}}
 {{- if or (.Values.injection).enabled (and $login.enabled (ne (toString $login.injection) "false")) -}}
+{{- /* A selector has no "or", so each label has its own binding. */ -}}
+{{- $bindings := dict -}}
+{{- range list "approle" "role" -}}
+{{- $selector := dict "matchExpressions" (list (dict "key" (print "pod.boostport.com/vault-" .) "operator" "Exists")) -}}
+{{- $_ := set $bindings . (dict "matchResources" (dict "matchPolicy" "Equivalent" "namespaceSelector" dict "objectSelector" $selector)) -}}
+{{- end -}}
 {{- include "kubernetes-vault.policy" (dict
   "root" .
   "kind" "MutatingAdmissionPolicy"
   "version" (include "kubernetes-vault.injectionVersion" .)
   "name" "restore"
   "files" (list "policies/restore.yaml")
-  "binding" dict
+  "binding" $bindings.approle
+  "moreBindings" (dict "-vault-role" $bindings.role)
   "settings" dict) -}}
 {{- end }}
