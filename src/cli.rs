@@ -39,6 +39,17 @@ Exit codes:
      (the controller: it cannot use Kubernetes, Vault or its storage)
   2  the command line or the configuration is invalid";
 
+const VERSION_EXIT_CODES: &str = "\
+Exit codes:
+  0  the version was printed
+  2  the command line is invalid";
+
+const MANIFESTS_EXIT_CODES: &str = "\
+Exit codes:
+  0  the manifests were written
+  1  a file cannot be written
+  2  the command line is invalid";
+
 /// Gives Kubernetes pods their secrets from Vault, as environment variables and files, or a Vault token of their own.
 ///
 /// Without a command, runs the controller.
@@ -218,17 +229,22 @@ impl Cli {
 }
 
 fn with_help(command: clap::Command) -> clap::Command {
-    let (after_help, namespace_help) = match command.get_name() {
-        "lint" => (lint::AFTER_HELP, "The namespace of objects that name none"),
-        "secrets" => (secrets::AFTER_HELP, "The namespace of the pods [default: that of the context]"),
+    let namespace = Arg::new("namespace").short('n').long("namespace").value_name("NAME").value_parser(namespace);
+    let command = match command.get_name() {
+        "lint" => command.after_help(lint::AFTER_HELP).arg(namespace.help("The namespace of objects that name none")),
+        "secrets" => {
+            let namespace = namespace.help("The namespace of the pods [default: that of the context]");
+            command.after_help(secrets::AFTER_HELP).arg(namespace)
+        }
+        "manifests" => command.after_help(MANIFESTS_EXIT_CODES),
+        "version" => command.after_help(VERSION_EXIT_CODES).arg(namespace.hide(true)),
         "watch" => return with_watchers_help(command),
         _ => return command.after_help(EXIT_CODES),
     };
-    // These replace the global options in the help. Both accept those of the controller, but they have no effect.
+
+    // These replace the global options in the help. The commands accept those of the controller, but they have no effect.
     let hidden = |id, long| Arg::new(id).long(long).hide(true);
-    let own_namespace = Arg::new("namespace").short('n').long("namespace").value_name("NAME").value_parser(namespace);
-    command.after_help(after_help).args([
-        own_namespace.help(namespace_help),
+    command.args([
         hidden("config", "config").value_parser(clap::value_parser!(PathBuf)),
         hidden("log_level", "log-level").value_parser(one_of(&Level::ALL)),
         hidden("log_format", "log-format").value_parser(one_of(&Format::ALL)),

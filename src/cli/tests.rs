@@ -207,8 +207,9 @@ fn every_help_text_lists_the_exit_codes() {
     }
     assert!(!watch.contains("--config") && watch.contains("[default: info]"), "{watch}");
 
-    let others =
-        command.get_subcommands().filter(|one| !["help", "lint", "secrets", "watch"].contains(&one.get_name()));
+    let others = command
+        .get_subcommands()
+        .filter(|one| !["help", "lint", "manifests", "secrets", "version", "watch"].contains(&one.get_name()));
     for one in std::iter::once(&command).chain(others) {
         let help = one.clone().render_help().to_string();
         for line in
@@ -224,4 +225,18 @@ fn version() {
     let text = Some(Command::Version { output: Output::Text });
     assert_eq!(read(&["version"]).unwrap().command, text);
     assert_eq!(read(&["-log-level=error", "version"]).unwrap().command, text);
+}
+
+#[test]
+fn commands_without_a_configuration_hide_its_options() {
+    for command in ["version", "manifests"] {
+        let help = Cli::try_parse_from([NAME, command, "--help"]).unwrap_err().to_string();
+        assert!(
+            !help.contains("--config <") && !help.contains("--log-level") && !help.contains("controller: it"),
+            "{help}"
+        );
+    }
+
+    let cli = Cli::try_parse_from([NAME, "version", "--config", "a", "--log-level", "info", "-n", "shop"]).unwrap();
+    assert_eq!(cli.command, Some(Command::Version { output: Output::Text }));
 }
