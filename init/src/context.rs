@@ -119,9 +119,10 @@ fn check_on_change(on_change: &OnChange, plan: Option<&Plan>, has_identity: bool
         OnChange::Restart if !has_identity => {
             Err(invalid("ON_CHANGE=restart needs the volume at IDENTITY_PATH: see docs/authentication.md."))
         }
-        OnChange::Reload(_) if !plan.has_files() => {
-            Err(invalid("A URL in ON_CHANGE needs files, because variables cannot be reloaded. Write restart."))
-        }
+        OnChange::Reload(_) if !plan.has_files() => Err(invalid(format!(
+            "A URL in {} needs files, because variables cannot be reloaded. Write restart.",
+            crate::variables::written_name("ON_CHANGE")
+        ))),
         OnChange::Restart | OnChange::RestartContainers | OnChange::Reload(_) => Ok(()),
     }
 }

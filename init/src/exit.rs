@@ -2,7 +2,7 @@
 //!
 //! | code | cause |
 //! |---|---|
-//! | 0 | done: the files are written (also: `version`) |
+//! | 0 | done: the files are written (also: `version` and `--help`) |
 //! | 1 | an internal error |
 //! | 2 | an invalid environment variable, or a reference in a Secret or ConfigMap that cannot be resolved |
 //! | 3 | TIMEOUT passed without a usable push |
@@ -23,7 +23,7 @@ use std::fs::OpenOptions;
 use std::io::Write as _;
 use std::os::unix::fs::OpenOptionsExt as _;
 
-use crate::log;
+use crate::{log, variables};
 
 /// The kubelet mounts this file, and copies it to `terminated.message` in the pod's status.
 const TERMINATION_LOG: &str = "/dev/termination-log";
@@ -99,9 +99,10 @@ impl Cause {
         }
     }
 
-    pub(crate) const fn advice(self) -> &'static str {
+    pub(crate) fn advice(self) -> &'static str {
         match self {
             Self::Internal => "The kubelet restarts this container.",
+            Self::Configuration if variables::is_from_label() => "Correct the pod template.",
             Self::Configuration => "Correct the environment of this init container in the pod's spec.",
             Self::Reference => "See docs/helm-charts.md.",
             Self::Timeout => {

@@ -26,7 +26,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use references::pod::SECRET_VARIABLES;
-use references::summary::Summary;
+use references::summary::{Summary, certificate_line};
 use rustix::process::{Resource, Rlimit, setrlimit};
 use tokio::runtime::{Builder, Runtime};
 use tokio::signal::unix::{Signal, SignalKind, signal};
@@ -51,7 +51,27 @@ static ALLOCATOR: ZeroAlloc<System> = ZeroAlloc(System);
 /// The product's version, which `make set-version` writes. The package has that of the library `wire`.
 const VERSION: &str = "0.9.0";
 
+const HELP: &str = "\
+The init container and the sidecar of kubernetes-vault. They run in a pod, and take their settings from environment variables.
+
+Usage: kubernetes-vault-init [COMMAND]
+
+Without a command, it logs in to Vault, writes the pod's secrets or its token, and exits.
+
+Commands:
+  keep     Run as a sidecar that renews the token and updates the secrets
+  ready    Exit with 0 if the token and the secrets are valid. This is for a probe
+  version  Print the version
+
+The label pod.boostport.com/vault-approle or vault-role adds these containers to a pod.
+docs/init-container.md lists the variables and the exit codes.";
+
 fn main() -> ExitCode {
+    if std::env::args_os().skip(1).any(|argument| argument == "--help" || argument == "-h") {
+        println!("{HELP}");
+        return ExitCode::SUCCESS;
+    }
+
     let command = std::env::args().nth(1);
     match command.as_deref() {
         Some("version") => {
@@ -112,14 +132,19 @@ fn run(config: Config, wanted: Wanted, backup: Option<Backup>, started: Instant)
         if context.config.command == Command::Keep {
             return keep_token(context, login, sigterm).await;
         }
-        let summary = initialize(&context, &login, backup, sigterm, started).await?;
+        let mut summary = initialize(&context, &login, backup, sigterm, started).await?;
         warnings::leave_those_of_the_policy(&variables::get);
+
+        let certificate_expiry = summary.take_certificate_expiry();
 
         // An empty summary tells the command `secrets` that these variables have led to no reference.
         let has_secret_variable = SECRET_VARIABLES.iter().any(|name| std::env::var_os(name).is_some());
         // This comes last, because released controllers read only the start of the message.
         if has_secret_variable || summary != Summary::default() {
             exit::append_to_message(&summary.line());
+        }
+        if let Some(seconds) = certificate_expiry {
+            exit::append_to_message(&certificate_line(seconds));
         }
         Ok(())
     })

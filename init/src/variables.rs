@@ -24,6 +24,26 @@ pub(crate) fn get(name: &str) -> Option<String> {
     normalized(std::env::var_os(name)?.to_string_lossy().into_owned())
 }
 
+/// Whether the admission policy has made this container's variables from the pod's annotations.
+pub(crate) fn is_from_label() -> bool {
+    get("SETTINGS_FROM_LABEL").is_some()
+}
+
+/// Returns the name under which the user has written this setting.
+pub(crate) fn written_name(variable: &str) -> &str {
+    if !is_from_label() {
+        return variable;
+    }
+
+    match variable {
+        "SECRET_FILES" => "vault-secret-files",
+        "SECRET_REFRESH_INTERVAL" => "vault-refresh-interval",
+        "DISCARD_TOKEN" => "vault-discard-token",
+        "ON_CHANGE" => "vault-on-change",
+        _ => variable,
+    }
+}
+
 /// An empty variable counts as unset. A trailing line end is removed: a Secret made with `echo` has one.
 pub(crate) fn normalized(mut value: String) -> Option<String> {
     value.truncate(value.trim_end_matches(['\r', '\n']).len());
@@ -38,6 +58,8 @@ pub(crate) fn flag(get: Get<'_>, name: &str, default: bool) -> Result<bool, Exit
 
 pub(crate) fn interval(get: Get<'_>, name: &str, default: Duration) -> Result<Duration, ExitError> {
     let Some(text) = get(name) else { return Ok(default) };
+    let name = written_name(name);
+
     let interval = duration::parse(&text).map_err(|e| invalid(format!("Invalid {name} ({text}): {e}.")))?;
     let interval = Duration::try_from(interval).ok().filter(|interval| *interval >= INTERVAL_MIN);
     interval.ok_or_else(|| invalid(format!("Invalid {name} ({text}): it must be 1s or more.")))

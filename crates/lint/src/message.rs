@@ -127,6 +127,11 @@ pub(crate) fn ciphertext() -> Message {
     )
 }
 
+pub(crate) fn joined_lines() -> Message {
+    let cause = "The line seems to contain the next one, whose variable is then not set.";
+    advice("joined-lines", cause, "In YAML, start the annotation with | in place of >.")
+}
+
 fn invalid(cause: &str, remedy: &str) -> Message {
     error("malformed", format!("The reference is invalid: {cause}."), format!("{remedy}."))
 }

@@ -9,6 +9,8 @@ use serde::{Deserialize, Serialize};
 
 const PREFIX: &str = "secrets=";
 
+const CERTIFICATE_PREFIX: &str = "certificate-expires=";
+
 /// Each release writes this field first.
 const START: &str = r#"{"sources":"#;
 
@@ -76,6 +78,9 @@ pub struct Origin {
     /// no time, and the termination message has little room.
     #[serde(default, skip_serializing_if = "is_default")]
     pub read_seconds: Option<i64>,
+    /// The first expiry of a certificate that is stored in this secret. A termination message has [`certificate_line`].
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub certificate_expires_seconds: Option<i64>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -159,6 +164,11 @@ impl Summary {
         self.read_seconds = unversioned.map(|secret| secret.origin.read_seconds.take()).min().flatten();
     }
 
+    /// Removes the expiries of the stored certificates, and returns the first.
+    pub fn take_certificate_expiry(&mut self) -> Option<i64> {
+        self.sources.iter_mut().filter_map(|secret| secret.origin.certificate_expires_seconds.take()).min()
+    }
+
     /// Whether the text has a summary, even an incomplete one.
     pub fn is_in(text: &str) -> bool {
         let mut found = text.lines().filter_map(|line| line.strip_prefix(PREFIX));
@@ -180,6 +190,15 @@ impl Summary {
         }
         Some(Ok(summary))
     }
+}
+
+/// This line follows the summary in a termination message, so the kubelet cuts it first. The `;` shows that it is whole.
+pub fn certificate_line(expires_seconds: i64) -> String {
+    format!("{CERTIFICATE_PREFIX}{expires_seconds};")
+}
+
+pub fn certificate_expiry_in(message: &str) -> Option<i64> {
+    message.lines().next_back()?.strip_prefix(CERTIFICATE_PREFIX)?.strip_suffix(';')?.parse().ok()
 }
 
 /// Stands for a value of vault-refresh, which may be any text of a user. It is FNV-1a, so that all releases agree.

@@ -52,6 +52,7 @@ impl Vault {
         // `VaultClient::new` would also trust the system's roots, and follow redirects.
         let builder = || {
             let builder = reqwest::Client::builder().redirect(Policy::none()).timeout(REQUEST_LIMIT);
+            let builder = builder.user_agent(concat!("kubernetes-vault-sample-app/", env!("CARGO_PKG_VERSION")));
 
             // reqwest would send the token for an agent on loopback to HTTP_PROXY.
             if is_loopback { builder.no_proxy() } else { builder }

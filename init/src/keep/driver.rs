@@ -195,6 +195,10 @@ impl Driver {
                 self.warnings.check_certificates(source, finished.expired_certificates, self.last_step);
             }
 
+            if !matches!(outcome, Outcome::Failed(_)) {
+                self.warnings.set_refused_value(source, finished.refused_value);
+            }
+
             self.on_read(finished.observation);
             if !finished.is_unchanged && !matches!(outcome, Outcome::Failed(_)) {
                 self.check_encodings();

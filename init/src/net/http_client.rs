@@ -12,7 +12,7 @@ use crypto::{ClientConfigs, Hello, Hellos, is_from_another_server};
 use http_body_util::Full;
 use hyper::body::Bytes;
 use hyper::client::conn::http1::{self, SendRequest};
-use hyper::header::{HOST, HeaderMap, HeaderValue, PROXY_AUTHORIZATION};
+use hyper::header::{HOST, HeaderMap, HeaderValue, PROXY_AUTHORIZATION, USER_AGENT};
 use hyper::{Method, Request, StatusCode, Uri};
 use hyper_util::rt::TokioIo;
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -273,6 +273,7 @@ impl Client {
         let host = HeaderValue::from_str(&self.endpoint.authority)
             .map_err(|_| Error::Connect("invalid Host header".into()))?;
         request.headers_mut().insert(HOST, host);
+        request.headers_mut().insert(USER_AGENT, user_agent());
         if let Some(value) = through_proxy.and_then(|(proxy, _)| proxy_header(proxy)) {
             request.headers_mut().insert(PROXY_AUTHORIZATION, value);
         }
@@ -319,6 +320,11 @@ pub(crate) async fn handshake(stream: Box<dyn Stream>, upgrades: bool) -> Result
         tokio::spawn(async move { connection.await.ok() });
     }
     Ok(sender)
+}
+
+/// Some firewalls refuse a request without one.
+fn user_agent() -> HeaderValue {
+    HeaderValue::from_str(&format!("kubernetes-vault-init/{}", crate::VERSION)).expect("a version is visible ASCII")
 }
 
 fn proxy_header(proxy: &Proxy) -> Option<HeaderValue> {

@@ -27,7 +27,7 @@ use crate::exit::{self, Cause, ExitError};
 use crate::files::state_files::SECRET_STATE;
 use crate::files::token_file;
 use crate::vault::{LoginAnswer, Vault, seconds};
-use crate::{clock, log};
+use crate::{clock, log, variables};
 
 /// A push may arrive just before TIMEOUT. A working Vault still gets this long.
 const READ_MIN: Duration = Duration::from_secs(2);
@@ -89,7 +89,7 @@ impl<'a> Delivery<'a> {
             id: answer.source,
             source: &plan.sources[answer.source],
             lifetime: answer.lifetime.clone(),
-            origin: history::origin(&answer.values, &answer.lifetime),
+            origin: history::origin(plan, answer.source, &answer.values, &answer.lifetime),
             status_path: answer.values.status_path.clone(),
             asked: answer.asked,
         };
@@ -168,7 +168,8 @@ fn write_files(
     let values: Vec<_> = answers.iter().map(|answer| (answer.source, &answer.values)).collect();
     failures.extend(entry_errors(plan, &values));
     if plan.discard_token {
-        let why = "it has a lease, which would end with the token. Remove DISCARD_TOKEN, or this reference";
+        let setting = variables::written_name("DISCARD_TOKEN");
+        let why = &format!("it has a lease, which would end with the token. Remove {setting}, or this reference");
         let leased = answers.iter().filter(|answer| matches!(answer.lifetime, Lifetime::Lease { .. }));
         failures.extend(leased.map(|answer| ReadError::new(&plan.sources[answer.source], why).text));
     }
@@ -208,14 +209,22 @@ fn remove_token_files(context: &Context) {
 fn summarize(context: &Context, plan: &Plan, answers: &[Fetched], login: &LoginAnswer) -> Summary {
     let secret = |answer: &Fetched| Secret {
         expires_seconds: log_expiry(plan, answer, login).map(Timestamp::as_second),
-        ..history::describe(plan, answer.source, history::origin(&answer.values, &answer.lifetime))
+        ..history::describe(plan, answer.source, history::origin(plan, answer.source, &answer.values, &answer.lifetime))
     };
     let start_files = plan.resolved.as_ref().and_then(|resolved| resolved.start_files.as_ref());
     let has_unresolved = context.unresolved.is_some() || start_files.is_some_and(|files| files.without_key.is_some());
 
     let mut summary = Summary { sources: answers.iter().map(secret).collect(), has_unresolved, ..Summary::default() };
     summary.merge_read_times();
+    summary.sources.iter().for_each(log_certificate_expiry);
     summary
+}
+
+/// The watcher's alert names no secret, so its runbook sends the user to this line.
+fn log_certificate_expiry(secret: &Secret) {
+    if let Some(Ok(at)) = secret.origin.certificate_expires_seconds.map(Timestamp::from_second) {
+        log::debug(&format!("A certificate in {} is valid until {at}.", secret.source));
+    }
 }
 
 /// Returns when the secret stops working without `keep`.

@@ -7,12 +7,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use references::line::Target;
-use references::summary::{Change, Kind, Origin, Period, Place, Secret};
+use references::summary::{Change, Kind, Origin, Period, Place, Secret, Version};
 use serde::{Deserialize, Serialize};
 
 use super::plan::Plan;
 use super::read_vault::lifetime::Lifetime;
 use super::read_vault::values::Values;
+use super::wrong_values::stored_certificates;
 
 /// A place keeps its first period and the latest ones. A container that has started in between is `unknown`.
 const PERIODS_MAX: usize = 8;
@@ -38,7 +39,7 @@ struct Value {
     period: Period,
 }
 
-pub(crate) fn origin(values: &Values, lifetime: &Lifetime) -> Origin {
+pub(crate) fn origin(plan: &Plan, source: usize, values: &Values, lifetime: &Lifetime) -> Origin {
     let kind = match lifetime {
         _ if values.version.is_some() => Kind::Versioned,
         Lifetime::Pinned | Lifetime::Static => Kind::Unversioned,
@@ -48,12 +49,19 @@ pub(crate) fn origin(values: &Values, lifetime: &Lifetime) -> Origin {
         Lifetime::Lease { .. } => Kind::Lease,
     };
 
+    // The other kinds have an expiry of their own.
+    let mut certificate_expires_seconds = None;
+    if matches!(kind, Kind::Versioned | Kind::Unversioned) {
+        certificate_expires_seconds = stored_certificates(plan, source, values).into_values().min();
+    }
+
     Origin {
         kind,
         version: values.version,
         mount: values.mount.clone().filter(|_| matches!(kind, Kind::Versioned | Kind::StaticRole)),
         rotated_micros: values.rotated_micros,
         read_seconds: values.read_seconds.filter(|_| kind != Kind::Versioned),
+        certificate_expires_seconds,
     }
 }
 
@@ -95,6 +103,10 @@ impl History {
 
         history.record(origin, digests, now_millis);
         history
+    }
+
+    pub(crate) fn version(&self) -> Option<Version> {
+        self.origin.version
     }
 
     /// Returns whether the time is a new one.

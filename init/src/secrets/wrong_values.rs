@@ -1,6 +1,6 @@
 //! Finds the values that an application may not get as they were meant. They are delivered, with a warning.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 use references::certificate::{CERTIFICATE, Issued};
@@ -9,7 +9,7 @@ use references::encoding::{Encoding, is_fragile};
 use references::line::{Format, Target};
 use wire::warning::Warning;
 
-use super::certificates::has_expired;
+use super::certificates::expiry_seconds;
 use super::plan::template::Template;
 use super::plan::{Entry, Plan};
 use super::read_vault::values::Values;
@@ -30,12 +30,19 @@ pub(crate) fn null_references(plan: &Plan, source: usize, values: &Values) -> BT
 
 /// Returns `PATH#KEY` for each key of this source that gives the application an expired certificate.
 pub(crate) fn expired_certificates(plan: &Plan, source: usize, values: &Values, now: Timestamp) -> BTreeSet<String> {
+    let all = stored_certificates(plan, source, values).into_iter();
+
+    all.filter(|(_, expiry)| *expiry < now.as_second()).map(|(reference, _)| reference).collect()
+}
+
+/// Returns `PATH#KEY` and the expiry for each key of this source that gives the application a certificate.
+pub(super) fn stored_certificates(plan: &Plan, source: usize, values: &Values) -> BTreeMap<String, i64> {
     // Vault has just issued this one, and `keep` replaces it in time.
     if values.status_path.is_some() {
-        return BTreeSet::new();
+        return BTreeMap::new();
     }
 
-    let mut expired = BTreeSet::new();
+    let mut found = BTreeMap::new();
     for entry in plan.entries.iter().filter(|entry| entry.source == source) {
         let keys = match &entry.key {
             Some(key) => vec![key.as_str()],
@@ -44,23 +51,23 @@ pub(crate) fn expired_certificates(plan: &Plan, source: usize, values: &Values, 
         };
 
         for key in keys {
-            if is_expired_certificate(entry, key, values, now) {
-                expired.insert(format!("{}#{}", plan.sources[source], encode(key)));
+            if let Some(expiry) = certificate_expiry(entry, key, values) {
+                found.insert(format!("{}#{}", plan.sources[source], encode(key)), expiry);
             }
         }
     }
 
-    expired
+    found
 }
 
-fn is_expired_certificate(entry: &Entry, key: &str, values: &Values, now: Timestamp) -> bool {
-    let Some(value) = values.get(key) else { return false };
+fn certificate_expiry(entry: &Entry, key: &str, values: &Values) -> Option<i64> {
+    let value = values.get(key)?;
     if !entry.options.is_base64 {
-        return has_expired(&value, now);
+        return expiry_seconds(&value);
     }
 
-    let Ok(decoded) = decode(key, value.as_bytes()) else { return false };
-    str::from_utf8(&decoded).is_ok_and(|text| has_expired(text, now))
+    let decoded = decode(key, value.as_bytes()).ok()?;
+    expiry_seconds(str::from_utf8(&decoded).ok()?)
 }
 
 /// Says how the references differ, if the pod gets a private key that does not fit its certificate.

@@ -200,3 +200,17 @@ sandboxed_test!(keep_warns_once_of_an_expired_certificate, async {
     rig.vault.wait_until(|| rig.reads("old/a") > 3).await;
     assert_eq!(keep.stop().await.log.matches("old/a#certificate has expired").count(), 1);
 });
+
+sandboxed_test!(expiry_of_a_stored_certificate_is_published_beside_the_summary, async {
+    let rig = Rig::with(|path, n, _| stored(path, n, if n == 0 { 2020 } else { 2040 })).await;
+    let env = [("SECRET_FILES", "a/=old/a format=tls"), OFTEN];
+    let start_of = |year: &str| format!("{year}-01-01T00:00:00Z").parse::<jiff::Timestamp>().unwrap().as_second();
+
+    let end = rig.pod.init(&rig.volumes.variables(&env)).end().await;
+    assert_eq!(end.certificate_expiry, Some(start_of("2020")));
+    assert!(!end.summary.unwrap().line().contains("certificate"));
+
+    let mut keep = rig.keep(end.directory, &env);
+    keep.wait_for_summary(|summary| summary.sources[0].origin.certificate_expires_seconds == Some(start_of("2040")))
+        .await;
+});

@@ -19,6 +19,26 @@ sandboxed_test!(version_needs_no_configuration, async {
     assert!(!line.contains("unknown") && line.ends_with('\n'), "{line}");
 });
 
+sandboxed_test!(help_needs_no_configuration, async {
+    for arguments in [&["--help"][..], &["keep", "-h"]] {
+        let end = Init::start_in(tempfile::tempdir().unwrap(), &[("VAULT_ROLE_ID", "")], arguments).end().await;
+        assert!(end.code == Some(0) && end.out.contains("Usage:"), "{}", end.log);
+    }
+});
+
+sandboxed_test!(pod_with_the_label_reads_its_own_words, async {
+    for (setting, words) in [
+        (("SECRET_FILES", "../a=kv/a#k"), "Invalid vault-secret-files, line 1"),
+        (("SECRET_ENV", "app/A=kv/a#k encode=typo"), "Invalid reference in the variable app/A (kv/a#k encode=typo)"),
+        (
+            ("SECRET_REFRESH_INTERVAL", "0s"),
+            "Invalid vault-refresh-interval (0s): it must be 1s or more. Correct the pod template.",
+        ),
+    ] {
+        fails_with(&[("SETTINGS_FROM_LABEL", "true"), setting], 2, words).await;
+    }
+});
+
 sandboxed_test!(missing_role_id_is_named, async {
     fails_with(&[("VAULT_ROLE_ID", "")], 2, "The VAULT_ROLE_ID environment variable must be set.").await;
 });

@@ -16,6 +16,7 @@ sandboxed_test!(http_proxy_gets_the_full_url, async {
     assert_eq!(init.end().await.code, Some(0));
     let seen = proxy.seen();
     assert_eq!(seen[0].target, "http://vault.test:8200/v1/sys/wrapping/lookup");
+    assert!(seen.iter().all(|request| request.user_agent.starts_with("kubernetes-vault-init/0.")));
     assert_eq!(seen[0].proxy_authorization, "Basic dXNlcjpDQU5BUlk=");
 });
 

@@ -99,3 +99,22 @@ sandboxed_test!(empty_variable_gives_an_empty_summary, async {
     assert_eq!(rig.pod.init(&[("SECRET_FILES", "")]).end().await.summary, Some(Summary::default()));
     assert_eq!(rig.pod.init(&[]).end().await.summary, None);
 });
+
+sandboxed_test!(mount_that_was_created_again_gets_its_new_accessor, async {
+    let rig = Rig::with(|path, n, value| match path {
+        "sys/internal/ui/mounts/kv/a" => {
+            let data = format!(r#""path":"kv/","type":"kv","options":{{"version":"2"}},"accessor":"kv_{value}""#);
+            Answer::Json(200, format!(r#"{{"data":{{{data}}}}}"#))
+        }
+        "kv/data/a" => {
+            let metadata = format!(r#""version":1,"created_time":"203{value}-01-01T00:00:00Z""#);
+            Answer::Json(200, format!(r#"{{"data":{{"data":{{"k":"a"}},"metadata":{{{metadata}}}}}}}"#))
+        }
+        _ => answer(path, n, value),
+    })
+    .await;
+    let mut keep = rig.start(&[KV_FILE, OFTEN]).await;
+
+    rig.set(1);
+    keep.wait_for_summary(|summary| summary.sources[0].origin.mount.as_deref() == Some("kv_1")).await;
+});

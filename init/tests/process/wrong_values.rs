@@ -104,3 +104,41 @@ sandboxed_test!(error_names_the_variable_around_a_reference, async {
     let message = Rig::new().await.pod.init(&[invalid]).end().await.message;
     assert!(message.contains("in a part of the variable app/URL (kv/a#k encode=uri): the encoding is"), "{message}");
 });
+
+sandboxed_test!(keep_reports_the_key_that_no_variable_can_hold, async {
+    let rig = Rig::with(
+        |path, n, value| if path == "kv/data/a" && value == 1 { kv("CANARY's") } else { answer(path, n, value) },
+    )
+    .await;
+    let _keep = rig.start(&[("SECRET_ENV", "app/A=kv/a#k"), OFTEN]).await;
+
+    rig.set(1);
+    while rig.controller.report(ACCEPTED).await != "failure=not-written&refused-value=quote:k" {}
+
+    rig.set(2);
+    while rig.controller.report(ACCEPTED).await != "recovered" {}
+});
+
+sandboxed_test!(quote_in_the_text_of_a_secret_does_not_blame_the_value, async {
+    let vault = FakeVault::start(|path, _| if path == "kv/data/a" { kv("CANARY's") } else { engines(path) }).await;
+
+    for (text, words) in [
+        ("password='${vault:kv/b#k encode=url}'", "the text around its references contains a single quote"),
+        ("password=${vault:kv/a#k}", "or use a file (vault-secret-files)"),
+    ] {
+        let objects = Objects::new(text);
+        let env = objects.variables(&[("SECRET_RESOLVE", "secret/a"), ("SETTINGS_FROM_LABEL", "true")]);
+        let end = SecretVolumes::new().pushed(&vault, &env).await.end().await;
+
+        assert!(end.code == Some(10) && end.message.contains(words), "{}", end.message);
+    }
+});
+
+sandboxed_test!(doubtful_texts_of_the_policy_get_warnings, async {
+    let end = Rig::new().await.pod.init(&[("NO_BRACES_VARIABLE", "app/A"), ("JOINED_LINES_VARIABLE", "B")]).end().await;
+
+    assert_eq!(
+        (end.code, end.message.as_str()),
+        (Some(0), "no-braces=the variable app/A\njoined-lines=the variable B")
+    );
+});

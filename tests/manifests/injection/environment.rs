@@ -56,6 +56,40 @@ pub(super) async fn inside_values(release: &Release<'_>) -> Result<()> {
     Ok(())
 }
 
+pub(super) async fn doubtful_texts(release: &Release<'_>) -> Result<()> {
+    for (text, is_warned) in [
+        ("postgres://app:vault:secret/a#k@db", true),
+        ("-Xmx1g -Ddb.password=vault:2fa/a#k", true),
+        ("${ vault:secret/a#k }", true),
+        ("$(vault:secret/a#k)", true),
+        ("${vault:secret/a#k}:vault:secret/a#other", true),
+        ("a:${vault:secret/a#k} $${vault:secret/a#k}", false),
+        ("http://vault:8200/ui/#login", false),
+        ("VAULT=vault:8200/ui/#login", false),
+        ("image=hashicorp/vault:latest/a#b", false),
+    ] {
+        let silent = [("literal-env", "true"), ("unresolved-references", "ignore")];
+        for options in [&[][..], &silent[..1], &silent[1..]] {
+            let stored = release.accepted(&pod(options, with_env(&[("A", text)]))).await?;
+            let has_warning = init_variable(&stored, "NO_BRACES_VARIABLE")["value"] == "app/A";
+            ensure!(has_warning == (is_warned && options.is_empty()), "{text} with {options:?}");
+        }
+    }
+
+    for (lines, is_warned) in [
+        ("A=secret/a#k B=b:${vault:secret/b#k}", true),
+        ("A=secret/a#k b=b:${vault:secret/b#k}", true),
+        ("A=a:${vault:secret/a#k} app/b=secret/b#k", true),
+        ("A=a:${vault:secret/a#k} B=b:${vault:secret/b#k}", true),
+        ("A=a:${vault:secret/a#k encode=url}\nB=secret/b#k", false),
+        ("A=user=${vault:secret/a#k} password=${vault:secret/b#k} url=http://a/#b", false),
+    ] {
+        let stored = release.accepted(&pod(&[("secret-env", lines)], with_env(&[]))).await?;
+        ensure!((init_variable(&stored, "JOINED_LINES_VARIABLE")["value"] == "A") == is_warned, "{lines}");
+    }
+    Ok(())
+}
+
 pub(super) async fn certificates(release: &Release<'_>) -> Result<()> {
     let reference = "vault:pki/issue/a?common_name=$(POD_NAME).$(POD_NAMESPACE)&ip_sans=$(POD_IP)#certificate";
     let as_file = pod(&[("secret-files", &format!("a={reference}"))], json!({}));

@@ -178,8 +178,12 @@ impl<'a, 'r> PodCheck<'a, 'r> {
             }
             self.refuse(self.annotation("secret-env", line), message);
         }
-        for EnvLine { number, target, value } in std::mem::take(&mut self.secret_env.lines) {
+        for EnvLine { number, target, value, seems_joined } in std::mem::take(&mut self.secret_env.lines) {
             let location = self.annotation("secret-env", number);
+            if seems_joined {
+                self.results.findings.add(location.clone(), message::joined_lines());
+            }
+
             let found = search(&value);
             self.results.remember(&found, |_| location.clone());
             self.check_value(target, &value, &found, location);

@@ -2,12 +2,22 @@
 
 use std::borrow::Cow;
 use std::collections::{HashMap, HashSet};
+use std::sync::LazyLock;
 
 use references::variable::is_valid_name;
+use regex::Regex;
 use zeroize::Zeroizing;
 
 use crate::message::Malformed;
 use crate::pod::Pod;
+
+/// The pattern of `seemsJoined` in the policy.
+static JOINED_LINES: LazyLock<Regex> = LazyLock::new(|| {
+    let further_line = r"#\S.*\s([a-z0-9-]+/)?([A-Z_][A-Z0-9_]*=.*#|[\w.-]+=(vault:)?[\w-]+/[^\s#]*#\w)";
+    let plain_line_first = r"^[^=]*=(vault:)?[\w-]+/[^\s#]*#\S+\s+[\w./-]+=";
+
+    Regex::new(&format!("{further_line}|{plain_line_first}")).expect("the pattern is valid")
+});
 
 #[derive(Default)]
 pub(super) struct SecretEnv<'a> {
@@ -25,6 +35,7 @@ pub(super) struct EnvLine<'a> {
     pub(super) target: &'a str,
     /// The policy makes this the variable's value.
     pub(super) value: Zeroizing<String>,
+    pub(super) seems_joined: bool,
 }
 
 impl<'a> SecretEnv<'a> {
@@ -65,7 +76,7 @@ impl<'a> SecretEnv<'a> {
         let value = unquoted.unwrap_or(text);
         let has_prefix = is_text || value.trim_start_matches(">>").starts_with("vault:");
         let value = format!("{}{value}", if has_prefix { "" } else { "vault:" }).into();
-        self.lines.push(EnvLine { number, target, value });
+        self.lines.push(EnvLine { number, target, value, seems_joined: is_text && JOINED_LINES.is_match(line) });
         let has_comment =
             text.rsplit_once("${vault:").is_some_and(|(_, rest)| rest.contains(" #") || rest.contains("\t#"));
         if has_comment && unquoted.is_none() { Err(Malformed::Comment) } else { Ok(()) }

@@ -46,6 +46,14 @@ fn line_applies_only_to_the_selected_containers() {
 }
 
 #[test]
+fn joined_lines_are_advice() {
+    for (separator, expected) in [(" ", &["joined-lines"][..]), ("\n", &[])] {
+        let lines = ["A=secret/a#k", "B=b:${vault:secret/b#k encode=url}"].join(separator);
+        assert_eq!(codes(&[labelled(with_variable("text"), &[("secret-env", &lines)])]), expected);
+    }
+}
+
+#[test]
 fn each_workload_is_known() {
     let template = with_variable(REFERENCE)["spec"]["template"].take();
     let spec = json!({"template": template});

@@ -1,12 +1,15 @@
   # The containers' variables, and the references in them. The init container has the grammar of a reference.
 
   # The lines of vault-secret-env. `value` is what the author of the pod could have written as the variable's value.
+  # YAML's `>` joins lines. Then a further NAME= with a reference follows a reference, which a connection string rarely has.
   - name: envLines
     expression: |-
       variables.options[?'secret-env'].orValue('').replace('\ufeff', '').split('\n')
         .transformList(i, line, line.matches(r'^\s*[^\s#]'), {
           'number': dyn(string(i + 1)),
           'isValid': dyn(line.matches(r'^\s*([a-z0-9-]+/)?[A-Za-z_][\w.-]*=(\S+#|.*\$\{vault:[^}]*#)')),
+          'seemsJoined': dyn(line.contains('${vault:') && line.matches(
+            r'#\S.*\s([a-z0-9-]+/)?([A-Z_][A-Z0-9_]*=.*#|[\w.-]+=(vault:)?[\w-]+/[^\s#]*#\w)|^[^=]*=(vault:)?[\w-]+/[^\s#]*#\S+\s+[\w./-]+=')),
           'target': dyn(line.find('^[^=]*').trim()),
           'container': dyn(line.find('^[^=/]*/').trim().replace('/', '')),
           'name': dyn(line.find('^[^=]*').find(r'[^\s/]*$')),

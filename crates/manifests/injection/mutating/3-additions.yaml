@@ -85,7 +85,15 @@
           c.?name.orValue(''))
   - name: hasBareToken
     expression: variables.credentials == 'token' && size(variables.tokenWriters) == 0
-  # The init container warns of the first item of these two lists.
+  # The init container warns of the first item of each of these lists.
+  - name: joinedLines
+    expression: variables.envLines.map(line, line.isValid && line.seemsJoined, string(line.target))
+  # Such as app:vault:PATH#KEY@db or $(vault:PATH#KEY), but not the address http://vault:8200/ui/#login.
+  - name: withoutBraces
+    expression: |-
+      variables.unresolved == 'ignore' ? [] : variables.candidates.transformList(i, found, found.map(e,
+        e.kind == 'text' && e.value.matches(r'([^\w./@{-]|[^$]\{)vault:[0-9]*[A-Za-z_][^\s#]*/[^\s#]*#\w'),
+        variables.containers[i].name + '/' + e.name)).map(names, size(names) > 0, names[0])
   - name: ciphertexts
     expression: |-
       variables.unresolved == 'ignore' ? [] : variables.candidates.transformList(i, found, found.exists(e, e.kind == 'ciphertext'),
@@ -116,6 +124,9 @@
         ['POD_OBJECTS', size(variables.objects) > 0 ? variables.description.replace('$', '$$') : ''],
         ['ENCODED_VARIABLES', variables.encodedVariables.replace('$', '$$')],
         ['CIPHERTEXT_VARIABLE', string(variables.ciphertexts[?0].orValue('')).replace('$', '$$')],
+        ['NO_BRACES_VARIABLE', string(variables.withoutBraces[?0].orValue('')).replace('$', '$$')],
+        ['JOINED_LINES_VARIABLE', string(variables.joinedLines[?0].orValue(''))],
+        ['SETTINGS_FROM_LABEL', variables.hasSecrets ? 'true' : ''],
         ['SECRET_IN_ARGO_TEMPLATE', variables.innerReferences.exists(found, found.exists(e, e.variable == 'ARGO_TEMPLATE')) ? 'true' : ''],
         ['SECRETS_PATH_CONFLICT', string(variables.pathConflicts[?0].orValue(''))],
         ['UNRESOLVED_REFERENCES', size(variables.objects) > 0 || variables.encodedVariables != '' ? string(variables.unresolved) : ''],

@@ -52,6 +52,8 @@ impl Connections {
         }
         let resolver = Resolver::new(Arc::clone(&self.failed));
         let mut builder = reqwest::Client::builder()
+            // Some firewalls refuse a request without one.
+            .user_agent(concat!("kubernetes-vault/", env!("CARGO_PKG_VERSION")))
             .dns_resolver(resolver.clone())
             .redirect(Policy::none())
             .retry(reqwest::retry::never())

@@ -46,8 +46,9 @@ impl ReloadSender {
                 self.has_reloaded = !application.is_outdated();
             }
             Err(why) => log::error(&format!(
-                "The application has not reloaded its files: {why}. It must answer a POST to the URL in ON_CHANGE with 2xx. \
-                 Trying again."
+                "The application has not reloaded its files: {why}. It must answer a POST to the URL in {} with 2xx. \
+                 Trying again.",
+                crate::variables::written_name("ON_CHANGE")
             )),
         }
     }

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use wire::refused_value::RefusedValue;
 use wire::report::Report;
 use wire::warning::Warning;
 
@@ -19,6 +20,7 @@ pub(crate) struct ValueWarnings {
     in_texts: Vec<(Warning, String)>,
     /// `keep` has already warned of these references.
     expired_certificates: BTreeMap<SourceId, BTreeSet<String>>,
+    refused_values: BTreeMap<SourceId, RefusedValue>,
     /// Each kind is here at most once.
     reported_until: Vec<(Warning, Time)>,
     rolled_back_until: Time,
@@ -29,6 +31,7 @@ impl ValueWarnings {
         Self {
             in_texts: volumes.map(Volumes::text_warnings).unwrap_or_default(),
             expired_certificates: BTreeMap::new(),
+            refused_values: BTreeMap::new(),
             reported_until: Vec::new(),
             rolled_back_until: Time::ZERO,
         }
@@ -55,6 +58,11 @@ impl ValueWarnings {
         }
     }
 
+    pub(crate) fn set_refused_value(&mut self, source: SourceId, refused: Option<RefusedValue>) {
+        self.refused_values.remove(&source);
+        self.refused_values.extend(refused.map(|refused| (source, refused)));
+    }
+
     pub(crate) fn add(&mut self, warning: Warning, place: &str, now: Time) {
         log::warning(&warning.text(place));
         self.reported_until.retain(|(other, _)| *other != warning);
@@ -70,6 +78,7 @@ impl ValueWarnings {
     pub(crate) fn current(&self, edit_refused: bool, now: Time) -> Report {
         let mut report = Report::default();
         report.edit_refused = edit_refused;
+        report.set_refused_value(self.refused_values.values().next().copied());
         report.set_rolled_back(now < self.rolled_back_until);
         for (warning, _) in self.reported_until.iter().filter(|(_, until)| now < *until) {
             report.add_warning(*warning);

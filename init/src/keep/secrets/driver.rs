@@ -6,6 +6,7 @@ use std::sync::atomic::Ordering;
 
 use references::summary::Version;
 use tokio::task::{JoinError, JoinSet};
+use wire::refused_value::RefusedValue;
 
 use super::histories::Histories;
 use super::requests::{Completed, Shared};
@@ -20,10 +21,10 @@ use crate::files::state_files::SECRET_STATE;
 use crate::keep::on_change::application::Observation;
 use crate::keep::token::requests::TokenRequest;
 use crate::keep::token::store::TokenStore;
-use crate::log;
 use crate::secrets::plan::Plan;
 use crate::secrets::read_vault::{Mounts, version};
 use crate::secrets::write_files::Volumes;
+use crate::{log, variables};
 
 /// What a request has shown.
 pub(crate) struct Finished {
@@ -35,6 +36,7 @@ pub(crate) struct Finished {
     /// The secret has changed, and these references are `null`.
     pub(crate) null_references: BTreeSet<String>,
     pub(crate) expired_certificates: BTreeSet<String>,
+    pub(crate) refused_value: Option<RefusedValue>,
 }
 
 impl Finished {
@@ -46,6 +48,7 @@ impl Finished {
             is_rolled_back: false,
             null_references: BTreeSet::new(),
             expired_certificates: BTreeSet::new(),
+            refused_value: None,
         }
     }
 }
@@ -71,10 +74,12 @@ impl SecretDriver {
         context.directory.check_replaceable(SECRET_STATE)?;
         let volumes = Volumes::open(Arc::clone(&plan), &context.directory)?;
         if let Some(source) = volumes.missing().first() {
-            let what = format!(
-                "The init container has not delivered {}. It needs the same SECRET_FILES, SECRET_ENV and mounts as `keep`.",
-                plan.sources[*source]
-            );
+            let remedy = if variables::is_from_label() {
+                "An edit of vault-secret-files reaches only new pods, so replace this one."
+            } else {
+                "It needs the same SECRET_FILES, SECRET_ENV and mounts as `keep`."
+            };
+            let what = format!("The init container has not delivered {}. {remedy}", plan.sources[*source]);
             return Err(ExitError::new(Cause::Configuration, what));
         }
         let state = State::read(&context.config.credentials_path, now).unwrap_or_else(|e| {
@@ -144,6 +149,7 @@ impl SecretDriver {
                 observation,
                 null_references,
                 expired_certificates,
+                refused_value,
             } => {
                 if !is_unchanged {
                     self.shared.unreported_writes.fetch_sub(1, Ordering::Relaxed);
@@ -155,7 +161,15 @@ impl SecretDriver {
                 let outcome = if is_written { Outcome::Delivered } else { Outcome::Unwritable };
                 let event = SecretEvent::Read(source, outcome(self.leases.register(lifetime)));
                 let is_rolled_back = version.is_some_and(|version| self.record_version(source, version));
-                Finished { event, observation, is_unchanged, is_rolled_back, null_references, expired_certificates }
+                Finished {
+                    event,
+                    observation,
+                    is_unchanged,
+                    is_rolled_back,
+                    null_references,
+                    expired_certificates,
+                    refused_value: refused_value.map(|refused| *refused),
+                }
             }
             Completed::Certificate(check, answer) => {
                 let is_revoked = self.revocations.on_answer(&check, answer, Clocks::read().boot);

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use references::summary::{Origin, Secret};
+use references::summary::{Origin, Secret, Version};
 
 use crate::clock;
 use crate::exit::ExitError;
@@ -42,6 +42,10 @@ impl Histories {
 
     pub(crate) fn describe(&self, plan: &Plan, source: usize) -> Secret {
         self.lock().all[source].describe(plan, source)
+    }
+
+    pub(super) fn version(&self, source: usize) -> Option<Version> {
+        self.lock().all[source].version()
     }
 
     /// This must run before each write, which resets the access times. Returns whether a changed variable is unread.

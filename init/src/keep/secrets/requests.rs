@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use references::summary::{Origin, Version};
+use wire::refused_value::RefusedValue;
 
 use super::histories::Histories;
 use super::revocations::Check;
@@ -19,7 +20,7 @@ use crate::secrets::plan::{Plan, Usage};
 use crate::secrets::read_vault::lifetime::Lifetime;
 use crate::secrets::read_vault::values::Values;
 use crate::secrets::read_vault::{self, Mounts};
-use crate::secrets::write_files::{Unchanged, Volumes};
+use crate::secrets::write_files::{Unchanged, Volumes, refused_value};
 use crate::secrets::wrong_values::{expired_certificates, null_references};
 use crate::vault::VaultError;
 use crate::{clock, log};
@@ -52,6 +53,7 @@ pub(super) enum Completed {
         observation: Option<Observation>,
         null_references: BTreeSet<String>,
         expired_certificates: BTreeSet<String>,
+        refused_value: Option<Box<RefusedValue>>,
     },
     Certificate(Check, Result<bool, Answer>),
     Other(SecretEvent),
@@ -67,17 +69,22 @@ impl Shared {
         let source = &self.plan.sources[id];
         let mut vault = request.vault().map_err(|error| failed(&format!("read {source}"), &error, ""))?;
         let read = read_vault::read(&mut vault, &request.token.0, source, &self.mounts[id], request.deadline).await;
-        let (values, lifetime) = read.map_err(|error| {
+        let (mut values, lifetime) = read.map_err(|error| {
             log::error(&format!("{} The last files stay.", error.text));
             error.vault.as_ref().map_or(Answer::Refused, classify)
         })?;
+        if self.may_have_new_mount(id, &values) {
+            let found = self.mounts[id].current_accessor(&mut vault, &request.token.0, source, request.deadline).await;
+            values.mount = found.unwrap_or(values.mount);
+        }
+
         let lifetime = request.context.scheduled_lifetime(id, lifetime);
         let expires = matches!(lifetime, Lifetime::Lease { .. } | Lifetime::Certificate(_));
         // An init container may have passed other values on to the application.
         let needs_restart =
             request.context.restarts_on_change() && !(expires && self.plan.usages[id] == Usage::Finished);
         let may_hold_back = holds_back && lifetime == Lifetime::Static && self.plan.is_in_file(id);
-        let origin = history::origin(&values, &lifetime);
+        let origin = history::origin(&self.plan, id, &values, &lifetime);
 
         let unchanged = if self.round.add_read(id) { self.volumes.unchanged(id, &values) } else { None };
         let is_unchanged = unchanged.is_some();
@@ -97,6 +104,7 @@ impl Shared {
 
         Ok(Completed::Read {
             expired_certificates: expired_certificates(&self.plan, id, &values, clock::now()),
+            refused_value: if written.is_ok() { None } else { refused_value(&self.plan, id, &values).map(Box::new) },
             source: id,
             lifetime,
             version: values.version,
@@ -106,6 +114,13 @@ impl Shared {
             observation: written.ok().flatten(),
             null_references,
         })
+    }
+
+    /// A mount that is created again at its path refuses no read. Only its versions show it, because they start again.
+    fn may_have_new_mount(&self, id: SourceId, values: &Values) -> bool {
+        let Some((last, new)) = self.histories.version(id).zip(values.version) else { return false };
+
+        new.number <= last.number && new.created_micros > last.created_micros
     }
 
     /// A secret that the files already have needs no second warning.

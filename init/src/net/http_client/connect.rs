@@ -214,6 +214,7 @@ async fn tunnel(stream: Box<dyn Stream>, proxy: &Proxy, target: &Endpoint) -> Re
     *request.uri_mut() = authority.parse().map_err(|_| failed("invalid host name".to_owned()))?;
     let header = HeaderValue::from_str(&authority).map_err(|_| failed("invalid host name".to_owned()))?;
     request.headers_mut().insert(HOST, header);
+    request.headers_mut().insert(hyper::header::USER_AGENT, super::user_agent());
     if let Some(value) = proxy_header(proxy) {
         request.headers_mut().insert(PROXY_AUTHORIZATION, value);
     }

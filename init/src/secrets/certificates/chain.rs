@@ -33,7 +33,7 @@ pub(super) struct Certificate {
     issuer_key_id: Option<Vec<u8>>,
     /// Both are Unix times, and the certificate is valid in both seconds.
     not_before: i64,
-    not_after: i64,
+    pub(super) not_after: i64,
     pub(super) is_ca: bool,
 }
 
@@ -94,10 +94,6 @@ impl Certificate {
 
     fn is_root(&self) -> bool {
         self.is_issued_by(self)
-    }
-
-    pub(super) fn has_expired(&self, now: Timestamp) -> bool {
-        self.not_after < now.as_second()
     }
 
     fn is_valid_at(&self, now: Timestamp) -> bool {

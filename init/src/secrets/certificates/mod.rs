@@ -51,15 +51,15 @@ pub(crate) enum CertificateError {
     NotEncodable,
 }
 
-/// Whether `value` is PEM whose certificate has expired. A bundle of CAs works while one of them is valid.
-pub(super) fn has_expired(value: &str, now: Timestamp) -> bool {
+/// Returns the expiry, if `value` is PEM with a certificate. A bundle of CAs works while one of them is valid.
+pub(super) fn expiry_seconds(value: &str) -> Option<i64> {
     // The parser would copy each password.
     if !value.contains("-----BEGIN CERTIFICATE-----") {
-        return false;
+        return None;
     }
 
-    let Ok(all) = Certificate::parse_all(value.as_bytes()) else { return false };
-    if all[0].is_ca { all.iter().all(|ca| ca.has_expired(now)) } else { all[0].has_expired(now) }
+    let all = Certificate::parse_all(value.as_bytes()).ok()?;
+    if all[0].is_ca { all.iter().map(|ca| ca.not_after).max() } else { Some(all[0].not_after) }
 }
 
 /// A certificate with its issuers and its private key.

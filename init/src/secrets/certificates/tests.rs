@@ -206,6 +206,6 @@ fn bundle_has_expired_only_with_its_last_ca() {
         (&old_root, &new_root, false),
         (&old_root, &old_root, true),
     ] {
-        assert_eq!(has_expired(&format!("{first}{second}"), NOW), expected);
+        assert_eq!(expiry_seconds(&format!("{first}{second}")).unwrap() < NOW.as_second(), expected);
     }
 }

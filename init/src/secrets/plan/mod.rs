@@ -25,7 +25,7 @@ pub(crate) use self::readers::Usage;
 use self::snapshot::{Destination, Snapshot};
 use self::template::{Resolved, Template};
 use crate::exit::{self, ExitError, STATEFUL_SET_ADVICE};
-use crate::variables::{Command, Get, flag, interval, invalid};
+use crate::variables::{self, Command, Get, flag, interval, invalid};
 
 const SECRETS_PATH: &str = "/vault/secrets";
 const SECRET_ENV_PATH: &str = "/vault/env";
@@ -263,7 +263,13 @@ fn invalid_line(variable: &str, number: usize, line: &str, why: &LineError) -> S
         return format!("Invalid reference in {description} ({reference}): {why}.");
     }
 
-    format!("Invalid {variable}, line {number} ({}): {why}.", quoted(line))
+    // The policy has made these lines from the containers' variables, so the user cannot count them.
+    if variable == "SECRET_ENV" && variables::is_from_label() {
+        let (target, reference) = line.split_once('=').unwrap_or_default();
+        return format!("Invalid reference in the variable {} ({}): {why}.", quoted(target), quoted(reference));
+    }
+
+    format!("Invalid {}, line {number} ({}): {why}.", variables::written_name(variable), quoted(line))
 }
 
 fn quoted(text: &str) -> &str {

@@ -68,6 +68,18 @@ impl Mounts {
         Ok(mount)
     }
 
+    /// Asks Vault even if the mount is known.
+    pub(crate) async fn current_accessor(
+        &self,
+        vault: &mut Vault,
+        token: &str,
+        source: &Source,
+        deadline: Instant,
+    ) -> Result<Option<String>, ReadError> {
+        self.forget(&self.find(vault, token, source, deadline).await?).await;
+        Ok(self.find(vault, token, source, deadline).await?.accessor)
+    }
+
     /// After a refusal: an operator may have moved the mount, or upgraded it to version 2.
     pub(super) async fn forget(&self, mount: &Mount) {
         self.starting_like(&mount.namespace, &mount.path).await.lock().await.retain(|other| other != mount);

@@ -15,6 +15,7 @@ use crate::secrets::plan::template::{Resolved, Template};
 use crate::secrets::plan::{Entry, Plan};
 use crate::secrets::read_vault::values::{COUNTDOWN, Values};
 use crate::secrets::tree::{FILES_MAX, File, TOTAL_BYTES_MAX, Tree};
+use crate::variables;
 
 const DAMAGED: &str = "its file in SECRET_ENV_PATH is damaged. Delete the pod";
 
@@ -234,7 +235,10 @@ impl Output {
                 self.trees.copies[*volume].insert(path.clone(), File { mode: *mode, content });
                 Ok(())
             }
-            Destination::Variable { container, key } => self.define(container, key, &content),
+            Destination::Variable { container, key } => {
+                check_own_text(template, key)?;
+                self.define(container, key, &content)
+            }
         }
     }
 
@@ -253,14 +257,26 @@ impl Output {
 }
 
 /// For a value that no variable can hold.
-fn remedy(name: &str, value: &[u8]) -> &'static str {
+fn remedy(name: &str, value: &[u8]) -> String {
     let encoded = Encoding::Url.apply(value);
+    let files = variables::written_name("SECRET_FILES");
 
     if encoded.is_ok_and(|encoded| env_file::definition(name, &encoded).is_ok()) {
-        "If it is a part of a URL, add encode=url after the key. Otherwise change the value, or use a file \
-         (SECRET_FILES)"
+        format!(
+            "If it is a part of a URL, add encode=url after the key. Otherwise change the value, or use a file ({files})"
+        )
     } else {
-        "Change the value, or use a file (SECRET_FILES)"
+        format!("Change the value, or use a file ({files})")
+    }
+}
+
+/// No value in Vault can help if no variable can hold the text around the references.
+fn check_own_text(template: &Template, name: &str) -> Result<(), String> {
+    let text: Content = template.pieces(|_| Some(b"value")).unwrap_or_default().concat().into();
+
+    match env_file::definition(name, &text) {
+        Ok(_) => Ok(()),
+        Err(why) => Err(format!("the text around its references {why}. Change that text, or mount the key as a file")),
     }
 }
 

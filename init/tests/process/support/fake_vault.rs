@@ -31,6 +31,7 @@ pub(crate) struct Seen {
     pub(crate) namespace: String,
     pub(crate) index: String,
     pub(crate) proxy_authorization: String,
+    pub(crate) user_agent: String,
     pub(crate) body: String,
 }
 
@@ -252,6 +253,7 @@ async fn answer(
         token: header("x-vault-token"),
         namespace: header("x-vault-namespace"),
         index: header("x-vault-index"),
+        user_agent: header("user-agent"),
         proxy_authorization: header("proxy-authorization"),
         body: String::new(),
     };

@@ -13,7 +13,7 @@ use hyper::body::Bytes;
 use hyper::header::{HeaderMap, HeaderName, HeaderValue};
 use hyper::{Method, Request};
 use hyper_util::rt::TokioIo;
-use references::summary::Summary;
+use references::summary::{Summary, certificate_expiry_in};
 use rustix::process::{Pid, Signal, kill_process};
 use rustls::pki_types::ServerName;
 use rustls::{ClientConfig, SupportedProtocolVersion};
@@ -133,8 +133,9 @@ pub(crate) struct End {
     pub(crate) log: String,
     pub(crate) out: String,
     pub(crate) message: String,
-    /// This is the last line of the termination message, and `message` has the others.
+    /// These two end the termination message, and `message` has the lines before them.
     pub(crate) summary: Option<Summary>,
+    pub(crate) certificate_expiry: Option<i64>,
     pub(crate) directory: TempDir,
 }
 
@@ -229,9 +230,10 @@ impl Init {
         for output in [&self.seen, &out, &message] {
             assert!(!output.contains("CANARY"), "a secret got out:\n{output}");
         }
-        let summary = Summary::last_in(message.lines().last().unwrap_or_default()).and_then(Result::ok);
+        let summary = Summary::last_in(&message).and_then(Result::ok);
+        let certificate_expiry = certificate_expiry_in(&message);
         let message = message.split("secrets={").next().unwrap().trim_end_matches('\n').to_owned();
-        End { code, log: self.seen, out, message, summary, directory: self.directory }
+        End { code, log: self.seen, out, message, summary, certificate_expiry, directory: self.directory }
     }
 }
 

@@ -25,6 +25,7 @@ async fn requests_have_the_headers_that_vault_needs() {
     let seen = &fake.seen()[0];
     assert_eq!(seen.path, "/behind/v1/auth/token/lookup-self");
     assert_eq!(seen.token(), Some(CANARY));
+    assert_eq!(seen.header("user-agent"), Some(concat!("kubernetes-vault/", env!("CARGO_PKG_VERSION"))));
     assert_eq!(seen.header("x-vault-request"), Some("true"));
     assert_eq!(seen.header("x-vault-namespace"), Some("team/a"));
 }

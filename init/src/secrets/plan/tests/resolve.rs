@@ -160,7 +160,7 @@ fn reference_that_cannot_be_resolved_is_refused() {
         (MOUNTED, &b"\n\xe9=${vault:kv/a#k}"[..], "secret/a, key k, line 2: the value is not UTF-8"),
         ("container app\nsecret/a required envFrom", b"vault:kv/a#k", "the line `app/k=kv/a#k`"),
         ("container app\nenv A\nsecret/a required key 0 other", b"", "There is no secret/a, key other"),
-        ("container app\nenv A\nsecret/a required key 0 k", b"'${vault:kv/a#k}", "key k: the value contains a single"),
+        ("container app\nenv A\nsecret/a required key 0 k", b"'${vault:kv/a#k}", "key k: the text around its"),
     ] {
         let error = resolved(description, &[("secret/a/k", value)], "v").err().unwrap();
         assert!(error.contains(expected), "{error}");

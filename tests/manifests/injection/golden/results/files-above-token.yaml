@@ -36,6 +36,8 @@ spec:
         fieldRef:
           apiVersion: v1
           fieldPath: metadata.annotations['pod.boostport.com/vault-secret-files']
+    - name: SETTINGS_FROM_LABEL
+      value: 'true'
     - name: SECRETS_PATH_CONFLICT
       value: app
     - name: REVOKE_UNUSED_TOKEN

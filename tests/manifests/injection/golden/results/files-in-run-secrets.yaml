@@ -35,6 +35,8 @@ spec:
         fieldRef:
           apiVersion: v1
           fieldPath: metadata.annotations['pod.boostport.com/vault-secret-files']
+    - name: SETTINGS_FROM_LABEL
+      value: 'true'
     - name: VAULT_ADDR
       value: https://vault.example
     - name: VAULT_AUTH_MOUNT

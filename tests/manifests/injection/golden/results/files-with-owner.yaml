@@ -54,6 +54,8 @@ spec:
         fieldRef:
           apiVersion: v1
           fieldPath: status.podIP
+    - name: SETTINGS_FROM_LABEL
+      value: 'true'
     - name: REVOKE_UNUSED_TOKEN
       value: 'true'
     image: localhost/kubernetes-vault/init:golden

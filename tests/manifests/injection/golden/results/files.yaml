@@ -43,6 +43,8 @@ spec:
         fieldRef:
           apiVersion: v1
           fieldPath: metadata.annotations['pod.boostport.com/vault-secret-files']
+    - name: SETTINGS_FROM_LABEL
+      value: 'true'
     - name: DISCARD_TOKEN
       value: 'true'
     image: localhost/kubernetes-vault/init:golden

@@ -39,6 +39,8 @@ spec:
         fieldRef:
           apiVersion: v1
           fieldPath: metadata.annotations['pod.boostport.com/vault-secret-files']
+    - name: SETTINGS_FROM_LABEL
+      value: 'true'
     - name: INIT_CONTAINERS
       value: migrate
     - name: POD_MOUNTS
@@ -90,6 +92,8 @@ spec:
         fieldRef:
           apiVersion: v1
           fieldPath: metadata.annotations['pod.boostport.com/vault-secret-files']
+    - name: SETTINGS_FROM_LABEL
+      value: 'true'
     - name: INIT_CONTAINERS
       value: migrate
     - name: POD_MOUNTS

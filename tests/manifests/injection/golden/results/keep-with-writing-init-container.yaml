@@ -49,6 +49,8 @@ spec:
         render/USER=database/creds/app#username
         migrate/USER=database/creds/app#username
         app/USER=database/creds/app#username
+    - name: SETTINGS_FROM_LABEL
+      value: 'true'
     - name: INIT_CONTAINERS
       value: render,migrate
     - name: WRITING_INIT_CONTAINERS
@@ -97,6 +99,8 @@ spec:
         render/USER=database/creds/app#username
         migrate/USER=database/creds/app#username
         app/USER=database/creds/app#username
+    - name: SETTINGS_FROM_LABEL
+      value: 'true'
     - name: INIT_CONTAINERS
       value: render,migrate
     - name: WRITING_INIT_CONTAINERS

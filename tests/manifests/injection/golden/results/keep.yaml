@@ -48,6 +48,8 @@ spec:
         fieldRef:
           apiVersion: v1
           fieldPath: metadata.annotations['pod.boostport.com/vault-secret-files']
+    - name: SETTINGS_FROM_LABEL
+      value: 'true'
     - name: BARE_TOKEN
       value: 'true'
     - name: SECRET_REFRESH_INTERVAL
@@ -97,6 +99,8 @@ spec:
         fieldRef:
           apiVersion: v1
           fieldPath: metadata.annotations['pod.boostport.com/vault-secret-files']
+    - name: SETTINGS_FROM_LABEL
+      value: 'true'
     - name: BARE_TOKEN
       value: 'true'
     - name: SECRET_REFRESH_INTERVAL

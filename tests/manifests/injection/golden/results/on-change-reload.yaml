@@ -39,6 +39,8 @@ spec:
         fieldRef:
           apiVersion: v1
           fieldPath: metadata.annotations['pod.boostport.com/vault-secret-files']
+    - name: SETTINGS_FROM_LABEL
+      value: 'true'
     - name: ON_CHANGE
       value: http://127.0.0.1:9090/-/reload
     image: localhost/kubernetes-vault/init:golden
@@ -79,6 +81,8 @@ spec:
         fieldRef:
           apiVersion: v1
           fieldPath: metadata.annotations['pod.boostport.com/vault-secret-files']
+    - name: SETTINGS_FROM_LABEL
+      value: 'true'
     - name: ON_CHANGE
       value: http://127.0.0.1:9090/-/reload
     image: localhost/kubernetes-vault/init:golden

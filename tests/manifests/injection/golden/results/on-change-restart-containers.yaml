@@ -39,6 +39,8 @@ spec:
       value: 2s
     - name: SECRET_ENV
       value: app/PASSWORD=secret/shop/db#password
+    - name: SETTINGS_FROM_LABEL
+      value: 'true'
     - name: ON_CHANGE
       value: restart-containers
     image: localhost/kubernetes-vault/init:golden
@@ -82,6 +84,8 @@ spec:
       value: 2s
     - name: SECRET_ENV
       value: app/PASSWORD=secret/shop/db#password
+    - name: SETTINGS_FROM_LABEL
+      value: 'true'
     - name: ON_CHANGE
       value: restart-containers
     image: localhost/kubernetes-vault/init:golden

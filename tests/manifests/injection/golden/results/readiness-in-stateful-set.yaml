@@ -43,6 +43,8 @@ spec:
       value: 2s
     - name: SECRET_ENV
       value: app/USER=database/creds/queue#username
+    - name: SETTINGS_FROM_LABEL
+      value: 'true'
     - name: ON_CHANGE
       value: restart
     image: localhost/kubernetes-vault/init:golden
@@ -89,6 +91,8 @@ spec:
       value: 2s
     - name: SECRET_ENV
       value: app/USER=database/creds/queue#username
+    - name: SETTINGS_FROM_LABEL
+      value: 'true'
     - name: ON_CHANGE
       value: restart
     image: localhost/kubernetes-vault/init:golden

@@ -77,6 +77,8 @@ spec:
         configmap/settings required envFrom APP_
         env PASSWORD
         secret/db required key 0 password
+    - name: SETTINGS_FROM_LABEL
+      value: 'true'
     - name: UNRESOLVED_REFERENCES
       value: refuse
     - name: DUPLICATE_VARIABLES

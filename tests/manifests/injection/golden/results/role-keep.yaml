@@ -34,6 +34,8 @@ spec:
         fieldRef:
           apiVersion: v1
           fieldPath: metadata.annotations['pod.boostport.com/vault-secret-files']
+    - name: SETTINGS_FROM_LABEL
+      value: 'true'
     - name: VAULT_ADDR
       value: https://vault.example
     - name: VAULT_AUTH_MOUNT
@@ -80,6 +82,8 @@ spec:
         fieldRef:
           apiVersion: v1
           fieldPath: metadata.annotations['pod.boostport.com/vault-secret-files']
+    - name: SETTINGS_FROM_LABEL
+      value: 'true'
     - name: VAULT_ADDR
       value: https://vault.example
     - name: VAULT_AUTH_MOUNT

@@ -34,6 +34,8 @@ spec:
       value: web
     - name: SECRET_ENV
       value: app/PASSWORD=secret/shop/db#password
+    - name: SETTINGS_FROM_LABEL
+      value: 'true'
     - name: ON_CHANGE
       value: restart
     - name: VAULT_ADDR
@@ -79,6 +81,8 @@ spec:
       value: web
     - name: SECRET_ENV
       value: app/PASSWORD=secret/shop/db#password
+    - name: SETTINGS_FROM_LABEL
+      value: 'true'
     - name: ON_CHANGE
       value: restart
     - name: VAULT_ADDR

@@ -77,6 +77,8 @@ spec:
         worker/USER=secret/shop/db#user
         worker/PASSWORD=secret/shop/worker#password
         worker/VAULT_REFERENCE_1_1=secret/shop/queue#user # in URL
+    - name: SETTINGS_FROM_LABEL
+      value: 'true'
     - name: REVOKE_UNUSED_TOKEN
       value: 'true'
     image: localhost/kubernetes-vault/init:golden

@@ -54,6 +54,8 @@ spec:
       value: |-
         app/WHOLE=secret/shop/db?version=3#password decode=base64
         app/VAULT_REFERENCE_1_1=secret/shop/db#password encode=url # in INSIDE
+    - name: SETTINGS_FROM_LABEL
+      value: 'true'
     - name: REVOKE_UNUSED_TOKEN
       value: 'true'
     image: localhost/kubernetes-vault/init:golden

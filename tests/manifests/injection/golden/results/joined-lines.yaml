@@ -1,0 +1,115 @@
+apiVersion: v1
+kind: Pod
+metadata:
+  annotations:
+    backup.velero.io/backup-volumes-excludes: vault-credentials,vault-env
+    pod.boostport.com/vault-approle: shop.db
+    pod.boostport.com/vault-init-container: vault-init
+    pod.boostport.com/vault-secret-env: |
+      PASSWORD=secret/shop/db#password URL=redis://:${vault:secret/shop/cache#password encode=url}@cache
+  labels:
+    pod.boostport.com/vault-approle: shop.db
+  name: web
+spec:
+  automountServiceAccountToken: false
+  containers:
+  - env:
+    - name: VAULT_REFERENCE_0_1
+      valueFrom:
+        fileKeyRef:
+          key: VAULT_REFERENCE_0_1
+          optional: false
+          path: app.env
+          volumeName: vault-env
+    - name: PASSWORD
+      value: secret/shop/db#password URL=redis://:$(VAULT_REFERENCE_0_1)@cache
+    image: app
+    imagePullPolicy: Always
+    name: app
+    resources: {}
+    terminationMessagePath: /dev/termination-log
+    terminationMessagePolicy: File
+  dnsPolicy: ClusterFirst
+  enableServiceLinks: true
+  initContainers:
+  - env:
+    - name: VAULT_ROLE_ID
+      valueFrom:
+        configMapKeyRef:
+          key: shop.db
+          name: kubernetes-vault-role-ids
+    - name: CALL_AFTER
+      value: 2s
+    - name: SECRET_ENV
+      value: 'app/VAULT_REFERENCE_0_1=secret/shop/cache#password encode=url # in PASSWORD'
+    - name: JOINED_LINES_VARIABLE
+      value: PASSWORD
+    - name: SETTINGS_FROM_LABEL
+      value: 'true'
+    - name: REVOKE_UNUSED_TOKEN
+      value: 'true'
+    image: localhost/kubernetes-vault/init:golden
+    imagePullPolicy: IfNotPresent
+    name: vault-init
+    resources:
+      limits:
+        cpu: 250m
+        memory: 64Mi
+      requests:
+        cpu: 10m
+        memory: 8Mi
+    securityContext:
+      allowPrivilegeEscalation: false
+      capabilities:
+        drop:
+        - ALL
+      readOnlyRootFilesystem: true
+      runAsNonRoot: true
+      seccompProfile:
+        type: RuntimeDefault
+    terminationMessagePath: /dev/termination-log
+    terminationMessagePolicy: File
+    volumeMounts:
+    - mountPath: /var/run/secrets/boostport.com
+      name: vault-credentials
+    - mountPath: /var/run/secrets/kubernetes-vault
+      name: vault-identity
+      readOnly: true
+    - mountPath: /vault/env
+      name: vault-env
+  preemptionPolicy: PreemptLowerPriority
+  priority: 0
+  restartPolicy: Always
+  schedulerName: default-scheduler
+  securityContext: {}
+  serviceAccount: default
+  serviceAccountName: default
+  terminationGracePeriodSeconds: 30
+  tolerations:
+  - effect: NoExecute
+    key: node.kubernetes.io/not-ready
+    operator: Exists
+    tolerationSeconds: 300
+  - effect: NoExecute
+    key: node.kubernetes.io/unreachable
+    operator: Exists
+    tolerationSeconds: 300
+  volumes:
+  - emptyDir:
+      medium: Memory
+      sizeLimit: 2Mi
+    name: vault-credentials
+  - name: vault-identity
+    projected:
+      defaultMode: 420
+      sources:
+      - serviceAccountToken:
+          audience: kubernetes-vault://golden/kubernetes-vault
+          expirationSeconds: 600
+          path: token
+      - configMap:
+          name: kubernetes-vault-ca
+  - emptyDir:
+      medium: Memory
+      sizeLimit: 32Mi
+    name: vault-env
