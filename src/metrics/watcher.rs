@@ -1,10 +1,10 @@
 //! The metrics of the watcher, which is a process of its own.
 //!
-//! Must never happen: a name that the controller has too, or a label with a path or a key.
+//! Must never happen: a name that the controller has too, or a label with a key or the name of a secret.
 
 use parking_lot::Mutex;
 use prometheus::{Encoder as _, IntCounterVec, IntGauge, IntGaugeVec, Registry, TextEncoder};
-use secrets::watch::{Outcome, Snapshot};
+use secrets::watch::{Name, Outcome, Snapshot, Workload};
 
 use super::catalogue::{Description, Label, Registrar, Section, Values, metric, raise, whole};
 
@@ -14,6 +14,11 @@ const KIND: Label =
 const WORKLOAD: Label = Label { name: "workload", values: Values::Open("its name") };
 const STATE: Label =
     Label { name: "state", values: Values::Open("one of [the states of `secrets`](find-old-secrets.md)") };
+
+const MOUNT: Label =
+    Label { name: "mount", values: Values::Open("the first segment of the path, with its Vault namespace") };
+const WATCHED_NAMESPACE: Label =
+    Label { name: "watched_namespace", values: Values::Open("a name in `watcher.namespaces`") };
 
 const SERVER: Label = Label {
     name: "server",
@@ -38,6 +43,11 @@ pub struct WatcherMetrics {
     described: Vec<Description>,
     pods: IntGaugeVec,
     expiry: IntGaugeVec,
+    runs_to_completion: IntGaugeVec,
+    certificate_expiry: IntGaugeVec,
+    other_version_pods: IntGaugeVec,
+    denied_pods: IntGaugeVec,
+    namespace_visible: IntGaugeVec,
     last_success: IntGaugeVec,
     vault_delay: IntGauge,
     unchecked_pods: IntGauge,
@@ -61,6 +71,26 @@ impl WatcherMetrics {
         let expiry =
             metrics.gauges(metric("workload_expiry_timestamp_seconds", help).by(&[NAMESPACE, KIND, WORKLOAD]))?;
 
+        let help = "1 if that expiry is only in pods that are meant to end, because their restartPolicy is not Always.";
+        let runs_to_completion =
+            metrics.gauges(metric("workload_runs_to_completion", help).by(&[NAMESPACE, KIND, WORKLOAD]))?;
+
+        let help =
+            "The earliest expiry of a certificate that the workload's pods have read from a KV secret, as a Unix time.";
+        let certificate_expiry = metrics
+            .gauges(metric("workload_certificate_expiry_timestamp_seconds", help).by(&[NAMESPACE, KIND, WORKLOAD]))?;
+
+        let help = "Outdated pods of which only the version is known. Their values may be the same as Vault's.";
+        let other_version_pods =
+            metrics.gauges(metric("workload_other_version_pods", help).by(&[NAMESPACE, KIND, WORKLOAD]))?;
+
+        let help = "Pods that have read a secret on a mount for which Vault answers the watcher with 403.";
+        let denied_pods =
+            metrics.gauges(metric("workload_denied_pods", help).by(&[NAMESPACE, KIND, WORKLOAD, MOUNT]))?;
+
+        let help = "1 if the watcher sees the pods of this namespace, and otherwise 0. A watcher for all namespaces has no series.";
+        let namespace_visible = metrics.gauges(metric("watcher_namespace_visible", help).by(&[WATCHED_NAMESPACE]))?;
+
         let help = "When the watcher has last succeeded with this server, as a Unix time. 0 before the first success.";
         let last_success = metrics.gauges(metric("watcher_last_success_timestamp_seconds", help).by(&[SERVER]))?;
 
@@ -80,6 +110,11 @@ impl WatcherMetrics {
             described,
             pods,
             expiry,
+            runs_to_completion,
+            certificate_expiry,
+            other_version_pods,
+            denied_pods,
+            namespace_visible,
             last_success,
             vault_delay,
             unchecked_pods,
@@ -97,6 +132,10 @@ impl WatcherMetrics {
         let _one_at_a_time = self.encoding.lock();
         self.set_workloads(snapshot);
 
+        for (namespace, is_visible) in &snapshot.visible_namespaces {
+            self.namespace_visible.with_label_values(&[namespace]).set((*is_visible).into());
+        }
+
         self.last_success.with_label_values(&["cluster"]).set(snapshot.cluster_seen_seconds);
         self.last_success.with_label_values(&["vault"]).set(snapshot.vault_accepted_seconds);
         self.vault_delay.set(whole(snapshot.vault_delay.as_secs()));
@@ -113,17 +152,41 @@ impl WatcherMetrics {
     }
 
     fn set_workloads(&self, snapshot: &Snapshot) {
-        self.pods.reset();
-        self.expiry.reset();
+        for gauges in [
+            &self.pods,
+            &self.expiry,
+            &self.runs_to_completion,
+            &self.certificate_expiry,
+            &self.other_version_pods,
+            &self.denied_pods,
+        ] {
+            gauges.reset();
+        }
 
         for (name, workload) in &snapshot.workloads {
-            for (state, count) in &workload.pods {
-                let labels = [&name.namespace, &name.kind, &name.name, &state.to_string()];
-                self.pods.with_label_values(&labels).set((*count).into());
-            }
+            self.set_workload(name, workload);
+        }
+    }
 
-            if let Some(seconds) = workload.expiry_seconds {
-                self.expiry.with_label_values(&[&name.namespace, &name.kind, &name.name]).set(seconds);
+    fn set_workload(&self, name: &Name, workload: &Workload) {
+        let Name { namespace, kind, name } = name;
+
+        for (state, count) in &workload.pods {
+            self.pods.with_label_values(&[namespace, kind, name, &state.to_string()]).set((*count).into());
+        }
+        for (mount, count) in &workload.denied_pods {
+            self.denied_pods.with_label_values(&[namespace, kind, name, mount]).set((*count).into());
+        }
+
+        let runs_to_completion = workload.expiry_seconds.is_some() && !workload.has_expiry_in_lasting_pod;
+        for (gauges, value) in [
+            (&self.expiry, workload.expiry_seconds),
+            (&self.runs_to_completion, runs_to_completion.then_some(1)),
+            (&self.certificate_expiry, workload.certificate_expiry_seconds),
+            (&self.other_version_pods, (workload.other_version_pods > 0).then_some(workload.other_version_pods.into())),
+        ] {
+            if let Some(value) = value {
+                gauges.with_label_values(&[namespace, kind, name]).set(value);
             }
         }
     }

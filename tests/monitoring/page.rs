@@ -65,9 +65,20 @@ fn promtool_accepts_all_but_the_go_versions_names() {
 fn watcher_has_its_own_names_and_forgets_workloads() {
     let watcher = WatcherMetrics::new().unwrap();
     let name = Name { namespace: "shop".into(), kind: "A\"\n".into(), name: "web".into() };
-    let workload = Workload { pods: [(PodState::Outdated, 2)].into(), expiry_seconds: Some(1) };
+    let workload = Workload {
+        pods: [(PodState::Outdated, 2)].into(),
+        expiry_seconds: Some(1),
+        has_expiry_in_lasting_pod: false,
+        certificate_expiry_seconds: Some(2),
+        other_version_pods: 1,
+        denied_pods: [("kv".to_owned(), 1)].into(),
+    };
 
-    let page = watcher.encode(&Snapshot { workloads: vec![(name, workload)], ..Snapshot::default() });
+    let page = watcher.encode(&Snapshot {
+        workloads: vec![(name, workload)],
+        visible_namespaces: [("blog".to_owned(), true)].into(),
+        ..Snapshot::default()
+    });
     assert_eq!(promtool(&["check", "metrics"], &page), (true, String::new()));
 
     let page = String::from_utf8(page).unwrap();

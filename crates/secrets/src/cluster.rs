@@ -4,6 +4,7 @@ mod events;
 mod logs;
 mod refresh;
 
+use std::cell::RefCell;
 use std::time::Duration;
 
 use http::header::CONTENT_TYPE;
@@ -37,7 +38,7 @@ const MESSAGE_CHARS_MAX: usize = 1_000;
 const NOT_FINISHED: &str = "status.phase!=Succeeded,status.phase!=Failed";
 
 pub(crate) struct Cluster {
-    client: Client,
+    client: RefCell<Client>,
     /// This is the path of the list, with its field selector.
     list: String,
     labels: String,
@@ -61,16 +62,23 @@ impl Cluster {
         };
 
         let list = format!("/api/v1/{scope}pods?fieldSelector={}", encode(NOT_FINISHED));
-        Ok(Self { client: client.clone(), list, labels: encode(labels.unwrap_or_default()).to_string() })
+        Ok(Self { client: client.clone().into(), list, labels: encode(labels.unwrap_or_default()).to_string() })
+    }
+
+    pub(crate) fn replace_client(&self, client: &Client) {
+        self.client.replace(client.clone());
     }
 
     /// Returns the pods that have to do with us. A pod that is being deleted still has its secrets, so it counts.
     pub(crate) async fn pods(&self) -> Result<Vec<Pod>, Error> {
-        Ok(self.pods_and_version().await?.0)
+        Ok(self.pods_and_version(Pod::of).await?.0)
     }
 
     /// A watch starts at that resource version.
-    pub(crate) async fn pods_and_version(&self) -> Result<(Vec<Pod>, String), Error> {
+    pub(crate) async fn pods_and_version(
+        &self,
+        parse: impl Fn(&PodObject) -> Option<Pod>,
+    ) -> Result<(Vec<Pod>, String), Error> {
         let mut pods = Vec::new();
         let mut next = String::new();
         let mut page_size = PAGE_PODS;
@@ -90,7 +98,7 @@ impl Cluster {
             // The parser's error may quote a variable.
             let invalid = |_| Error::List("the response is not a list of pods".to_owned());
             let page: Page = serde_json::from_slice(&reply.body).map_err(invalid)?;
-            pods.extend(page.items.iter().flatten().filter_map(Pod::of));
+            pods.extend(page.items.iter().flatten().filter_map(&parse));
             seen += page_size;
             next = page.metadata["continue"].as_str().unwrap_or_default().to_owned();
             if next.is_empty() {
@@ -119,7 +127,8 @@ impl Cluster {
         }
 
         let request = request.body(Body::from(patch.as_bytes().to_vec())).map_err(kube::Error::HttpError);
-        self.client.send(request.map_err(kubeconfig::safe_error)?).await.map_err(kubeconfig::safe_error)
+        let client = self.client.borrow().clone();
+        client.send(request.map_err(kubeconfig::safe_error)?).await.map_err(kubeconfig::safe_error)
     }
 }
 

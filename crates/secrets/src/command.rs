@@ -19,6 +19,7 @@ use crate::error::Error;
 use crate::flags::{Flags, Format};
 use crate::kubeconfig;
 use crate::output::{Report, is_done};
+use crate::request::USER_AGENT;
 use crate::vault::{Scope, Settings, Vault};
 
 const EXIT_OK: u8 = 0;
@@ -84,7 +85,7 @@ async fn report(flags: &Flags, namespace: Option<&str>) -> Result<Report, Error>
         return command.of_release(namespace).await;
     }
 
-    let client = kubeconfig::client(&flags.kubeconfig).await?;
+    let client = kubeconfig::client(&flags.kubeconfig, USER_AGENT).await?;
     let namespace = namespace.unwrap_or(client.default_namespace());
     let cluster = Cluster::new(&client, (!flags.all_namespaces).then_some(namespace), flags.selector.as_deref())?;
 
@@ -124,7 +125,7 @@ impl Command<'_> {
         for pod in &pods {
             for verdict in pod.verdicts(&self.selection, &answers, times) {
                 // A doubt about the whole pod does not show that the pod has the selected secret.
-                let names_no_secret = verdict.path.is_none() && verdict.state == State::Current;
+                let names_no_secret = verdict.path.is_none() && verdict.state.shown() == State::Current;
                 is_empty &= !pod.has_node() || names_no_secret;
 
                 rows.add(if self.flags.pods { &pod.name } else { &pod.workload }, Some(&pod.name.name), verdict);

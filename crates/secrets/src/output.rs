@@ -112,7 +112,7 @@ impl Report {
 
 /// Whether `--wait` needs nothing more of this secret.
 pub(crate) fn is_done(verdict: &Verdict, flags: &Flags) -> bool {
-    if flags.prove { verdict.is_proven() } else { verdict.state == State::Current }
+    if flags.prove { verdict.is_proven() } else { verdict.state.shown() == State::Current }
 }
 
 fn state(row: &Row, flags: &Flags) -> String {

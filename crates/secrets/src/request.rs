@@ -3,13 +3,16 @@
 use std::error::Error;
 use std::time::Duration;
 
-use http::header::{DATE, RETRY_AFTER};
+use http::header::{AGE, DATE, RETRY_AFTER};
 use http::{Response, StatusCode};
 use http_body_util::{BodyExt, LengthLimitError, Limited};
 use jiff::Timestamp;
 use jiff::fmt::rfc2822::DateTimeParser;
 use tokio::time::{sleep, timeout};
 use util::causes::with_causes;
+
+/// Some firewalls refuse a request without one.
+pub(crate) const USER_AGENT: &str = concat!("kubernetes-vault-secrets/", env!("CARGO_PKG_VERSION"));
 
 /// A page of pods has a few MiB. One pod has at most 9 MiB as JSON.
 pub(crate) const BODY_BYTES_MAX: usize = 16 << 20;
@@ -28,6 +31,8 @@ pub(crate) struct Reply {
     pub(crate) body: Vec<u8>,
     /// The time on the server's clock.
     pub(crate) date: Option<Timestamp>,
+    /// A cache has stored it at least a second ago.
+    pub(crate) is_from_cache: bool,
     /// The server is still busy, and has asked for this pause.
     pub(crate) retry_after: Option<Duration>,
 }
@@ -89,10 +94,13 @@ where
         let is_busy = head.status == StatusCode::TOO_MANY_REQUESTS || head.status.is_server_error() && asked.is_some();
         if !is_busy || waited > limits.waits {
             let date = head.headers.get(DATE).and_then(|date| DateTimeParser::new().parse_timestamp(date).ok());
+            let age = head.headers.get(AGE).map(http::HeaderValue::as_bytes);
+
             return Ok(Reply {
                 status: head.status,
                 body: body.into(),
                 date,
+                is_from_cache: age.is_some_and(|seconds| seconds.iter().any(|digit| *digit != b'0')),
                 retry_after: is_busy.then_some(wait.min(RETRY_AFTER_MAX)),
             });
         }

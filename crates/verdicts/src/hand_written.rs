@@ -3,7 +3,7 @@
 use references::Source;
 use references::line::{Line, Target};
 use references::pod::PodView;
-use references::summary::Summary;
+use references::summary::{Summary, certificate_expiry_in};
 
 use crate::declared::Declared;
 use crate::object::{ContainerSpec, PodObject};
@@ -22,6 +22,8 @@ pub(crate) struct HandWritten {
     pub(crate) sidecar_fits_other_init: bool,
     /// A pod needs one for each further role.
     pub(crate) other_inits: Vec<OtherInit>,
+    /// The first expiry of a stored certificate that one of them has written, and that no sidecar replaces.
+    pub(crate) certificate_expiry_seconds: Option<i64>,
 }
 
 pub(crate) struct OtherInit {
@@ -82,11 +84,15 @@ impl HandWritten {
 
         let mut inits = vec![init];
         for spec in pod.our_other_inits(init) {
-            let summary = Summary::last_in(pod.container_view(spec).termination_message).and_then(Result::ok);
+            let message = pod.container_view(spec).termination_message;
+            let summary = Summary::last_in(message).and_then(Result::ok);
             let sidecar = pod.our_sidecar(spec).map(|sidecar| OtherSidecar {
                 declared: Declared::of(pod, view, sidecar),
                 is_running: pod.status_of(&sidecar.name).state.running.is_some(),
             });
+
+            let expiry = certificate_expiry_in(message).filter(|_| sidecar.is_none());
+            found.certificate_expiry_seconds = found.certificate_expiry_seconds.into_iter().chain(expiry).min();
 
             found.other_inits.push(OtherInit { declared: Declared::of(pod, view, spec), summary, sidecar });
             inits.push(spec);

@@ -7,6 +7,8 @@ use serde::Deserialize;
 
 use crate::volume::{Field, Volume};
 
+const BANK_VAULTS_PREFIX: &str = "vault.security.banzaicloud.io/";
+
 #[derive(Default, Deserialize)]
 #[serde(default)]
 pub struct PodObject {
@@ -40,6 +42,7 @@ pub(crate) struct Owner {
 #[serde(default, rename_all = "camelCase")]
 pub(crate) struct Spec {
     pub(crate) node_name: String,
+    pub(crate) restart_policy: String,
     pub(crate) init_containers: Vec<ContainerSpec>,
     pub(crate) containers: Vec<ContainerSpec>,
     volumes: Vec<Volume>,
@@ -147,6 +150,18 @@ impl PodObject {
 
     pub fn name(&self) -> &str {
         &self.metadata.name
+    }
+
+    pub fn labels(&self) -> &BTreeMap<String, String> {
+        &self.metadata.labels
+    }
+
+    /// bank-vaults has the same form of references, and resolves them when a container starts.
+    pub(crate) fn is_for_bank_vaults(&self) -> bool {
+        let annotations = &self.metadata.annotations;
+        let is_skipped = annotations.get(&format!("{BANK_VAULTS_PREFIX}mutate")).is_some_and(|value| value == "skip");
+
+        !is_skipped && annotations.keys().any(|key| key.starts_with(BANK_VAULTS_PREFIX))
     }
 
     /// Whether a sidecar of ours gets the annotation `vault-refresh` as a file. It may keep only a token.
@@ -257,6 +272,13 @@ impl PodObject {
 impl ContainerSpec {
     pub(crate) fn words(&self) -> impl Iterator<Item = &String> {
         self.command.iter().chain(&self.args)
+    }
+
+    /// Returns the `configMapKeyRef` of VAULT_ROLE_ID.
+    pub(crate) fn role_id_key(&self) -> Option<&serde_json::Value> {
+        let variable = self.env.iter().rfind(|variable| variable.name == "VAULT_ROLE_ID")?;
+
+        variable.value_from.as_ref()?.config_map_key_ref.as_ref()
     }
 
     pub(crate) fn runs_keep(&self) -> bool {

@@ -5,16 +5,19 @@ use std::collections::BTreeSet;
 
 use references::Source;
 use references::pod::PodView;
-use references::summary::{Incomplete, Kind, Secret, Summary};
+use references::summary::{Incomplete, Kind, Secret, Summary, certificate_expiry_in};
 
 use crate::containers::Containers;
 use crate::declared::{self, Declared};
 use crate::hand_written::{HandWritten, OtherInit};
-use crate::object::{ContainerStatus, PodObject, StateDetails};
+use crate::object::{ContainerSpec, ContainerStatus, PodObject, StateDetails};
 use crate::selection::Selection;
 use crate::times::Times;
 use crate::verdict::{Advice, State, Verdict};
 use crate::workloads::Name;
+
+/// `KubernetesVaultSecretOutdated` waits for this time.
+const LONG_REFRESH_INTERVAL_SECONDS: i64 = 1_800;
 
 pub struct Pod {
     pub name: Name,
@@ -25,8 +28,14 @@ pub struct Pod {
     /// The kubelet no longer updates its volumes.
     pub is_terminating: bool,
     pub follows_refresh: bool,
+    /// The watcher's `--refresh-selector` does not match its labels.
+    pub is_excluded_from_refresh: bool,
+    /// It is meant to end, as the pod of a Job or of a task in Airflow.
+    pub runs_to_completion: bool,
     /// The application gets a token, and may read any secret with it.
     pub has_only_token: bool,
+    /// The sidecar may not read a new version before the alert for it fires.
+    pub(crate) has_long_refresh_interval: bool,
     /// The spec shows no secret, but only a summary can rule one out.
     pub(crate) may_hide_secrets: bool,
     /// One of our containers has started again, and has then read the annotations as they were at that time.
@@ -36,6 +45,8 @@ pub struct Pod {
     pub(crate) hand_written: HandWritten,
     /// The init container has published this. It is empty if it has not.
     pub(crate) at_start: Summary,
+    /// The first expiry of a stored certificate that the init container has written.
+    pub(crate) first_certificate_expiry_seconds: Option<i64>,
     /// The run of the init container, on the node's clock.
     pub(crate) init_started_millis: Option<i64>,
     pub(crate) init_finished_millis: Option<i64>,
@@ -115,13 +126,17 @@ impl Pod {
             node: object.spec.node_name.clone(),
             is_terminating: metadata.deletion_timestamp.is_some(),
             follows_refresh: object.follows_refresh(),
+            is_excluded_from_refresh: false,
+            runs_to_completion: matches!(object.spec.restart_policy.as_str(), "Never" | "OnFailure"),
             has_only_token: shows_no_secret && !may_hide_secrets,
+            has_long_refresh_interval: has_long_refresh_interval(&view),
             may_hide_secrets,
             has_restarted,
             unresolved,
             declared,
             hand_written,
             at_start,
+            first_certificate_expiry_seconds: end.and_then(|end| certificate_expiry_in(&end.message)),
             init_started_millis: end.and_then(StateDetails::started_millis),
             init_finished_millis: end.and_then(StateDetails::finished_millis),
             evidence,
@@ -263,8 +278,18 @@ fn setting(view: &PodView<'_>, name: &str) -> Option<String> {
     Some(view.text_of(init, name).unwrap_or_default().to_owned())
 }
 
+fn has_long_refresh_interval(view: &PodView<'_>) -> bool {
+    let Some(text) = setting(view, "SECRET_REFRESH_INTERVAL") else { return false };
+
+    wire::duration::parse(&text).is_ok_and(|interval| interval.as_secs() >= LONG_REFRESH_INTERVAL_SECONDS)
+}
+
 fn unknown(detail: &str, advice: Advice) -> Evidence {
     Evidence::Lacking(Verdict::new(State::Unknown, detail, advice))
+}
+
+fn failing(detail: String, advice: Advice) -> Evidence {
+    Evidence::Lacking(Verdict::new(State::Failing, detail, advice))
 }
 
 fn evidence(
@@ -277,7 +302,7 @@ fn evidence(
         return Evidence::NoNode;
     }
     let Some(end) = init.state.terminated.as_ref().filter(|end| end.exit_code == 0) else {
-        return not_working("the init container", init, Advice::InitLog);
+        return lacks_role_id(pod, init).unwrap_or_else(|| not_working("the init container", init, Advice::InitLog));
     };
 
     match (sidecar, summary) {
@@ -294,12 +319,29 @@ fn evidence(
 fn not_working(container: &str, status: &ContainerStatus, advice: Advice) -> Evidence {
     let end = status.state.terminated.as_ref().or(status.last_state.terminated.as_ref());
     let is_error = |reason: &&str| reason.contains("Err") || reason.contains("BackOff");
-    let detail = match (end, status.state.waiting.as_ref().map(|waiting| waiting.reason.as_str()).filter(is_error)) {
-        (Some(end), _) if end.exit_code != 0 => format!("{container} has exited with {}", end.exit_code),
-        (_, Some(reason)) => format!("{container} cannot start: {reason}"),
-        _ => return unknown("the pod is starting or stopping", Advice::Starting),
-    };
-    Evidence::Lacking(Verdict::new(State::Failing, detail, advice))
+    let reason = status.state.waiting.as_ref().map(|waiting| waiting.reason.as_str()).filter(is_error);
+
+    match (end, reason) {
+        (Some(end), _) if end.exit_code != 0 => {
+            failing(format!("{container} has exited with {}", end.exit_code), advice)
+        }
+        // It has no log.
+        (_, Some(reason)) => failing(format!("{container} cannot start: {reason}"), Advice::DescribePod),
+        _ => unknown("the pod is starting or stopping", Advice::Starting),
+    }
+}
+
+/// The policy takes the `role_id` from a ConfigMap, whose key is the AppRole in the label.
+fn lacks_role_id(pod: &PodObject, init: &ContainerStatus) -> Option<Evidence> {
+    let waiting = init.state.waiting.as_ref().filter(|waiting| waiting.reason == "CreateContainerConfigError")?;
+    let key = pod.container(&init.name).and_then(ContainerSpec::role_id_key)?;
+    if !pod.has_label() || !waiting.message.contains(key["name"].as_str()?) {
+        return None;
+    }
+
+    let detail =
+        format!("the label vault-approle asks for {}, whose role_id is not in this namespace", key["key"].as_str()?);
+    Some(failing(detail, Advice::AddApplication))
 }
 
 /// The name of a ReplicaSet is that of its owner and the hash in a label, which saves a list of all ReplicaSets.

@@ -32,8 +32,12 @@ impl Pod {
 
             let own = changed_in_pod(origin)?;
             latest = latest.max(own);
+
+            // Another accessor alone may be that of a mount that was created again. A needless refresh costs one read.
+            let is_other_vault =
+                self.uses_other_vault(Some(origin), answer, answers) && self.names_other_vault(answers);
             if let Some(in_vault) = changed_in_vault(answer)
-                && !self.uses_other_vault(Some(origin), answer, answers)
+                && !is_other_vault
             {
                 is_behind |= in_vault > own;
                 latest = latest.max(in_vault);

@@ -31,7 +31,7 @@ pub fn of_release(source: &Source, key: Option<&str>, answers: &Answers) -> Rele
             let detail = format!("version {} exists, but its keys are not checked", version.number);
             Verdict::new(State::Unknown, detail, Advice::SubkeysRule)
         }
-        Ok(_) => answer.by_pin(source),
+        Ok(_) => answers.unless_cached(answer.by_pin(source)),
         Err(verdict) => verdict,
     };
 

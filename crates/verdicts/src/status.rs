@@ -4,7 +4,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use references::Source;
+use references::summary::Kind;
+use references::{Source, encode};
 
 use crate::pod::{Evidence, Pod};
 use crate::selection::{Selection, path_of};
@@ -12,21 +13,38 @@ use crate::times::Times;
 use crate::vault::{Answers, Content};
 use crate::verdict::{Advice, State};
 
+/// A pod chooses its paths, and each mount becomes a series. The usual pod has one or two short ones.
+const DENIED_MOUNTS_MAX: usize = 4;
+const MOUNT_CHARS_MAX: usize = 100;
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Status {
     /// The worst state of the pod's secrets, including the faults that stay for lack of evidence.
     pub state: State,
+    /// It is outdated, but only by a version. Its values may be the same as Vault's.
+    pub knows_only_version: bool,
     /// Whether the present evidence shows a fault.
     pub shows_fault: bool,
     /// The earliest expiry that nothing will renew, on the node's clock.
     pub final_expiry_seconds: Option<i64>,
+    /// The earliest expiry of a certificate that is stored in one of its secrets.
+    pub certificate_expiry_seconds: Option<i64>,
+    /// The first segment of each path that the pod has read, and for which Vault denies the watcher.
+    pub denied_mounts: BTreeSet<String>,
     /// The request for its log, or for one of its paths, has failed or is still to come. A 403 of Vault does not count,
     /// and neither does a terminating pod: on a lost node, it stays until the node is deleted.
     pub is_unchecked: bool,
     /// The pod has published a summary, now or earlier. So it has no older release.
     has_shown_summary: bool,
-    /// Each has the path of its secret, if that is known.
-    faults: BTreeSet<(State, Option<String>)>,
+    faults: BTreeSet<Fault>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Fault {
+    state: State,
+    /// It is `None` if the pod does not say which secret is concerned.
+    path: Option<String>,
+    knows_only_version: bool,
 }
 
 impl Pod {
@@ -46,17 +64,34 @@ impl Pod {
             expiries.extend(expires_seconds);
         }
 
-        let faulty = verdicts.into_iter().filter(|verdict| verdict.state > State::Unknown);
-        let mut faults: BTreeSet<_> = faulty.map(|verdict| (verdict.state, verdict.path)).collect();
+        let mut faults = BTreeSet::new();
+        for verdict in verdicts.into_iter().filter(|verdict| verdict.state > State::Unknown) {
+            faults.insert(Fault {
+                state: verdict.state,
+                path: verdict.path,
+                knows_only_version: verdict.knows_only_version,
+            });
+        }
 
+        let mut certificate_expiry_seconds = self.certificate_expiry_seconds();
         let questions = BTreeSet::from_iter(self.questions(selection, Times::default()));
         if let Some(earlier) = earlier {
             faults.extend(self.remaining_faults(earlier, selection, &questions, answers));
-            expiries.extend(earlier.final_expiry_seconds.filter(|_| self.is_silent(earlier)));
+
+            if self.is_silent(earlier) {
+                expiries.extend(earlier.final_expiry_seconds);
+                certificate_expiry_seconds = earlier.certificate_expiry_seconds;
+            }
         }
 
+        let state = faults.last().map_or(seen_state.shown(), |fault| fault.state);
+        let mut worst = faults.iter().filter(|fault| fault.state == state);
+
         Some(Status {
-            state: faults.last().map_or(seen_state, |(state, _)| *state),
+            state,
+            knows_only_version: state == State::Outdated && worst.all(|fault| fault.knows_only_version),
+            certificate_expiry_seconds,
+            denied_mounts: self.denied_mounts(selection, answers),
             shows_fault: seen_state > State::Unknown,
             final_expiry_seconds: expiries.into_iter().min(),
             is_unchecked: !self.is_terminating && self.is_unchecked(&questions, answers),
@@ -70,6 +105,41 @@ impl Pod {
         !self.has_summary() || self.refresh.is_some() && self.refresh != self.summary().refresh
     }
 
+    fn certificate_expiry_seconds(&self) -> Option<i64> {
+        let own = match &self.evidence {
+            Evidence::OfSidecar(summary) => {
+                summary.sources.iter().filter_map(|secret| secret.origin.certificate_expires_seconds).min()
+            }
+            Evidence::AtStart => self.first_certificate_expiry_seconds,
+            _ => None,
+        };
+
+        own.into_iter().chain(self.hand_written.certificate_expiry_seconds).min()
+    }
+
+    /// A path that the pod has not read may be misspelt, which is no fault of the watcher's policy.
+    fn denied_mounts(&self, selection: &Selection, answers: &Answers) -> BTreeSet<String> {
+        let own = self.sources(selection).into_iter().filter_map(|(source, secret)| Some((source, secret?)));
+        let others = self.other_sources(selection).into_iter().map(|(source, secret, _)| (source, secret));
+        let mut mounts = BTreeSet::new();
+
+        for (source, secret) in own.chain(others) {
+            // No rule lets the watcher compare the static roles of other engines, such as LDAP's static-cred/.
+            let is_database_role = secret.origin.kind == Kind::StaticRole && source.path.contains("/static-creds/");
+            let asked = selection.for_user(&source, self.shown_vault_namespace());
+
+            if (secret.origin.kind == Kind::Versioned || is_database_role)
+                && answers.about(&asked).content == Content::Denied
+                && mounts.len() < DENIED_MOUNTS_MAX
+            {
+                let first_segment = encode(asked.path.split('/').next().unwrap_or_default());
+                mounts.insert(format!("{}{first_segment}", asked.namespace()).chars().take(MOUNT_CHARS_MAX).collect());
+            }
+        }
+
+        mounts
+    }
+
     /// Returns the earlier faults that nothing can confirm or rule out now.
     fn remaining_faults(
         &self,
@@ -77,7 +147,7 @@ impl Pod {
         selection: &Selection,
         questions: &BTreeSet<Source>,
         answers: &Answers,
-    ) -> Vec<(State, Option<String>)> {
+    ) -> Vec<Fault> {
         if earlier.faults.is_empty() {
             return Vec::new();
         }
@@ -94,16 +164,16 @@ impl Pod {
         }
 
         let mut remaining = Vec::new();
-        for (state, path) in &earlier.faults {
-            let lacks_answer = path.as_ref().and_then(|path| lacks_answer.get(path).copied());
-            let stays = match state {
+        for fault in &earlier.faults {
+            let lacks_answer = fault.path.as_ref().and_then(|path| lacks_answer.get(path).copied());
+            let stays = match fault.state {
                 State::Missing => lacks_answer.unwrap_or(self.is_silent(earlier)),
                 State::Outdated => lacks_answer == Some(true) || self.is_silent(earlier),
                 _ => self.is_silent(earlier),
             };
 
             if stays {
-                remaining.push((*state, path.clone()));
+                remaining.push(fault.clone());
             }
         }
 

@@ -25,6 +25,11 @@ impl Times {
 
         Some(self.changed_seconds? + lead.max(0))
     }
+
+    /// A later time comes from a wrong clock, so it does not show when a pod has read a secret.
+    pub(crate) fn latest_in_vault(self, answers: &Answers) -> i64 {
+        self.now_seconds + answers.clock_lead_seconds.unwrap_or(CLOCK_ERROR_SECONDS) + CLOCK_ERROR_SECONDS
+    }
 }
 
 pub(crate) fn printed(seconds: i64) -> String {

@@ -8,6 +8,9 @@ use serde_json::Value;
 
 use crate::verdict::{Advice, State, Verdict};
 
+/// Vault gives even the root token this answer for a mount that does not exist.
+pub(crate) const DENIED: &str = "Vault denies your token (403), or the mount is gone";
+
 #[derive(Default)]
 pub struct Answers {
     pub address: String,
@@ -15,6 +18,8 @@ pub struct Answers {
     pub by_source: BTreeMap<String, Answer>,
     /// Vault's clock is at least this far ahead of the user's. It is `None` if no response has had a date.
     pub clock_lead_seconds: Option<i64>,
+    /// A response has come from a cache, so Vault may have a newer version.
+    pub is_from_cache: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -51,6 +56,15 @@ impl Answers {
         const NOT_ASKED: &Answer = &Answer::only(Content::NotAsked);
 
         self.by_source.get(&source.to_string()).unwrap_or(NOT_ASKED)
+    }
+
+    /// Takes a verdict that relies on an answer.
+    pub(crate) fn unless_cached(&self, verdict: Verdict) -> Verdict {
+        if self.is_from_cache && verdict.is_proven() {
+            return Verdict::doubt("a cache has answered in place of Vault", Advice::Cache);
+        }
+
+        verdict
     }
 }
 
@@ -91,7 +105,7 @@ impl Content {
             Self::OtherEngine | Self::StaticRole { .. } => {
                 unknown("this Vault has no KV store at that path", Advice::OtherVault)
             }
-            Self::Denied => unknown("Vault denies your token (403)", Advice::SubkeysRule),
+            Self::Denied => unknown(DENIED, Advice::SubkeysRule),
             Self::Unavailable(why) => unknown(why, Advice::VaultAccess),
             Self::NotAsked => unknown("you have no token for Vault", Advice::NoVault),
         }

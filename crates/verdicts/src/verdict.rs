@@ -12,12 +12,23 @@ use crate::selection::path_of;
 #[serde(rename_all = "lowercase")]
 pub enum State {
     Current,
+    /// Nothing shows that a container has an older value, and nothing rules it out. Users see it as `current`.
+    #[serde(rename = "current")]
+    Unproven,
     Unknown,
     Failing,
     Outdated,
     Expired,
     Missing,
     Unresolved,
+}
+
+impl State {
+    /// Returns the state as the table, the exit code and the metrics count it.
+    #[must_use]
+    pub fn shown(self) -> Self {
+        if self == Self::Unproven { Self::Current } else { self }
+    }
 }
 
 impl fmt::Display for State {
@@ -44,6 +55,9 @@ pub struct Verdict {
     /// The earliest expiry that nothing will renew.
     #[serde(skip)]
     pub final_expiry_seconds: Option<i64>,
+    /// It is outdated by its version, and the values may be the same.
+    #[serde(skip)]
+    pub(crate) knows_only_version: bool,
 }
 
 impl Verdict {
@@ -56,19 +70,23 @@ impl Verdict {
         vault_version: None,
         expires_seconds: None,
         final_expiry_seconds: None,
+        knows_only_version: false,
     };
 
     pub fn new(state: State, detail: impl Into<String>, advice: Advice) -> Self {
         Self { state, detail: detail.into(), advice: Some(advice), ..Self::PROVEN }
     }
 
-    /// Nothing shows that a container has an older value, and nothing rules it out.
     pub(crate) fn doubt(detail: impl Into<String>, advice: Advice) -> Self {
-        Self::new(State::Current, detail, advice)
+        Self::new(State::Unproven, detail, advice)
+    }
+
+    pub(crate) fn other_version(detail: impl Into<String>, advice: Advice) -> Self {
+        Self { knows_only_version: true, ..Self::new(State::Outdated, detail, advice) }
     }
 
     pub fn is_proven(&self) -> bool {
-        self.state == State::Current && self.advice.is_none()
+        self.state == State::Current
     }
 
     pub(crate) fn about(self, source: &Source) -> Self {
@@ -81,12 +99,21 @@ impl Verdict {
 
         matches!(
             self.advice,
-            Some(NoVault | OtherVault | SubkeysRule | StaticRoleRule | Unversioned | UnseenRevocation | LateRevocation)
+            Some(
+                NoVault
+                    | Cache
+                    | OtherVault
+                    | SubkeysRule
+                    | StaticRoleRule
+                    | Unversioned
+                    | UnseenRevocation
+                    | LateRevocation
+            )
         )
     }
 }
 
-/// A remedy, also for a doubt about the state `current`.
+/// A remedy, for each state but [`State::Current`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Advice {
     AddLabel,
@@ -100,6 +127,8 @@ pub enum Advice {
     RestartAfterTime,
     RefreshAfterTime,
     ReplaceLease,
+    AddApplication,
+    DescribePod,
     InitLog,
     SidecarLog,
     Starting,
@@ -113,6 +142,8 @@ pub enum Advice {
     LogAccess,
     NoVault,
     VaultAccess,
+    Cache,
+    WrongClock,
     SubkeysRule,
     StaticRoleRule,
     OtherVault,
@@ -157,6 +188,10 @@ impl Advice {
             Self::ReplaceLease => {
                 "Once that time has passed, run this with --refresh, which gives the pods' annotation pod.boostport.com/vault-refresh a new value. That replaces a revoked lease. If the lease stays, check that your revocation has succeeded, and restart the pods."
             }
+            Self::AddApplication => {
+                "Correct the AppRole's name in the pod template. If it is right, add the application with add-application.sh, which writes its role_id into the namespace."
+            }
+            Self::DescribePod => "kubectl describe pod has the cause.",
             Self::InitLog => "kubectl describe pod and the log of vault-init have the cause and the remedy.",
             Self::SidecarLog => "The log of vault-keep has the cause and the remedy.",
             Self::Starting => "Try again later. kubectl describe pod shows what the pod waits for.",
@@ -184,8 +219,14 @@ impl Advice {
             }
             Self::NoVault => "To compare with Vault, set VAULT_ADDR, and run vault login or set VAULT_TOKEN.",
             Self::VaultAccess => "Check VAULT_ADDR and VAULT_CACERT with vault status.",
+            Self::Cache => {
+                "For a proof, set VAULT_ADDR to Vault itself, and not to a cache such as Vault Proxy. Unset VAULT_AGENT_ADDR."
+            }
+            Self::WrongClock => {
+                "Correct the clock of the proxy or ingress through which the pods reach Vault, or that of their nodes. Then restart the pods."
+            }
             Self::SubkeysRule => {
-                "Check the path, and that your token is valid. It needs the permission read on MOUNT/subkeys/PATH. MOUNT/metadata/PATH is enough for the versions."
+                "Check the path, and that your token is valid. It needs the permission read on MOUNT/subkeys/PATH. MOUNT/metadata/PATH is enough for the versions. Vault also answers 403 if the mount was moved or disabled, and a new pod would then not start."
             }
             Self::StaticRoleRule => {
                 "Your token needs the permission read on MOUNT/static-roles/NAME, which has no password. Or state when the role was rotated, with --changed-at TIME."

@@ -1,6 +1,5 @@
 //! Groups the verdicts into one row for each workload.
 
-use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
@@ -55,6 +54,7 @@ impl Rows {
         // Times differ between pods, and must not split a group.
         let expires_seconds = verdict.expires_seconds.take();
         verdict.final_expiry_seconds = None;
+        verdict.knows_only_version = false;
 
         let group = self.0.entry(workload.clone()).or_default().entry(verdict).or_default();
 
@@ -77,9 +77,8 @@ fn row(name: Name, groups: BTreeMap<Verdict, Group>) -> Row {
             pods,
         });
     }
-    secrets.sort_by_key(|secret| (Reverse(secret.verdict.state), secret.proven));
 
-    let state = secrets[0].verdict.state;
+    let state = secrets[0].verdict.state.shown();
     Row {
         name,
         state,

@@ -1,15 +1,12 @@
 //! Sets the annotation `vault-refresh`, and tests the admission policy that limits the watcher to it.
 
 use http::{Method, StatusCode};
-use references::encode;
 use references::pod::PREFIX;
-use serde::Deserialize;
-use serde::de::IgnoredAny;
 use serde_json::json;
 use verdicts::Pod;
 
 use super::{Cluster, ONE_POD_LIMIT, refusal};
-use crate::request::{self, Limits, Reply};
+use crate::request::{self, Limits};
 
 /// This is little for an API server, and hides the time of its webhooks.
 pub(crate) const PATCHES_AT_ONCE: usize = 8;
@@ -41,11 +38,6 @@ pub(crate) enum PatchError {
     Refused(String),
 }
 
-#[derive(Deserialize)]
-struct List {
-    items: Option<Vec<IgnoredAny>>,
-}
-
 impl PodReference {
     pub(crate) fn of(pod: &Pod) -> Self {
         Self { namespace: pod.name.namespace.clone(), name: pod.name.name.clone(), uid: pod.uid.clone() }
@@ -66,31 +58,16 @@ impl Cluster {
         }
     }
 
-    /// The API server decides this, so a selector means the same as for kubectl.
-    pub(crate) async fn has_labels(&self, pod: &PodReference, selector: &str) -> Result<bool, PatchError> {
-        let query = format!("fieldSelector=metadata.name%3D{}&labelSelector={}", pod.name, encode(selector));
-        let path = format!("/api/v1/namespaces/{}/pods?{query}", pod.namespace);
-
-        let reply = self.send_about_pod(Method::GET, &path, "").await?;
-        match serde_json::from_slice::<List>(&reply.body) {
-            Ok(list) => Ok(list.items.is_some_and(|items| !items.is_empty())),
-            Err(_) => Err(PatchError::Refused("the response is not a list of pods".to_owned())),
-        }
-    }
-
     async fn patch(&self, pod: &PodReference, value: &str, options: &str) -> Result<(), PatchError> {
         let path = format!("/api/v1/namespaces/{}/pods/{}?fieldManager={MANAGER}{options}", pod.namespace, pod.name);
         let patch = json!({"metadata": {"uid": pod.uid, "annotations": {format!("{PREFIX}refresh"): value}}});
+        let patch = patch.to_string();
 
-        self.send_about_pod(Method::PATCH, &path, &patch.to_string()).await.map(drop)
-    }
-
-    async fn send_about_pod(&self, method: Method, path: &str, patch: &str) -> Result<Reply, PatchError> {
-        let start = async || self.start(method.clone(), path, patch).await;
+        let start = async || self.start(Method::PATCH, &path, &patch).await;
         let reply = request::send(Limits::time(ONE_POD_LIMIT), start).await;
         let reply = reply.map_err(|error| PatchError::Refused(error.to_string()))?;
         if reply.status.is_success() {
-            return Ok(reply);
+            return Ok(());
         }
 
         let message = refusal(&reply);

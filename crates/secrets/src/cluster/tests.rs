@@ -20,7 +20,7 @@ fn cluster(script: fn(&str, usize) -> Option<Response<String>>) -> Cluster {
             Ok::<_, Infallible>(response.map(|body| Body::from(body.into_bytes())))
         }
     });
-    Cluster { client: Client::new(service, "shop"), list: "/pods?".to_owned(), labels: String::new() }
+    Cluster { client: Client::new(service, "shop").into(), list: "/pods?".to_owned(), labels: String::new() }
 }
 
 fn page(nodes: &[&str], next: &str) -> Response<String> {
@@ -37,7 +37,7 @@ fn page(nodes: &[&str], next: &str) -> Response<String> {
 }
 
 fn state(pod: &Pod) -> State {
-    pod.verdicts(&Selection::default(), &Answers::default(), Times::default())[0].state
+    pod.verdicts(&Selection::default(), &Answers::default(), Times::default())[0].state.shown()
 }
 
 fn busy() -> Response<String> {

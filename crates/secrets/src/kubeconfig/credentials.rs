@@ -20,7 +20,7 @@ type Secret = Zeroizing<Vec<u8>>;
 pub(super) enum Credentials {
     Fixed,
     TokenFile { path: String, token: Secret },
-    Plugin { plugin: Box<ExecConfig>, login: Login },
+    Plugin { plugin: Box<ExecConfig>, login: Login, is_refused: bool },
 }
 
 impl Credentials {
@@ -45,7 +45,9 @@ impl Credentials {
 
         match (path, plugin) {
             (Some(path), _) => Ok(Self::TokenFile { token: read("tokenFile", &path)?, path }),
-            (None, Some(plugin)) => Ok(Self::Plugin { login: plugin::run(&plugin).await?, plugin: Box::new(plugin) }),
+            (None, Some(plugin)) => {
+                Ok(Self::Plugin { login: plugin::run(&plugin).await?, plugin: Box::new(plugin), is_refused: false })
+            }
             (None, None) => Ok(Self::Fixed),
         }
     }
@@ -83,14 +85,26 @@ impl Credentials {
                 }
                 bearer(token)
             }
-            Self::Plugin { plugin, login } => {
-                if login.token.is_some() && has_expired(login) {
+            Self::Plugin { plugin, login, is_refused } => {
+                if login.token.is_some() && (*is_refused || has_expired(login)) {
                     *login = plugin::run(plugin).await?;
+                    *is_refused = false;
                 }
-                bearer(login.token.as_ref().map_or("", ExposeSecret::expose_secret).as_bytes())
+                token_of(login)
             }
         }
     }
+
+    /// The API server has answered 401. As with kubectl, the next request runs the plugin again, unless another one has.
+    pub(super) fn on_unauthorized(&mut self, sent: &HeaderValue) {
+        if let Self::Plugin { login, is_refused, .. } = self {
+            *is_refused |= token_of(login).is_ok_and(|token| token.as_ref() == Some(sent));
+        }
+    }
+}
+
+fn token_of(login: &Login) -> Result<Option<HeaderValue>, Error> {
+    bearer(login.token.as_ref().map_or("", ExposeSecret::expose_secret).as_bytes())
 }
 
 fn has_expired(login: &Login) -> bool {

@@ -6,11 +6,14 @@ mod transport;
 
 use std::path::PathBuf;
 
+use http::HeaderValue;
+use http::header::USER_AGENT;
 use kube::config::AuthInfo;
 use kube::{Client, Config};
 use kubeconfig::Context;
 use secrecy::ExposeSecret as _;
 use url::Url;
+use util::causes::with_causes;
 
 use crate::error::{Cause, Error};
 use crate::proxy::Proxy;
@@ -34,8 +37,8 @@ pub(crate) struct KubeconfigFlags {
     as_uid: Option<String>,
 }
 
-pub(crate) async fn client(flags: &KubeconfigFlags) -> Result<Client, Error> {
-    connect(flags).await.map_err(Error::Kubeconfig)
+pub(crate) async fn client(flags: &KubeconfigFlags, user_agent: &'static str) -> Result<Client, Error> {
+    connect(flags, user_agent).await.map_err(Error::Kubeconfig)
 }
 
 /// Each error of the client passes through here before it is printed.
@@ -43,9 +46,11 @@ pub(crate) fn safe_error(error: kube::Error) -> kubeconfig::Error {
     error.into()
 }
 
-async fn connect(flags: &KubeconfigFlags) -> Result<Client, Cause> {
+async fn connect(flags: &KubeconfigFlags, user_agent: &'static str) -> Result<Client, Cause> {
     let (mut config, proxy) = find(flags)?;
     impersonate(&mut config.auth_info, flags)?;
+    config.headers.push((USER_AGENT, HeaderValue::from_static(user_agent)));
+
     transport::client(config, proxy).await
 }
 
@@ -78,7 +83,7 @@ fn find(flags: &KubeconfigFlags) -> Result<(Config, Option<Proxy>), Cause> {
         }
         // A typo in a name must not lead to the pod's own cluster.
         Err(error) if has_named_cluster => return Err(error.into()),
-        Err(error) => (Config::incluster().map_err(|_| error)?, None),
+        Err(error) => (own_cluster(error)?, None),
     };
 
     // In 0.7.0, the variables KUBE_RS_DEBUG_* could take the place of --as.
@@ -86,6 +91,16 @@ fn find(flags: &KubeconfigFlags) -> Result<(Config, Option<Proxy>), Cause> {
         config.apply_debug_overrides();
     }
     Ok((config, proxy))
+}
+
+/// `error` says why `~/.kube/config` is of no use.
+fn own_cluster(error: kubeconfig::Error) -> Result<Config, kubeconfig::Error> {
+    let Ok(config) = Config::incluster() else { return Err(error) };
+
+    if std::env::home_dir().is_some_and(|home| home.join(".kube/config").exists()) {
+        eprintln!("Warning: ~/.kube/config is ignored, so this uses the pod's own cluster: {}.", with_causes(&error));
+    }
+    Ok(config)
 }
 
 fn proxy(context: &Context) -> Result<Option<Proxy>, Cause> {

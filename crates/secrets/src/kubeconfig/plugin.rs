@@ -59,10 +59,14 @@ fn command(path: &str, plugin: &ExecConfig) -> Command {
         }
     }
 
-    // Only a prompt needs standard error. Other messages could bring a credential into a pipeline's log.
     let may_prompt = plugin.interactive_mode != Some(ExecInteractiveMode::Never);
     if !may_prompt {
-        command.stdin(Stdio::null()).stderr(Stdio::null());
+        command.stdin(Stdio::null());
+    }
+
+    // Even without a prompt, a user may need a device code. In a pipeline's log, a message could show a credential.
+    if !may_prompt && !io::stderr().is_terminal() {
+        command.stderr(Stdio::null());
     }
 
     let mut spec = json!({"interactive": may_prompt && io::stdin().is_terminal()});

@@ -6,15 +6,17 @@ use std::time::Duration;
 use crypto::Hello;
 use futures::lock::Mutex;
 use http::header::AUTHORIZATION;
-use http::{Request, Uri};
+use http::{Request, Response, StatusCode, Uri};
+use hyper::body::Incoming;
 use hyper_rustls::{FixedServerNameResolver, HttpsConnector, HttpsConnectorBuilder};
+use hyper_util::client::legacy::Client as HttpClient;
 use hyper_util::client::legacy::connect::proxy::{SocksV5, Tunnel};
 use hyper_util::client::legacy::connect::{Connect, HttpConnector};
 use hyper_util::rt::{TokioExecutor, TokioTimer};
 use kube::client::{Body, ConfigExt as _};
 use kube::{Client, Config};
 use rustls::ClientConfig;
-use tower::ServiceBuilder;
+use tower::{BoxError, ServiceBuilder};
 use wire::verifier::Verifier;
 
 use super::credentials::Credentials;
@@ -82,9 +84,7 @@ fn build<C>(connector: C, config: &Config, credentials: Credentials) -> Result<C
 where
     C: Connect + Clone + Send + Sync + 'static,
 {
-    let http = hyper_util::client::legacy::Client::builder(TokioExecutor::new())
-        .pool_timer(TokioTimer::new())
-        .build(connector);
+    let http = HttpClient::builder(TokioExecutor::new()).pool_timer(TokioTimer::new()).build(connector);
 
     // With the lock, parallel requests wait for one run of the plugin.
     let credentials = Arc::new(Mutex::new(credentials));
@@ -92,17 +92,26 @@ where
         .layer(config.base_uri_layer())
         .option_layer(config.auth_layer().map_err(super::safe_error)?)
         .layer(config.extra_headers_layer().map_err(super::safe_error)?)
-        .filter_async(move |request| authorize(request, Arc::clone(&credentials)))
-        .service(http);
+        .service_fn(move |request| send(request, http.clone(), Arc::clone(&credentials)));
     Ok(Client::new(service, &config.default_namespace))
 }
 
-async fn authorize(
+async fn send<C>(
     mut request: Request<Body>,
+    http: HttpClient<C, Body>,
     credentials: Arc<Mutex<Credentials>>,
-) -> Result<Request<Body>, kubeconfig::Error> {
-    if let Some(value) = credentials.lock().await.authorization().await? {
-        request.headers_mut().insert(AUTHORIZATION, value);
+) -> Result<Response<Incoming>, BoxError>
+where
+    C: Connect + Clone + Send + Sync + 'static,
+{
+    let authorization = credentials.lock().await.authorization().await?;
+    if let Some(value) = &authorization {
+        request.headers_mut().insert(AUTHORIZATION, value.clone());
     }
-    Ok(request)
+
+    let response = http.request(request).await?;
+    if let Some(sent) = authorization.filter(|_| response.status() == StatusCode::UNAUTHORIZED) {
+        credentials.lock().await.on_unauthorized(&sent);
+    }
+    Ok(response)
 }

@@ -11,7 +11,7 @@ use vaultrs::api::token::requests::LookupTokenSelfRequest;
 use vaultrs::api::{EndpointError, EndpointResult};
 use zeroize::{Zeroize as _, Zeroizing};
 
-use super::{Token, Vault};
+use super::{FIREWALL, Token, Vault, responses};
 use crate::request::RequestError;
 
 /// Vault's errors are a sentence each. A proxy may send more.
@@ -23,6 +23,8 @@ pub(crate) enum LoginError {
     Request(#[from] RequestError),
     #[error("Vault answers {status}: {message}")]
     Refused { status: StatusCode, message: String },
+    #[error("{FIREWALL}")]
+    Firewall,
     #[error("the address of Vault or the auth mount is invalid")]
     Url,
     #[error("Vault's response has no token")]
@@ -63,6 +65,10 @@ impl Vault {
         let reply = self.send(head.method, &url, &body).await?;
         if reply.status.is_success() {
             return Ok(reply.body.into());
+        }
+
+        if reply.status == StatusCode::FORBIDDEN && !responses::has_errors(&reply.body) {
+            return Err(LoginError::Firewall);
         }
 
         let errors = serde_json::from_slice(&reply.body).map(|found: EndpointError| found.errors.join(", "));

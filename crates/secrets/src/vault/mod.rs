@@ -15,6 +15,7 @@ use std::time::Duration;
 
 use crypto::HttpClient;
 use futures::{StreamExt as _, stream};
+use http::header::USER_AGENT;
 use http::{HeaderMap, Method};
 use references::key::DEPTH_MAX;
 use references::mount::{self, Engine};
@@ -33,11 +34,15 @@ const REQUEST_LIMIT: Duration = Duration::from_secs(10);
 /// This is little beside the requests of the pods.
 const REQUESTS_AT_ONCE: usize = 8;
 
+const FIREWALL: &str = "a proxy or a firewall answers 403, and not Vault";
+
 pub(crate) struct Vault {
-    pub(crate) client: HttpClient,
+    client: HttpClient,
     address: String,
     namespace: String,
     headers: HeaderMap,
+    /// VAULT_HEADERS may have another one.
+    user_agent: &'static str,
     /// Only the watcher has one. It does not wait for a busy Vault here, because a quota may concern only one mount.
     pub(crate) rate_limit: Option<Rc<RateLimit>>,
     /// The pause that the last response has asked for.
@@ -73,9 +78,16 @@ struct Round<'a> {
     vault: &'a Vault,
     outage: OnceCell<String>,
     clock_lead_millis: Cell<Option<i64>>,
+    is_from_cache: Cell<bool>,
 }
 
 impl Vault {
+    pub(crate) fn for_watcher(mut self, user_agent: &'static str) -> Self {
+        self.client.warn = |warning| tracing::warn!("{warning}");
+
+        Self { user_agent, ..self }
+    }
+
     pub(crate) fn namespace(&self) -> &str {
         &self.namespace
     }
@@ -86,7 +98,12 @@ impl Vault {
 
     /// `mounts` has those that earlier rounds have found, and gets the new ones.
     pub(crate) async fn ask(&self, sources: BTreeSet<Source>, scope: Scope, mounts: &mut Vec<Mount>) -> Answers {
-        let round = &Round { vault: self, outage: OnceCell::new(), clock_lead_millis: Cell::new(None) };
+        let round = &Round {
+            vault: self,
+            outage: OnceCell::new(),
+            clock_lead_millis: Cell::new(None),
+            is_from_cache: Cell::new(false),
+        };
         let mut by_source = BTreeMap::new();
         let mut unknown_mounts = BTreeMap::new();
         let mut questions: BTreeMap<Question, Vec<(Source, Mount)>> = BTreeMap::new();
@@ -118,7 +135,13 @@ impl Vault {
         }
 
         let clock_lead_seconds = round.clock_lead_millis.get().map(|millis| (millis + 999).div_euclid(1_000));
-        Answers { address: self.address.clone(), namespace: self.namespace.clone(), by_source, clock_lead_seconds }
+        Answers {
+            address: self.address.clone(),
+            namespace: self.namespace.clone(),
+            by_source,
+            clock_lead_seconds,
+            is_from_cache: round.is_from_cache.get(),
+        }
     }
 
     async fn send(&self, method: Method, url: &str, body: &[u8]) -> Result<Reply, RequestError> {
@@ -129,7 +152,8 @@ impl Vault {
         }
 
         let request = |client: &reqwest::Client| {
-            let request = client.request(method.clone(), url).headers(self.headers.clone());
+            let request = client.request(method.clone(), url).header(USER_AGENT, self.user_agent);
+            let request = request.headers(self.headers.clone());
             if body.is_empty() { request } else { request.body(body.to_vec()) }
         };
         let start = async || self.client.send(request).await.map(http::Response::<reqwest::Body>::from);
@@ -145,6 +169,10 @@ impl Round<'_> {
         match question {
             Question::Kv { mount, name, pinned } => match self.subkeys(mount, name, pinned.as_deref()).await {
                 Err(Content::Denied) => self.metadata(mount, name, pinned.as_deref()).await,
+                // An ingress may pass only the paths that its owner knows.
+                Err(Content::Unavailable(why)) if why == FIREWALL => {
+                    self.metadata(mount, name, pinned.as_deref()).await
+                }
                 result => result,
             },
             Question::StaticRole { mount, name } => {
@@ -212,12 +240,14 @@ impl Round<'_> {
         let reply = reply.map_err(|error| outage(format!("Vault does not answer: {error}")))?;
 
         // A date is rounded down, and has taken some time to arrive. So the largest lead is the best.
-        let lead = reply.date.map(|date| date.as_millisecond() - now_millis());
+        let lead = reply.date.filter(|_| !reply.is_from_cache).map(|date| date.as_millisecond() - now_millis());
         self.clock_lead_millis.set(self.clock_lead_millis.get().max(lead));
+        self.is_from_cache.set(self.is_from_cache.get() || reply.is_from_cache);
 
         match reply.status.as_u16() {
             200 | 404 => Ok(serde_json::from_slice(&reply.body).unwrap_or_default()),
-            403 => Err(Content::Denied),
+            403 if responses::has_errors(&reply.body) => Err(Content::Denied),
+            403 => Err(Content::Unavailable(FIREWALL.to_owned())),
             300..400 => Err(outage("Vault redirects to another address".to_owned())),
             503 => Err(outage("Vault is sealed or has no active node (503)".to_owned())),
             429 | 502 | 504 => Err(outage(format!("Vault answers {}", reply.status))),

@@ -58,6 +58,11 @@ pub(super) fn of_static_role(response: &Value) -> Content {
     }
 }
 
+/// Each refusal of Vault has this list.
+pub(super) fn has_errors(body: &[u8]) -> bool {
+    serde_json::from_slice::<Value>(body).is_ok_and(|response| response["errors"].is_array())
+}
+
 fn time(value: &Value) -> Option<Timestamp> {
     value.as_str()?.parse().ok()
 }

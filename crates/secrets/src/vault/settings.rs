@@ -69,6 +69,7 @@ impl Vault {
             address,
             namespace,
             headers,
+            user_agent: crate::request::USER_AGENT,
             rate_limit: None,
             retry_after: Cell::new(None),
         })

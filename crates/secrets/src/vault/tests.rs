@@ -121,6 +121,24 @@ async fn refusal_shows_vaults_clock() {
 }
 
 #[tokio::test]
+async fn only_vaults_own_403_blames_the_token() {
+    let (of_vault, _) = ask(&["kv/a"], |_| ("403 Forbidden", r#"{"errors": ["permission denied"]}"#)).await;
+    let (of_firewall, _) = ask(&["kv/a"], |_| ("403 Forbidden", r#"{"message": "Forbidden"}"#)).await;
+
+    assert_eq!(of_vault.by_source["kv/a"].content, Content::Denied);
+    assert_eq!(of_firewall.by_source["kv/a"].content, Content::Unavailable(FIREWALL.to_owned()));
+}
+
+#[tokio::test]
+async fn response_with_an_age_is_from_a_cache_and_shows_no_clock() {
+    let (fresh, _) = ask(&["kv/a"], |_| ("200 OK\r\nage: 0\r\ndate: Fri, 01 Jan 2100 00:00:00 GMT", "")).await;
+    let (stored, _) = ask(&["kv/a"], |_| ("200 OK\r\nage: 10\r\ndate: Fri, 01 Jan 2100 00:00:00 GMT", "")).await;
+
+    assert!(!fresh.is_from_cache && fresh.clock_lead_seconds.is_some());
+    assert!(stored.is_from_cache && stored.clock_lead_seconds.is_none());
+}
+
+#[tokio::test]
 async fn agent_may_listen_on_a_unix_socket() {
     let home = tempfile::tempdir().unwrap();
     let path = home.path().join("socket");
@@ -128,7 +146,7 @@ async fn agent_may_listen_on_a_unix_socket() {
     tokio::spawn(async move {
         let (mut stream, _) = listener.accept().await.unwrap();
         BufReader::new(&mut stream).lines().next_line().await.unwrap();
-        stream.write_all(b"HTTP/1.0 403 Forbidden\r\n\r\n").await.unwrap();
+        stream.write_all(b"HTTP/1.0 403 Forbidden\r\n\r\n{\"errors\": []}").await.unwrap();
     });
 
     let address = format!("unix://{}", path.display());

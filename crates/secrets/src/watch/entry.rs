@@ -107,11 +107,16 @@ impl Entry {
             return;
         }
 
-        if log.started_at >= self.changed_at {
+        let had_summary = !self.pod.awaits_summary();
+        self.pod.set_log(log.line.as_deref().map_err(String::as_str));
+
+        // The pause has grown while all was well, and one failed read must not leave the pod unknown for that long.
+        if had_summary && self.pod.awaits_summary() {
+            self.log_pause = LOG_PAUSE_MIN;
+        } else if log.started_at >= self.changed_at {
             self.log_pause = (self.log_pause * 2).min(LOG_INTERVAL);
         }
 
-        self.pod.set_log(log.line.as_deref().map_err(String::as_str));
         self.log = Some(log);
         self.has_new_facts = true;
     }
@@ -135,12 +140,12 @@ impl Entry {
     }
 
     /// Returns whether they have changed.
-    pub(super) fn update_questions(&mut self, selection: &Selection, refreshes: bool) -> bool {
+    pub(super) fn update_questions(&mut self, selection: &Selection) -> bool {
         let all = self.pod.questions(selection, Times::default()).into_iter().take(QUESTIONS_MAX);
         let mut questions: BTreeMap<Source, bool> = all.map(|source| (source, false)).collect();
 
         for source in self.pod.refreshed_sources(selection) {
-            questions.entry(source).and_modify(|is_refreshed| *is_refreshed = refreshes);
+            questions.entry(source).and_modify(|is_refreshed| *is_refreshed = !self.pod.is_excluded_from_refresh);
         }
 
         let has_changed = questions != self.questions;

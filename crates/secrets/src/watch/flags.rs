@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::num::NonZeroU32;
 use std::path::PathBuf;
+use std::time::Duration;
 
 use crate::kubeconfig::KubeconfigFlags;
 
@@ -36,6 +37,9 @@ pub struct Flags {
     /// Refresh only the pods with these labels, such as tier!=database.
     #[arg(long, value_name = "SELECTOR", requires = "refresh")]
     pub(super) refresh_selector: Option<String>,
+    /// Ask Vault this often for each path that a refresh would update. Each request is two lines in its audit log.
+    #[arg(long, value_name = "SECONDS", default_value = "5", requires = "refresh", value_parser = clap::value_parser!(u64).range(1..=60))]
+    refresh_interval_seconds: u64,
     /// Log in to Vault with a service account token, as this role [default: use VAULT_TOKEN].
     #[arg(long, value_name = "NAME")]
     pub(super) vault_role: Option<String>,
@@ -53,6 +57,11 @@ pub struct Flags {
 }
 
 impl Flags {
+    /// Returns `None` without `--refresh`.
+    pub(super) fn refresh_interval(&self) -> Option<Duration> {
+        self.refresh.then(|| Duration::from_secs(self.refresh_interval_seconds))
+    }
+
     /// Returns at least one. `None` stands for all namespaces.
     pub(super) fn scopes(&self, namespace: Option<&str>, of_context: &str) -> BTreeSet<Option<String>> {
         if self.all_namespaces {

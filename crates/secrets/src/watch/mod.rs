@@ -7,12 +7,15 @@
 //! | `flags.rs` | the command line |
 //! | `pods.rs`, `logs.rs`, `vault.rs` | the loops that bring facts |
 //! | `refresh.rs` | the loop that patches pods |
+//! | `selector.rs` | which pods that loop may patch |
+//! | `cluster_ca.rs` | the loop that follows a new CA of the cluster |
 //! | `state.rs`, `entry.rs` | what is known of all pods and of one, and what is due for it |
 //! | `questions.rs`, `patches.rs` | when Vault is asked for a path, and when a pod is patched again |
 //! | `snapshot.rs` | what the metrics and the probes show |
 //!
 //! Must never happen: a pod counts as current while the watcher cannot see its namespace or Vault.
 
+mod cluster_ca;
 mod entry;
 mod flags;
 mod logs;
@@ -20,6 +23,7 @@ mod patches;
 mod pods;
 mod questions;
 mod refresh;
+mod selector;
 mod snapshot;
 mod state;
 #[cfg(test)]
@@ -37,6 +41,7 @@ pub use verdicts::{Name, State as PodState};
 
 pub use self::flags::{AFTER_HELP, Flags};
 pub use self::patches::Outcome;
+use self::selector::Selector;
 pub use self::snapshot::{Snapshot, Workload};
 use self::state::State;
 use self::vault::Session;
@@ -44,6 +49,8 @@ use crate::clock::now_seconds;
 use crate::cluster::Cluster;
 use crate::error::Error;
 use crate::kubeconfig;
+
+const USER_AGENT: &str = concat!("kubernetes-vault-watcher/", env!("CARGO_PKG_VERSION"));
 
 /// Each loop looks this often for work that is due. A change passes three loops before its patch.
 const TICK: Duration = Duration::from_millis(200);
@@ -70,7 +77,8 @@ pub async fn run(
     snapshots: watch::Sender<Snapshot>,
 ) -> Result<Infallible, StartError> {
     let session = Session::new(flags).await?;
-    let client = kubeconfig::client(&flags.kubeconfig).await?;
+    let cas = cluster_ca::read();
+    let client = kubeconfig::client(&flags.kubeconfig, USER_AGENT).await?;
 
     let mut clusters = Vec::new();
     for scope in flags.scopes(namespace, client.default_namespace()) {
@@ -87,15 +95,21 @@ pub async fn run(
         }
     }
 
+    let text = flags.refresh_selector.as_deref().unwrap_or_default();
+    let refreshed = &Selector::parse(text).ok_or_else(|| Error::Selector("--refresh-selector", format!("{text:?}")))?;
+
     let scopes = clusters.iter().map(|(_, scope)| scope.clone());
-    let state = &RefCell::new(State::new(scopes, session.no_answers(), flags.refresh));
-    let pods = join_all(clusters.iter().map(|(cluster, scope)| pods::follow(cluster, scope.as_deref(), state)));
+    let state = &RefCell::new(State::new(scopes, session.no_answers(), flags.refresh_interval()));
+    let pods =
+        join_all(clusters.iter().map(|(cluster, scope)| pods::follow(cluster, scope.as_deref(), refreshed, state)));
+    let all_clusters = Vec::from_iter(clusters.iter().map(|(cluster, _)| cluster));
 
     tokio::select! {
         _ = pods => unreachable!("there is a namespace, and its loop never ends"),
         never = logs::follow(cluster, state) => Ok(never),
         never = session.follow(state) => Ok(never),
-        never = refresh::follow(cluster, flags.refresh_selector.as_deref(), state), if flags.refresh => Ok(never),
+        never = refresh::follow(cluster, state), if flags.refresh => Ok(never),
+        never = cluster_ca::follow(cas, &flags.kubeconfig, &all_clusters) => Ok(never),
         never = judge(state) => Ok(never),
         never = publish(state, &snapshots) => Ok(never),
     }

@@ -7,8 +7,9 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep, sleep_until};
 use util::causes::with_causes;
 use util::log_limit::LogLimit;
-use verdicts::Pod;
+use verdicts::{Pod, PodObject};
 
+use super::selector::Selector;
 use super::state::State;
 use super::{RETRY_MAX, RETRY_MIN};
 use crate::clock::now_seconds;
@@ -17,17 +18,22 @@ use crate::cluster::{Cluster, PodEvent, WatchError};
 /// After a restore of etcd, a watch can stay quiet at a resource version of the future. Only a list ends that.
 const LIST_INTERVAL: Duration = Duration::from_secs(1_800);
 
-pub(super) async fn follow(cluster: &Cluster, scope: Option<&str>, state: &RefCell<State>) -> Infallible {
+pub(super) async fn follow(
+    cluster: &Cluster,
+    scope: Option<&str>,
+    refreshed: &Selector,
+    state: &RefCell<State>,
+) -> Infallible {
     let warnings = LogLimit::<()>::default();
     let mut pause = RETRY_MIN;
 
     loop {
         let begin = Instant::now();
-        if let Err(problem) = list_and_watch(cluster, scope, state).await {
+        if let Err(problem) = list_and_watch(cluster, scope, refreshed, state).await {
             if warnings.admit(()).is_some() {
                 tracing::warn!(namespace = scope, "{problem}. These pods count as unknown until it works again");
             }
-            state.borrow_mut().contact_with(scope).fail();
+            state.borrow_mut().lose_scope(scope);
         }
 
         // A list is expensive, also if it works and only the watch fails.
@@ -37,8 +43,14 @@ pub(super) async fn follow(cluster: &Cluster, scope: Option<&str>, state: &RefCe
 }
 
 /// Returns when a new list is needed.
-async fn list_and_watch(cluster: &Cluster, scope: Option<&str>, state: &RefCell<State>) -> Result<(), String> {
-    let (pods, mut version) = cluster.pods_and_version().await.map_err(|error| with_causes(&error))?;
+async fn list_and_watch(
+    cluster: &Cluster,
+    scope: Option<&str>,
+    refreshed: &Selector,
+    state: &RefCell<State>,
+) -> Result<(), String> {
+    let list = cluster.pods_and_version(|object| parse(object, refreshed)).await;
+    let (pods, mut version) = list.map_err(|error| with_causes(&error))?;
     let listed_at = Instant::now();
 
     state.borrow_mut().replace_pods(scope, pods, listed_at);
@@ -49,7 +61,7 @@ async fn list_and_watch(cluster: &Cluster, scope: Option<&str>, state: &RefCell<
         let on_event = |event: PodEvent<'_>| {
             // A list alone is no success, because no change would follow it. Nor is a later watch that shows nothing.
             if std::mem::take(&mut is_first) || !matches!(event, PodEvent::Started) {
-                apply(&mut state.borrow_mut(), scope, &event);
+                apply(&mut state.borrow_mut(), scope, refreshed, &event);
             }
         };
 
@@ -69,18 +81,25 @@ async fn list_and_watch(cluster: &Cluster, scope: Option<&str>, state: &RefCell<
     Ok(())
 }
 
-fn apply(state: &mut State, scope: Option<&str>, event: &PodEvent<'_>) {
+fn apply(state: &mut State, scope: Option<&str>, refreshed: &Selector, event: &PodEvent<'_>) {
     let now = Instant::now();
     if state.contact_with(scope).succeed(now, now_seconds()) {
         tracing::info!(namespace = scope, "watching the pods");
     }
 
     match event {
-        PodEvent::Changed(object) => match Pod::of(object) {
+        PodEvent::Changed(object) => match parse(object, refreshed) {
             Some(pod) => state.set_pod(pod, now),
             None => state.remove_pod(object.namespace(), object.name()),
         },
         PodEvent::Deleted(object) => state.remove_pod(object.namespace(), object.name()),
         PodEvent::Started | PodEvent::Bookmark => {}
     }
+}
+
+pub(super) fn parse(object: &PodObject, refreshed: &Selector) -> Option<Pod> {
+    let mut pod = Pod::of(object)?;
+
+    pod.is_excluded_from_refresh = !refreshed.matches(object.labels());
+    Some(pod)
 }

@@ -7,9 +7,9 @@ use references::Source;
 use tokio::time::Instant;
 use verdicts::Content;
 
-/// For the paths that a refresh would update. With the mount and the login, one costs under 15 requests a minute.
+/// For a path whose answer a pod has contradicted.
 const SHORT_INTERVAL: Duration = Duration::from_secs(5);
-/// For all other paths. Their alerts wait for minutes anyway.
+/// For all paths that no refresh would update. Their alerts wait for minutes anyway.
 const LONG_INTERVAL: Duration = Duration::from_secs(60);
 
 /// The pauses after each 429 in a row. The first takes a path out of its burst, in which the quota would refuse it
@@ -23,8 +23,9 @@ const ANSWER_AGE_MAX: Duration = Duration::from_secs(600);
 /// At the default rate, a round over this many paths takes four minutes. Further ones stay unknown.
 const PATHS_PER_NAMESPACE_MAX: usize = 5_000;
 
-#[derive(Default)]
 pub(super) struct Questions {
+    /// For the paths that a refresh would update. It is `None` without refreshes.
+    refresh_interval: Option<Duration>,
     /// Each source says whether a refresh would update it.
     by_namespace: BTreeMap<String, BTreeMap<Source, bool>>,
     histories: BTreeMap<Source, History>,
@@ -42,6 +43,10 @@ struct History {
 }
 
 impl Questions {
+    pub(super) fn new(refresh_interval: Option<Duration>) -> Self {
+        Self { refresh_interval, by_namespace: BTreeMap::new(), histories: BTreeMap::new() }
+    }
+
     /// Takes all sources of all pods, each with its namespace and whether a refresh would update it.
     pub(super) fn set<'a>(&mut self, all: impl Iterator<Item = (&'a str, &'a Source, bool)>, now: Instant) {
         let mut wanted: BTreeMap<&str, BTreeMap<&Source, bool>> = BTreeMap::new();
@@ -81,8 +86,12 @@ impl Questions {
     }
 
     fn first_of_each_namespace(&self) -> impl Iterator<Item = (Instant, &Source)> {
-        self.by_namespace.values().filter_map(|sources| {
-            sources.iter().map(|(source, is_refreshed)| (self.histories[source].due_at(*is_refreshed), source)).min()
+        let due_at = |source, is_refreshed: bool| {
+            self.histories[source].due_at(self.refresh_interval.filter(|_| is_refreshed).unwrap_or(LONG_INTERVAL))
+        };
+
+        self.by_namespace.values().filter_map(move |sources| {
+            sources.iter().map(|(source, is_refreshed)| (due_at(source, *is_refreshed), source)).min()
         })
     }
 
@@ -136,9 +145,9 @@ impl History {
         Self { wanted_at, asked_at: None, pause: None, refusals: 0, may_be_old: false }
     }
 
-    fn due_at(&self, is_refreshed: bool) -> Instant {
+    fn due_at(&self, usual_interval: Duration) -> Instant {
         let Some(asked_at) = self.asked_at else { return self.wanted_at };
-        let interval = if is_refreshed || self.may_be_old { SHORT_INTERVAL } else { LONG_INTERVAL };
+        let interval = if self.may_be_old { SHORT_INTERVAL.min(usual_interval) } else { usual_interval };
 
         asked_at + self.pause.unwrap_or(interval)
     }

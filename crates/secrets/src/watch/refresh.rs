@@ -26,15 +26,14 @@ const NAMESPACES_AT_ONCE: usize = 16;
 
 struct Refresher<'a> {
     cluster: &'a Cluster,
-    selector: Option<&'a str>,
     state: &'a RefCell<State>,
     rate_limit: RateLimit,
     warnings: LogLimit<String>,
 }
 
-pub(super) async fn follow(cluster: &Cluster, selector: Option<&str>, state: &RefCell<State>) -> Infallible {
+pub(super) async fn follow(cluster: &Cluster, state: &RefCell<State>) -> Infallible {
     let rate_limit = RateLimit::per_second(PATCHES_PER_SECOND);
-    let refresher = Refresher { cluster, selector, state, rate_limit, warnings: LogLimit::default() };
+    let refresher = Refresher { cluster, state, rate_limit, warnings: LogLimit::default() };
 
     let mut turns = FuturesUnordered::new();
     let mut busy_namespaces = BTreeSet::new();
@@ -71,8 +70,6 @@ impl Refresher<'_> {
     }
 
     async fn refresh(&self, pod: &PodReference, value: &str) {
-        self.rate_limit.wait().await;
-
         let outcome = match self.patch(pod, value).await {
             Ok(outcome) => outcome,
             Err(PatchError::Gone) => Outcome::Skipped,
@@ -92,12 +89,11 @@ impl Refresher<'_> {
     }
 
     async fn patch(&self, pod: &PodReference, value: &str) -> Result<Outcome, PatchError> {
-        if let Some(selector) = self.selector
-            && !self.cluster.has_labels(pod, selector).await?
-        {
+        if self.state.borrow().is_excluded_from_refresh(pod) {
             return Ok(Outcome::Skipped);
         }
 
+        self.rate_limit.wait().await;
         self.cluster.check_policy(pod).await?;
         self.cluster.set_refresh(pod, value).await?;
         Ok(Outcome::Patched)

@@ -33,7 +33,6 @@ pub(super) struct State {
     pub(super) refreshes: BTreeMap<Outcome, u64>,
     answers: Answers,
     selection: Selection,
-    allows_refresh: bool,
     /// Answers that have changed since the pods were judged.
     changed_sources: BTreeSet<Source>,
     has_new_questions: bool,
@@ -67,6 +66,11 @@ impl Contact {
         self.has_failed = true;
     }
 
+    /// Whether the first try has ended, and no later one hangs.
+    pub(super) fn has_result(&self, now: Instant) -> bool {
+        self.has_failed || self.works(now)
+    }
+
     pub(super) fn works(&self, now: Instant) -> bool {
         !self.has_failed && self.last_success.is_some_and(|last| now <= last + SILENCE_MAX)
     }
@@ -74,16 +78,19 @@ impl Contact {
 
 impl State {
     /// `answers` has the address and the namespace of Vault.
-    pub(super) fn new(scopes: impl Iterator<Item = Option<String>>, answers: Answers, allows_refresh: bool) -> Self {
+    pub(super) fn new(
+        scopes: impl Iterator<Item = Option<String>>,
+        answers: Answers,
+        refresh_interval: Option<Duration>,
+    ) -> Self {
         Self {
             namespaces: BTreeMap::new(),
             scopes: scopes.map(|scope| (scope, Contact::default())).collect(),
             vault: Contact::default(),
-            questions: Questions::default(),
+            questions: Questions::new(refresh_interval),
             refreshes: BTreeMap::new(),
             selection: Selection::new(None, &answers.namespace, false),
             answers,
-            allows_refresh,
             changed_sources: BTreeSet::new(),
             has_new_questions: false,
             questions_due_at: None,
@@ -98,6 +105,19 @@ impl State {
         let scope = self.scopes.get(&None).or_else(|| self.scopes.get(&Some(namespace.to_owned())));
 
         scope.is_some_and(|contact| contact.works(now)) && self.vault.works(now)
+    }
+
+    /// The deletion of a namespace takes the watcher's Role away before its pods are gone. Their faults must not stay.
+    pub(super) fn lose_scope(&mut self, scope: Option<&str>) {
+        self.contact_with(scope).fail();
+
+        let Some(name) = scope else { return };
+        let entries = self.namespaces.get(name).into_iter().flat_map(|namespace| &namespace.pods);
+        let terminating = entries.filter(|(_, entry)| entry.pod.is_terminating).map(|(pod, _)| pod.clone());
+
+        for pod in Vec::from_iter(terminating) {
+            self.remove_pod(name, &pod);
+        }
     }
 
     pub(super) fn replace_pods(&mut self, scope: Option<&str>, pods: Vec<Pod>, now: Instant) {
@@ -205,7 +225,7 @@ impl State {
         for entry in self.namespaces.values_mut().flat_map(|namespace| namespace.pods.values_mut()) {
             let has_new_facts = entry.has_new_facts;
             if has_new_facts {
-                self.has_new_questions |= entry.update_questions(&self.selection, self.allows_refresh);
+                self.has_new_questions |= entry.update_questions(&self.selection);
             }
 
             entry.has_new_answer |= !changed.is_empty() && entry.questions.keys().any(|one| changed.contains(one));
@@ -259,6 +279,12 @@ impl State {
         }
 
         due
+    }
+
+    pub(super) fn is_excluded_from_refresh(&self, pod: &PodReference) -> bool {
+        let entry = self.namespaces.get(&pod.namespace).and_then(|namespace| namespace.pods.get(&pod.name));
+
+        entry.is_none_or(|entry| entry.pod.is_excluded_from_refresh)
     }
 
     /// Returns the outcome as the metric counts it.

@@ -6,14 +6,16 @@ use std::time::Duration;
 use references::summary::Version;
 use serde_json::{Value, json};
 use tokio::time::Instant;
-use verdicts::{Answer, Answers, Content, Pod};
+use verdicts::{Answer, Answers, Content};
 
 use super::PodState::{self, Current, Expired, Outdated, Unknown};
 use super::entry::LogRead;
+use super::selector::Selector;
 use super::state::State;
 use super::{Outcome, Snapshot};
 
 const REFRESH: &str = "pod.boostport.com/vault-refresh";
+const INTERVAL: Duration = Duration::from_secs(5);
 const REQUESTS_PER_SECOND: usize = 20;
 
 struct World {
@@ -48,7 +50,7 @@ fn count(events: &[(i64, String)], since: i64, name: &str) -> usize {
 impl World {
     fn new(refreshes: bool) -> Self {
         Self {
-            state: State::new([None].into_iter(), Answers::default(), refreshes),
+            state: State::new([None].into_iter(), Answers::default(), refreshes.then_some(INTERVAL)),
             start: Instant::now(),
             second: 0,
             pods: BTreeMap::new(),
@@ -91,13 +93,15 @@ impl World {
 
     fn list(&mut self) {
         let objects = self.pods.values().map(|(object, _)| serde_json::from_value(object.clone()).unwrap());
-        let pods = objects.map(|object| Pod::of(&object).unwrap()).collect();
+        let pods = objects
+            .map(|object| super::pods::parse(&object, &Selector::parse("!excluded").unwrap()).unwrap())
+            .collect();
 
         self.state.replace_pods(None, pods, self.now());
     }
 
     fn restart_watcher(&mut self) {
-        self.state = State::new([None].into_iter(), Answers::default(), true);
+        self.state = State::new([None].into_iter(), Answers::default(), Some(INTERVAL));
         self.list();
     }
 
@@ -346,4 +350,66 @@ fn summaries_of_a_namespace_have_a_limit() {
     world.run(1);
 
     assert_eq!(world.states().iter().filter(|state| **state == Unknown).count(), 1 + 3);
+}
+
+#[test]
+fn excluded_pod_costs_no_more_than_without_refreshes() {
+    let mut world = World::new(true);
+    world.add("web", true, &[kv("kv/a", 1)]);
+    world.run(10);
+
+    world.pods.get_mut("web").unwrap().0["metadata"]["labels"] = json!({"excluded": ""});
+    world.pods.get_mut("web").unwrap().0["metadata"]["resourceVersion"] = json!("2");
+    world.list();
+    world.run(689);
+
+    assert_eq!(count(&world.requests, 100, "kv/a"), 10);
+}
+
+#[test]
+fn refresh_interval_is_a_setting() {
+    let state = State::new([None].into_iter(), Answers::default(), Some(Duration::from_secs(20)));
+    let mut world = World { state, ..World::new(true) };
+    world.add("web", true, &[kv("kv/a", 1)]);
+    world.run(699);
+
+    assert_eq!(count(&world.requests, 100, "kv/a"), 30);
+}
+
+#[test]
+fn first_retry_of_a_log_comes_within_seconds() {
+    let mut world = World::new(false);
+    world.add("web", true, &[kv("kv/a", 1)]);
+    world.run(3_000);
+
+    world.pods.get_mut("web").unwrap().1.clear();
+    world.run(1);
+    assert_eq!(world.states(), [Unknown]);
+
+    world.set_log("web", &[kv("kv/a", 1)]);
+    world.run(2);
+    assert_eq!(world.states(), [Current]);
+}
+
+#[test]
+fn deleted_namespace_leaves_no_fault_and_a_ready_watcher() {
+    let mut world = World { version: 2, ..World::new(false) };
+    for name in ["deleted", "forbidden"] {
+        world.add(name, false, &[kv("kv/a", 1)]);
+    }
+    let metadata = &mut world.pods.get_mut("deleted").unwrap().0["metadata"];
+    metadata["deletionTimestamp"] = json!("2027-01-01T00:00:00Z");
+    metadata["resourceVersion"] = json!("2");
+    world.list();
+    world.run(5);
+
+    // Its first list has not ended yet.
+    world.state.contact_with(Some("deleted"));
+    assert!(!world.snapshot().is_ready);
+
+    for name in ["deleted", "forbidden"] {
+        world.state.lose_scope(Some(name));
+    }
+    assert!(world.states() == [Outdated] && world.snapshot().is_ready);
+    assert!(!world.snapshot().visible_namespaces["deleted"]);
 }

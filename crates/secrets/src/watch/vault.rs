@@ -16,11 +16,14 @@ use util::log_limit::LogLimit;
 use verdicts::{Answers, Content};
 
 use super::state::State;
-use super::{Flags, RETRY_MAX, RETRY_MIN, TICK};
+use super::{Flags, RETRY_MAX, RETRY_MIN, TICK, USER_AGENT};
 use crate::clock::now_seconds;
 use crate::error::Error;
 use crate::rate_limit::RateLimit;
 use crate::vault::{LoginError, Mount, Scope, Settings, Token, Vault};
+
+const DENIED: &str = "Vault denies the watcher a path, so an old secret there raises no alert. After you add a mount, run \
+                      install.sh --apply --watcher. Vault also denies a mount that is misspelt or gone";
 
 /// Without another sign that Vault accepts the token, the watcher asks this often.
 const CHECK_INTERVAL: Duration = Duration::from_secs(30);
@@ -68,18 +71,17 @@ impl<'a> Session<'a> {
     }
 
     async fn with_settings(flags: &'a Flags, settings: Settings<'a>) -> Result<Self, Error> {
-        let mut vault = match flags.vault_role {
+        let vault = match flags.vault_role {
             Some(_) => Vault::with_token(&settings, &[])?,
             None => Vault::find(&settings).await?.ok_or(Error::NoLogin)?,
         };
-        vault.client.warn = log_fallback;
 
         let now = Instant::now();
         Ok(Self {
             flags,
             settings,
             rate_limit: Rc::new(RateLimit::per_second(flags.vault_requests_per_second)),
-            vault,
+            vault: vault.for_watcher(USER_AGENT),
             token: None,
             login_at: now,
             check_at: now,
@@ -151,7 +153,12 @@ impl<'a> Session<'a> {
         match &answer.content {
             Content::Present { .. } | Content::StaticRole { .. } | Content::Gone(_) => self.note_success(state),
             // A pod chooses its paths. So only the token's own check may show that all pods are concerned.
-            Content::Denied => self.check_token(state).await?,
+            Content::Denied => {
+                self.check_token(state).await?;
+                if let Some(omitted) = self.warnings.admit("a denied path") {
+                    tracing::warn!(path = source.path, omitted, "{DENIED}");
+                }
+            }
             Content::Unavailable(why) => {
                 if retry_after.is_none() || self.accepted_at.is_none_or(|at| at.elapsed() > JUST_ACCEPTED) {
                     self.check_token(state).await?;
@@ -244,14 +251,9 @@ impl<'a> Session<'a> {
     }
 
     fn connect(&self, token: &[u8]) -> Result<Vault, Error> {
-        let mut vault = Vault::with_token(&self.settings, token)?;
+        let mut vault = Vault::with_token(&self.settings, token)?.for_watcher(USER_AGENT);
 
         vault.rate_limit = Some(Rc::clone(&self.rate_limit));
-        vault.client.warn = log_fallback;
         Ok(vault)
     }
-}
-
-fn log_fallback(warning: &crypto::Warning) {
-    tracing::warn!("{warning}");
 }

@@ -57,12 +57,14 @@ impl Pod {
     pub(crate) fn uses_other_vault(&self, origin: Option<&Origin>, answer: &Answer, answers: &Answers) -> bool {
         match (origin.and_then(|origin| origin.mount.as_ref()), &answer.mount) {
             (Some(own), Some(asked)) => own != asked,
-            (None, Some(_)) => {
-                differs(self.vault_address.as_deref(), &answers.address)
-                    || differs(self.vault_namespace.as_deref(), &answers.namespace)
-            }
+            (None, Some(_)) => self.names_other_vault(answers),
             (_, None) => false,
         }
+    }
+
+    pub(crate) fn names_other_vault(&self, answers: &Answers) -> bool {
+        differs(self.vault_address.as_deref(), &answers.address)
+            || differs(self.vault_namespace.as_deref(), &answers.namespace)
     }
 
     fn lack_of_evidence(&self) -> Verdict {
@@ -117,7 +119,7 @@ impl Case<'_> {
 
         // Most such pods have no other use, so this is only a doubt.
         let detail = format!("the spec may not show each use of this secret, and {}", if_held.detail);
-        Verdict { state: State::Current, detail, expires_seconds: None, final_expiry_seconds: None, ..if_held }
+        Verdict { state: State::Unproven, detail, expires_seconds: None, final_expiry_seconds: None, ..if_held }
     }
 
     /// Judges what the volumes and the containers have, apart from the expiry of the newest value.
@@ -151,10 +153,12 @@ impl Case<'_> {
         let of_older_values = all.iter().filter_map(|verdict| verdict.final_expiry_seconds);
         let final_expiry_seconds = of_older_values.chain(secret.expires_seconds.filter(|_| !is_renewed)).min();
 
-        // Of two with the same state, the later one says more. Only the first can be proven, so a doubt wins.
+        let knows_value = all.iter().any(|verdict| verdict.state == State::Outdated && !verdict.knows_only_version);
+
+        // Of two with the same state, the later one says more.
         let worst = all.into_iter().max_by_key(|verdict| verdict.state).expect("each kind has a verdict");
 
-        Verdict { final_expiry_seconds, ..worst }
+        Verdict { final_expiry_seconds, knows_only_version: worst.knows_only_version && !knows_value, ..worst }
     }
 
     fn without_evidence(&self, at_start: Option<&Secret>) -> Verdict {
@@ -168,11 +172,7 @@ impl Case<'_> {
                     .init_finished_millis
                     .is_some_and(|finished| version.created_micros / 1_000_000 > finished / 1_000) =>
             {
-                Verdict::new(
-                    State::Outdated,
-                    format!("version {} is newer than the pod", version.number),
-                    Advice::Restart,
-                )
+                Verdict::other_version(format!("version {} is newer than the pod", version.number), Advice::Restart)
             }
             _ => self.pod.lack_of_evidence(),
         }
@@ -254,8 +254,12 @@ impl Case<'_> {
         let advice = self.update(secret);
 
         match in_vault {
-            Ok(latest) if *latest == own => self.answer.by_pin(self.source),
-            Ok(latest) => Verdict::new(State::Outdated, has_older(name, Some(own.number), Some(*latest)), advice),
+            Ok(latest) if *latest == own => self.answers.unless_cached(self.answer.by_pin(self.source)),
+            // The sidecar will soon know whether a value differs. A new label would then restart the alert's wait.
+            Ok(latest) if advice != Advice::Restart && !self.pod.has_long_refresh_interval => {
+                Verdict::new(State::Outdated, has_older(name, Some(own.number), Some(*latest)), advice)
+            }
+            Ok(latest) => Verdict::other_version(has_older(name, Some(own.number), Some(*latest)), advice),
             Err(verdict) if verdict.state == State::Missing => verdict.clone(),
             Err(verdict) => Verdict {
                 detail: format!("{name} has version {}, but {}", own.number, verdict.detail),
@@ -313,7 +317,7 @@ impl Case<'_> {
             }
         };
 
-        let version = secret.origin.version.filter(|_| verdict.state == State::Current).map(|version| version.number);
+        let version = secret.origin.version.filter(|_| verdict.state == State::Unproven).map(|version| version.number);
         Some(Verdict { version, expires_seconds: secret.expires_seconds, ..verdict })
     }
 }

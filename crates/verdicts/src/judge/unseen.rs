@@ -21,7 +21,7 @@ impl Pod {
         // A user may have removed the line of the selected secret.
         let has_run = self.init_finished_millis.is_some() || self.has_restarted;
         if self.declared.is_editable && has_run && !has_verdict && !self.has_only_token {
-            return Some(Verdict { state: State::Current, ..self.lack_of_evidence() });
+            return Some(Verdict { state: State::Unproven, ..self.lack_of_evidence() });
         }
 
         self.of_removed_annotation()
@@ -45,6 +45,6 @@ impl Pod {
             return lack;
         }
 
-        Verdict { state: State::Current, ..lack }
+        Verdict { state: State::Unproven, ..lack }
     }
 }

@@ -4,7 +4,7 @@ use references::summary::{Kind, Secret};
 
 use super::Case;
 use crate::times::{CLOCK_ERROR_SECONDS, ROUNDING_SECONDS, printed};
-use crate::vault::Content;
+use crate::vault::{Content, DENIED};
 use crate::verdict::{Advice, State, Verdict};
 
 impl Case<'_> {
@@ -20,7 +20,7 @@ impl Case<'_> {
             _ if self.is_other_vault(Some(secret)) => ("the pod may use another Vault", Advice::Unversioned),
             Content::StaticRole { rotated_micros } => return self.by_rotation(secret, *rotated_micros),
             Content::Gone(how) => return Verdict::new(State::Missing, how, Advice::Restore),
-            Content::Denied => ("Vault denies your token (403)", Advice::StaticRoleRule),
+            Content::Denied => (DENIED, Advice::StaticRoleRule),
             Content::Unavailable(why) => (why.as_str(), Advice::VaultAccess),
             Content::NotAsked => ("you have no token for Vault", Advice::NoVault),
             _ => ("Vault does not say when", Advice::Unversioned),
@@ -44,7 +44,7 @@ impl Case<'_> {
         }
 
         match self.times.changed_in_vault(self.answers) {
-            Some(changed) => self.by_last_read(secret, changed, State::Current),
+            Some(changed) => self.by_last_read(secret, changed, State::Unproven),
             None if is_checked => Verdict::doubt("a recent revocation would not show", Advice::LateRevocation),
             None => Verdict::doubt("a revocation would not show", Advice::UnseenRevocation),
         }
@@ -56,7 +56,7 @@ impl Case<'_> {
         let outdated = Verdict::new(State::Outdated, detail, self.update(secret));
 
         if let Some(own) = secret.origin.rotated_micros {
-            return if own == rotated_micros { Verdict::PROVEN } else { outdated };
+            return if own == rotated_micros { self.answers.unless_cached(Verdict::PROVEN) } else { outdated };
         }
 
         // A pod of 0.7.0 does not say which rotation it has.
@@ -65,7 +65,7 @@ impl Case<'_> {
             return outdated;
         }
 
-        self.by_last_read(secret, rotated, State::Unknown)
+        self.answers.unless_cached(self.by_last_read(secret, rotated, State::Unknown))
     }
 
     /// `changed` is on Vault's clock. An earlier read has the state `unproven`, because the value may be the same.
@@ -74,6 +74,10 @@ impl Case<'_> {
             Some(read) => (Some(read), changed + ROUNDING_SECONDS),
             None => (self.first_read(secret), changed + CLOCK_ERROR_SECONDS),
         };
+        if let Some(read) = read.filter(|read| *read > self.times.latest_in_vault(self.answers)) {
+            let detail = format!("{} was read at {}, which is in Vault's future", self.name(), printed(read));
+            return Verdict::new(unproven, detail, Advice::WrongClock);
+        }
         if read.is_some_and(|read| read >= counts_from) {
             return Verdict::PROVEN;
         }

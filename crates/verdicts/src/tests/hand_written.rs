@@ -120,7 +120,7 @@ fn variable_that_the_sidecar_lacks_stays_old() {
 #[test]
 fn second_init_container_of_ours_counts() {
     let plain = json!({"name": "second"});
-    let unlisted = (Current, Some(Advice::OtherInitList));
+    let unlisted = (Unproven, Some(Advice::OtherInitList));
 
     for (container, message, expected) in [
         (&plain, line(&kv(2)).as_str(), PROVEN),
@@ -176,7 +176,7 @@ fn log_counts_if_nothing_else_shows_a_secret() {
 #[test]
 fn hidden_lines_without_a_summary_are_a_doubt() {
     let of_token = json!([{"name": "SECRET_ENV"}, {"name": "SECRET_FILES"}]);
-    let hidden = [(Current, Some(Advice::HiddenLines))];
+    let hidden = [(Unproven, Some(Advice::HiddenLines))];
 
     for mut object in [pod(""), with_sidecar(0, 101)] {
         for (env, message, expected) in
@@ -199,11 +199,11 @@ fn doubt_about_hidden_lines_names_the_cause() {
     set_message(&mut pod, "");
     let all = Selection::default();
 
-    assert_eq!(outcomes(&pod, Err("403"), &all), [(Current, Some(Advice::LogAccess))]);
-    assert_eq!(outcomes(&pod, Ok("secrets={"), &all), [(Current, Some(Advice::RotatedLog))]);
+    assert_eq!(outcomes(&pod, Err("403"), &all), [(Unproven, Some(Advice::LogAccess))]);
+    assert_eq!(outcomes(&pod, Ok("secrets={"), &all), [(Unproven, Some(Advice::RotatedLog))]);
 
     pod["status"]["initContainerStatuses"][0]["state"] = json!({"terminated": {"exitCode": 1}});
-    assert_eq!(outcomes(&pod, Ok(""), &all), [(Current, Some(Advice::InitLog))]);
+    assert_eq!(outcomes(&pod, Ok(""), &all), [(Unproven, Some(Advice::InitLog))]);
 }
 
 #[test]
@@ -231,7 +231,7 @@ fn second_pair_that_has_restarted_in_place_counts() {
     add_finished(&mut pod, second, "");
 
     let all = outcomes(&pod, Ok(&line(&kv(2))), &Selection::default());
-    assert_eq!(all, [(Unknown, Some(Advice::NoVault)), (Current, Some(Advice::OtherInitList))]);
+    assert_eq!(all, [(Unknown, Some(Advice::NoVault)), (Unproven, Some(Advice::OtherInitList))]);
 }
 
 #[test]
@@ -245,7 +245,7 @@ fn second_pair_does_not_replace_the_first() {
         let container = with(with_env_from()["spec"]["initContainers"][index].take(), "name", json!(name));
         add_finished(&mut pod, container, ["secrets={", ""][index]);
     }
-    assert_eq!(outcome(&pod, &line(&kv(2))), (Current, Some(Advice::OtherInitList)));
+    assert_eq!(outcome(&pod, &line(&kv(2))), (Unproven, Some(Advice::OtherInitList)));
 
     pod["status"]["initContainerStatuses"][0]["state"] = json!({"terminated": {"exitCode": 1}});
     assert_eq!(state(&pod, ""), Failing);
@@ -253,7 +253,7 @@ fn second_pair_does_not_replace_the_first() {
 
 #[test]
 fn removed_annotation_may_have_left_its_files() {
-    for (restarts, expected) in [(0, PROVEN), (1, (Current, Some(Advice::UncertainStart)))] {
+    for (restarts, expected) in [(0, PROVEN), (1, (Unproven, Some(Advice::UncertainStart)))] {
         let mut pod = pod(&line(&kv(2)));
         push(&mut pod["spec"]["initContainers"][0]["env"], files_of_annotation());
         pod["status"]["initContainerStatuses"][0]["restartCount"] = json!(restarts);
@@ -268,7 +268,7 @@ fn path_of_a_removed_line_needs_a_summary() {
     let mut pod = pod("secrets={");
     pod["metadata"]["annotations"]["files"] = json!("a=secret/db#k");
     push(&mut pod["spec"]["initContainers"][0]["env"], files_of_annotation());
-    assert_eq!(outcomes(&pod, Ok(""), &selection), [(Current, Some(Advice::CutList))]);
+    assert_eq!(outcomes(&pod, Ok(""), &selection), [(Unproven, Some(Advice::CutList))]);
 
     pod["status"]["initContainerStatuses"][0]["state"] = json!({"running": {}});
     assert_eq!(outcomes(&pod, Ok(""), &selection), []);
@@ -281,7 +281,7 @@ fn sidecar_may_have_a_secret_of_its_own() {
     pod["spec"]["initContainers"][0]["env"] = json!([{"name": "SECRET_ENV"}]);
 
     assert_eq!(state(&pod, &line(&kv(1))), Outdated);
-    assert_eq!(outcome(&pod, ""), (Current, Some(Advice::HiddenLines)));
+    assert_eq!(outcome(&pod, ""), (Unproven, Some(Advice::HiddenLines)));
 }
 
 #[test]
@@ -309,7 +309,7 @@ fn removed_line_may_have_left_a_file() {
 
             let answers = answers("secret/db", present(2, 2, "k"));
             let verdict = verdicts(&pod, "", &Selection::default(), &answers, changed).remove(0);
-            assert_eq!((verdict.state, verdict.advice), (Current, expected), "{secret}");
+            assert_eq!((verdict.state.shown(), verdict.advice), (Current, expected), "{secret}");
         }
     }
 }
@@ -320,7 +320,7 @@ fn variable_that_the_sidecar_lacks_needs_a_summary() {
     set_message(&mut pod, "");
     pod["spec"]["initContainers"][1]["env"] = json!([{"name": "SECRET_FILES", "value": "a=secret/db#k"}]);
 
-    assert_eq!(outcome(&pod, &line(&kv(2))), (Current, Some(Advice::SameSettings)));
+    assert_eq!(outcome(&pod, &line(&kv(2))), (Unproven, Some(Advice::SameSettings)));
 }
 
 #[test]
@@ -351,7 +351,7 @@ fn hidden_lines_must_be_the_same_in_the_sidecar() {
             }
 
             let verdict = verdict(&pod, &line(&kv(2)), present(2, 2, "k"));
-            assert_eq!((verdict.state, verdict.is_proven()), (Current, is_proven), "{}", pod["spec"]);
+            assert_eq!((verdict.state.shown(), verdict.is_proven()), (Current, is_proven), "{}", pod["spec"]);
         }
     }
 }

@@ -9,7 +9,7 @@ mod watcher;
 use references::summary::Version;
 use serde_json::{Value, json};
 
-use crate::State::{Current, Expired, Failing, Missing, Outdated, Unknown, Unresolved};
+use crate::State::{Current, Expired, Failing, Missing, Outdated, Unknown, Unproven, Unresolved};
 use crate::{Answer, Answers, Content, Pod, Selection, State, Times, Verdict};
 
 const NOW: i64 = 10_000;
@@ -112,7 +112,7 @@ fn verdict(object: &Value, log: &str, content: Content) -> Verdict {
 }
 
 fn state(object: &Value, log: &str) -> State {
-    verdict(object, log, present(2, 2, "k")).state
+    verdict(object, log, present(2, 2, "k")).state.shown()
 }
 
 #[test]
@@ -124,7 +124,7 @@ fn pod_without_sidecar_is_compared_with_vault() {
         (present(4, 9, "k"), Outdated, "PASSWORD has version 4, which Vault has deleted and written again"),
         (present(5, 5, "other"), Missing, "version 5 has no key k"),
         (Content::Gone("gone".into()), Missing, "gone"),
-        (Content::Denied, Unknown, "PASSWORD has version 4, but Vault denies your token (403)"),
+        (Content::Denied, Unknown, "PASSWORD has version 4, but Vault denies your token (403), or the mount is gone"),
         (Content::NotAsked, Unknown, "PASSWORD has version 4, but you have no token for Vault"),
     ] {
         let verdict = verdict(&pod(&line(&kv(4))), "", content);
@@ -197,8 +197,8 @@ fn variable_has_the_value_of_its_containers_start() {
 fn only_a_mounted_file_keeps_its_old_value() {
     let secret = changed(&json!({"file": {"directory": "/vault/secrets", "path": "db/password"}}), [false; 2]);
     for (field, sub_path, expected, words) in [
-        ("subPath", "", Current, "may not have read it"),
-        ("subPath", "db/", Current, "may not have read it"),
+        ("subPath", "", Unproven, "may not have read it"),
+        ("subPath", "db/", Unproven, "may not have read it"),
         ("subPath", "./db/password", Outdated, "db/password has version 1, and Vault has 2"),
         ("subPath", "db/pass", Current, ""),
         ("subPathExpr", "$(A)", Unknown, "has changed"),
@@ -276,5 +276,74 @@ fn nested_key_is_found_as_the_pod_finds_it() {
     let content = Content::Present { version: Version { number: 1, created_micros: 1 }, keys: Some(keys) };
     for (key, exists) in [("db.password", true), ("db.ca.crt", true), ("a.b", true), ("db.user", false), ("a", false)] {
         assert_eq!(content.version_with([key].into_iter()).is_ok(), exists, "{key}");
+    }
+}
+
+#[test]
+fn pod_of_bank_vaults_is_not_ours() {
+    let spec = json!({"containers": [{"name": "app", "env": [{"name": "A", "value": "vault:secret/db#k"}]}]});
+    let annotated = |name: &str, value: &str| json!({format!("vault.security.banzaicloud.io/{name}"): value});
+
+    for (metadata, is_ours) in [
+        (json!({"annotations": annotated("vault-role", "web")}), false),
+        (json!({"annotations": annotated("mutate", "skip")}), true),
+        (
+            json!({"annotations": annotated("vault-role", "web"), "labels": {"pod.boostport.com/vault-role": "web"}}),
+            true,
+        ),
+    ] {
+        assert_eq!(parse(&json!({"metadata": metadata, "spec": spec})).is_some(), is_ours, "{metadata}");
+    }
+}
+
+#[test]
+fn container_that_cannot_start_has_no_log() {
+    let mut pod = pod("");
+    pod["metadata"]["labels"] = json!({"pod.boostport.com/vault-approle": "shop.wbe"});
+    let role_id =
+        json!({"name": "VAULT_ROLE_ID", "valueFrom": {"configMapKeyRef": {"name": "role-ids", "key": "shop.wbe"}}});
+    push(&mut pod["spec"]["initContainers"][0]["env"], role_id);
+
+    for (message, words, advice) in [
+        (
+            "couldn't find key shop.wbe in ConfigMap shop/role-ids",
+            "vault-approle asks for shop.wbe",
+            crate::Advice::AddApplication,
+        ),
+        ("container has runAsNonRoot and image will run as root", "cannot start", crate::Advice::DescribePod),
+    ] {
+        let waiting = json!({"reason": "CreateContainerConfigError", "message": message});
+        pod["status"]["initContainerStatuses"][0]["state"] = json!({"waiting": waiting});
+
+        let verdict = verdict(&pod, "", present(2, 2, "k"));
+        assert!(
+            verdict.state == Failing && verdict.detail.contains(words) && verdict.advice == Some(advice),
+            "{verdict:?}"
+        );
+    }
+}
+
+#[test]
+fn answer_from_a_cache_proves_nothing() {
+    let role = json!({"source": "secret/db", "kind": "staticRole", "mount": "kv_1", "rotatedMicros": 4});
+
+    for (secret, content) in [(kv(2), present(2, 2, "k")), (role, Content::StaticRole { rotated_micros: 4 })] {
+        for (is_from_cache, expected) in [(false, Current), (true, Unproven)] {
+            let answers = Answers { is_from_cache, ..answers("secret/db", content.clone()) };
+            let found = verdicts(&pod(&line(&secret)), "", &Selection::default(), &answers, None);
+
+            assert_eq!((found[0].state, found[0].is_unprovable()), (expected, is_from_cache), "{secret}");
+        }
+    }
+}
+
+#[test]
+fn read_in_vaults_future_proves_nothing() {
+    for (kind, ahead, expected) in [("unversioned", 60, Current), ("unversioned", 61, Unknown), ("lease", 61, Unproven)]
+    {
+        let secret = json!({"source": "secret/db", "kind": kind, "readSeconds": NOW + ahead});
+        let answers = answers("secret/db", Content::KvVersion1);
+
+        assert_eq!(verdicts(&pod(&line(&secret)), "", &Selection::default(), &answers, Some(NOW))[0].state, expected);
     }
 }

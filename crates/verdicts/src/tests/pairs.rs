@@ -41,14 +41,14 @@ fn sidecar_of_another_init_container_proves_nothing() {
 fn further_sidecar_may_have_a_secret_of_its_own() {
     let current = line(&kv(2));
 
-    for (files, expected) in [(DB, PROVEN), ("", PROVEN), ("g=secret/x#k", (Current, Some(Advice::SameSettings)))] {
+    for (files, expected) in [(DB, PROVEN), ("", PROVEN), ("g=secret/x#k", (Unproven, Some(Advice::SameSettings)))] {
         let pod = pod_with([init("a", DB, &current), sidecar("a", DB), init("b", DB, &current), sidecar("b", files)]);
 
         assert_eq!(outcome(&pod, &current), expected, "{files}");
     }
 
     let pod = pod_with([init("a", "", NO_SECRETS), sidecar("a", ""), init("b", "", NO_SECRETS), sidecar("b", DB)]);
-    assert_eq!(outcome(&pod, ""), (Current, Some(Advice::SameSettings)));
+    assert_eq!(outcome(&pod, ""), (Unproven, Some(Advice::SameSettings)));
 }
 
 #[test]
@@ -64,7 +64,7 @@ fn sidecar_is_not_taken_for_the_init_container() {
 fn sidecar_of_the_second_init_container_may_have_updated_its_file() {
     let pod = pod_with([init("a", DB, &line(&kv(2))), init("b", DB, &line(&kv(1))), sidecar("b", DB)]);
 
-    assert_eq!(outcome(&pod, ""), (Current, Some(Advice::UncertainStart)));
+    assert_eq!(outcome(&pod, ""), (Unproven, Some(Advice::UncertainStart)));
 }
 
 #[test]
@@ -109,7 +109,7 @@ fn old_value_is_unknown_behind_a_stopped_sidecar_or_in_a_variable() {
 
 #[test]
 fn sidecar_that_fits_two_init_containers_proves_nothing() {
-    for (first, expected) in [(1, (Current, Some(Advice::UncertainStart))), (2, PROVEN)] {
+    for (first, expected) in [(1, (Unproven, Some(Advice::UncertainStart))), (2, PROVEN)] {
         let mut pod = pod_with([init("a", DB, &line(&kv(first))), init("b", DB, &line(&kv(2))), sidecar("b", DB)]);
         for container in pod["spec"]["initContainers"].as_array_mut().unwrap() {
             container["volumeMounts"] = json!([{"name": "files"}]);

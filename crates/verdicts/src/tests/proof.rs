@@ -33,7 +33,10 @@ fn only_the_newest_pin_is_proven() {
         let answers = answers(&source, present(number, number, "k"));
 
         let verdict = verdicts(&pod, "", &Selection::default(), &answers, None).remove(0);
-        assert_eq!((verdict.state, verdict.detail.as_str(), verdict.is_proven()), (Current, detail, number == 2));
+        assert_eq!(
+            (verdict.state.shown(), verdict.detail.as_str(), verdict.is_proven()),
+            (Current, detail, number == 2)
+        );
         assert_eq!((verdict.version, verdict.vault_version), (Some(number), Some(2)));
 
         let in_release = of_release(&references::parse(&source).unwrap().source, Some("k"), &answers);
@@ -45,7 +48,7 @@ fn only_the_newest_pin_is_proven() {
 fn access_time_is_no_proof() {
     let log = line(&changed(&variable(), [true, true]));
 
-    assert_eq!(outcome(&with_sidecar(200, 200), &log), (Current, Some(Advice::UncertainStart)));
+    assert_eq!(outcome(&with_sidecar(200, 200), &log), (Unproven, Some(Advice::UncertainStart)));
     assert_eq!(outcome(&with_sidecar(201, 202), &log), PROVEN);
 }
 
@@ -54,7 +57,7 @@ fn waiting_container_may_already_run() {
     let mut pod = with_sidecar(0, 101);
     pod["status"]["containerStatuses"][0]["state"] = json!({"waiting": {}});
 
-    assert_eq!(outcome(&pod, &line(&changed(&variable(), [true, false]))), (Current, Some(Advice::UncertainStart)));
+    assert_eq!(outcome(&pod, &line(&changed(&variable(), [true, false]))), (Unproven, Some(Advice::UncertainStart)));
     assert_eq!(outcome(&pod, &line(&kv(2))), PROVEN);
 }
 
@@ -82,7 +85,11 @@ fn new_file_needs_a_reload_of_each_container() {
             push(&mut pod["status"]["containerStatuses"], status);
         }
 
-        assert_eq!(outcome(&pod, &new_file()), (Current, expected), "{on_change} {port} {mounts_of_second:?}");
+        assert_eq!(
+            outcome(&pod, &new_file()),
+            (if expected.is_some() { Unproven } else { Current }, expected),
+            "{on_change} {port} {mounts_of_second:?}"
+        );
     }
 }
 
@@ -113,9 +120,9 @@ fn read_after_the_stated_change_is_evidence() {
     for (kind, unproven, of_sidecar) in [
         ("unversioned", Unknown, Advice::RefreshAfterTime),
         ("staticRole", Unknown, Advice::RefreshAfterTime),
-        ("lease", Current, Advice::ReplaceLease),
-        ("certificate", Current, Advice::RestartAfterTime),
-        ("expiring", Current, Advice::RestartAfterTime),
+        ("lease", Unproven, Advice::ReplaceLease),
+        ("certificate", Unproven, Advice::RestartAfterTime),
+        ("expiring", Unproven, Advice::RestartAfterTime),
     ] {
         let summary = read_at(kind, Some(500));
 
@@ -203,4 +210,12 @@ fn row_has_its_doubt_first_and_the_earliest_expiry() {
     assert_eq!(json!([row["state"], row["proven"], row["secrets"][1]["proven"]]), json!(["current", false, true]));
     assert_eq!(row["secrets"][0]["pods"], json!(["b", "c"]));
     assert_eq!(row["secrets"][0]["expiresAt"], "1970-01-02T00:00:00Z");
+}
+
+#[test]
+fn doubt_is_worse_than_a_proof_and_is_shown_as_current() {
+    let doubt = Verdict::doubt("a doubt", Advice::Restart);
+    assert!(Verdict::PROVEN.state < doubt.state && doubt.state < Unknown);
+
+    assert_eq!((doubt.state.to_string().as_str(), &json!(doubt)["state"]), ("current", &json!("current")));
 }

@@ -41,7 +41,7 @@ fn only_a_later_version_needs_a_refresh() {
         (kv(4), present(4, 4, "k"), false),
         (kv(4), present(3, 3, "k"), false),
         (kv(4), Content::Gone(String::new()), false),
-        (with(kv(4), "mount", json!("other")), present(5, 5, "k"), false),
+        (with(kv(4), "mount", json!("created-again")), present(1, 5, "k"), true),
         (role.clone(), Content::StaticRole { rotated_micros: 5 }, true),
         (role.clone(), Content::StaticRole { rotated_micros: 3 }, false),
         (with(role, "rotatedMicros", Value::Null), Content::StaticRole { rotated_micros: 5 }, false),
@@ -174,5 +174,55 @@ fn evicted_pod_of_a_lost_node_is_not_unchecked() {
 
         let status = pod.status(&Selection::default(), &Answers::default(), Times::default(), None).unwrap();
         assert_eq!(status.is_unchecked, is_unchecked);
+    }
+}
+
+#[test]
+fn pod_of_another_vault_gets_no_refresh() {
+    let mut pod = refreshable();
+    push(&mut pod["spec"]["initContainers"][0]["env"], json!({"name": "VAULT_ADDR", "value": "https://other"}));
+
+    for (mount, is_wanted) in [("kv_1", true), ("other", false)] {
+        let value = refresh(&pod, &[with(kv(4), "mount", json!(mount))], &answers("secret/db", present(5, 5, "k")));
+        assert_eq!(value.is_some(), is_wanted);
+    }
+}
+
+#[test]
+fn only_a_sidecar_knows_that_a_value_differs() {
+    let answers = answers("secret/db", present(3, 3, "k"));
+    let mut hourly = with_sidecar(0, 101);
+    push(&mut hourly["spec"]["initContainers"][0]["env"], json!({"name": "SECRET_REFRESH_INTERVAL", "value": "1h"}));
+
+    for (pod, secret, knows_only_version) in [
+        (pod(&line(&kv(1))), kv(1), true),
+        (with_sidecar(0, 101), kv(1), false),
+        (hourly.clone(), kv(1), true),
+        (hourly.clone(), with(kv(1), "isHeldBack", json!(true)), false),
+        (hourly, changed(&variable(), [true, false]), false),
+    ] {
+        let status = status(&pod, std::slice::from_ref(&secret), &answers, None);
+        assert_eq!((status.state, status.knows_only_version), (Outdated, knows_only_version), "{secret}");
+    }
+}
+
+#[test]
+fn stored_certificate_has_an_expiry_but_stays_current() {
+    let answers = answers("secret/db", present(2, 2, "k"));
+    let message = format!("{}\ncertificate-expires=12;", line(&kv(2)));
+
+    for (pod, expected) in
+        [(pod(&message), Some(12)), (pod(&message[..message.len() - 2]), None), (with_sidecar(0, 101), Some(7))]
+    {
+        let status = status(&pod, &[with(kv(2), "certificateExpiresSeconds", json!(7))], &answers, None);
+        assert_eq!((status.state, status.certificate_expiry_seconds), (Current, expected));
+    }
+}
+
+#[test]
+fn denied_mount_counts_if_the_pod_has_read_it() {
+    for (message, expected) in [(line(&kv(1)), &["secret"][..]), (String::new(), &[])] {
+        let status = status(&pod(&message), &[], &answers("secret/db", Content::Denied), None);
+        assert_eq!(Vec::from_iter(status.denied_mounts), expected);
     }
 }

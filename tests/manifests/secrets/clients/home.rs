@@ -113,12 +113,12 @@ fn of_administrator(bed: &Testbed, field: &str) -> Result<String> {
     Ok(String::from_utf8(pem)?)
 }
 
-/// This account may list pods. It may impersonate itself, but no UID.
+/// This account may list and watch pods. It may impersonate itself, but no UID.
 async fn viewer_token(bed: &Testbed) -> Result<String> {
     let rbac = "apiVersion: rbac.authorization.k8s.io/v1, metadata: {name: clients}";
     let objects = format!(
         "---\n{{kind: ServiceAccount, apiVersion: v1, metadata: {{name: clients}}}}
----\n{{kind: Role, {rbac}, rules: [{{apiGroups: [''], resources: [pods, serviceaccounts], verbs: [list, impersonate]}}]}}
+---\n{{kind: Role, {rbac}, rules: [{{apiGroups: [''], resources: [pods, serviceaccounts], verbs: [list, watch, impersonate]}}]}}
 ---\n{{kind: RoleBinding, {rbac}, roleRef: {{kind: Role, name: clients, apiGroup: rbac.authorization.k8s.io}},
   subjects: [{{kind: ServiceAccount, name: clients}}]}}"
     );
