@@ -56,6 +56,8 @@ watcher:
   refresh: false
   # Refreshes only the pods with these labels, such as "tier!=database".
   refreshSelector: ""
+  # How often it asks Vault for each path of those pods, up to 60. With 5, an audit log grows by 58 MB a day for each path.
+  refreshIntervalSeconds: 5
   # Its login with its service account. vault/install.sh --watcher creates the role.
   vault:
     # Vault's JWT auth or Kubernetes auth. If empty, that of the controller, or else that of serviceAccountLogin.

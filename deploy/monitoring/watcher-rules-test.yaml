@@ -262,3 +262,213 @@ tests:
       - alertname: KubernetesVaultWatcherAbsent
         eval_time: 18m
         exp_alerts: []
+  - name: "KubernetesVaultSecretOutdated fires: a scrape is missed"
+    interval: 1m
+    input_series:
+      - series: 'kubernetesvault_workload_pods{namespace="shop",job="watcher",instance="a",kind="Deployment",workload="web",state="outdated"}'
+        values: '2x24 stale 2x30'
+    alert_rule_test:
+      - alertname: KubernetesVaultSecretOutdated
+        eval_time: 31m
+        exp_alerts:
+          - exp_labels: {job: watcher, namespace: shop, kind: Deployment, workload: web, severity: warning}
+            exp_annotations:
+              summary: A workload has had an old secret for half an hour.
+              description: Deployment/web in shop has an older value than Vault.
+              runbook_url: docs/runbooks.md#kubernetesvaultsecretoutdated
+  - name: "KubernetesVaultSecretOutdated fires: only the version is known"
+    interval: 1m
+    input_series:
+      - series: 'kubernetesvault_workload_pods{namespace="shop",job="watcher",instance="a",kind="Deployment",workload="web",state="outdated"}'
+        values: '2x60'
+      - series: 'kubernetesvault_workload_other_version_pods{namespace="shop",job="watcher",instance="a",kind="Deployment",workload="web"}'
+        values: '2x60'
+    alert_rule_test:
+      - alertname: KubernetesVaultSecretOutdated
+        eval_time: 31m
+        exp_alerts:
+          - exp_labels: {job: watcher, namespace: shop, kind: Deployment, workload: web, evidence: version, severity: warning}
+            exp_annotations:
+              summary: A workload has had an old secret for half an hour.
+              description: Deployment/web in shop has another version than Vault. Whether one of its values differs is unknown.
+              runbook_url: docs/runbooks.md#kubernetesvaultsecretoutdated
+  - name: "KubernetesVaultSecretOutdated fires: one pod is known to have an older value"
+    interval: 1m
+    input_series:
+      - series: 'kubernetesvault_workload_pods{namespace="shop",job="watcher",instance="a",kind="Deployment",workload="web",state="outdated"}'
+        values: '2x60'
+      - series: 'kubernetesvault_workload_other_version_pods{namespace="shop",job="watcher",instance="a",kind="Deployment",workload="web"}'
+        values: '1x60'
+    alert_rule_test:
+      - alertname: KubernetesVaultSecretOutdated
+        eval_time: 31m
+        exp_alerts:
+          - exp_labels: {job: watcher, namespace: shop, kind: Deployment, workload: web, severity: warning}
+            exp_annotations:
+              summary: A workload has had an old secret for half an hour.
+              description: Deployment/web in shop has an older value than Vault.
+              runbook_url: docs/runbooks.md#kubernetesvaultsecretoutdated
+  - name: "KubernetesVaultSecretUnusable fires: a scrape is missed"
+    interval: 1m
+    input_series:
+      - series: 'kubernetesvault_workload_pods{namespace="shop",job="watcher",instance="a",kind="Deployment",workload="web",state="missing"}'
+        values: '1x2 stale 1x9'
+      - series: 'up{job="watcher",instance="a"}'
+        values: '1x2 0 1x9'
+    alert_rule_test:
+      - alertname: KubernetesVaultSecretUnusable
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {job: watcher, namespace: shop, kind: Deployment, workload: web, state: missing, severity: warning}
+            exp_annotations:
+              summary: A workload has a secret that is expired, missing or unresolved.
+              description: Deployment/web in shop has a secret that is missing.
+              runbook_url: docs/runbooks.md#kubernetesvaultsecretunusable
+  - name: "KubernetesVaultSecretExpiresSoon does not fire: the pod of a task has a lease"
+    interval: 1m
+    input_series:
+      - series: 'kubernetesvault_workload_expiry_timestamp_seconds{namespace="shop",job="watcher",instance="a",kind="Deployment",workload="web"}'
+        values: '3600x60'
+      - series: 'kubernetesvault_workload_runs_to_completion{namespace="shop",job="watcher",instance="a",kind="Deployment",workload="web"}'
+        values: '1x60'
+    alert_rule_test:
+      - alertname: KubernetesVaultSecretExpiresSoon
+        eval_time: 20m
+        exp_alerts: []
+  - name: "KubernetesVaultStoredCertificateExpiring fires: it has expired"
+    interval: 1m
+    input_series:
+      - series: 'kubernetesvault_workload_certificate_expiry_timestamp_seconds{namespace="shop",job="watcher",instance="a",kind="Deployment",workload="web"}'
+        values: '60x60'
+    alert_rule_test:
+      - alertname: KubernetesVaultStoredCertificateExpiring
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {job: watcher, namespace: shop, kind: Deployment, workload: web, severity: warning}
+            exp_annotations:
+              summary: A workload has a certificate from a KV secret that has expired, or expires within a day.
+              description: A stored certificate of Deployment/web in shop has expired.
+              runbook_url: docs/runbooks.md#kubernetesvaultstoredcertificateexpiring
+  - name: "KubernetesVaultStoredCertificateExpiring fires: it ends in three hours"
+    interval: 1m
+    input_series:
+      - series: 'kubernetesvault_workload_certificate_expiry_timestamp_seconds{namespace="shop",job="watcher",instance="a",kind="Deployment",workload="web"}'
+        values: '12000x60'
+    alert_rule_test:
+      - alertname: KubernetesVaultStoredCertificateExpiring
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {job: watcher, namespace: shop, kind: Deployment, workload: web, severity: warning}
+            exp_annotations:
+              summary: A workload has a certificate from a KV secret that has expired, or expires within a day.
+              description: A stored certificate of Deployment/web in shop expires in 3h 0m 0s.
+              runbook_url: docs/runbooks.md#kubernetesvaultstoredcertificateexpiring
+  - name: "KubernetesVaultStoredCertificateExpiring does not fire: it has two days left"
+    interval: 1m
+    input_series:
+      - series: 'kubernetesvault_workload_certificate_expiry_timestamp_seconds{namespace="shop",job="watcher",instance="a",kind="Deployment",workload="web"}'
+        values: '172800x60'
+    alert_rule_test:
+      - alertname: KubernetesVaultStoredCertificateExpiring
+        eval_time: 20m
+        exp_alerts: []
+  - name: "KubernetesVaultSecretUnknown fires: another namespace is deleted"
+    interval: 1m
+    input_series:
+      - series: 'kubernetesvault_workload_pods{namespace="shop",job="watcher",instance="a",kind="Deployment",workload="web",state="unknown"}'
+        values: '1x90'
+      - series: 'kubernetesvault_watcher_last_success_timestamp_seconds{namespace="vault",job="watcher",instance="a",server="cluster"}'
+        values: '0x90'
+      - series: 'kubernetesvault_watcher_namespace_visible{namespace="vault",job="watcher",instance="a",watched_namespace="shop"}'
+        values: '1x90'
+      - series: 'kubernetesvault_watcher_namespace_visible{namespace="vault",job="watcher",instance="a",watched_namespace="preview-7"}'
+        values: '0x90'
+    alert_rule_test:
+      - alertname: KubernetesVaultSecretUnknown
+        eval_time: 61m
+        exp_alerts:
+          - exp_labels: {job: watcher, namespace: shop, kind: Deployment, workload: web, severity: info}
+            exp_annotations:
+              summary: The watcher cannot tell whether a workload's secrets are current.
+              description: An old secret of Deployment/web in shop would raise no alert.
+              runbook_url: docs/runbooks.md#kubernetesvaultsecretunknown
+  - name: "KubernetesVaultWatcherBlind fires: one namespace is deleted"
+    interval: 1m
+    input_series:
+      - series: 'kubernetesvault_watcher_last_success_timestamp_seconds{namespace="vault",job="watcher",instance="a",server="cluster"}'
+        values: '0x90'
+      - series: 'kubernetesvault_watcher_namespace_visible{namespace="vault",job="watcher",instance="a",watched_namespace="shop"}'
+        values: '1x90'
+      - series: 'kubernetesvault_watcher_namespace_visible{namespace="vault",job="watcher",instance="a",watched_namespace="preview-7"}'
+        values: '0x90'
+    alert_rule_test:
+      - alertname: KubernetesVaultWatcherBlind
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {job: watcher, namespace: vault, server: cluster, watched_namespace: preview-7, severity: warning}
+            exp_annotations:
+              summary: The watcher is blind, so an old secret raises no alert.
+              description: The watcher in vault has had no success with the server "cluster" for five minutes in the namespace preview-7, which may have been deleted.
+              runbook_url: docs/runbooks.md#kubernetesvaultwatcherblind
+  - name: "KubernetesVaultWatcherBlind fires: it sees no namespace"
+    interval: 1m
+    input_series:
+      - series: 'kubernetesvault_watcher_last_success_timestamp_seconds{namespace="vault",job="watcher",instance="a",server="cluster"}'
+        values: '0x90'
+      - series: 'kubernetesvault_watcher_namespace_visible{namespace="vault",job="watcher",instance="a",watched_namespace="preview-7"}'
+        values: '0x90'
+    alert_rule_test:
+      - alertname: KubernetesVaultWatcherBlind
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {job: watcher, namespace: vault, server: cluster, severity: warning}
+            exp_annotations:
+              summary: The watcher is blind, so an old secret raises no alert.
+              description: The watcher in vault has had no success with the server "cluster" for five minutes.
+              runbook_url: docs/runbooks.md#kubernetesvaultwatcherblind
+  - name: "KubernetesVaultWatcherDenied fires: a mount is new"
+    interval: 1m
+    input_series:
+      - series: 'kubernetesvault_workload_denied_pods{namespace="shop",job="watcher",instance="a",kind="Deployment",workload="web",mount="later"}'
+        values: '1x60'
+    alert_rule_test:
+      - alertname: KubernetesVaultWatcherDenied
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {job: watcher, namespace: shop, kind: Deployment, workload: web, mount: later, severity: warning}
+            exp_annotations:
+              summary: Vault denies the watcher a mount, so an old secret there raises no alert.
+              description: Deployment/web in shop uses later/. If that mount is new, run install.sh --apply --watcher. If it is gone, a new pod will not start.
+              runbook_url: docs/runbooks.md#kubernetesvaultwatcherdenied
+  - name: "KubernetesVaultWatcherDenied does not fire: the rule follows soon"
+    interval: 1m
+    input_series:
+      - series: 'kubernetesvault_workload_denied_pods{namespace="shop",job="watcher",instance="a",kind="Deployment",workload="web",mount="later"}'
+        values: '1x9 stale'
+    alert_rule_test:
+      - alertname: KubernetesVaultWatcherDenied
+        eval_time: 16m
+        exp_alerts: []
+  - name: "KubernetesVaultWatcherCannotRefresh fires: a policy refuses each try"
+    interval: 1m
+    input_series:
+      - series: 'kubernetesvault_watcher_refreshes_total{namespace="vault",job="watcher",instance="a",result="refused"}'
+        values: '0 3 4 5x20'
+    alert_rule_test:
+      - alertname: KubernetesVaultWatcherCannotRefresh
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {job: watcher, namespace: vault, severity: warning}
+            exp_annotations:
+              summary: The watcher's patches are refused, so a change reaches a sidecar only at its own interval.
+              description: The log of the watcher in vault names the pods and the cause. Exempt the watcher from the policy or webhook that refuses updates of pods.
+              runbook_url: docs/runbooks.md#kubernetesvaultwatchercannotrefresh
+  - name: "KubernetesVaultWatcherCannotRefresh does not fire: a webhook fails for some seconds"
+    interval: 1m
+    input_series:
+      - series: 'kubernetesvault_watcher_refreshes_total{namespace="vault",job="watcher",instance="a",result="refused"}'
+        values: '0 60 100x20'
+    alert_rule_test:
+      - alertname: KubernetesVaultWatcherCannotRefresh
+        eval_time: 5m
+        exp_alerts: []

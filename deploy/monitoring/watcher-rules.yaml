@@ -1,95 +1,141 @@
 # The alerts of the watcher, as a rules file for Prometheus 2.42 or later. Load it only if the watcher runs.
 # docs/runbooks.md says what each alert means and what to do. watcher-rules-test.yaml tests them.
 #
-# The scrape needs `honor_labels: true`, so that `namespace` is that of the workload.
+# With `honor_labels: true`, `namespace` is that of the workload. Otherwise it is `exported_namespace`, as on OpenShift.
 #
-# The watcher keeps a fault until it sees that the cause is gone. keep_firing_for covers a restart of the watcher, and
-# the moment between two pods of a workload.
+# The watcher keeps a fault until it sees that the cause is gone. The range of three minutes covers a missed scrape, which
+# would restart an alert's wait. Together with keep_firing_for, it covers a restart of the watcher, and the moment between
+# two pods of a workload.
 groups:
   - name: kubernetes-vault-workloads
     rules:
       - alert: KubernetesVaultSecretUnusable
-        # A rolling restart replaces a pod with revoked credentials within this time.
-        expr: max by (job, namespace, kind, workload, state) (kubernetesvault_workload_pods{state=~"expired|missing|unresolved"}) > 0
+        # A rolling restart replaces a pod with revoked credentials within this time. So the range counts only in a gap.
+        expr: |
+          max by (job, namespace, exported_namespace, kind, workload, state) (
+            kubernetesvault_workload_pods{state=~"expired|missing|unresolved"}
+            or (last_over_time(kubernetesvault_workload_pods{state=~"expired|missing|unresolved"}[3m]) and on (job, instance) up == 0)
+          ) > 0
         for: 5m
         keep_firing_for: 5m
         labels:
           severity: warning
         annotations:
           summary: A workload has a secret that is expired, missing or unresolved.
-          description: '{{ $labels.kind }}/{{ $labels.workload }} in {{ $labels.namespace }} has a secret that is {{ $labels.state }}.'
+          description: '{{ $labels.kind }}/{{ $labels.workload }} in {{ or $labels.exported_namespace $labels.namespace }} has a secret that is {{ $labels.state }}.'
           runbook_url: docs/runbooks.md#kubernetesvaultsecretunusable
 
       - alert: KubernetesVaultSecretFailing
         # The watcher may take five minutes to see in a log that a short failure has ended.
-        expr: max by (job, namespace, kind, workload) (kubernetesvault_workload_pods{state="failing"}) > 0
+        expr: max by (job, namespace, exported_namespace, kind, workload) (last_over_time(kubernetesvault_workload_pods{state="failing"}[3m])) > 0
         for: 15m
-        keep_firing_for: 5m
+        keep_firing_for: 2m
         labels:
           severity: warning
         annotations:
           summary: A workload cannot read its secrets.
-          description: The init container or the sidecar of {{ $labels.kind }}/{{ $labels.workload }} in {{ $labels.namespace }} fails.
+          description: The init container or the sidecar of {{ $labels.kind }}/{{ $labels.workload }} in {{ or $labels.exported_namespace $labels.namespace }} fails.
           runbook_url: docs/runbooks.md#kubernetesvaultsecretfailing
 
       - alert: KubernetesVaultSecretOutdated
         # A sidecar reads a change within five minutes, and a rollout has ten by default. This is twice their sum.
-        expr: max by (job, namespace, kind, workload) (kubernetesvault_workload_pods{state="outdated"}) > 0
+        # If only the version of each outdated pod is known, the alert has the label evidence="version".
+        expr: |
+          label_replace(
+            max by (job, namespace, exported_namespace, kind, workload) (last_over_time(kubernetesvault_workload_pods{state="outdated"}[3m]))
+              <= max by (job, namespace, exported_namespace, kind, workload) (last_over_time(kubernetesvault_workload_other_version_pods[3m])),
+            "evidence", "version", "", "")
+          or ignoring (evidence)
+          max by (job, namespace, exported_namespace, kind, workload) (last_over_time(kubernetesvault_workload_pods{state="outdated"}[3m])) > 0
         for: 30m
-        keep_firing_for: 5m
+        keep_firing_for: 2m
         labels:
           severity: warning
         annotations:
           summary: A workload has had an old secret for half an hour.
-          description: '{{ $labels.kind }}/{{ $labels.workload }} in {{ $labels.namespace }} has an older value than Vault.'
+          description: '{{ $labels.kind }}/{{ $labels.workload }} in {{ or $labels.exported_namespace $labels.namespace }} has {{ if $labels.evidence }}another version than Vault. Whether one of its values differs is unknown{{ else }}an older value than Vault{{ end }}.'
           runbook_url: docs/runbooks.md#kubernetesvaultsecretoutdated
 
       - alert: KubernetesVaultSecretExpiresSoon
-        # A Job is meant to end before its credentials do. If it does not, it counts as expired.
+        # A Job or a task is meant to end before its credentials do. If it does not, it counts as expired.
         expr: |
-          min by (job, namespace, kind, workload) (kubernetesvault_workload_expiry_timestamp_seconds{kind!="Job"}) - time()
-          > 0 < 24 * 3600
+          min by (job, namespace, exported_namespace, kind, workload) (
+            last_over_time(kubernetesvault_workload_expiry_timestamp_seconds{kind!="Job"}[3m])
+            unless last_over_time(kubernetesvault_workload_runs_to_completion[3m])
+          ) - time() > 0 < 24 * 3600
         for: 15m
-        keep_firing_for: 5m
+        keep_firing_for: 2m
         labels:
           severity: warning
         annotations:
           summary: A workload's credentials expire within a day, and nothing renews them.
-          description: The credentials of {{ $labels.kind }}/{{ $labels.workload }} in {{ $labels.namespace }} expire in {{ $value | humanizeDuration }}.
+          description: The credentials of {{ $labels.kind }}/{{ $labels.workload }} in {{ or $labels.exported_namespace $labels.namespace }} expire in {{ $value | humanizeDuration }}.
           runbook_url: docs/runbooks.md#kubernetesvaultsecretexpiressoon
 
-      - alert: KubernetesVaultSecretUnknown
-        # A blind watcher knows no workload, and has its own alert.
+      - alert: KubernetesVaultStoredCertificateExpiring
+        # Another program may write a new certificate every few days, so a longer limit would always fire for it.
         expr: |
-          max by (job, namespace, kind, workload) (kubernetesvault_workload_pods{state="unknown"}) > 0
-          unless on (job) time() - kubernetesvault_watcher_last_success_timestamp_seconds > 300
+          min by (job, namespace, exported_namespace, kind, workload) (
+            last_over_time(kubernetesvault_workload_certificate_expiry_timestamp_seconds[3m])
+          ) - time() < 24 * 3600
+        for: 15m
+        keep_firing_for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: A workload has a certificate from a KV secret that has expired, or expires within a day.
+          description: A stored certificate of {{ $labels.kind }}/{{ $labels.workload }} in {{ or $labels.exported_namespace $labels.namespace }} {{ if lt $value 0.0 }}has expired{{ else }}expires in {{ $value | humanizeDuration }}{{ end }}.
+          runbook_url: docs/runbooks.md#kubernetesvaultstoredcertificateexpiring
+
+      - alert: KubernetesVaultSecretUnknown
+        # A blind watcher knows no workload, and has its own alert. One that still sees a namespace knows those there.
+        expr: |
+          max by (job, namespace, exported_namespace, kind, workload) (last_over_time(kubernetesvault_workload_pods{state="unknown"}[3m])) > 0
+          unless on (job) (
+            time() - kubernetesvault_watcher_last_success_timestamp_seconds > 300
+            unless on (job, server) label_replace(kubernetesvault_watcher_namespace_visible == 1, "server", "cluster", "", "")
+          )
         for: 1h
-        keep_firing_for: 5m
+        keep_firing_for: 2m
         labels:
           severity: info
         annotations:
           summary: The watcher cannot tell whether a workload's secrets are current.
-          description: An old secret of {{ $labels.kind }}/{{ $labels.workload }} in {{ $labels.namespace }} would raise no alert.
+          description: An old secret of {{ $labels.kind }}/{{ $labels.workload }} in {{ or $labels.exported_namespace $labels.namespace }} would raise no alert.
           runbook_url: docs/runbooks.md#kubernetesvaultsecretunknown
 
   - name: kubernetes-vault-watcher
     rules:
       - alert: KubernetesVaultWatcherBlind
         # The watcher has a success every 30 s. The range also covers one that crashes, or is not scraped any more.
-        expr: time() - max by (job, namespace, server) (max_over_time(kubernetesvault_watcher_last_success_timestamp_seconds[20m])) > 180
+        # While it sees some of its namespaces, each other one has an alert with the label watched_namespace.
+        expr: |
+          (
+            label_replace(
+              max by (job, namespace, watched_namespace) (max_over_time(kubernetesvault_watcher_namespace_visible[3m])) == 0,
+              "server", "cluster", "", "")
+            and on (job, namespace) max_over_time(kubernetesvault_watcher_namespace_visible[3m]) == 1
+            and on (job, namespace, server)
+            time() - max by (job, namespace, server) (max_over_time(kubernetesvault_watcher_last_success_timestamp_seconds[20m])) > 180
+          )
+          or on (job, namespace, server)
+          time() - max by (job, namespace, server) (max_over_time(kubernetesvault_watcher_last_success_timestamp_seconds[20m])) > 180
         for: 2m
         labels:
           severity: warning
         annotations:
           summary: The watcher is blind, so an old secret raises no alert.
-          description: The watcher in {{ $labels.namespace }} has had no success with the server "{{ $labels.server }}" for five minutes.
+          description: The watcher in {{ $labels.namespace }} has had no success with the server "{{ $labels.server }}" for five minutes{{ with $labels.watched_namespace }} in the namespace {{ . }}, which may have been deleted{{ end }}.
           runbook_url: docs/runbooks.md#kubernetesvaultwatcherblind
 
       - alert: KubernetesVaultWatcherMissesPods
         # The pods of a lost node are evicted within ten minutes, and then do not count. A blind watcher has the previous alert.
         expr: |
-          max by (job, namespace) (kubernetesvault_watcher_unchecked_pods) > 0
-          unless on (job) time() - kubernetesvault_watcher_last_success_timestamp_seconds > 300
+          max by (job, namespace) (last_over_time(kubernetesvault_watcher_unchecked_pods[3m])) > 0
+          unless on (job) (
+            time() - kubernetesvault_watcher_last_success_timestamp_seconds > 300
+            unless on (job, server) label_replace(kubernetesvault_watcher_namespace_visible == 1, "server", "cluster", "", "")
+          )
         for: 15m
         labels:
           severity: warning
@@ -97,6 +143,28 @@ groups:
           summary: The watcher cannot check some pods, so their old secrets raise no alert.
           description: The watcher in {{ $labels.namespace }} cannot read the log or a path of {{ $value }} pods.
           runbook_url: docs/runbooks.md#kubernetesvaultwatchermissespods
+
+      - alert: KubernetesVaultWatcherDenied
+        # This is enough time to add a mount, its first application and then the watcher's rule.
+        expr: max by (job, namespace, exported_namespace, kind, workload, mount) (last_over_time(kubernetesvault_workload_denied_pods[3m])) > 0
+        for: 15m
+        keep_firing_for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: Vault denies the watcher a mount, so an old secret there raises no alert.
+          description: '{{ $labels.kind }}/{{ $labels.workload }} in {{ or $labels.exported_namespace $labels.namespace }} uses {{ $labels.mount }}/. If that mount is new, run install.sh --apply --watcher. If it is gone, a new pod will not start.'
+          runbook_url: docs/runbooks.md#kubernetesvaultwatcherdenied
+
+      - alert: KubernetesVaultWatcherCannotRefresh
+        # One error of the API server can refuse many patches at once. So this counts the scrapes that show a new refusal.
+        expr: max by (job, namespace) (changes(kubernetesvault_watcher_refreshes_total{result="refused"}[30m])) >= 3
+        labels:
+          severity: warning
+        annotations:
+          summary: The watcher's patches are refused, so a change reaches a sidecar only at its own interval.
+          description: The log of the watcher in {{ $labels.namespace }} names the pods and the cause. Exempt the watcher from the policy or webhook that refuses updates of pods.
+          runbook_url: docs/runbooks.md#kubernetesvaultwatchercannotrefresh
 
       - alert: KubernetesVaultWatcherAbsent
         # It starts before the range of KubernetesVaultWatcherBlind ends. Like KubernetesVaultAbsent, it covers all installations.

@@ -29,6 +29,31 @@ app.kubernetes.io/name: {{ include "kubernetes-vault.watcher.name" . }}
 {{- join "," $names -}}
 {{- end }}
 
+{{/* Each installation has its own roles, also in a namespace that two of them watch. */}}
+{{- define "kubernetes-vault.watcher.role" -}}
+{{ include "kubernetes-vault.watcher.name" . }}-{{ .Release.Namespace }}
+{{- end }}
+
+{{/*
+The namespaces of the running watcher that were deleted, with commas between them. A Role there would fail the upgrade.
+Helm's user may lack the permission to read namespaces, so only one whose Role is gone is read. `helm template` finds none.
+*/}}
+{{- define "kubernetes-vault.watcher.deletedNamespaces" -}}
+{{- $running := lookup "apps/v1" "Deployment" .Release.Namespace (include "kubernetes-vault.watcher.name" .) -}}
+{{- $watched := regexFind "--namespaces=[^\"]*" (toJson $running.spec) | trimPrefix "--namespaces=" | splitList "," -}}
+{{- $deleted := list -}}
+{{- range $name := include "kubernetes-vault.watcher.namespaces" . | splitList "," -}}
+{{- if and $.Values.rbac.create (has $name $watched) -}}
+{{- if not (lookup "rbac.authorization.k8s.io/v1" "Role" $name (include "kubernetes-vault.watcher.role" $)) -}}
+{{- if ne (dig "status" "phase" "" (lookup "v1" "Namespace" "" $name)) "Active" -}}
+{{- $deleted = append $deleted $name -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+{{- join "," $deleted -}}
+{{- end }}
+
 {{/* The auth mount: that of the controller, or else that of the pods, or else that of vault/install.sh. */}}
 {{- define "kubernetes-vault.watcher.mount" -}}
 {{- $login := .Values.serviceAccountLogin | default dict -}}

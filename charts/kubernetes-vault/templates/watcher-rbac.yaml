@@ -6,9 +6,12 @@ metadata:
   {{- include "kubernetes-vault.watcher.metadata" (dict "root" .) | nindent 2 }}
 
 {{- if .Values.rbac.create }}
-{{- /* Each installation has its own roles, also in a namespace that two of them watch. */}}
-{{- $role := printf "%s-%s" $name .Release.Namespace }}
-{{- range $namespace := include "kubernetes-vault.watcher.namespaces" . | splitList "," }}
+{{- $role := include "kubernetes-vault.watcher.role" . }}
+{{- $namespaces := include "kubernetes-vault.watcher.namespaces" . | splitList "," }}
+{{- range include "kubernetes-vault.watcher.deletedNamespaces" . | splitList "," }}
+{{- $namespaces = without $namespaces . }}
+{{- end }}
+{{- range $namespace := $namespaces }}
 {{- $kind := eq $namespace "*" | ternary "ClusterRole" "Role" }}
 {{- $metadata := include "kubernetes-vault.watcher.metadata" (dict "root" $ "name" $role "namespace" (trimPrefix "*" $namespace)) }}
 ---

@@ -40,6 +40,11 @@ spec:
             - --vault-requests-per-second={{ ($values.vault).requestsPerSecond | default 20 | int }}
             {{- if $values.refresh }}
             - --refresh
+            {{- /* An older image does not know this option. */}}
+            {{- $interval := $values.refreshIntervalSeconds | default 5 | int }}
+            {{- if ne $interval 5 }}
+            - --refresh-interval-seconds={{ $interval }}
+            {{- end }}
             {{- with $values.refreshSelector }}
             - {{ print "--refresh-selector=" . | quote }}
             {{- end }}

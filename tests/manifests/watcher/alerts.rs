@@ -1,40 +1,52 @@
-//! Ten workloads, of which eight have different faults. The alerts name those, also while the watcher is blind.
+//! The alerts name exactly the workloads with a fault, also while the watcher is blind, and after a deleted namespace.
 
 use std::collections::BTreeSet;
 
 use anyhow::{Context as _, Result, ensure};
-use serde_json::Value;
+use serde_json::{Value, json};
 use support::paths::repository;
 use support::postgres::Postgres;
 use testbed::{Testbed, poll_until};
 
-use super::prometheus::Prometheus;
-use super::{NAME, address, deployment, get, install, metric, wait_for_metric};
+use super::prometheus::{JOBS, Prometheus};
+use super::situations::{Situation, faults, ordinary_life, with_own_secret};
+use super::{NAME, PAGE, address, get, install, metric, wait_for_metric};
 use crate::helpers::LIMIT;
+use crate::helpers::clusters::file;
 use crate::helpers::shell::Shell;
 use crate::rotation::{NAMESPACE, SECRET, apply, list, with_installation};
 
-const FIRING: &str = r#"ALERTS{alertstate="firing"}"#;
 const CURRENT: &[&str] = &[r#"state="current""#];
 
-const EXPECTED: [&str; 8] = [
-    "deleted SecretUnusable",
-    "denied SecretFailing",
-    "expired SecretUnusable",
-    "expiring SecretExpiresSoon",
-    "no-key SecretUnusable",
-    "no-label SecretUnusable",
-    "no-restart SecretOutdated",
-    "no-sidecar SecretOutdated",
-];
+/// Another team's workload has the same name as one in the tables.
+const IN_PREVIEW: &str = "preview/no-label SecretUnusable";
+const CANNOT_REFRESH: &str = "kubernetes-vault/ WatcherCannotRefresh";
+/// This fires three minutes after the deletion, which a slow run may reach.
+const DELETED_PREVIEW: &str = r#"kubernetes-vault/ WatcherBlind watched_namespace="preview""#;
 
-const ADD_SECRETS: &str = "for name in changed deleted no-key same; do
-        vault kv put secret/rotation/default/$name password=first || exit
-    done && vault kv put secret/of-others password=first &&
-    sh charts/kubernetes-vault/vault/add-application.sh --apply --read database/creds/app --read short/creds/app rotation default";
+const UPGRADE: &str = "helm upgrade kubernetes-vault charts/kubernetes-vault -n kubernetes-vault --reuse-values --wait";
 
-const BREAK_SECRETS: &str = "vault kv put secret/rotation/default/changed password=second &&
-    vault kv delete secret/rotation/default/deleted && vault kv put secret/rotation/default/no-key other=second";
+/// This runs after the watcher has got its policy.
+const ADD_SECRETS: &str = "vault kv put secret/of-others password=first &&
+    vault secrets enable -path=later kv-v2 && until vault kv put later/a password=first; do :; done &&
+    openssl req -x509 -newkey ed25519 -nodes -keyout /dev/null -subj /CN=a -days 1 | vault kv put secret/rotation/default/tls crt=- &&
+    sh charts/kubernetes-vault/vault/add-application.sh --apply --read database/creds/app --read short/creds/app \
+      --read later/data/a rotation default";
+
+const REFUSING_POLICY: &str = "
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata: {name: no-updates}
+spec:
+  matchConstraints:
+    objectSelector: {matchLabels: {app: patch-refused}}
+    resourceRules: [{apiGroups: [''], apiVersions: [v1], operations: [UPDATE], resources: [pods]}]
+  validations: [{expression: 'false'}]
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata: {name: no-updates}
+spec: {policyName: no-updates, validationActions: [Deny]}";
 
 pub(super) async fn name_each_workload(bed: &Testbed) -> Result<()> {
     let postgres = Postgres::start().await?;
@@ -42,63 +54,130 @@ pub(super) async fn name_each_workload(bed: &Testbed) -> Result<()> {
     postgres.mount(vault, "database", 3_600, 3_600).await?;
     postgres.mount(vault, "short", 2, 2).await?;
 
+    let policy = file(bed, "no-updates.yaml", REFUSING_POLICY)?;
+    bed.kubectl(&["create", "-f", &policy]).await?;
+
     let result = with_installation(bed, async |shell| {
-        shell.one(ADD_SECRETS).await?;
-        install(shell).await?;
+        let situations = Vec::from_iter(ordinary_life().into_iter().chain(faults()));
+        start(bed, shell, &situations).await?;
         let address = address(bed).await?;
         let prometheus = Prometheus::start(bed, &address).await?;
 
-        apply(bed, &workloads()).await?;
-        wait_for_metric(&address, CURRENT, 7.0).await?;
-        shell.one(&format!("kubectl -n {NAMESPACE} rollout restart deployment/same && {BREAK_SECRETS}")).await?;
+        // The others have a fault from their start, or are not ours.
+        wait_for_metric(&address, CURRENT, 15.0).await?;
+        for situation in &situations {
+            shell.one(&format!("own={SECRET}/{} && {}", situation.name(), situation.change)).await?;
+        }
 
-        let expected = BTreeSet::from(EXPECTED.map(|alert| format!("{NAMESPACE}/{alert}")));
+        let expected = expected_alerts(&situations);
         wait_for_alerts(&prometheus, &expected).await?;
+        prometheus.check_descriptions().await?;
         check_one_restart(bed, shell).await?;
         check_metrics(&address, &prometheus).await?;
+        check_remedies(shell).await?;
 
         outlasts_outages(bed, shell, &address).await?;
-        let ever = prometheus.alerts(&format!("max_over_time({FIRING}[1h])")).await?;
-        ensure!(ever == expected && prometheus.alerts(FIRING).await? == expected, "{ever:?}");
+        outlasts_deleted_preview(bed, shell, &prometheus, &expected).await?;
+
+        let mut ever = prometheus.alerts(r#"max_over_time(ALERTS{alertstate="firing"}[1h])"#).await?;
+        ever.remove(DELETED_PREVIEW);
+        ensure!(ever == expected, "{ever:?}");
 
         shell.one(&format!("vault kv undelete -versions=1 {SECRET}/deleted")).await?;
         shell.one(&format!("kubectl -n {NAMESPACE} delete deployment -l 'app notin (deleted)'")).await?;
-        wait_for_metric(&address, &["kubernetesvault_workload_"], 1.0).await?;
-        wait_for_alerts(&prometheus, &BTreeSet::new()).await
+        wait_for_alerts(&prometheus, &BTreeSet::from([CANNOT_REFRESH.to_owned()])).await
     });
+    let result = result.await;
 
-    result.await.and(vault.delete("sys/mounts/database").await).and(vault.delete("sys/mounts/short").await)
+    bed.kubectl(&["delete", "-f", &policy]).await?;
+    bed.kubectl(&["delete", "namespace", "preview", "--ignore-not-found"]).await?;
+    for mount in ["database", "short", "later"] {
+        vault.delete(&format!("sys/mounts/{mount}")).await?;
+    }
+    result
 }
 
-fn workloads() -> Vec<Value> {
-    let own = |name: &str| format!("{SECRET}/{name}#password");
-    let mut all = vec![
-        deployment("same", "role", &own("same"), &[]),
-        deployment("restarts", "approle", &own("changed"), &[("on-change", "restart")]),
-        deployment("no-sidecar", "role", &own("changed"), &[]),
-        deployment("no-restart", "approle", &own("changed"), &[("keep", "true")]),
-        deployment("deleted", "role", &own("deleted"), &[]),
-        deployment("no-key", "approle", &own("no-key"), &[]),
-        deployment("no-label", "none", &own("same"), &[]),
-        deployment("denied", "role", "secret/of-others#password", &[]),
-        deployment("expired", "approle", "short/creds/app#password", &[]),
-        deployment("expiring", "approle", "database/creds/app#password", &[]),
-    ];
+async fn start(bed: &Testbed, shell: &Shell, situations: &[Situation]) -> Result<()> {
+    install(shell).await?;
+    let namespaces = format!("--set 'watcher.namespaces={{{NAMESPACE},preview}}'");
+    shell.one(&format!("kubectl create namespace preview && {UPGRADE} {namespaces} && {ADD_SECRETS}")).await?;
 
-    for workload in &mut all {
-        workload["metadata"]["labels"] = workload["spec"]["selector"]["matchLabels"].clone();
+    let mut workloads = Vec::new();
+    for situation in situations {
+        shell.one(&format!("vault kv put {SECRET}/{} password=first", situation.name())).await?;
+
+        let mut workload = situation.workload.clone();
+        workload["metadata"]["labels"]["app"] = json!(situation.name());
+        workloads.push(workload);
     }
-    all
+    apply(bed, &workloads).await?;
+
+    let preview = file(bed, "preview.json", &with_own_secret("no-label", "none", &[]).to_string())?;
+    bed.kubectl(&["-n", "preview", "apply", "-f", &preview]).await.map(drop)
+}
+
+fn expected_alerts(situations: &[Situation]) -> BTreeSet<String> {
+    let mut expected = BTreeSet::from([IN_PREVIEW, CANNOT_REFRESH].map(str::to_owned));
+
+    for situation in situations {
+        expected.extend(situation.alerts.iter().map(|alert| format!("{NAMESPACE}/{} {alert}", situation.name())));
+    }
+    expected
 }
 
 async fn wait_for_alerts(prometheus: &Prometheus, expected: &BTreeSet<String>) -> Result<()> {
-    // A path without a sidecar is read once a minute, and its alert then waits for 30 s.
-    let result =
-        poll_until("the alerts", 2 * LIMIT, async || Ok((prometheus.alerts(FIRING).await? == *expected).then_some(())))
-            .await;
+    for job in JOBS {
+        let firing = async || {
+            let mut alerts = prometheus.alerts(&format!(r#"ALERTS{{alertstate="firing",job="{job}"}}"#)).await?;
+            alerts.remove(DELETED_PREVIEW);
+            anyhow::Ok(alerts)
+        };
 
-    ensure!(result.is_ok(), "the alerts are {:?}", prometheus.alerts(FIRING).await?);
+        // A path without a sidecar is read once a minute, and its alert then waits for 30 s.
+        let result =
+            poll_until("the alerts", 2 * LIMIT, async || Ok((firing().await? == *expected).then_some(()))).await;
+        ensure!(
+            result.is_ok(),
+            "{job} differs in {:?}",
+            Vec::from_iter(firing().await?.symmetric_difference(expected))
+        );
+    }
     Ok(())
+}
+
+async fn check_remedies(shell: &Shell) -> Result<()> {
+    let page = std::fs::read_to_string(repository().join(PAGE))?;
+    ensure!(page.contains(r#"matchers: [evidence="version"]"#), "the page has no route for such alerts");
+
+    let log = shell.one(&format!("kubectl -n kubernetes-vault logs deployment/{NAME}")).await?;
+    ensure!(log.contains("run install.sh --apply --watcher") && log.contains("no-updates"), "{log}");
+
+    let printed = shell.one(&format!("! kubectl vault-secrets -n {NAMESPACE} -l app=misspelt-label")).await?;
+    ensure!(
+        printed.contains("vault-approle asks for rotation.typo") && printed.contains("add-application.sh"),
+        "{printed}"
+    );
+    Ok(())
+}
+
+/// The upgrade is the first step of a restore, and restarts the watcher.
+async fn outlasts_deleted_preview(
+    bed: &Testbed,
+    shell: &Shell,
+    prometheus: &Prometheus,
+    all: &BTreeSet<String>,
+) -> Result<()> {
+    let expected = all.iter().filter(|alert| *alert != IN_PREVIEW).cloned().collect();
+    shell.one("kubectl delete namespace preview").await?;
+    wait_for_alerts(prometheus, &expected).await?;
+
+    let notes = shell.one(&format!("{UPGRADE} --set watcher.refresh=false")).await?;
+    ensure!(notes.contains("no longer exist: preview."), "{notes}");
+
+    let address = address(bed).await?;
+    prometheus.watcher.lock().clone_from(&address);
+    wait_for_metric(&address, &["kubernetesvault_watcher_namespace_visible"], 1.0).await?;
+    wait_for_alerts(prometheus, &expected).await
 }
 
 /// The sidecar has the default interval, so only the watcher can have caused this restart.
@@ -119,7 +198,7 @@ async fn check_metrics(address: &str, prometheus: &Prometheus) -> Result<()> {
     let dashboard: Value = serde_json::from_str(&dashboard)?;
 
     // The first panel is the title of their row.
-    for (index, rows) in [(1, 7), (2, 2), (3, 2)] {
+    for (index, rows) in [(1, 12), (2, 4), (3, 2)] {
         let query = dashboard["panels"][index]["targets"][0]["expr"].as_str().context("no query")?;
         let found = prometheus.query(&query.replace("$watcher", NAME)).await?;
         ensure!(found.len() == rows, "{query}: {found:?}");
@@ -133,13 +212,13 @@ async fn outlasts_outages(bed: &Testbed, shell: &Shell, address: &str) -> Result
     let while_sealed = wait_until_blind(address).await;
     vault.unseal().await?;
     while_sealed?;
-    wait_for_metric(address, CURRENT, 3.0).await?;
+    wait_for_metric(address, CURRENT, 9.0).await?;
 
     bed.control_plane().kill_api_server().await;
     let without_cluster = wait_until_blind(address).await;
     bed.control_plane().start_api_server().await?;
     without_cluster?;
-    wait_for_metric(address, CURRENT, 3.0).await?;
+    wait_for_metric(address, CURRENT, 9.0).await?;
 
     // The role's other tokens are those of pods without leases.
     shell.one("vault token revoke -mode=path auth/kubernetes-vault-jwt/login").await?;
@@ -149,7 +228,7 @@ async fn outlasts_outages(bed: &Testbed, shell: &Shell, address: &str) -> Result
         Ok(log.split_once("403 Forbidden").is_some_and(|(_, rest)| rest.contains("Vault accepts")).then_some(()))
     })
     .await?;
-    wait_for_metric(address, CURRENT, 3.0).await?;
+    wait_for_metric(address, CURRENT, 9.0).await?;
 
     let log = shell.one(&log).await?;
     ensure!(log.contains("Vault is sealed") && log.contains("cannot watch the pods") && !log.contains("hvs."), "{log}");
@@ -161,6 +240,6 @@ async fn wait_until_blind(address: &str) -> Result<()> {
     wait_for_metric(address, CURRENT, 0.0).await?;
 
     ensure!(get(address, "/readyz").await?.status() == 503 && get(address, "/livez").await?.status() == 200);
-    ensure!(metric(address, &[r#"state="outdated""#]).await? == 2.0, "a blind watcher has forgotten a fault");
+    ensure!(metric(address, &[r#"state="outdated""#]).await? >= 3.0, "a blind watcher has forgotten a fault");
     Ok(())
 }

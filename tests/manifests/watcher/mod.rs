@@ -1,10 +1,12 @@
 //! The chart's watcher: its objects, its permissions, its alerts and its refreshes.
 
 mod alerts;
+mod gaps;
 mod guard;
 mod objects;
 mod prometheus;
 mod refresh;
+mod situations;
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};

@@ -23,7 +23,7 @@ pub(super) fn are_its_own() -> Result<()> {
     );
 
     // With --reuse-values from an older chart, all other values of the watcher are absent.
-    let absent = "--set=watcher.vault=null,watcher.resources=null,watcher.env=null,watcher.podAnnotations=null";
+    let absent = "--set=watcher.vault=null,watcher.resources=null,watcher.env=null,watcher.refreshIntervalSeconds=null,watcher.podAnnotations=null";
     let watcher = "--set=watcher.enabled=true,watcher.namespaces=*,watcher.refresh=true";
     let with = objects(&[&CONTROLLER[..], &[watcher]].concat())?;
     ensure!(objects(&[&CONTROLLER[..], &[watcher, absent]].concat())? == with, "the defaults of the templates differ");
@@ -38,6 +38,9 @@ pub(super) fn are_its_own() -> Result<()> {
         !pod.to_string().contains("private") && pod["spec"]["volumes"].as_array().map(Vec::len) == Some(1),
         "{pod}"
     );
+
+    let slower = objects(&[&CONTROLLER[..], &[watcher, "--set=watcher.refreshIntervalSeconds=20"]].concat())?;
+    ensure!(Value::from(slower).to_string().contains("--refresh-interval-seconds=20"));
 
     let only_metrics = objects(&[&CONTROLLER[..], &[watcher, "--set=watcher.refresh=false"]].concat())?;
     let own = only_metrics.iter().filter(|object| !without.contains(object)).cloned();
