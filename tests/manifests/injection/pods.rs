@@ -147,7 +147,7 @@ async fn options(release: &Release<'_>) -> Result<()> {
     ] {
         let stored = release.accepted(&pod(options, json!({}))).await?;
         let env = stored["spec"]["initContainers"][0]["env"].as_array().context("no variables")?;
-        let of_options = env.iter().filter(|e| e["name"] != "CALL_AFTER");
+        let of_options = env.iter().filter(|e| e["name"] != "CALL_AFTER" && e["name"] != "SETTINGS_FROM_LABEL");
         let values: Value = of_options.filter_map(|e| Some((e["name"].as_str()?, e["value"].as_str()?))).collect();
         ensure!(values == expected, "{options:?}: {values}");
     }

@@ -50,7 +50,7 @@ pub(super) fn same_objects() -> Result<()> {
             "vault",
             &[values, &["--set=injection.labelRemoval=ignore,injection.missingLabel=ignore"]].concat(),
         )?);
-        chart.retain(|object| !object["metadata"]["name"].as_str().is_some_and(|name| name.ends_with("-restore")));
+        chart.retain(|object| !object["metadata"]["name"].as_str().is_some_and(|name| name.contains("-restore")));
         ensure!(command.len() == count && chart.len() == count, "{flags:?}: {} and {}", command.len(), chart.len());
         for (command, chart) in command.iter().zip(&chart) {
             ensure!(command == chart, "{flags:?}: the chart makes {chart}\n\nnot {command}");

@@ -17,7 +17,7 @@ const POD: &str = r#"mkdir account; echo -n $TOKEN >account/token; echo -n defau
     unset KUBECONFIG
     export KUBERNETES_SERVICE_HOST=$SERVER_IP KUBERNETES_SERVICE_PORT=${SERVER##*:}
     in_pod() {
-        unshare --map-root-user --mount sh -c 'mount -t tmpfs none /var/run && mkdir -p /var/run/secrets/kubernetes.io &&
+        unshare --map-root-user --mount sh -c 'mount -t tmpfs none /var && mkdir -p /var/run/secrets/kubernetes.io &&
             ln -s $HOME/account /var/run/secrets/kubernetes.io/serviceaccount && exec "$@"' - "$@"
     }"#;
 
