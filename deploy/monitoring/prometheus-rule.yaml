@@ -66,7 +66,7 @@ spec:
             description: '{{ $value | humanize }} pushes from {{ $labels.namespace }} failed in the last ten minutes. Pods get their secret_id late or not at all.'
             runbook_url: docs/runbooks.md#kubernetesvaultpushesfail
         - alert: KubernetesVaultPodsRefused
-          expr: max by (namespace, job) (last_over_time(kubernetesvault_refused_pods[3m])) > 0
+          expr: max by (namespace, job) (last_over_time(kubernetesvault_refused_pods[5m])) > 0
           for: 15m
           labels:
             severity: info
@@ -178,7 +178,7 @@ spec:
             description: A bindings file has an error, so {{ $labels.instance }} uses the earlier bindings. After a restart, the replica does not start. The log names the file and the line.
             runbook_url: docs/runbooks.md#kubernetesvaultbindingsfailing
         - alert: KubernetesVaultBindingsNotEnforced
-          expr: min by (namespace, job) (last_over_time(kubernetesvault_bindings_enforced[3m])) == 0
+          expr: min by (namespace, job) (last_over_time(kubernetesvault_bindings_enforced[5m])) == 0
           for: 1h
           labels:
             severity: warning
@@ -338,7 +338,11 @@ spec:
     - name: kubernetes-vault-rotation
       rules:
         - alert: KubernetesVaultSecretsNotRefreshed
-          expr: max by (namespace, job, pod_namespace, approle) (max_over_time(kubernetesvault_reporting_pods{condition="failing"}[3m])) > 0
+          expr: |
+            max by (namespace, job, pod_namespace, approle) (
+              max_over_time(kubernetesvault_reporting_pods{condition="failing"}[1m])
+              or (last_over_time(kubernetesvault_reporting_pods{condition="failing"}[5m]) and on (namespace, job, instance) up == 0)
+            ) > 0
           for: 15m
           labels:
             severity: warning
@@ -356,7 +360,11 @@ spec:
             description: '{{ $value }} pods in {{ $labels.pod_namespace }} have credentials that nothing replaces. Their SecretExpiring or RestartBlocked Events say more.'
             runbook_url: docs/runbooks.md#kubernetesvaultsecretsexpiring
         - alert: KubernetesVaultRestartsPending
-          expr: max by (namespace, job, pod_namespace, approle) (max_over_time(kubernetesvault_reporting_pods{condition="outdated"}[3m])) > 0
+          expr: |
+            max by (namespace, job, pod_namespace, approle) (
+              max_over_time(kubernetesvault_reporting_pods{condition="outdated"}[1m])
+              or (last_over_time(kubernetesvault_reporting_pods{condition="outdated"}[5m]) and on (namespace, job, instance) up == 0)
+            ) > 0
           for: 1h
           labels:
             severity: warning

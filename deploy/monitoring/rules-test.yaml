@@ -241,13 +241,13 @@ tests:
       - alertname: KubernetesVaultPushesFail
         eval_time: 20m
         exp_alerts: []
-  - name: 'KubernetesVaultPodsRefused fires: two pods have invalid annotations'
+  - name: 'KubernetesVaultPodsRefused fires: two pods have invalid annotations, and a scrape is missed'
     interval: 1m
     input_series:
       - series: 'kubernetesvault_refused_pods{namespace="vault",job="kubernetes-vault",instance="a"}'
-        values: '2x30'
+        values: '2x9 stale 2x20'
       - series: 'kubernetesvault_refused_pods{namespace="vault",job="kubernetes-vault",instance="b"}'
-        values: '2x30'
+        values: '2x9 stale 2x20'
     alert_rule_test:
       - alertname: KubernetesVaultPodsRefused
         eval_time: 16m

@@ -267,6 +267,8 @@ tests:
     input_series:
       - series: 'kubernetesvault_workload_pods{namespace="shop",job="watcher",instance="a",kind="Deployment",workload="web",state="outdated"}'
         values: '2x24 stale 2x30'
+      - series: 'up{job="watcher",instance="a"}'
+        values: '1x24 0 1x30'
     alert_rule_test:
       - alertname: KubernetesVaultSecretOutdated
         eval_time: 31m
@@ -292,13 +294,54 @@ tests:
               summary: A workload has had an old secret for half an hour.
               description: Deployment/web in shop has another version than Vault. Whether one of its values differs is unknown.
               runbook_url: docs/runbooks.md#kubernetesvaultsecretoutdated
-  - name: "KubernetesVaultSecretOutdated fires: one pod is known to have an older value"
+  - name: "KubernetesVaultSecretOutdated fires: a difference that shows late does not restart the wait"
     interval: 1m
     input_series:
       - series: 'kubernetesvault_workload_pods{namespace="shop",job="watcher",instance="a",kind="Deployment",workload="web",state="outdated"}'
         values: '2x60'
       - series: 'kubernetesvault_workload_other_version_pods{namespace="shop",job="watcher",instance="a",kind="Deployment",workload="web"}'
-        values: '1x60'
+        values: '2x24 stale'
+    alert_rule_test:
+      - alertname: KubernetesVaultSecretOutdated
+        eval_time: 31m
+        exp_alerts:
+          - exp_labels: {job: watcher, namespace: shop, kind: Deployment, workload: web, evidence: version, severity: warning}
+            exp_annotations:
+              summary: A workload has had an old secret for half an hour.
+              description: Deployment/web in shop has another version than Vault. Whether one of its values differs is unknown.
+              runbook_url: docs/runbooks.md#kubernetesvaultsecretoutdated
+  - name: "KubernetesVaultSecretOutdated fires: the label ends half an hour after a difference has shown"
+    interval: 1m
+    input_series:
+      - series: 'kubernetesvault_workload_pods{namespace="shop",job="watcher",instance="a",kind="Deployment",workload="web",state="outdated"}'
+        values: '2x60'
+      - series: 'kubernetesvault_workload_other_version_pods{namespace="shop",job="watcher",instance="a",kind="Deployment",workload="web"}'
+        values: '2x9 stale'
+    alert_rule_test:
+      - alertname: KubernetesVaultSecretOutdated
+        eval_time: 47m
+        exp_alerts:
+          - exp_labels: {job: watcher, namespace: shop, kind: Deployment, workload: web, severity: warning}
+            exp_annotations:
+              summary: A workload has had an old secret for half an hour.
+              description: Deployment/web in shop has an older value than Vault.
+              runbook_url: docs/runbooks.md#kubernetesvaultsecretoutdated
+  - name: "KubernetesVaultSecretOutdated does not fire: a sidecar follows a secret that changes often"
+    interval: 1m
+    input_series:
+      - series: 'kubernetesvault_workload_pods{namespace="shop",job="watcher",instance="a",kind="Deployment",workload="web",state="outdated"}'
+        values: '1 1 stale 1 1 stale 1 1 stale 1 1 stale 1 1 stale 1 1 stale 1 1 stale 1 1 stale 1 1 stale 1 1 stale 1 1 stale 1 1 stale'
+      - series: 'up{job="watcher",instance="a"}'
+        values: '1x40'
+    alert_rule_test:
+      - alertname: KubernetesVaultSecretOutdated
+        eval_time: 34m
+        exp_alerts: []
+  - name: "KubernetesVaultSecretOutdated fires: scrapes are four minutes apart"
+    interval: 4m
+    input_series:
+      - series: 'kubernetesvault_workload_pods{namespace="shop",job="watcher",instance="a",kind="Deployment",workload="web",state="outdated"}'
+        values: '2x60'
     alert_rule_test:
       - alertname: KubernetesVaultSecretOutdated
         eval_time: 31m
@@ -453,22 +496,22 @@ tests:
     interval: 1m
     input_series:
       - series: 'kubernetesvault_watcher_refreshes_total{namespace="vault",job="watcher",instance="a",result="refused"}'
-        values: '0 3 4 5x20'
+        values: '0 3 4 4 5 5 6x30'
     alert_rule_test:
       - alertname: KubernetesVaultWatcherCannotRefresh
-        eval_time: 5m
+        eval_time: 20m
         exp_alerts:
           - exp_labels: {job: watcher, namespace: vault, severity: warning}
             exp_annotations:
               summary: The watcher's patches are refused, so a change reaches a sidecar only at its own interval.
-              description: The log of the watcher in vault names the pods and the cause. Exempt the watcher from the policy or webhook that refuses updates of pods.
+              description: The log of the watcher in vault names the pods and the cause. If a policy or a webhook refuses updates of pods, exempt the watcher from it.
               runbook_url: docs/runbooks.md#kubernetesvaultwatchercannotrefresh
   - name: "KubernetesVaultWatcherCannotRefresh does not fire: a webhook fails for some seconds"
     interval: 1m
     input_series:
       - series: 'kubernetesvault_watcher_refreshes_total{namespace="vault",job="watcher",instance="a",result="refused"}'
-        values: '0 60 100x20'
+        values: '0 60 100x30'
     alert_rule_test:
       - alertname: KubernetesVaultWatcherCannotRefresh
-        eval_time: 5m
+        eval_time: 20m
         exp_alerts: []

@@ -3,18 +3,20 @@
 #
 # With `honor_labels: true`, `namespace` is that of the workload. Otherwise it is `exported_namespace`, as on OpenShift.
 #
-# The watcher keeps a fault until it sees that the cause is gone. The range of three minutes covers a missed scrape, which
-# would restart an alert's wait. Together with keep_firing_for, it covers a restart of the watcher, and the moment between
-# two pods of a workload.
+# The watcher keeps a fault until it sees that the cause is gone. keep_firing_for covers a restart of the watcher, and
+# the moment between two pods of a workload.
+#
+# A missed scrape would restart an alert's wait, so the last value counts while `up` is 0. At other times it must not,
+# because a series ends with its state, and short states would add up.
 groups:
   - name: kubernetes-vault-workloads
     rules:
       - alert: KubernetesVaultSecretUnusable
-        # A rolling restart replaces a pod with revoked credentials within this time. So the range counts only in a gap.
+        # A rolling restart replaces a pod with revoked credentials within this time.
         expr: |
           max by (job, namespace, exported_namespace, kind, workload, state) (
             kubernetesvault_workload_pods{state=~"expired|missing|unresolved"}
-            or (last_over_time(kubernetesvault_workload_pods{state=~"expired|missing|unresolved"}[3m]) and on (job, instance) up == 0)
+            or (last_over_time(kubernetesvault_workload_pods{state=~"expired|missing|unresolved"}[5m]) and on (job, instance) up == 0)
           ) > 0
         for: 5m
         keep_firing_for: 5m
@@ -27,9 +29,13 @@ groups:
 
       - alert: KubernetesVaultSecretFailing
         # The watcher may take five minutes to see in a log that a short failure has ended.
-        expr: max by (job, namespace, exported_namespace, kind, workload) (last_over_time(kubernetesvault_workload_pods{state="failing"}[3m])) > 0
+        expr: |
+          max by (job, namespace, exported_namespace, kind, workload) (
+            kubernetesvault_workload_pods{state="failing"}
+            or (last_over_time(kubernetesvault_workload_pods{state="failing"}[5m]) and on (job, instance) up == 0)
+          ) > 0
         for: 15m
-        keep_firing_for: 2m
+        keep_firing_for: 5m
         labels:
           severity: warning
         annotations:
@@ -39,16 +45,31 @@ groups:
 
       - alert: KubernetesVaultSecretOutdated
         # A sidecar reads a change within five minutes, and a rollout has ten by default. This is twice their sum.
-        # If only the version of each outdated pod is known, the alert has the label evidence="version".
+        # For pods of which only the version is known, the alert has the label evidence="version". Once a value is known
+        # to differ, it stays until the alert without that label has had its own wait.
         expr: |
           label_replace(
-            max by (job, namespace, exported_namespace, kind, workload) (last_over_time(kubernetesvault_workload_pods{state="outdated"}[3m]))
-              <= max by (job, namespace, exported_namespace, kind, workload) (last_over_time(kubernetesvault_workload_other_version_pods[3m])),
+            max by (job, namespace, exported_namespace, kind, workload) (
+              kubernetesvault_workload_pods{state="outdated"}
+              or (last_over_time(kubernetesvault_workload_pods{state="outdated"}[5m]) and on (job, instance) up == 0)
+            )
+            and max by (job, namespace, exported_namespace, kind, workload) (last_over_time(kubernetesvault_workload_other_version_pods[30m])),
             "evidence", "version", "", "")
-          or ignoring (evidence)
-          max by (job, namespace, exported_namespace, kind, workload) (last_over_time(kubernetesvault_workload_pods{state="outdated"}[3m])) > 0
+          or (
+            max by (job, namespace, exported_namespace, kind, workload) (
+              kubernetesvault_workload_pods{state="outdated"}
+              or (last_over_time(kubernetesvault_workload_pods{state="outdated"}[5m]) and on (job, instance) up == 0)
+            )
+            > (
+              max by (job, namespace, exported_namespace, kind, workload) (
+                kubernetesvault_workload_other_version_pods
+                or (last_over_time(kubernetesvault_workload_other_version_pods[5m]) and on (job, instance) up == 0)
+              )
+              or 0 * max by (job, namespace, exported_namespace, kind, workload) (last_over_time(kubernetesvault_workload_pods{state="outdated"}[5m]))
+            )
+          )
         for: 30m
-        keep_firing_for: 2m
+        keep_firing_for: 5m
         labels:
           severity: warning
         annotations:
@@ -60,11 +81,12 @@ groups:
         # A Job or a task is meant to end before its credentials do. If it does not, it counts as expired.
         expr: |
           min by (job, namespace, exported_namespace, kind, workload) (
-            last_over_time(kubernetesvault_workload_expiry_timestamp_seconds{kind!="Job"}[3m])
-            unless last_over_time(kubernetesvault_workload_runs_to_completion[3m])
+            kubernetesvault_workload_expiry_timestamp_seconds{kind!="Job"}
+            or (last_over_time(kubernetesvault_workload_expiry_timestamp_seconds{kind!="Job"}[5m]) and on (job, instance) up == 0)
           ) - time() > 0 < 24 * 3600
+          unless max by (job, namespace, exported_namespace, kind, workload) (last_over_time(kubernetesvault_workload_runs_to_completion[5m]))
         for: 15m
-        keep_firing_for: 2m
+        keep_firing_for: 5m
         labels:
           severity: warning
         annotations:
@@ -76,10 +98,11 @@ groups:
         # Another program may write a new certificate every few days, so a longer limit would always fire for it.
         expr: |
           min by (job, namespace, exported_namespace, kind, workload) (
-            last_over_time(kubernetesvault_workload_certificate_expiry_timestamp_seconds[3m])
+            kubernetesvault_workload_certificate_expiry_timestamp_seconds
+            or (last_over_time(kubernetesvault_workload_certificate_expiry_timestamp_seconds[5m]) and on (job, instance) up == 0)
           ) - time() < 24 * 3600
         for: 15m
-        keep_firing_for: 2m
+        keep_firing_for: 5m
         labels:
           severity: warning
         annotations:
@@ -90,13 +113,16 @@ groups:
       - alert: KubernetesVaultSecretUnknown
         # A blind watcher knows no workload, and has its own alert. One that still sees a namespace knows those there.
         expr: |
-          max by (job, namespace, exported_namespace, kind, workload) (last_over_time(kubernetesvault_workload_pods{state="unknown"}[3m])) > 0
+          max by (job, namespace, exported_namespace, kind, workload) (
+            kubernetesvault_workload_pods{state="unknown"}
+            or (last_over_time(kubernetesvault_workload_pods{state="unknown"}[5m]) and on (job, instance) up == 0)
+          ) > 0
           unless on (job) (
             time() - kubernetesvault_watcher_last_success_timestamp_seconds > 300
             unless on (job, server) label_replace(kubernetesvault_watcher_namespace_visible == 1, "server", "cluster", "", "")
           )
         for: 1h
-        keep_firing_for: 2m
+        keep_firing_for: 5m
         labels:
           severity: info
         annotations:
@@ -112,9 +138,9 @@ groups:
         expr: |
           (
             label_replace(
-              max by (job, namespace, watched_namespace) (max_over_time(kubernetesvault_watcher_namespace_visible[3m])) == 0,
+              max by (job, namespace, watched_namespace) (last_over_time(kubernetesvault_watcher_namespace_visible[5m])) == 0,
               "server", "cluster", "", "")
-            and on (job, namespace) max_over_time(kubernetesvault_watcher_namespace_visible[3m]) == 1
+            and on (job, namespace) last_over_time(kubernetesvault_watcher_namespace_visible[5m]) == 1
             and on (job, namespace, server)
             time() - max by (job, namespace, server) (max_over_time(kubernetesvault_watcher_last_success_timestamp_seconds[20m])) > 180
           )
@@ -131,7 +157,7 @@ groups:
       - alert: KubernetesVaultWatcherMissesPods
         # The pods of a lost node are evicted within ten minutes, and then do not count. A blind watcher has the previous alert.
         expr: |
-          max by (job, namespace) (last_over_time(kubernetesvault_watcher_unchecked_pods[3m])) > 0
+          max by (job, namespace) (last_over_time(kubernetesvault_watcher_unchecked_pods[5m])) > 0
           unless on (job) (
             time() - kubernetesvault_watcher_last_success_timestamp_seconds > 300
             unless on (job, server) label_replace(kubernetesvault_watcher_namespace_visible == 1, "server", "cluster", "", "")
@@ -146,9 +172,13 @@ groups:
 
       - alert: KubernetesVaultWatcherDenied
         # This is enough time to add a mount, its first application and then the watcher's rule.
-        expr: max by (job, namespace, exported_namespace, kind, workload, mount) (last_over_time(kubernetesvault_workload_denied_pods[3m])) > 0
+        expr: |
+          max by (job, namespace, exported_namespace, kind, workload, mount) (
+            kubernetesvault_workload_denied_pods
+            or (last_over_time(kubernetesvault_workload_denied_pods[5m]) and on (job, instance) up == 0)
+          ) > 0
         for: 15m
-        keep_firing_for: 2m
+        keep_firing_for: 5m
         labels:
           severity: warning
         annotations:
@@ -157,13 +187,16 @@ groups:
           runbook_url: docs/runbooks.md#kubernetesvaultwatcherdenied
 
       - alert: KubernetesVaultWatcherCannotRefresh
-        # One error of the API server can refuse many patches at once. So this counts the scrapes that show a new refusal.
-        expr: max by (job, namespace) (changes(kubernetesvault_watcher_refreshes_total{result="refused"}[30m])) >= 3
+        # A short outage of the API server refuses patches too. So this needs two refusals that are two minutes apart.
+        expr: |
+          max by (job, namespace) (changes(kubernetesvault_watcher_refreshes_total{result="refused"}[10m])) > 0
+          and max by (job, namespace) (changes(kubernetesvault_watcher_refreshes_total{result="refused"}[30m] offset 12m)) > 0
+        keep_firing_for: 30m
         labels:
           severity: warning
         annotations:
           summary: The watcher's patches are refused, so a change reaches a sidecar only at its own interval.
-          description: The log of the watcher in {{ $labels.namespace }} names the pods and the cause. Exempt the watcher from the policy or webhook that refuses updates of pods.
+          description: The log of the watcher in {{ $labels.namespace }} names the pods and the cause. If a policy or a webhook refuses updates of pods, exempt the watcher from it.
           runbook_url: docs/runbooks.md#kubernetesvaultwatchercannotrefresh
 
       - alert: KubernetesVaultWatcherAbsent

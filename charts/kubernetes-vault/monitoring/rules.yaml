@@ -4,7 +4,7 @@
 # The alerts need no labels other than those of Kubernetes service discovery. `namespace` and `job` identify an
 # installation, so several installations with the same job and no namespace count as one.
 #
-# A missed scrape would restart an alert's wait, so the alerts with a long wait look back three minutes.
+# A missed scrape would restart an alert's wait, so the alerts with a long wait then take the last value.
 #
 # runbook_url is a path in this repository. Prefix it with the address at which your operators read it.
 #
@@ -82,7 +82,7 @@ groups:
 
       - alert: KubernetesVaultPodsRefused
         # Fifteen minutes give the owner of a new pod time to read its Event first.
-        expr: max by (namespace, job) (last_over_time(kubernetesvault_refused_pods[3m])) > 0
+        expr: max by (namespace, job) (last_over_time(kubernetesvault_refused_pods[5m])) > 0
         for: 15m
         labels:
           severity: info
@@ -222,7 +222,7 @@ groups:
 
       - alert: KubernetesVaultBindingsNotEnforced
         # An hour, so that a short trial with bindings.enforce: false does not alert.
-        expr: min by (namespace, job) (last_over_time(kubernetesvault_bindings_enforced[3m])) == 0
+        expr: min by (namespace, job) (last_over_time(kubernetesvault_bindings_enforced[5m])) == 0
         for: 1h
         labels:
           severity: warning
@@ -416,12 +416,16 @@ groups:
           description: '{{ $value | humanize }} Events from {{ $labels.namespace }} were not written in the last ten minutes. Deliveries continue, but owners of pods do not see why their pods wait.'
           runbook_url: docs/runbooks.md#kubernetesvaulteventsdropped
 
-  # A new leader knows the pods only after their next report, so each rule looks back at least a minute.
+  # A new leader knows the pods only after their next report, so each rule looks back a minute.
   - name: kubernetes-vault-rotation
     rules:
       - alert: KubernetesVaultSecretsNotRefreshed
         # A short outage of Vault loses nothing, and has its own alerts.
-        expr: max by (namespace, job, pod_namespace, approle) (max_over_time(kubernetesvault_reporting_pods{condition="failing"}[3m])) > 0
+        expr: |
+          max by (namespace, job, pod_namespace, approle) (
+            max_over_time(kubernetesvault_reporting_pods{condition="failing"}[1m])
+            or (last_over_time(kubernetesvault_reporting_pods{condition="failing"}[5m]) and on (namespace, job, instance) up == 0)
+          ) > 0
         for: 15m
         labels:
           severity: warning
@@ -443,7 +447,11 @@ groups:
 
       - alert: KubernetesVaultRestartsPending
         # With the default limits, 500 workloads restart within an hour.
-        expr: max by (namespace, job, pod_namespace, approle) (max_over_time(kubernetesvault_reporting_pods{condition="outdated"}[3m])) > 0
+        expr: |
+          max by (namespace, job, pod_namespace, approle) (
+            max_over_time(kubernetesvault_reporting_pods{condition="outdated"}[1m])
+            or (last_over_time(kubernetesvault_reporting_pods{condition="outdated"}[5m]) and on (namespace, job, instance) up == 0)
+          ) > 0
         for: 1h
         labels:
           severity: warning

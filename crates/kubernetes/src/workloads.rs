@@ -167,7 +167,7 @@ impl Workloads for KubeWorkloads {
 }
 
 fn origin_of(namespace: &str, pod: &Pod) -> Origin {
-    decode::origin(namespace, &json!({"metadata": pod.metadata, "status": pod.status}))
+    decode::origin(namespace, &json!({"metadata": pod.metadata, "spec": pod.spec, "status": pod.status}))
 }
 
 fn spec_with(kind: OwnerKind, restarted_at: &str) -> Value {

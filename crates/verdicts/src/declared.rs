@@ -99,8 +99,7 @@ pub(crate) fn unresolved(pod: &PodObject, view: &PodView<'_>) -> Vec<Verdict> {
         (false, false) => Verdict::new(State::Unresolved, "the pod has no label", Advice::AddLabel),
     };
 
-    let is_of_other_program = !is_injected && !pod.has_label() && pod.is_for_bank_vaults();
-    let mut sources = if is_of_other_program { Vec::new() } else { as_text(pod, view) };
+    let mut sources = as_text(pod, view);
     if !is_injected {
         let mut files = Declared::default();
         files.add(view.option("secret-files"), line::file);

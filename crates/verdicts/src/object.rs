@@ -7,7 +7,7 @@ use serde::Deserialize;
 
 use crate::volume::{Field, Volume};
 
-const BANK_VAULTS_PREFIX: &str = "vault.security.banzaicloud.io/";
+const BANK_VAULTS_PREFIXES: [&str; 2] = ["vault.security.banzaicloud.io/", "secrets-webhook.security.bank-vaults.io/"];
 
 #[derive(Default, Deserialize)]
 #[serde(default)]
@@ -157,11 +157,18 @@ impl PodObject {
     }
 
     /// bank-vaults has the same form of references, and resolves them when a container starts.
-    pub(crate) fn is_for_bank_vaults(&self) -> bool {
-        let annotations = &self.metadata.annotations;
-        let is_skipped = annotations.get(&format!("{BANK_VAULTS_PREFIX}mutate")).is_some_and(|value| value == "skip");
+    pub fn is_only_for_bank_vaults(&self) -> bool {
+        let mut has_annotation = false;
 
-        !is_skipped && annotations.keys().any(|key| key.starts_with(BANK_VAULTS_PREFIX))
+        for (key, value) in &self.metadata.annotations {
+            let name = BANK_VAULTS_PREFIXES.iter().find_map(|prefix| key.strip_prefix(prefix));
+            if key.starts_with(PREFIX) || name == Some("mutate") && value == "skip" {
+                return false;
+            }
+            has_annotation |= name.is_some();
+        }
+
+        has_annotation && !self.has_label() && self.view().our_init_container().is_none()
     }
 
     /// Whether a sidecar of ours gets the annotation `vault-refresh` as a file. It may keep only a token.

@@ -131,6 +131,7 @@ pub enum Advice {
     DescribePod,
     InitLog,
     SidecarLog,
+    AwaitRenewal,
     Starting,
     OlderRelease,
     NewerRelease,
@@ -194,6 +195,9 @@ impl Advice {
             Self::DescribePod => "kubectl describe pod has the cause.",
             Self::InitLog => "kubectl describe pod and the log of vault-init have the cause and the remedy.",
             Self::SidecarLog => "The log of vault-keep has the cause and the remedy.",
+            Self::AwaitRenewal => {
+                "Try again later, because the sidecar is replacing these credentials. If they stay, the log of vault-keep has the cause and the remedy."
+            }
             Self::Starting => "Try again later. kubectl describe pod shows what the pod waits for.",
             Self::OlderRelease => {
                 "Pods publish their versions from kubernetes-vault 0.7.0. Upgrade it, and restart the pods."

@@ -134,7 +134,8 @@ impl Warning {
             ),
             Self::JoinedLines => format!(
                 "The line of vault-secret-env for {place} seems to contain the next line, whose variable is then not \
-                 set. In YAML, start the annotation with | in place of >."
+                 set. In YAML, start the annotation with | in place of >. If the line is right, add the annotation \
+                 pod.boostport.com/vault-unresolved-references: ignore."
             ),
         }
     }

@@ -62,6 +62,7 @@ pub(super) async fn doubtful_texts(release: &Release<'_>) -> Result<()> {
         ("-Xmx1g -Ddb.password=vault:2fa/a#k", true),
         ("${ vault:secret/a#k }", true),
         ("$(vault:secret/a#k)", true),
+        ("{vault:secret/a#k}", true),
         ("${vault:secret/a#k}:vault:secret/a#other", true),
         ("a:${vault:secret/a#k} $${vault:secret/a#k}", false),
         ("http://vault:8200/ui/#login", false),
@@ -86,6 +87,9 @@ pub(super) async fn doubtful_texts(release: &Release<'_>) -> Result<()> {
     ] {
         let stored = release.accepted(&pod(&[("secret-env", lines)], with_env(&[]))).await?;
         ensure!((init_variable(&stored, "JOINED_LINES_VARIABLE")["value"] == "A") == is_warned, "{lines}");
+
+        let ignoring = pod(&[("secret-env", lines), ("unresolved-references", "ignore")], with_env(&[]));
+        ensure!(init_variable(&release.accepted(&ignoring).await?, "JOINED_LINES_VARIABLE").is_null(), "{lines}");
     }
     Ok(())
 }

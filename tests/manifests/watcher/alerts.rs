@@ -147,7 +147,7 @@ async fn wait_for_alerts(prometheus: &Prometheus, expected: &BTreeSet<String>) -
 
 async fn check_remedies(shell: &Shell) -> Result<()> {
     let page = std::fs::read_to_string(repository().join(PAGE))?;
-    ensure!(page.contains(r#"matchers: [evidence="version"]"#), "the page has no route for such alerts");
+    ensure!(page.contains(r#"matchers: [evidence="version", "#), "the page has no route for such alerts");
 
     let log = shell.one(&format!("kubectl -n kubernetes-vault logs deployment/{NAME}")).await?;
     ensure!(log.contains("run install.sh --apply --watcher") && log.contains("no-updates"), "{log}");

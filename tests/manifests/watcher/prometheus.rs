@@ -114,7 +114,8 @@ fn with_short_waits(mut rules: Value) -> Result<Value> {
     let groups = rules["groups"].as_array_mut().context("no groups")?;
 
     for rule in groups.iter_mut().filter_map(|group| group["rules"].as_array_mut()).flatten() {
-        rule["expr"] = json!(rule["expr"].as_str().context("no expression")?.replace("[3m]", "[3s]"));
+        let expression = rule["expr"].as_str().context("no expression")?;
+        rule["expr"] = json!(expression.replace("[5m]", "[5s]").replace("offset 12m", "offset 12s"));
 
         for name in ["for", "keep_firing_for"] {
             if let Some(wait) = rule[name].as_str() {

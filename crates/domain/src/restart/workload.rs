@@ -61,7 +61,7 @@ pub struct Origin {
     pub restarted_at: Option<Arc<str>>,
     pub created: Timestamp,
     pub is_ready: bool,
-    /// From its creation until it last became ready, so its start took at most this long. `None` while it is not ready.
+    /// How long it has needed to become ready, or else what its probes allow. `None` while it is not ready.
     pub start_time: Option<Duration>,
 }
 

@@ -11,6 +11,9 @@ use domain::restart::{
     ON_CHANGE_ANNOTATION, Obstacle, Origin, Owner, OwnerKind, RESTARTED_AT_ANNOTATION, Status, Workload,
 };
 
+/// A rollout of pods that need longer counts as stuck. So a later time is that of a pod which was unready in between.
+const START_TIME_MAX: Duration = Duration::from_secs(600);
+
 pub(super) fn origin(namespace: &str, pod: &Value) -> Origin {
     let metadata = &pod["metadata"];
     let created = text(&metadata["creationTimestamp"]).and_then(time).unwrap_or_default();
@@ -22,8 +25,26 @@ pub(super) fn origin(namespace: &str, pod: &Value) -> Origin {
         restarted_at: restarted_at(metadata).map(Into::into),
         created,
         is_ready: ready.is_some(),
-        start_time: ready_since.map(|since| since.since(created)),
+        start_time: ready_since.map(|since| start_time(pod, since.since(created))),
     }
+}
+
+fn start_time(pod: &Value, until_last_ready: Duration) -> Duration {
+    if until_last_ready <= START_TIME_MAX {
+        return until_last_ready;
+    }
+
+    // The probes say what the pod's author expects. The API server has filled in their defaults.
+    let mut seconds = 0;
+    for container in pod["spec"]["containers"].as_array().into_iter().flatten() {
+        let of = |probe: &str, field: &str| container[probe][field].as_u64().unwrap_or(0);
+        let startup = of("startupProbe", "initialDelaySeconds")
+            + of("startupProbe", "periodSeconds") * of("startupProbe", "failureThreshold");
+
+        seconds =
+            seconds.max(startup + of("readinessProbe", "initialDelaySeconds") + of("readinessProbe", "periodSeconds"));
+    }
+    Duration::from_secs(seconds)
 }
 
 /// The controlling owner, if it is one of `kinds`.

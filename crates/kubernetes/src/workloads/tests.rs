@@ -31,9 +31,14 @@ fn forged_owner_never_becomes_a_path() {
 
 #[test]
 fn only_a_ready_pod_has_a_start_time() {
-    for (status, seconds) in [("True", Some(90)), ("False", None)] {
-        let ready = json!({"type": "Ready", "status": status, "lastTransitionTime": "2027-01-01T00:01:30Z"});
-        let pod = json!({"metadata": {"creationTimestamp": "2027-01-01T00:00:00Z"}, "status": {"conditions": [ready]}});
+    let probes =
+        json!({"startupProbe": {"periodSeconds": 10, "failureThreshold": 3}, "readinessProbe": {"periodSeconds": 5}});
+
+    for (status, day, seconds) in [("True", 1, Some(90)), ("False", 1, None), ("True", 3, Some(35))] {
+        let ready =
+            json!({"type": "Ready", "status": status, "lastTransitionTime": format!("2027-01-0{day}T00:01:30Z")});
+        let metadata = json!({"creationTimestamp": "2027-01-01T00:00:00Z"});
+        let pod = json!({"metadata": metadata, "spec": {"containers": [probes]}, "status": {"conditions": [ready]}});
 
         assert_eq!(decode::origin("shop", &pod).start_time.map(|time| time.as_secs()), seconds);
     }

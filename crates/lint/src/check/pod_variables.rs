@@ -180,7 +180,7 @@ impl<'a, 'r> PodCheck<'a, 'r> {
         }
         for EnvLine { number, target, value, seems_joined } in std::mem::take(&mut self.secret_env.lines) {
             let location = self.annotation("secret-env", number);
-            if seems_joined {
+            if seems_joined && !self.pod.ignores_references() {
                 self.results.findings.add(location.clone(), message::joined_lines());
             }
 

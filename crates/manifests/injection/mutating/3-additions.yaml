@@ -87,12 +87,13 @@
     expression: variables.credentials == 'token' && size(variables.tokenWriters) == 0
   # The init container warns of the first item of each of these lists.
   - name: joinedLines
-    expression: variables.envLines.map(line, line.isValid && line.seemsJoined, string(line.target))
+    expression: |-
+      variables.unresolved == 'ignore' ? [] : variables.envLines.map(line, line.isValid && line.seemsJoined, string(line.target))
   # Such as app:vault:PATH#KEY@db or $(vault:PATH#KEY), but not the address http://vault:8200/ui/#login.
   - name: withoutBraces
     expression: |-
       variables.unresolved == 'ignore' ? [] : variables.candidates.transformList(i, found, found.map(e,
-        e.kind == 'text' && e.value.matches(r'([^\w./@{-]|[^$]\{)vault:[0-9]*[A-Za-z_][^\s#]*/[^\s#]*#\w'),
+        e.kind == 'text' && e.value.matches(r'([^\w./@{-]|(^|[^$])\{)vault:[0-9]*[A-Za-z_][^\s#]*/[^\s#]*#\w'),
         variables.containers[i].name + '/' + e.name)).map(names, size(names) > 0, names[0])
   - name: ciphertexts
     expression: |-

@@ -32,8 +32,9 @@ pub(crate) enum LoginError {
 }
 
 impl LoginError {
+    /// An ingress may replace the body of Vault's own 403 with its error page.
     pub(crate) fn is_denied(&self) -> bool {
-        matches!(self, Self::Refused { status: StatusCode::FORBIDDEN, .. })
+        matches!(self, Self::Firewall | Self::Refused { status: StatusCode::FORBIDDEN, .. })
     }
 }
 

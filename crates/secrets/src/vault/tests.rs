@@ -9,8 +9,8 @@ fn variables<'a>(all: &'a [(&str, &str)]) -> impl Fn(&str) -> Option<String> + '
     |name| all.iter().find(|(other, _)| *other == name).map(|(_, value)| (*value).to_owned())
 }
 
-/// Returns the answers for these sources, and the paths that Vault has seen. `script` returns a status and a body.
-async fn ask(sources: &[&str], script: fn(&str) -> (&str, &str)) -> (Answers, Vec<String>) {
+/// Returns a client, and the paths that Vault sees. `script` returns a status and a body.
+async fn serve(script: fn(&str) -> (&str, &str)) -> (Vault, Arc<Mutex<Vec<String>>>) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = format!("http://{}", listener.local_addr().unwrap());
     let seen = Arc::new(Mutex::new(Vec::new()));
@@ -27,6 +27,13 @@ async fn ask(sources: &[&str], script: fn(&str) -> (&str, &str)) -> (Answers, Ve
     let all = [("VAULT_ADDR", address.as_str()), ("VAULT_TOKEN", "a")];
     let vault =
         Vault::find(&Settings { variable: &variables(&all), home: "/nonexistent".into() }).await.unwrap().unwrap();
+
+    (vault, seen)
+}
+
+/// Returns the answers for these sources, and the paths that Vault has seen.
+async fn ask(sources: &[&str], script: fn(&str) -> (&str, &str)) -> (Answers, Vec<String>) {
+    let (vault, seen) = serve(script).await;
     let answers = vault
         .ask(
             sources.iter().map(|text| references::parse(text).unwrap().source).collect(),
@@ -127,6 +134,14 @@ async fn only_vaults_own_403_blames_the_token() {
 
     assert_eq!(of_vault.by_source["kv/a"].content, Content::Denied);
     assert_eq!(of_firewall.by_source["kv/a"].content, Content::Unavailable(FIREWALL.to_owned()));
+}
+
+#[tokio::test]
+async fn error_page_for_the_token_leads_to_a_new_login() {
+    let (vault, _) = serve(|_| ("403 Forbidden", "<html>")).await;
+    let error = vault.check_token().await.unwrap_err();
+
+    assert!(error.is_denied() && error.to_string() == FIREWALL);
 }
 
 #[tokio::test]

@@ -102,7 +102,13 @@ impl Case<'_> {
             return self.of_finished_init(verdict);
         }
 
-        let renewal = if self.has_sidecar { Advice::SidecarLog } else { Advice::Restart };
+        let renewal = if !self.has_sidecar {
+            Advice::Restart
+        } else if secret.failure.is_some() {
+            Advice::SidecarLog
+        } else {
+            Advice::AwaitRenewal
+        };
         match expired(secret.expires_seconds, self.times.now_seconds, renewal) {
             Some(expired) if expired.state >= verdict.state => {
                 Verdict { final_expiry_seconds: verdict.final_expiry_seconds, ..expired }

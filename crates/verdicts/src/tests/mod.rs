@@ -280,19 +280,22 @@ fn nested_key_is_found_as_the_pod_finds_it() {
 }
 
 #[test]
-fn pod_of_bank_vaults_is_not_ours() {
+fn pod_of_bank_vaults_is_known_but_gets_no_proof() {
     let spec = json!({"containers": [{"name": "app", "env": [{"name": "A", "value": "vault:secret/db#k"}]}]});
     let annotated = |name: &str, value: &str| json!({format!("vault.security.banzaicloud.io/{name}"): value});
 
     for (metadata, is_ours) in [
         (json!({"annotations": annotated("vault-role", "web")}), false),
+        (json!({"annotations": {"secrets-webhook.security.bank-vaults.io/provider": "bao"}}), false),
         (json!({"annotations": annotated("mutate", "skip")}), true),
         (
             json!({"annotations": annotated("vault-role", "web"), "labels": {"pod.boostport.com/vault-role": "web"}}),
             true,
         ),
     ] {
-        assert_eq!(parse(&json!({"metadata": metadata, "spec": spec})).is_some(), is_ours, "{metadata}");
+        let pod = json!({"metadata": metadata, "spec": spec});
+        let object: crate::PodObject = serde_json::from_value(pod.clone()).unwrap();
+        assert_eq!((object.is_only_for_bank_vaults(), state(&pod, "")), (!is_ours, Unresolved), "{metadata}");
     }
 }
 
@@ -345,5 +348,16 @@ fn read_in_vaults_future_proves_nothing() {
         let answers = answers("secret/db", Content::KvVersion1);
 
         assert_eq!(verdicts(&pod(&line(&secret)), "", &Selection::default(), &answers, Some(NOW))[0].state, expected);
+    }
+}
+
+#[test]
+fn lease_that_the_sidecar_is_replacing_needs_only_a_wait() {
+    let lease = json!({"source": "secret/db", "kind": "lease", "expiresSeconds": 1});
+    let failing = with(lease.clone(), "failure", json!("sealed"));
+
+    for (secret, advice) in [(lease, crate::Advice::AwaitRenewal), (failing, crate::Advice::SidecarLog)] {
+        let verdict = verdict(&with_sidecar(0, 101), &line(&secret), Content::OtherEngine);
+        assert_eq!((verdict.state, verdict.advice), (Expired, Some(advice)));
     }
 }
