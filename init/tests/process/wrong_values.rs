@@ -127,7 +127,9 @@ sandboxed_test!(quote_in_the_text_of_a_secret_does_not_blame_the_value, async {
         ("password=${vault:kv/a#k}", "or use a file (vault-secret-files)"),
     ] {
         let objects = Objects::new(text);
-        let env = objects.variables(&[("SECRET_RESOLVE", "secret/a"), ("SETTINGS_FROM_LABEL", "true")]);
+        let only_a_variable = ("POD_OBJECTS", "container app\nenv A\nsecret/a required key 0 config");
+        let env =
+            objects.variables(&[("SECRET_RESOLVE", "secret/a"), ("SETTINGS_FROM_LABEL", "true"), only_a_variable]);
         let end = SecretVolumes::new().pushed(&vault, &env).await.end().await;
 
         assert!(end.code == Some(10) && end.message.contains(words), "{}", end.message);
