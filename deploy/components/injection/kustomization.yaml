@@ -169,6 +169,7 @@ patches:
         value:
           name: SECRET_FILES
           valueFrom: {fieldRef: {fieldPath: "metadata.annotations['pod.boostport.com/vault-secret-files']"}}
+      - {op: add, path: /init/env/-, value: {name: SETTINGS_FROM_LABEL, value: "true"}}
       - {op: add, path: /init/volumeMounts/-, value: {name: vault-secrets, mountPath: /vault/secrets}}
       - {op: add, path: /pod/spec/volumes/-, value: {name: vault-secrets, emptyDir: {medium: Memory, sizeLimit: 32Mi}}}
   - target: {annotationSelector: "vault-pending, pod.boostport.com/vault-credentials in (secret-id, wrapped-secret-id)"}

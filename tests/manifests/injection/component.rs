@@ -154,7 +154,7 @@ async fn with_role(bed: &Testbed) -> Result<()> {
         let (mut expected, found) = (admitted(&release, &labelled).await?, admitted(&release, &built).await?);
         // The component takes the chart's two settings from a ConfigMap.
         for container in &mut expected[2]["initContainers"].as_array_mut().context("no init container")?[..2] {
-            container["env"].as_array_mut().context("no variables")?.truncate(2);
+            container["env"].as_array_mut().context("no variables")?.truncate(3);
             container["envFrom"] = json!([{"configMapRef": {"name": "kubernetes-vault-login"}}]);
         }
         ensure!(found == expected, "the component makes {found}\n\nand the policy {expected}");
