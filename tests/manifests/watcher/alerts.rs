@@ -85,6 +85,8 @@ pub(super) async fn name_each_workload(bed: &Testbed) -> Result<()> {
 
         shell.one(&format!("vault kv undelete -versions=1 {SECRET}/deleted")).await?;
         shell.one(&format!("kubectl -n {NAMESPACE} delete deployment -l 'app notin (deleted)'")).await?;
+        // The Job and the task stay too. The upgrade has given the watcher another address.
+        wait_for_metric(&super::address(bed).await?, &["kubernetesvault_workload_pods"], 3.0).await?;
         wait_for_alerts(&prometheus, &BTreeSet::from([CANNOT_REFRESH.to_owned()])).await
     });
     let result = result.await;
@@ -240,6 +242,6 @@ async fn wait_until_blind(address: &str) -> Result<()> {
     wait_for_metric(address, CURRENT, 0.0).await?;
 
     ensure!(get(address, "/readyz").await?.status() == 503 && get(address, "/livez").await?.status() == 200);
-    ensure!(metric(address, &[r#"state="outdated""#]).await? >= 3.0, "a blind watcher has forgotten a fault");
+    ensure!(metric(address, &[r#"state="outdated""#]).await? == 4.0, "a blind watcher has forgotten a fault");
     Ok(())
 }
