@@ -37,7 +37,7 @@ in
   manifests = [
     "Cargo.toml"
     "Cargo.lock"
-    "crates/cluster/build.rs"
+    "crates/controller/raft-ledger/build.rs"
   ]
   ++ map (member: if member.path == "." then "Cargo.toml" else "${member.path}/Cargo.toml") members;
   packages = map (member: member.manifest.package.name) members;

@@ -1,11 +1,11 @@
 //! Why the controller exits.
 
 use super::peers::OwnAddressError;
-use cluster::raft::service as raft;
-use cluster::store::marker::MarkerError;
-use cluster::store::rocks::OpenError;
 use config::BindingsError;
 use kubernetes::client::ClientError;
+use raft_ledger::raft::service as raft;
+use raft_ledger::store::marker::MarkerError;
+use raft_ledger::store::rocks::OpenError;
 
 /// Why the controller exited without a signal.
 #[derive(Debug, thiserror::Error)]

@@ -1,4 +1,4 @@
-//! `manifests`: prints the manifests, or the paths of the files that it wrote. `crates/manifests` has the flags and the
+//! `manifests`: prints the manifests, or the paths of the files that it wrote. `crates/controller/manifests` has the flags and the
 //! content.
 
 use manifests::{Error, Flags, Output, generate};

@@ -8,7 +8,7 @@ use axum::http::{StatusCode, header};
 use axum::response::IntoResponse;
 use axum::routing::get;
 
-use cluster::raft::status::NotReady;
+use raft_ledger::raft::status::NotReady;
 
 /// Why a probe fails.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]

@@ -1,7 +1,7 @@
 //! Checks what really reaches the disk, with RocksDB.
 //!
 //! The simulation shows that the code asks for a sync; only this shows that RocksDB does one. Votes, truncations,
-//! purges and snapshots are tested in `crates/cluster/src/raft/tests/suite.rs`.
+//! purges and snapshots are tested in `crates/controller/raft-ledger/src/raft/tests/suite.rs`.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -10,17 +10,17 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
 use async_trait::async_trait;
-use cluster::raft::Timings;
-use cluster::raft::ports::{Directory, ListError};
-use cluster::raft::service::{Options, Service};
-use cluster::store::marker::{self, Claimant};
-use cluster::store::rocks::RocksEngine;
-use cluster::store::{Batch, Family, Store, keys};
 use delivery::ports::LedgerPort;
 use domain::ids::{AttemptId, BootId, ContainerId, InstanceKey, NodeId, PodRef, PodUid, RoleName, Timestamp};
 use domain::ledger::{Claim, Command, Proposer, Reply};
 use domain::peers::Listed;
 use libtest_mimic::{Failed, Trial};
+use raft_ledger::raft::Timings;
+use raft_ledger::raft::ports::{Directory, ListError};
+use raft_ledger::raft::service::{Options, Service};
+use raft_ledger::store::marker::{self, Claimant};
+use raft_ledger::store::rocks::RocksEngine;
+use raft_ledger::store::{Batch, Family, Store, keys};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use util::clock::RandomSource;

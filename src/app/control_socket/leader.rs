@@ -11,8 +11,8 @@ use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
 
 use super::Replica;
-use cluster::raft::queries::Query;
 use domain::pod_name::PodName;
+use raft_ledger::raft::queries::Query;
 use util::causes::with_causes;
 
 /// The leader needs up to a second for the names of the replicas' pods.

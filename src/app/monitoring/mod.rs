@@ -11,10 +11,10 @@ use tokio::time::Instant;
 use self::state::ReplicaState;
 use crate::http::{Endpoints, ProbeError};
 use crate::metrics::Metrics;
-use cluster::raft::status::NotReady;
 use config::Config;
 use kubernetes::client::Client;
 use kubernetes::peers::PeerDirectory;
+use raft_ledger::raft::status::NotReady;
 
 /// Sets the gauge of discovered nodes once, as the Go version does.
 pub(super) async fn count_discovered_nodes(kube: Client, config: Config, metrics: Arc<Metrics>) {

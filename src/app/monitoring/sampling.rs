@@ -9,10 +9,10 @@ use tokio::time::{MissedTickBehavior, interval};
 
 use super::state::ReplicaState;
 use crate::metrics::{EventsSample, Metrics, RaftSample, Sample, StorageSpace, Waiting, WatchSample};
-use cluster::raft::service::Handle;
-use cluster::raft::status::{NodeStatus, Role};
-use cluster::store::rocks;
 use domain::ledger::MAX_ENTRIES;
+use raft_ledger::raft::service::Handle;
+use raft_ledger::raft::status::{NodeStatus, Role};
+use raft_ledger::store::rocks;
 
 /// The usual scrape interval.
 const CHECK_INTERVAL: Duration = Duration::from_secs(15);
@@ -97,9 +97,9 @@ mod tests {
     use std::net::IpAddr;
 
     use super::*;
-    use cluster::raft::status::MemberStatus;
     use domain::ids::{ClusterId, Epoch, NodeId, Term};
     use domain::membership::Member;
+    use raft_ledger::raft::status::MemberStatus;
 
     /// Node 1 leads nodes 2 and 3, which vote, and 4, which does not.
     fn status() -> NodeStatus {

@@ -6,10 +6,10 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use crate::metrics::Metrics;
-use cluster::raft::service::Handle;
 use kubernetes::events::EventCounters;
 use kubernetes::health::WatchHealth;
 use kubernetes::standby::StandbyFeed;
+use raft_ledger::raft::service::Handle;
 use util::clock::Clock;
 
 /// What the startup waits for if a restart would not help, such as a sealed Vault.

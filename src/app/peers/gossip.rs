@@ -15,12 +15,12 @@ use super::other_clusters::OtherClusters;
 use crate::app::raft_node::Node;
 use crate::metrics::{MAX_PEERS, Metrics};
 use crate::tasks::Tasks;
-use cluster::raft::gossip::{Change, GossipMeter, Identity, Options, PORT, Service};
-use cluster::raft::peer_labels::MAX_LABELS;
-use cluster::raft::ports::Directory;
-use cluster::raft::service::Handle;
-use cluster::raft::status::NodeStatus;
 use domain::ids::{BootId, PodUid};
+use raft_ledger::raft::gossip::{Change, GossipMeter, Identity, Options, PORT, Service};
+use raft_ledger::raft::peer_labels::MAX_LABELS;
+use raft_ledger::raft::ports::Directory;
+use raft_ledger::raft::service::Handle;
+use raft_ledger::raft::status::NodeStatus;
 use tls::{Channel, ClusterIdentity};
 use util::clock::RandomSource;
 
@@ -166,9 +166,9 @@ mod tests {
     use tokio::io::duplex;
 
     use super::*;
-    use cluster::raft::rpc::network::{Connection, Incoming};
-    use cluster::raft::rpc::peer_listener::{AdmissionError, PeerListener};
     use domain::format::Format;
+    use raft_ledger::raft::rpc::network::{Connection, Incoming};
+    use raft_ledger::raft::rpc::peer_listener::{AdmissionError, PeerListener};
     use tls::Scope;
 
     const HERE: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);

@@ -9,13 +9,13 @@ use tokio::time::sleep;
 
 use crate::app::raft_node::Node;
 use crate::metrics::Metrics;
-use cluster::raft::ports::Directory;
-use cluster::raft::service::{Error, Handle};
 use config::Config;
 use delivery::ports::EventRecorder;
 use domain::announcement::Announcement;
 use domain::ids::{PodRef, PodUid};
 use domain::peers::{Listed, PodState};
+use raft_ledger::raft::ports::Directory;
+use raft_ledger::raft::service::{Error, Handle};
 
 /// The warning is repeated until an operator changes the configuration.
 const WARN_INTERVAL: Duration = Duration::from_secs(60);

@@ -21,13 +21,13 @@ pub(super) use self::static_peers::OwnAddressError;
 use self::static_peers::{LOG_EVERY, RETRY_INTERVAL, StaticPeers};
 use crate::bind::ANY;
 use crate::tasks::Tasks;
-use cluster::raft::ports::{Directory, ListError};
 use config::Config;
 use domain::ids::PodUid;
 use domain::peers::Listed;
 use domain::storage::Storage;
 use kubernetes::client::Client;
 use kubernetes::peers::{OwnPod, PeerDirectory, PeerWatcher};
+use raft_ledger::raft::ports::{Directory, ListError};
 
 pub(super) struct Peers {
     pub(super) directory: Arc<dyn Directory>,

@@ -9,9 +9,9 @@ use tokio::runtime::Handle as Runtime;
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::bind::bind_any;
-use cluster::raft::gossip;
-use cluster::raft::rpc::network::{Acceptor, Connection, Incoming, Network, Stream};
 use domain::peers::ProbeError;
+use raft_ledger::raft::gossip;
+use raft_ledger::raft::rpc::network::{Acceptor, Connection, Incoming, Network, Stream};
 use tls::{Channel, ClusterIdentity, PeerStream, PeerTlsError, explain, speaks_go_version};
 
 /// The Raft port, the same as in the Go version.

@@ -9,10 +9,10 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-use cluster::raft::ports::{Directory, ListError};
 use domain::ids::PodUid;
 use domain::peers::{Listed, PodState, uids};
 use kubernetes::peers::{Peer, PeerDirectory, PeersError};
+use raft_ledger::raft::ports::{Directory, ListError};
 use util::log_limit::LogLimit;
 
 /// A new pod appears in the endpoints of its service within two seconds. A service without endpoints for longer selects

@@ -14,10 +14,10 @@ use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
 use super::network::{NO_ADDRESS, PORT};
-use cluster::raft::ports::{Directory, ListError};
 use config::PeerAddr;
 use domain::ids::PodUid;
 use domain::peers::Listed;
+use raft_ledger::raft::ports::{Directory, ListError};
 
 /// The interval of retries while this replica does not know which pod or which of `raft.peers` it is.
 pub(super) const RETRY_INTERVAL: Duration = Duration::from_secs(1);

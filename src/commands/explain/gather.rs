@@ -6,8 +6,6 @@ use std::sync::Arc;
 
 use super::answer::{Event, Explanation};
 use super::recent_events::{RecentEvent, RecentEvents};
-use cluster::raft::service::Handle;
-use cluster::raft::status::{NodeStatus, Role};
 use config::WatchNamespace;
 use delivery::calls::Calls;
 use delivery::explain::Queries;
@@ -24,6 +22,8 @@ use kubernetes::client::Client;
 use kubernetes::events::{PastEvent, PastEventsError, past_events};
 use kubernetes::health::WatchHealth;
 use kubernetes::pod_specs;
+use raft_ledger::raft::service::Handle;
+use raft_ledger::raft::status::{NodeStatus, Role};
 use tls::ClusterIdentity;
 use util::causes::with_causes;
 use util::clock::Clock;

@@ -1,5 +1,5 @@
 //! The ledger as a sequential specification: the reply to each committed command. It is written independently of
-//! `crates/domain/src/ledger.rs`.
+//! `crates/controller/domain/src/ledger.rs`.
 
 use std::collections::BTreeMap;
 

@@ -16,7 +16,7 @@
 //! These test doubles stay apart:
 //! - `tests/raft-jepsen/helpers/receivers.rs` and `sim/vault.rs` there, because the simulation does no I/O.
 //! - `tests/compat/helpers/go_init.rs`, because it keeps the Go version's TLS settings and the raw bytes of a push.
-//! - The scripted Vaults of `crates/vault` and `init`, because tests of these crates must run without the testbed.
+//! - The scripted Vaults of `crates/controller/vault` and `init`, because tests of these crates must run without the testbed.
 
 pub mod certificates;
 pub mod controller;

@@ -30,17 +30,17 @@ const ITERATIONS_MAX: u64 = 50_000;
 /// build needs the most.
 const STACK_BYTES: usize = 128 << 20;
 
-const MUTATING_START: &str = include_str!("../../../manifests/injection/mutating.yaml");
-const APPROLE_LOGIN: &str = include_str!("../../../manifests/injection/mutating/0-login.yaml");
+const MUTATING_START: &str = include_str!("../../../controller/manifests/injection/mutating.yaml");
+const APPROLE_LOGIN: &str = include_str!("../../../controller/manifests/injection/mutating/0-login.yaml");
 const ROLE_LOGIN: &str = include_str!("../../../../charts/kubernetes-vault/policies/service-account-login.yaml");
 const ROLE_MATCH: &str = include_str!("../../../../charts/kubernetes-vault/policies/service-account-match.yaml");
 const MUTATING_END: &str = concat!(
-    include_str!("../../../manifests/injection/mutating/1-environment.yaml"),
-    include_str!("../../../manifests/injection/mutating/2-objects.yaml"),
-    include_str!("../../../manifests/injection/mutating/3-additions.yaml"),
-    include_str!("../../../manifests/injection/mutating/4-errors.yaml"),
+    include_str!("../../../controller/manifests/injection/mutating/1-environment.yaml"),
+    include_str!("../../../controller/manifests/injection/mutating/2-objects.yaml"),
+    include_str!("../../../controller/manifests/injection/mutating/3-additions.yaml"),
+    include_str!("../../../controller/manifests/injection/mutating/4-errors.yaml"),
 );
-const VALIDATING: &str = include_str!("../../../manifests/injection/validating.yaml");
+const VALIDATING: &str = include_str!("../../../controller/manifests/injection/validating.yaml");
 
 static FOR_APPROLE: LazyLock<Result<Policies, Failure>> =
     LazyLock::new(|| Policies::compile(&mutating(APPROLE_LOGIN)?, settings("vault-approle", "vault-init-container")));

@@ -1,9 +1,9 @@
 //! Starts, stops and moves replicas, and deletes their storage.
 
-use cluster::raft::status::{MemberStatus, Role};
-use cluster::store::test_support::MemEngine;
 use domain::ids::PodUid;
 use domain::peers::{Listed, PodState};
+use raft_ledger::raft::status::{MemberStatus, Role};
+use raft_ledger::store::test_support::MemEngine;
 
 use super::nemesis::{Crash, Interruption};
 use super::node::{Process, Start, address};

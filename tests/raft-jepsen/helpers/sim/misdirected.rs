@@ -7,10 +7,10 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster::raft::format::{Vote, VoteRequest};
-use cluster::raft::rpc::client::Link;
-use cluster::raft::rpc::message::{Address, RaftRequest, Request, Response};
 use domain::ids::{ClusterId, Epoch, NodeId, Term};
+use raft_ledger::raft::format::{Vote, VoteRequest};
+use raft_ledger::raft::rpc::client::Link;
+use raft_ledger::raft::rpc::message::{Address, RaftRequest, Request, Response};
 
 use super::node::PORT;
 use super::raft_network::SimNetwork;

@@ -60,7 +60,7 @@ pub(crate) struct Replica {
     pub(crate) ip: std::net::IpAddr,
     pub(crate) moves: u8,
     pub(crate) storage: u64,
-    pub(crate) engine: ::cluster::store::test_support::MemEngine,
+    pub(crate) engine: raft_ledger::store::test_support::MemEngine,
     pub(crate) process: Option<Process>,
 }
 

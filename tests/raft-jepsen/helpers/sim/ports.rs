@@ -10,7 +10,6 @@ use std::task::Poll;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use cluster::raft::RaftLedger;
 use delivery::Ports;
 use delivery::ports::*;
 use domain::announcement::Announcement;
@@ -23,6 +22,7 @@ use domain::vault_error::VaultError;
 use futures::StreamExt;
 use futures::stream::{self, BoxStream};
 use parking_lot::Mutex;
+use raft_ledger::raft::RaftLedger;
 use tokio::sync::Notify;
 use tokio::time::timeout;
 use util::clock::{Clock, RandomSource};

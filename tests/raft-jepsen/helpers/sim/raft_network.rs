@@ -7,9 +7,9 @@ use std::pin::Pin;
 use std::task::{Context, Poll};
 
 use async_trait::async_trait;
-use cluster::raft::rpc::network::{Acceptor, Connection, Incoming, Network};
 use domain::format::Format;
 use domain::peers::ProbeError;
+use raft_ledger::raft::rpc::network::{Acceptor, Connection, Incoming, Network};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 use super::environment::Shared;

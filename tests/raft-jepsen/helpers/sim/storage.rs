@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use cluster::store::engine::Change;
-use cluster::store::marker::Marker;
-use cluster::store::test_support::MemEngine;
-use cluster::store::{Batch, Engine, EngineError, Family, Record, codec, keys};
 use domain::ids::{ClusterId, Epoch};
+use raft_ledger::store::engine::Change;
+use raft_ledger::store::marker::Marker;
+use raft_ledger::store::test_support::MemEngine;
+use raft_ledger::store::{Batch, Engine, EngineError, Family, Record, codec, keys};
 
 use super::environment::Shared;
 use crate::helpers::history::EventKind;

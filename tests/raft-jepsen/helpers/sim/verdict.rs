@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cluster::raft::status::{NodeStatus, Role};
-use cluster::store::codec;
 use delivery::ports::LedgerPort;
 use domain::ids::{BootId, ClusterId, Epoch, NodeId, Term};
 use domain::ledger::Command;
+use raft_ledger::raft::status::{NodeStatus, Role};
+use raft_ledger::store::codec;
 
 use super::storage::{Log, log};
 use super::{CHAOS, Sim};

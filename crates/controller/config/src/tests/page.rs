@@ -13,7 +13,7 @@ const COMMAND: &str = "make generate";
 
 const HEAD: &str = r#"# Configuration
 
-<!-- Generated from crates/config/src/reference.rs by crates/config/src/tests/page.rs. -->
+<!-- Generated from crates/controller/config/src/reference.rs by crates/controller/config/src/tests/page.rs. -->
 
 One YAML file configures the controller: `kubernetes-vault --config=<path>`, or `kubernetes-vault.yml` in the working
 directory. The chart writes it, and takes more keys in its value `config`. **Go** marks the keys of the Go version.
@@ -230,7 +230,7 @@ fn load(yaml: &str) -> Config {
 }
 
 fn path() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/configuration.md")
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../docs/configuration.md")
 }
 
 #[test]

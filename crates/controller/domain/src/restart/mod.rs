@@ -3,7 +3,7 @@
 //! A restart sets a timestamp in the pod template. A pod that lacks the current one is older than the last restart, so one
 //! change causes one rollout, whichever leader gets the reports. A newer pod reports a later change itself.
 //!
-//! `entry.rs` decides for one workload, and `scheduler.rs` orders the workloads. `crates/delivery/src/tests/restarts/`
+//! `entry.rs` decides for one workload, and `scheduler.rs` orders the workloads. `crates/controller/delivery/src/tests/restarts/`
 //! tests both against a model of Kubernetes.
 
 mod entry;

@@ -169,7 +169,7 @@ async fn printed_rules_are_those_of_the_shipped_policy() {
         let lines = text.lines().filter(|line| !line.trim_start().starts_with('#'));
         lines.flat_map(str::split_whitespace).collect::<String>()
     };
-    let shipped = squeezed(include_str!("../../../../deploy/vault/kubernetes-vault.hcl"));
+    let shipped = squeezed(include_str!("../../../../../deploy/vault/kubernetes-vault.hcl"));
     let fake = FakeVault::start(|seen| healthy(seen, &["renew-self"])).await;
     for (ttl, max) in [("60", "5m"), ("5m", "5m"), ("301s", "301s"), ("1d", "1d")] {
         let options = Options { wrapping_ttl: ttl.to_owned(), ..mk_options(&fake.url) };

@@ -174,7 +174,7 @@ fn is_ready(pod: &Pod) -> bool {
 
 #[test]
 fn model_gives_the_rows_of_the_real_controllers() {
-    let table = include_str!("../../../../../tests/fixtures/rollouts.tsv");
+    let table = include_str!("../../../../../../tests/fixtures/rollouts.tsv");
     let now = Timestamp(0);
     let mut workload = Workload::default();
     for (number, row) in table.lines().enumerate().filter(|(_, row)| !row.starts_with('#')) {

@@ -39,7 +39,7 @@ const ADVICE: &str = "\
 Released versions write and read these formats, during an update also at the same time.
 - A line that has changed: undo the change of the type. Never edit the line. Add new variants at the end of an enum;
   fields cannot be added.
-- A new kind of record or message: add its line to crates/cluster/src/raft/tests/formats/released.txt.";
+- A new kind of record or message: add its line to crates/controller/raft-ledger/src/raft/tests/formats/released.txt.";
 
 const RULES_ADVICE: &str = "\
 `Ledger::apply` gives another result than released versions. Replicas of both versions would disagree during an update:

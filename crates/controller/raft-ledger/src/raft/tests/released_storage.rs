@@ -18,7 +18,7 @@ const OWNER: &str = "upgrade-system/kubernetes-vault/";
 const DELIVERIES: u64 = 2_300;
 
 fn fixtures() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/fixtures/released")
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../tests/fixtures/released")
 }
 
 fn archive(version: &str) -> PathBuf {

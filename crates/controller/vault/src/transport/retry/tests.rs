@@ -1,4 +1,4 @@
-#[path = "../../../../../tests/fixtures/vault_responses.rs"]
+#[path = "../../../../../../tests/fixtures/vault_responses.rs"]
 mod table;
 
 use std::sync::atomic::{AtomicBool, Ordering};
