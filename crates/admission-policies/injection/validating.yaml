@@ -1,5 +1,5 @@
 # The spec of the ValidatingAdmissionPolicy, which refuses labelled pods that cannot work: docs/annotations.md.
-# The source is in crates/controller/manifests/injection/, and the chart has a generated copy.
+# The source is in crates/admission-policies/injection/, and the chart has a generated copy.
 #
 # The chart and the command put their settings in front of the variables: audience, label, marker and watched. The
 # marker is the annotation that names the init container. For the label vault-role, the chart replaces the selector.

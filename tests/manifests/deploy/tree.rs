@@ -49,7 +49,7 @@ const RELEASED_VALUES: [(&str, &str); 8] = [
     ("trial", "trial"),
 ];
 
-const POLICIES: &str = "../crates/controller/manifests/injection";
+const POLICIES: &str = "../crates/admission-policies/injection";
 
 testbed::cases! {
     NoServer: deploy_is_what_the_command_writes = same_tree,

@@ -1,22 +1,13 @@
-//! The admission policies for the label: the files in `injection/`, and the settings that become their first variables.
+//! The admission policies for the label: their files, and the settings that become their first variables.
 //!
 //! The chart renders the same variables, in the order of their names. A flag must never become CEL code.
 
+use admission_policies::{APPROLE_LOGIN, MUTATING_END, MUTATING_START, VALIDATING};
 use minijinja::{Value, context};
 
 use super::image::Image;
 use super::quote::double_quoted;
 use super::settings::{NAME, Settings};
-
-const MUTATING: &str = concat!(
-    include_str!("../injection/mutating.yaml"),
-    include_str!("../injection/mutating/0-login.yaml"),
-    include_str!("../injection/mutating/1-environment.yaml"),
-    include_str!("../injection/mutating/2-objects.yaml"),
-    include_str!("../injection/mutating/3-additions.yaml"),
-    include_str!("../injection/mutating/4-errors.yaml"),
-);
-const VALIDATING: &str = include_str!("../injection/validating.yaml");
 
 /// The chart's default of `injection.resources`.
 const RESOURCES: &str = concat!(
@@ -41,7 +32,7 @@ pub(super) fn mutating(settings: &Settings) -> Value {
         ("validation", "true".to_owned()),
         ("watched", watched(settings)),
     ];
-    spec(MUTATING, &variables)
+    spec(&[MUTATING_START, APPROLE_LOGIN, MUTATING_END].concat(), &variables)
 }
 
 pub(super) fn validating(settings: &Settings) -> Value {

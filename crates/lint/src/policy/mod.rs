@@ -11,6 +11,7 @@ use std::collections::HashMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, LazyLock};
 
+use admission_policies::{APPROLE_LOGIN, MUTATING_END, MUTATING_START, ROLE_LOGIN, ROLE_MATCH, VALIDATING};
 use cel::{Context, Deadline, Env, RuntimeOptions};
 use serde_json::{Value as Json, json};
 
@@ -29,18 +30,6 @@ const ITERATIONS_MAX: u64 = 50_000;
 /// The parser and the evaluator are recursive. Their depth depends on the policies, and not on a pod's size. A debug
 /// build needs the most.
 const STACK_BYTES: usize = 128 << 20;
-
-const MUTATING_START: &str = include_str!("../../../controller/manifests/injection/mutating.yaml");
-const APPROLE_LOGIN: &str = include_str!("../../../controller/manifests/injection/mutating/0-login.yaml");
-const ROLE_LOGIN: &str = include_str!("../../../../charts/kubernetes-vault/policies/service-account-login.yaml");
-const ROLE_MATCH: &str = include_str!("../../../../charts/kubernetes-vault/policies/service-account-match.yaml");
-const MUTATING_END: &str = concat!(
-    include_str!("../../../controller/manifests/injection/mutating/1-environment.yaml"),
-    include_str!("../../../controller/manifests/injection/mutating/2-objects.yaml"),
-    include_str!("../../../controller/manifests/injection/mutating/3-additions.yaml"),
-    include_str!("../../../controller/manifests/injection/mutating/4-errors.yaml"),
-);
-const VALIDATING: &str = include_str!("../../../controller/manifests/injection/validating.yaml");
 
 static FOR_APPROLE: LazyLock<Result<Policies, Failure>> =
     LazyLock::new(|| Policies::compile(&mutating(APPROLE_LOGIN)?, settings("vault-approle", "vault-init-container")));
