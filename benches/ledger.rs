@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
 use async_trait::async_trait;
+use delivery::clock::{Clock as _, SystemClock};
 use delivery::ports::{Leadership, LedgerPort as _};
 use domain::ids::{AttemptId, BootId, ContainerId, InstanceKey, NodeId, PodRef, PodUid, RoleName};
 use domain::ledger::{Accessors, Claim, Command, Issued, Outcome, Proposer, Reply, Verdict};
@@ -31,7 +32,7 @@ use tls::{Channel, ClusterIdentity, Scope};
 use tokio::sync::{mpsc, watch};
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
-use util::clock::{Clock as _, RandomSource, SystemClock};
+use util::clock::RandomSource;
 
 use crate::helpers::replicas::RAFT_PORT;
 use crate::helpers::report::{Report, Target};

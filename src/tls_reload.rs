@@ -47,7 +47,7 @@ mod tests {
     use std::sync::atomic::{AtomicUsize, Ordering};
 
     use super::*;
-    use util::clock::SystemClock;
+    use delivery::clock::SystemClock;
 
     #[tokio::test(start_paused = true)]
     async fn changes_before_the_first_check_are_loaded() {

@@ -34,13 +34,14 @@ use crate::metrics::Metrics;
 use crate::tasks::Tasks;
 use config::Config;
 use delivery::Ports;
+use delivery::clock::{Clock, SystemClock};
 use delivery::explain::Queries;
 use kubernetes::client;
 use kubernetes::events::KubeEventRecorder;
 use kubernetes::not_injected::NotInjectedPods;
 use kubernetes::standby::StandbyFeed;
 use kubernetes::watch::Feed;
-use util::clock::{Clock, RandomSource, SystemClock};
+use util::clock::RandomSource;
 
 /// Runs this replica until `stop`.
 pub async fn run(config: Config, stop: CancellationToken) -> Result<(), Error> {

@@ -15,9 +15,9 @@ use crate::metrics::{Metrics, TlsUse};
 use crate::tasks::Tasks;
 use crate::tls_reload;
 use config::{ClientCas, Config, PrometheusTls, ServingCertificate};
+use delivery::clock::Clock;
 use domain::ids::Timestamp;
 use tls::{self, ConfiguredFile, ScraperCas, ServerCertificate};
-use util::clock::Clock;
 use util::files::WatchedFiles;
 use vault::{CertificateRequest, Handle, IssuedCertificate};
 

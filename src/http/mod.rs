@@ -22,7 +22,7 @@ use crate::bind::bind_configured;
 use crate::metrics::Metrics;
 use crate::tasks::Tasks;
 use config::{Config, ListenAddr};
-use util::clock::Clock;
+use delivery::clock::Clock;
 
 /// # Errors
 /// A file of `prometheus.tls` cannot be used.

@@ -33,7 +33,7 @@ use self::process::ProcessMetrics;
 use self::reports::ReportMetrics;
 use self::tls::TlsMetrics;
 use self::vault::VaultMetrics;
-use util::clock::Clock;
+use ::delivery::clock::Clock;
 
 pub use self::cluster::{MAX_PEERS, RaftSample};
 pub use self::delivery::Waiting;

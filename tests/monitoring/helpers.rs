@@ -5,11 +5,11 @@ use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::sync::Arc;
 
+use delivery::clock::SystemClock;
 use kubernetes_vault::metrics::Metrics;
 use kubernetes_vault::metrics::catalogue::Description;
 use kubernetes_vault::metrics::watcher::WatcherMetrics;
 use support::paths::repository;
-use util::clock::SystemClock;
 
 pub(crate) fn metrics() -> Metrics {
     Metrics::new(Arc::new(SystemClock)).unwrap()

@@ -1,9 +1,9 @@
 //! The time of day, as signed Unix times like those of a summary.
 
-use util::clock::{Clock as _, SystemClock};
+use util::clock::unix_millis;
 
 pub(crate) fn now_millis() -> i64 {
-    SystemClock.now().0.cast_signed()
+    unix_millis().cast_signed()
 }
 
 pub(crate) fn now_seconds() -> i64 {

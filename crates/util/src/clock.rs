@@ -1,23 +1,12 @@
-//! The wall clock, which only this module reads so that tests can set it, and random numbers that are not keys.
+//! The wall clock, which only this module reads, and random numbers that are not keys.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use domain::ids::Timestamp;
-
-pub trait Clock: Send + Sync {
-    /// Milliseconds since the Unix epoch.
-    fn now(&self) -> Timestamp;
-}
-
-#[derive(Clone, Copy, Debug, Default)]
-pub struct SystemClock;
-
-impl Clock for SystemClock {
-    #[expect(clippy::disallowed_methods, reason = "this is the one place that reads it")]
-    fn now(&self) -> Timestamp {
-        let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-        Timestamp(u64::try_from(since.as_millis()).unwrap_or(u64::MAX))
-    }
+/// Milliseconds since the Unix epoch.
+#[expect(clippy::disallowed_methods, reason = "this is the one place that reads it")]
+pub fn unix_millis() -> u64 {
+    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+    u64::try_from(since.as_millis()).unwrap_or(u64::MAX)
 }
 
 /// For attempt ids and jitter. Never for keys.

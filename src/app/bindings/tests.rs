@@ -3,7 +3,7 @@ use std::path::Path;
 
 use super::*;
 use crate::metrics::Sample;
-use util::clock::SystemClock;
+use delivery::clock::SystemClock;
 
 const GOOD: &str = "bindings:\n  - {name: teams, approles: ['{namespace}.*'], namespaces: ['team-*']}\n";
 

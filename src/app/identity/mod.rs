@@ -16,11 +16,11 @@ use crate::metrics::{Metrics, TlsUse};
 use crate::tasks::Tasks;
 use crate::tls_reload;
 use config::{Config, PeerIdentity, PeerPki};
+use delivery::clock::Clock;
 use delivery::ports::SecretIssuer;
 use domain::backoff;
 use tls::{self, ClusterIdentity, IssuedPeer, PEER_TTL, PeerFiles, Scope};
 use util::causes::with_causes;
-use util::clock::Clock;
 use util::files::WatchedFiles;
 use vault::{CA_PROPAGATION_TIME, CertificateRequest, Handle, IssuedCertificate, SetupError};
 

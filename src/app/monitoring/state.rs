@@ -6,11 +6,11 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use crate::metrics::Metrics;
+use delivery::clock::Clock;
 use kubernetes::events::EventCounters;
 use kubernetes::health::WatchHealth;
 use kubernetes::standby::StandbyFeed;
 use raft_ledger::raft::service::Handle;
-use util::clock::Clock;
 
 /// What the startup waits for if a restart would not help, such as a sealed Vault.
 #[derive(Default)]

@@ -7,6 +7,7 @@ use futures::future::join_all;
 use crate::app::options;
 use crate::socket::{self, Answer, Request};
 use config::{Config, PeerIdentity};
+use delivery::clock::{Clock, SystemClock};
 use delivery::ports::VAULT_FILE;
 use domain::ca_configmap::FailureKind;
 use domain::findings::{Finding, Group, Level};
@@ -15,7 +16,6 @@ use domain::requested_roles::named;
 use kubernetes::access::{self, AccessError};
 use kubernetes::client::Client;
 use kubernetes::pod_specs::is_awaited;
-use util::clock::{Clock, SystemClock};
 
 /// Each costs two requests, which admission webhooks see too.
 const MAX_NAMESPACES: usize = 20;

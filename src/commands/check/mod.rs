@@ -20,12 +20,12 @@ use crate::app::{identity, options};
 use crate::cli::{CheckFlags, EXIT_FAILURE, EXIT_OK, EXIT_USAGE};
 use crate::http::metrics_tls;
 use config::{ClientCas, Config, PeerIdentity, PrometheusTls, ServingCertificate};
+use delivery::clock::{Clock, SystemClock};
 use domain::findings::{Finding, Group, Level, worst};
 use domain::ids::Timestamp;
 use domain::requested_roles::RequestedRoles;
 use tls::{self, ClusterIdentity};
 use util::causes::with_causes;
-use util::clock::{Clock, SystemClock};
 use util::print::View;
 use vault::CertificateRole;
 

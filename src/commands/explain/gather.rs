@@ -8,6 +8,7 @@ use super::answer::{Event, Explanation};
 use super::recent_events::{RecentEvent, RecentEvents};
 use config::WatchNamespace;
 use delivery::calls::Calls;
+use delivery::clock::Clock;
 use delivery::explain::Queries;
 use delivery::ports::{PodFeed, RulesReceiver};
 use delivery::reports::Reports;
@@ -26,7 +27,6 @@ use raft_ledger::raft::service::Handle;
 use raft_ledger::raft::status::{NodeStatus, Role};
 use tls::ClusterIdentity;
 use util::causes::with_causes;
-use util::clock::Clock;
 
 pub(crate) struct Explainer {
     pub(crate) handle: Handle,

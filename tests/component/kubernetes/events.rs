@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
+use delivery::clock::{Clock, SystemClock};
 use delivery::ports::EventRecorder as _;
 use domain::announcement::Announcement;
 use domain::ids::{AttemptId, PodRef};
@@ -15,7 +16,6 @@ use kubernetes::events::KubeEventRecorder;
 use testbed::fake_pods::FakePod;
 use testbed::poll_until;
 use tokio_util::sync::CancellationToken;
-use util::clock::{Clock, SystemClock};
 
 use crate::helpers::accounts::watcher_only;
 use crate::helpers::pods::{create, namespace};

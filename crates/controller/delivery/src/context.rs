@@ -13,11 +13,12 @@ use super::circuit_breaker::CircuitBreakers;
 use super::ports::{
     DeliveryMetrics, EventRecorder, Leadership, LedgerPort, PodClient, PodFeed, RulesReceiver, SecretIssuer,
 };
+use crate::clock::Clock;
 use domain::announcement::Announcement;
 use domain::backoff::{Backoff, CRASH_LOOP};
 use domain::ids::PodRef;
 use domain::limits::Limits;
-use util::clock::{Clock, RandomSource};
+use util::clock::RandomSource;
 use util::log_limit::LogLimit;
 
 /// The interfaces to Kubernetes, Vault and the ledger.

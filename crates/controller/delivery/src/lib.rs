@@ -6,6 +6,7 @@
 
 pub mod calls;
 mod circuit_breaker;
+pub mod clock;
 mod context;
 pub mod explain;
 mod leader;

@@ -28,13 +28,13 @@ pub use self::past::{PastEvent, PastEventsError, past_events};
 
 use self::series::{EventWrite, SeriesTable};
 use super::truncate;
+use delivery::clock::Clock;
 use delivery::ports::EventRecorder;
 use domain::announcement::Announcement;
 use domain::backoff::Backoff;
 use domain::ids::PodRef;
 use domain::limits::{Bucket, Rate};
 use util::causes::with_causes;
-use util::clock::Clock;
 use util::log_limit::LogLimit;
 
 /// Enough for a burst of 2,000 pods with two announcements each. Some 200 bytes each.

@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use delivery::Ports;
+use delivery::clock::Clock;
 use delivery::ports::*;
 use domain::announcement::Announcement;
 use domain::delivery::Answer;
@@ -25,7 +26,7 @@ use parking_lot::Mutex;
 use raft_ledger::raft::RaftLedger;
 use tokio::sync::Notify;
 use tokio::time::timeout;
-use util::clock::{Clock, RandomSource};
+use util::clock::RandomSource;
 
 use super::environment::{Endpoint, Shared, TICK};
 use super::nemesis::Point;

@@ -9,6 +9,7 @@ use super::env::{Call, Receiver, TestEnv, broken, status};
 use super::fixtures::{pod, token_of};
 use crate::calls::AdmittedCall;
 use crate::calls::history::RequestKind;
+use crate::clock::Clock;
 use crate::ports::{LedgerPort, PodClient, PodEvent};
 use domain::announcement::Announcement;
 use domain::binding::{Bindings, Rules};
@@ -18,7 +19,6 @@ use domain::ledger::{Claim, Command, Proposer};
 use domain::limits::{Limit, Limits, Rate};
 use domain::pod::Pod;
 use domain::vault_error::VaultError;
-use util::clock::Clock;
 
 const IP: &str = "10.9.0.1";
 

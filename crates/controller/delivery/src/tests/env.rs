@@ -19,6 +19,7 @@ use tokio_util::sync::CancellationToken;
 
 pub(crate) use self::init_containers::{Receiver, bare_200, broken, status};
 use crate::calls::Calls;
+use crate::clock::Clock;
 use crate::explain::QueryReceiver;
 use crate::ports::*;
 use crate::{Ports, Service};
@@ -31,7 +32,7 @@ use domain::limits::{Limit, Limits};
 use domain::pod::Pod;
 use domain::proof::Proof;
 use domain::vault_error::VaultError;
-use util::clock::{Clock, RandomSource};
+use util::clock::RandomSource;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Call {

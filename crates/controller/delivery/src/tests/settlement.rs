@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use super::env::{Call, Receiver, TestEnv, broken, status};
 use super::fixtures::{pod, running, with_status};
+use crate::clock::Clock as _;
 use crate::ports::{Incident, PodEvent};
 use domain::ids::Timestamp;
 use domain::pod::{ContainerState, Phase, Pod, RoleRequest, Target, Termination};
-use util::clock::Clock as _;
 
 const IP: &str = "10.0.0.1";
 

@@ -15,10 +15,10 @@ use super::super::health::WatchHealth;
 use super::error::WatchError;
 use super::filter::NamespaceFilter;
 use super::wire::{DecodedPod, PodApi, Undecodable, WatchEvent, WatchStream};
+use delivery::clock::{Clock, SystemClock};
 use delivery::ports::PodEvent;
 use domain::backoff::Backoff;
 use domain::pod::is_starting;
-use util::clock::{Clock, SystemClock};
 use util::log_limit::LogLimit;
 
 /// What is listed. Running pods that initialise again are listed separately: see [`PodApi::initializing_selectors`].

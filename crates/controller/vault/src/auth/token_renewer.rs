@@ -13,10 +13,10 @@ use super::token::Token;
 use crate::options::Login;
 use crate::session::{Session, lookup_self};
 use crate::transport::client::{Client, REQUEST_TIMEOUT};
+use delivery::clock::{Clock as _, SystemClock};
 use domain::backoff::{self, Backoff};
 use domain::ids::Timestamp;
 use domain::vault_error::VaultError;
-use util::clock::{Clock as _, SystemClock};
 
 /// How often the token file is read: mounted secrets change by a swapped symlink, which file watches miss.
 const FILE_POLL_INTERVAL: Duration = Duration::from_secs(30);

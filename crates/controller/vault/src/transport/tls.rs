@@ -19,9 +19,9 @@ use zeroize::Zeroizing;
 
 use crate::error::FatalError;
 use crate::options::{Ca, ClientCertificate, Tls};
+use delivery::clock::{Clock, SystemClock};
 use tls::crypto::{AnyCertificate, provider};
 use tls::{pem, x509};
-use util::clock::{Clock, SystemClock};
 use util::files;
 
 /// The name of the public roots in errors.

@@ -7,10 +7,10 @@ use std::time::Duration;
 use async_trait::async_trait;
 use futures::stream::{self, BoxStream, StreamExt as _};
 use parking_lot::Mutex;
-use util::clock::Clock as _;
 
 use super::application::{Application, Fault};
 use super::kubernetes::{Kind, PodState, Template};
+use crate::clock::Clock as _;
 use crate::ports::{EventRecorder, PodEvent, PodFeed, ReadError, Workloads};
 use crate::tests::env::TestEnv;
 use crate::tests::fixtures;

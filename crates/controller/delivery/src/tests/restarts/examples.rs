@@ -1,11 +1,11 @@
 //! One situation each.
 
-use util::clock::Clock as _;
 use wire::report::Failure;
 
 use super::Rig;
 use super::application::{Fault, Spec};
 use super::kubernetes::Kind;
+use crate::clock::Clock as _;
 use domain::announcement::Announcement;
 use domain::restart::Obstacle;
 

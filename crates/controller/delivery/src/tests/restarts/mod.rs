@@ -15,7 +15,6 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::time::Instant;
-use util::clock::Clock as _;
 use wire::report::{Failure, Report};
 
 use self::api::Api;
@@ -23,6 +22,7 @@ use self::application::{Application, Change, Spec};
 use super::env::TestEnv;
 use super::fixtures::token_of;
 use crate::Ports;
+use crate::clock::Clock as _;
 use crate::reports::{Reports, Restarts};
 use domain::pod::Pod;
 use domain::restart::RestartLimits;

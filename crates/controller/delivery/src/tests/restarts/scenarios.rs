@@ -2,11 +2,11 @@
 
 use proptest::prelude::*;
 use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
-use util::clock::Clock as _;
 
 use super::application::{Fault, Spec};
 use super::kubernetes::Kind;
 use super::{Rig, STEP};
+use crate::clock::Clock as _;
 
 /// About ten seconds. `KV_SCENARIOS` sets another number.
 const SCENARIOS: u32 = 150;
