@@ -163,7 +163,7 @@ pub enum Command {
         #[arg(long, value_name = "ADDRESS", value_parser = listen_address)]
         listen: ListenAddr,
         #[command(flatten)]
-        flags: Box<secrets::watch::Flags>,
+        flags: Box<watcher::Flags>,
     },
 }
 
@@ -257,7 +257,7 @@ fn with_watchers_help(command: clap::Command) -> clap::Command {
     let level = Arg::new("log_level").long("log-level").value_name("LEVEL").value_parser(one_of(&Level::ALL));
 
     command
-        .after_help(secrets::watch::AFTER_HELP)
+        .after_help(watcher::AFTER_HELP)
         .args([config.hide(true), level.help("The lowest level to log [default: info]")])
 }
 

@@ -1,7 +1,7 @@
 //! kubernetes-vault: gives pods a single-use AppRole `secret_id`, with which they get their token and secrets from Vault.
 //!
-//! This package is the program: [`app`] is the controller, [`watcher`] is the command `watch`, and [`commands`] has the
-//! other commands. Its libraries are in `crates/`.
+//! This package is the program: [`app`] is the controller, and [`commands`] has the other commands. The controller's
+//! libraries are in `crates/controller/`.
 
 #![forbid(unsafe_code)]
 
@@ -15,4 +15,3 @@ pub mod metrics;
 mod socket;
 mod tasks;
 mod tls_reload;
-pub mod watcher;

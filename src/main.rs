@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use config::{self, Config, Diagnostic, Format, Level, ListenAddr, Source};
 use kubernetes_vault::cli::{self, Cli, Command};
-use kubernetes_vault::{app, commands, logging, watcher};
+use kubernetes_vault::{app, commands, logging};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tls::crypto;
 use tokio::signal::unix::{SignalKind, signal};
@@ -81,7 +81,7 @@ fn forbid_core_dumps() {
     let _ = setrlimit(Resource::Core, one_byte);
 }
 
-fn run_watcher(address: ListenAddr, flags: &secrets::watch::Flags, cli: &Cli) -> ExitCode {
+fn run_watcher(address: ListenAddr, flags: &watcher::Flags, cli: &Cli) -> ExitCode {
     forbid_core_dumps();
     if let Err(error) = logging::start(cli.log_level.unwrap_or(Level::Info), cli.log_format.unwrap_or(Format::Text)) {
         return fail(&format!("logs cannot be written: {error}"), cli::EXIT_FAILURE);
@@ -93,11 +93,11 @@ fn run_watcher(address: ListenAddr, flags: &secrets::watch::Flags, cli: &Cli) ->
 
     let stop = CancellationToken::new();
     runtime.spawn(stop_on_signal(stop.clone()));
-    let result = runtime.block_on(watcher::run(address, flags, cli.namespace.as_deref(), stop));
+    let result = runtime.block_on(commands::watch::run(address, flags, cli.namespace.as_deref(), stop));
     runtime.shutdown_timeout(RUNTIME_SHUTDOWN_TIMEOUT);
 
     let Err(error) = result else { return ExitCode::SUCCESS };
-    let code = if matches!(error, watcher::Error::Start(_)) { cli::EXIT_USAGE } else { cli::EXIT_FAILURE };
+    let code = if matches!(error, commands::watch::Error::Start(_)) { cli::EXIT_USAGE } else { cli::EXIT_FAILURE };
     fail(&format!("{:#}", anyhow::Error::from(error)), code)
 }
 

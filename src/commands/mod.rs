@@ -1,5 +1,5 @@
 //! One module for each command; `run` is `crate::app`. `status`, `explain`, `recover` and `ca` ask the running
-//! controller through `crate::socket`. All waits have a limit.
+//! controller through `crate::socket`. All their waits have a limit.
 
 mod check;
 pub(crate) mod explain;
@@ -8,6 +8,7 @@ mod output;
 pub(crate) mod recover;
 pub mod status;
 mod version;
+pub mod watch;
 
 use std::io::ErrorKind;
 

@@ -1,15 +1,14 @@
-//! Runs the watcher of the crate `secrets`, and serves its metrics and health probes.
+//! `watch`: runs the crate `watcher`, and serves its metrics and health probes.
 
 use std::io;
 use std::sync::Arc;
 
 use config::ListenAddr;
-use secrets::watch::{self, Flags, Snapshot, StartError};
 use tokio_util::sync::CancellationToken;
+use watcher::{Flags, Snapshot, StartError, WatcherMetrics};
 
 use crate::bind::bind_configured;
 use crate::http::{self, Endpoints, ProbeError};
-use crate::metrics::watcher::WatcherMetrics;
 
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
@@ -44,7 +43,7 @@ pub async fn run(
 
     tokio::select! {
         () = http::serve_on_one_port(listener, endpoints, stop) => Ok(()),
-        Err(error) = Box::pin(watch::run(flags, namespace, sender)) => Err(error.into()),
+        Err(error) = Box::pin(watcher::run(flags, namespace, sender)) => Err(error.into()),
     }
 }
 

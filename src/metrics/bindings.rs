@@ -1,9 +1,9 @@
 //! Metrics of the bindings.
 
+use metric_catalogue::{Registrar, Section, metric, whole};
 use prometheus::IntGauge;
 
 use super::Metrics;
-use super::catalogue::{Registrar, Section, metric, whole};
 use domain::binding::Rules;
 
 pub(super) struct BindingMetrics {

@@ -1,8 +1,8 @@
 //! Metrics of replicas, their leader and their ledger, as this replica sees them.
 
+use metric_catalogue::{Label, OptionalGauge, Registrar, Section, Values, go_metric, metric, raise, whole};
 use prometheus::{IntCounter, IntCounterVec, IntGauge, IntGaugeVec};
 
-use super::catalogue::{Label, OptionalGauge, Registrar, Section, Values, go_metric, metric, raise, whole};
 use super::{Metrics, Sample};
 
 /// The maximum of peer addresses that become labels, for each metric.

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
+use metric_catalogue::{Label, OptionalGauge, Registrar, Section, Values, go_metric, metric, whole};
 use prometheus::{Histogram, IntCounterVec, IntGauge};
 
 use super::Metrics;
-use super::catalogue::{Label, OptionalGauge, Registrar, Section, Values, go_metric, metric, whole};
 use super::roles::Roles;
 use delivery::ports::{self, Incident, Revocation};
 use domain::delivery::Answer;

@@ -1,9 +1,9 @@
 //! Metrics of the watch on pods, and of Events.
 
+use metric_catalogue::{Label, Registrar, Section, Values, metric, raise, whole};
 use prometheus::{IntCounter, IntCounterVec, IntGauge};
 
 use super::Metrics;
-use super::catalogue::{Label, Registrar, Section, Values, metric, raise, whole};
 
 const RESULTS: &[Label] = &[Label {
     name: "result",

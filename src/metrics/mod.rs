@@ -1,11 +1,10 @@
-//! All metrics of the controller. Those of the watcher are in `watcher.rs`.
+//! All metrics of the controller. Those of the watcher are in `crates/watcher`.
 //!
 //! To add one, add a field to the file of its subject (`delivery.rs`, `cluster.rs`, ...) and register it in `new`
 //! there; then update docs/metrics.md, which is generated from the descriptions. Every label must have a bounded number
 //! of values, so that a scrape stays small.
 
 mod bindings;
-pub mod catalogue;
 mod cluster;
 mod delivery;
 mod kubernetes;
@@ -16,16 +15,15 @@ mod roles;
 mod tests;
 mod tls;
 mod vault;
-pub mod watcher;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use metric_catalogue::{Description, Registrar, whole};
 use parking_lot::Mutex;
 use prometheus::{Encoder, Registry, TextEncoder};
 
 use self::bindings::BindingMetrics;
-use self::catalogue::{Description, Registrar, whole};
 use self::cluster::ClusterMetrics;
 use self::delivery::DeliveryMetrics;
 use self::kubernetes::KubernetesMetrics;
@@ -79,7 +77,7 @@ impl Metrics {
     /// # Errors
     /// Two metrics have the same name, which is a bug.
     pub fn new(clock: Arc<dyn Clock>) -> prometheus::Result<Self> {
-        let mut metrics = Registrar::new();
+        let mut metrics = Registrar::default();
         let delivery = DeliveryMetrics::new(&mut metrics)?;
         let bindings = BindingMetrics::new(&mut metrics)?;
         let vault = VaultMetrics::new(&mut metrics)?;

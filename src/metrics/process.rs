@@ -1,9 +1,9 @@
 //! Metrics of the process: version, readiness and storage space.
 
+use metric_catalogue::{Label, OptionalGauge, Registrar, Section, Values, metric, whole};
 use prometheus::{IntGauge, IntGaugeVec};
 
 use super::Metrics;
-use super::catalogue::{Label, OptionalGauge, Registrar, Section, Values, metric, whole};
 
 const BUILD: &[Label] = &[
     Label { name: "version", values: Values::Open("the controller's version") },

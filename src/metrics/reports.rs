@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use metric_catalogue::{Label, Registrar, Section, Values, metric, whole};
 use parking_lot::Mutex;
 use prometheus::{IntCounterVec, IntGauge, IntGaugeVec};
 
-use super::catalogue::{Label, Registrar, Section, Values, metric, whole};
 use domain::ids::RoleName;
 use domain::report::Summary;
 

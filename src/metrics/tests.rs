@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use super::catalogue::{Kind, Label, Values};
 use super::cluster::MAX_PEERS;
 use super::roles::{MAX_ROLE_BYTES, SERIES_BYTES, SERIES_OF_A_ROLE, UNKNOWN_ROLE};
 use super::*;
@@ -15,6 +14,7 @@ use domain::ids::{RoleName, Timestamp};
 use domain::limits::Limit;
 use domain::report::Counts;
 use domain::vault_error::VaultError;
+use metric_catalogue::{Kind, Label, Values};
 
 /// A clock that does not advance.
 struct FixedClock;

@@ -1,9 +1,9 @@
 //! Metrics of certificates, their reloads, and rejected connections to the metrics port.
 
+use metric_catalogue::{Label, Registrar, Section, Values, go_metric, metric};
 use prometheus::{IntCounter, IntCounterVec, IntGaugeVec};
 
 use super::Metrics;
-use super::catalogue::{Label, Registrar, Section, Values, go_metric, metric};
 use tls::x509::Validity;
 
 /// What a certificate or CA is used for: the label `use`.

@@ -1,8 +1,8 @@
 //! Metrics of Vault: its state, the controller's token, and requests for `secret_id`s.
 
+use metric_catalogue::{Label, OptionalGauge, Registrar, Section, Values, go_metric, metric, whole};
 use prometheus::{IntCounter, IntCounterVec, IntGauge};
 
-use super::catalogue::{Label, OptionalGauge, Registrar, Section, Values, go_metric, metric, whole};
 use super::delivery::APPROLE;
 use super::{Metrics, TlsUse};
 use domain::vault_error::VaultError;

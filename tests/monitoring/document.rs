@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-use kubernetes_vault::metrics::catalogue::{Description, Label, Section, Values};
+use metric_catalogue::{Description, Label, Section, Values};
 
 use crate::helpers::{descriptions, metrics, path, read};
 

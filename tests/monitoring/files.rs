@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use kubernetes_vault::commands::status::WAITS_TOO_LONG;
-use kubernetes_vault::metrics::catalogue::Kind;
+use metric_catalogue::Kind;
 use serde_yaml::Value;
 
 use crate::helpers::{descriptions, path, promtool, read};

@@ -7,9 +7,9 @@ use std::sync::Arc;
 
 use delivery::clock::SystemClock;
 use kubernetes_vault::metrics::Metrics;
-use kubernetes_vault::metrics::catalogue::Description;
-use kubernetes_vault::metrics::watcher::WatcherMetrics;
+use metric_catalogue::Description;
 use support::paths::repository;
+use watcher::WatcherMetrics;
 
 pub(crate) fn metrics() -> Metrics {
     Metrics::new(Arc::new(SystemClock)).unwrap()

@@ -8,11 +8,11 @@ use domain::delivery::Answer;
 use domain::ids::RoleName;
 use domain::report::Counts;
 use domain::vault_error::VaultError;
-use kubernetes_vault::metrics::watcher::WatcherMetrics;
 use kubernetes_vault::metrics::{Metrics, RaftSample, Sample, StorageSpace, TlsUse};
-use secrets::watch::{Name, PodState, Snapshot, Workload};
 use tls::x509::Validity;
 use vault::Meter as _;
+use watcher::WatcherMetrics;
+use watcher::{Name, PodState, Snapshot, Workload};
 
 use crate::helpers::{metrics, promtool};
 

@@ -71,7 +71,7 @@ pub struct Description {
 
 /// What is needed to register a metric.
 #[derive(Clone, Copy)]
-pub(super) struct Definition {
+pub struct Definition {
     name: &'static str,
     help: &'static str,
     labels: &'static [Label],
@@ -79,17 +79,17 @@ pub(super) struct Definition {
 }
 
 /// A metric that the Go version does not have; `name` has no prefix.
-pub(super) const fn metric(name: &'static str, help: &'static str) -> Definition {
+pub const fn metric(name: &'static str, help: &'static str) -> Definition {
     Definition { name, help, labels: &[], in_go_version: false }
 }
 
 /// A metric of the Go version. Do not change its name, type, labels or meaning: users' dashboards need them.
-pub(super) const fn go_metric(name: &'static str, help: &'static str) -> Definition {
+pub const fn go_metric(name: &'static str, help: &'static str) -> Definition {
     Definition { name, help, labels: &[], in_go_version: true }
 }
 
 impl Definition {
-    pub(super) const fn by(self, labels: &'static [Label]) -> Self {
+    pub const fn by(self, labels: &'static [Label]) -> Self {
         Self { labels, ..self }
     }
 
@@ -103,10 +103,10 @@ impl Definition {
 }
 
 /// A gauge that is absent while it has no value, because a zero would be misleading.
-pub(super) struct OptionalGauge(IntGaugeVec);
+pub struct OptionalGauge(IntGaugeVec);
 
 impl OptionalGauge {
-    pub(super) fn set(&self, value: Option<i64>) {
+    pub fn set(&self, value: Option<i64>) {
         match value {
             Some(value) => self.0.with_label_values::<&str>(&[]).set(value),
             // An error only means that it was absent already.
@@ -116,34 +116,36 @@ impl OptionalGauge {
 }
 
 /// Registers metrics and collects their descriptions.
-pub(super) struct Registrar {
+pub struct Registrar {
     registry: Registry,
     section: Section,
     described: Vec<Description>,
 }
 
-impl Registrar {
-    pub(super) fn new() -> Self {
+impl Default for Registrar {
+    fn default() -> Self {
         Self { registry: Registry::new(), section: Section::Delivery, described: Vec::new() }
     }
+}
 
+impl Registrar {
     /// Metrics that are registered from here on belong to `section`.
-    pub(super) fn begin(&mut self, section: Section) {
+    pub fn begin(&mut self, section: Section) {
         self.section = section;
     }
 
     /// The registry and the descriptions, sorted by section.
-    pub(super) fn finish(mut self) -> (Registry, Vec<Description>) {
+    pub fn finish(mut self) -> (Registry, Vec<Description>) {
         self.described.sort_by_key(|described| described.section);
         (self.registry, self.described)
     }
 
-    pub(super) fn counter(&mut self, of: Definition) -> prometheus::Result<IntCounter> {
+    pub fn counter(&mut self, of: Definition) -> prometheus::Result<IntCounter> {
         self.add(Kind::Counter, of, IntCounter::with_opts(of.opts())?)
     }
 
     /// All combinations of known label values start at zero.
-    pub(super) fn counters(&mut self, of: Definition) -> prometheus::Result<IntCounterVec> {
+    pub fn counters(&mut self, of: Definition) -> prometheus::Result<IntCounterVec> {
         let made = self.add(Kind::Counter, of, IntCounterVec::new(of.opts(), &of.label_names())?)?;
         for values in combinations(of.labels) {
             made.with_label_values(&values);
@@ -151,27 +153,27 @@ impl Registrar {
         Ok(made)
     }
 
-    pub(super) fn gauge(&mut self, of: Definition) -> prometheus::Result<IntGauge> {
+    pub fn gauge(&mut self, of: Definition) -> prometheus::Result<IntGauge> {
         self.add(Kind::Gauge, of, IntGauge::with_opts(of.opts())?)
     }
 
     /// A series appears when it is set for the first time.
-    pub(super) fn gauges(&mut self, of: Definition) -> prometheus::Result<IntGaugeVec> {
+    pub fn gauges(&mut self, of: Definition) -> prometheus::Result<IntGaugeVec> {
         self.add(Kind::Gauge, of, IntGaugeVec::new(of.opts(), &of.label_names())?)
     }
 
-    pub(super) fn optional_gauge(&mut self, of: Definition) -> prometheus::Result<OptionalGauge> {
+    pub fn optional_gauge(&mut self, of: Definition) -> prometheus::Result<OptionalGauge> {
         Ok(OptionalGauge(self.gauges(of)?))
     }
 
-    pub(super) fn histogram(&mut self, of: Definition, buckets: &[f64]) -> prometheus::Result<Histogram> {
+    pub fn histogram(&mut self, of: Definition, buckets: &[f64]) -> prometheus::Result<Histogram> {
         let opts = HistogramOpts { common_opts: of.opts(), buckets: buckets.to_vec() };
         self.add(Kind::Histogram, of, Histogram::with_opts(opts)?)
     }
 
     /// Registers a collector that describes itself, such as that of the process.
     #[cfg(target_os = "linux")]
-    pub(super) fn external(&mut self, collector: impl Collector + 'static) -> prometheus::Result<()> {
+    pub fn external(&mut self, collector: impl Collector + 'static) -> prometheus::Result<()> {
         self.described.extend(collector.collect().iter().map(|family| Description {
             section: self.section,
             name: family.name().to_owned(),
@@ -201,12 +203,12 @@ impl Registrar {
     }
 }
 
-pub(super) fn whole(count: u64) -> i64 {
+pub fn whole(count: u64) -> i64 {
     i64::try_from(count).unwrap_or(i64::MAX)
 }
 
 /// Raises a counter to a value that was counted elsewhere.
-pub(super) fn raise(counter: &IntCounter, counted: u64) {
+pub fn raise(counter: &IntCounter, counted: u64) {
     counter.inc_by(counted.saturating_sub(counter.get()));
 }
 
@@ -232,7 +234,7 @@ mod tests {
         assert_eq!(combinations(&[COLOURS, SIZES]).len(), 4);
         assert_eq!(combinations(&[COLOURS])[1], ["blue"]);
         assert_eq!(combinations(&[COLOURS, POD]), [] as [Vec<&str>; 0]);
-        let mut metrics = Registrar::new();
+        let mut metrics = Registrar::default();
         metrics.counters(metric("things_total", "Things.").by(&[COLOURS, SIZES])).unwrap();
         metrics.counters(metric("pods_total", "Pods.").by(&[POD])).unwrap();
         let (registry, described) = metrics.finish();
@@ -242,14 +244,14 @@ mod tests {
 
     #[test]
     fn duplicate_names_are_rejected() {
-        let mut metrics = Registrar::new();
+        let mut metrics = Registrar::default();
         metrics.counter(metric("things_total", "Things.")).unwrap();
         assert!(metrics.gauge(metric("things_total", "Things.")).is_err());
     }
 
     #[test]
     fn optional_gauges_are_absent_without_a_value() {
-        let mut metrics = Registrar::new();
+        let mut metrics = Registrar::default();
         let age = metrics.optional_gauge(metric("age_seconds", "An age.")).unwrap();
         let (registry, _) = metrics.finish();
         age.set(None);

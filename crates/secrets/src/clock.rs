@@ -6,6 +6,6 @@ pub(crate) fn now_millis() -> i64 {
     unix_millis().cast_signed()
 }
 
-pub(crate) fn now_seconds() -> i64 {
+pub fn now_seconds() -> i64 {
     now_millis() / 1_000
 }

@@ -16,9 +16,9 @@ use serde::Deserialize;
 use serde_json::Value;
 use verdicts::{Pod, PodObject};
 
-pub(crate) use self::events::{PodEvent, WatchError};
-pub(crate) use self::logs::{LOGS_PER_NODE, Log, NODES_AT_ONCE, Node};
-pub(crate) use self::refresh::{PATCHES_AT_ONCE, PatchError, PodReference};
+pub use self::events::{PodEvent, WatchError};
+pub use self::logs::{LOGS_PER_NODE, Log, NODES_AT_ONCE, Node};
+pub use self::refresh::{PATCHES_AT_ONCE, PatchError, PodReference};
 use crate::error::Error;
 use crate::kubeconfig;
 use crate::request::{self, Limits, Reply, RequestError};
@@ -37,7 +37,7 @@ const MESSAGE_CHARS_MAX: usize = 1_000;
 
 const NOT_FINISHED: &str = "status.phase!=Succeeded,status.phase!=Failed";
 
-pub(crate) struct Cluster {
+pub struct Cluster {
     client: RefCell<Client>,
     /// This is the path of the list, with its field selector.
     list: String,
@@ -52,7 +52,7 @@ struct Page {
 
 impl Cluster {
     /// Without a namespace, it has the pods of all.
-    pub(crate) fn new(client: &Client, namespace: Option<&str>, labels: Option<&str>) -> Result<Self, Error> {
+    pub fn new(client: &Client, namespace: Option<&str>, labels: Option<&str>) -> Result<Self, Error> {
         let scope = match namespace {
             None => String::new(),
             Some(name) if !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-') => {
@@ -65,7 +65,7 @@ impl Cluster {
         Ok(Self { client: client.clone().into(), list, labels: encode(labels.unwrap_or_default()).to_string() })
     }
 
-    pub(crate) fn replace_client(&self, client: &Client) {
+    pub fn replace_client(&self, client: &Client) {
         self.client.replace(client.clone());
     }
 
@@ -75,7 +75,7 @@ impl Cluster {
     }
 
     /// A watch starts at that resource version.
-    pub(crate) async fn pods_and_version(
+    pub async fn pods_and_version(
         &self,
         parse: impl Fn(&PodObject) -> Option<Pod>,
     ) -> Result<(Vec<Pod>, String), Error> {
@@ -109,7 +109,7 @@ impl Cluster {
     }
 
     /// Returns the API server's message if it refuses this selector. Any other failure shows later.
-    pub(crate) async fn selector_error(&self, selector: &str) -> Option<String> {
+    pub async fn selector_error(&self, selector: &str) -> Option<String> {
         let path = format!("{}&limit=1&labelSelector={}", self.list, encode(selector));
         let reply = self.get(&path, Limits::time(ONE_POD_LIMIT)).await.ok()?;
 

@@ -2,10 +2,10 @@
 
 use std::path::PathBuf;
 
-pub(crate) type Cause = Box<dyn std::error::Error + Send + Sync>;
+pub type Cause = Box<dyn std::error::Error + Send + Sync>;
 
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum Error {
+pub enum Error {
     #[error("cannot start")]
     Runtime(#[source] std::io::Error),
     #[error("cannot use the kubeconfig. Check --kubeconfig, --context and KUBECONFIG with kubectl. The cause")]

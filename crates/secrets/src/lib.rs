@@ -1,4 +1,6 @@
-//! The commands `secrets` and `watch`: they ask the cluster and Vault, and report what the crate `verdicts` decides.
+//! The command `secrets`: it asks the cluster and Vault, and reports what the crate `verdicts` decides.
+//!
+//! The public modules are its two clients, which the crate `watcher` uses too.
 //!
 //! | module | job |
 //! |---|---|
@@ -9,25 +11,23 @@
 //! | `proxy.rs`, `tls.rs`, `user_info.rs`, `program.rs` | what both clients need to connect and to log in |
 //! | `request.rs`, `rate_limit.rs` | the limits and retries of each request |
 //! | `output.rs` | the table, the remedies and the JSON |
-//! | `watch/` | keeps the verdicts up to date, and refreshes the sidecars that have an older version |
 //!
 //! Must never happen: a request for a value, or the token at an address that the user has not named.
 
-mod clock;
-mod cluster;
+pub mod clock;
+pub mod cluster;
 mod command;
-mod error;
+pub mod error;
 mod flags;
-mod kubeconfig;
+pub mod kubeconfig;
 mod output;
 mod program;
 mod proxy;
-mod rate_limit;
+pub mod rate_limit;
 mod request;
 mod tls;
 mod user_info;
-mod vault;
-pub mod watch;
+pub mod vault;
 
 pub use self::command::run;
 pub use self::flags::{AFTER_HELP, Flags};

@@ -6,25 +6,25 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep_until};
 
-pub(crate) struct RateLimit {
+pub struct RateLimit {
     interval: Duration,
     next_at: Cell<Instant>,
 }
 
 impl RateLimit {
-    pub(crate) fn per_second(requests: NonZeroU32) -> Self {
+    pub fn per_second(requests: NonZeroU32) -> Self {
         Self { interval: Duration::from_secs(1) / requests.get(), next_at: Cell::new(Instant::now()) }
     }
 
     /// Returns when the next request may start.
-    pub(crate) async fn wait(&self) {
+    pub async fn wait(&self) {
         let turn = self.next_at.get().max(Instant::now());
 
         self.next_at.set(turn + self.interval);
         sleep_until(turn).await;
     }
 
-    pub(crate) fn pause(&self, time: Duration) {
+    pub fn pause(&self, time: Duration) {
         self.next_at.set(self.next_at.get().max(Instant::now() + time));
     }
 }

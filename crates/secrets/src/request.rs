@@ -47,7 +47,7 @@ pub(crate) struct Limits {
 }
 
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum RequestError {
+pub enum RequestError {
     #[error("no response within {} s", .0.as_secs())]
     Timeout(Duration),
     #[error("the response has more than {} MiB", .0 >> 20)]

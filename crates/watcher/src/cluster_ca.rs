@@ -4,12 +4,12 @@ use std::convert::Infallible;
 use std::time::Duration;
 
 use kube::Config;
+use secrets::cluster::Cluster;
+use secrets::kubeconfig::{self, KubeconfigFlags};
 use tokio::time::sleep;
 use util::causes::with_causes;
 
 use super::USER_AGENT;
-use crate::cluster::Cluster;
-use crate::kubeconfig::{self, KubeconfigFlags};
 
 /// A read of two small files. It is far less than the time after which a blind watcher raises its alert.
 const READ_INTERVAL: Duration = Duration::from_secs(5);

@@ -5,7 +5,7 @@ use std::num::NonZeroU32;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use crate::kubeconfig::KubeconfigFlags;
+use secrets::kubeconfig::KubeconfigFlags;
 
 pub const AFTER_HELP: &str = "\
 It finds the cluster and Vault as the command secrets does, and reads no value.

@@ -12,6 +12,7 @@
 //! | `state.rs`, `entry.rs` | what is known of all pods and of one, and what is due for it |
 //! | `questions.rs`, `patches.rs` | when Vault is asked for a path, and when a pod is patched again |
 //! | `snapshot.rs` | what the metrics and the probes show |
+//! | `metrics.rs` | the metrics, which `src/commands/watch.rs` serves |
 //!
 //! Must never happen: a pod counts as current while the watcher cannot see its namespace or Vault.
 
@@ -19,6 +20,7 @@ mod cluster_ca;
 mod entry;
 mod flags;
 mod logs;
+mod metrics;
 mod patches;
 mod pods;
 mod questions;
@@ -35,20 +37,21 @@ use std::convert::Infallible;
 use std::time::Duration;
 
 use futures::future::join_all;
+use secrets::clock::now_seconds;
+use secrets::cluster::Cluster;
+use secrets::error::Error;
+use secrets::kubeconfig;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 pub use verdicts::{Name, State as PodState};
 
 pub use self::flags::{AFTER_HELP, Flags};
+pub use self::metrics::WatcherMetrics;
 pub use self::patches::Outcome;
 use self::selector::Selector;
 pub use self::snapshot::{Snapshot, Workload};
 use self::state::State;
 use self::vault::Session;
-use crate::clock::now_seconds;
-use crate::cluster::Cluster;
-use crate::error::Error;
-use crate::kubeconfig;
 
 const USER_AGENT: &str = concat!("kubernetes-vault-watcher/", env!("CARGO_PKG_VERSION"));
 

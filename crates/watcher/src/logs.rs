@@ -6,14 +6,14 @@ use std::convert::Infallible;
 
 use futures::stream::FuturesUnordered;
 use futures::{StreamExt as _, stream};
+use secrets::clock::now_seconds;
+use secrets::cluster::{Cluster, LOGS_PER_NODE, Log, NODES_AT_ONCE, Node, PodReference};
 use tokio::time::{Instant, MissedTickBehavior, interval};
 use util::log_limit::LogLimit;
 
 use super::TICK;
 use super::entry::LogRead;
 use super::state::State;
-use crate::clock::now_seconds;
-use crate::cluster::{Cluster, LOGS_PER_NODE, Log, NODES_AT_ONCE, Node, PodReference};
 
 /// A pod chooses the size of its log, and 48 are in memory at once. A hundred usual lines have some ten kB.
 const LOG_BYTES_MAX: usize = 2 << 20;

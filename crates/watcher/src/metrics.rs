@@ -1,12 +1,12 @@
-//! The metrics of the watcher, which is a process of its own.
+//! The metrics of the watcher.
 //!
 //! Must never happen: a name that the controller has too, or a label with a key or the name of a secret.
 
+use metric_catalogue::{Description, Label, Registrar, Section, Values, metric, raise, whole};
 use parking_lot::Mutex;
 use prometheus::{Encoder as _, IntCounterVec, IntGauge, IntGaugeVec, Registry, TextEncoder};
-use secrets::watch::{Name, Outcome, Snapshot, Workload};
 
-use super::catalogue::{Description, Label, Registrar, Section, Values, metric, raise, whole};
+use crate::{Name, Outcome, Snapshot, Workload};
 
 const NAMESPACE: Label = Label { name: "namespace", values: Values::Open("the namespace of the workload") };
 const KIND: Label =
@@ -60,7 +60,7 @@ impl WatcherMetrics {
     /// # Errors
     /// Two metrics have the same name, which is a bug.
     pub fn new() -> prometheus::Result<Self> {
-        let mut metrics = Registrar::new();
+        let mut metrics = Registrar::default();
         metrics.begin(Section::Watcher);
 
         let help = "Pods by the worst state of their secrets. A state without a pod has no series.";

@@ -4,6 +4,8 @@ use std::cell::RefCell;
 use std::convert::Infallible;
 use std::time::Duration;
 
+use secrets::clock::now_seconds;
+use secrets::cluster::{Cluster, PodEvent, WatchError};
 use tokio::time::{Instant, sleep, sleep_until};
 use util::causes::with_causes;
 use util::log_limit::LogLimit;
@@ -12,8 +14,6 @@ use verdicts::{Pod, PodObject};
 use super::selector::Selector;
 use super::state::State;
 use super::{RETRY_MAX, RETRY_MIN};
-use crate::clock::now_seconds;
-use crate::cluster::{Cluster, PodEvent, WatchError};
 
 /// After a restore of etcd, a watch can stay quiet at a resource version of the future. Only a list ends that.
 const LIST_INTERVAL: Duration = Duration::from_secs(1_800);

@@ -9,14 +9,14 @@ use std::num::NonZeroU32;
 
 use futures::stream::FuturesUnordered;
 use futures::{StreamExt as _, stream};
+use secrets::cluster::{Cluster, PATCHES_AT_ONCE, PatchError, PodReference};
+use secrets::rate_limit::RateLimit;
 use tokio::time::{Instant, sleep};
 use util::log_limit::LogLimit;
 
 use super::TICK;
 use super::patches::Outcome;
 use super::state::State;
-use crate::cluster::{Cluster, PATCHES_AT_ONCE, PatchError, PodReference};
-use crate::rate_limit::RateLimit;
 
 /// Each patch makes a sidecar read all its paths. At this rate, 100 pods take two seconds, and 5,000 take 100.
 const PATCHES_PER_SECOND: NonZeroU32 = NonZeroU32::new(50).expect("it is not zero");

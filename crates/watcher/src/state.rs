@@ -4,13 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use references::Source;
+use secrets::cluster::{Log, PodReference};
 use tokio::time::Instant;
 use verdicts::{Answer, Answers, Pod, Selection};
 
 use super::entry::{Entry, LogRead};
 use super::patches::{Attempt, Outcome};
 use super::questions::Questions;
-use crate::cluster::{Log, PodReference};
 
 /// A quiet watch and the check of the token each give a sign every 30 s.
 const SILENCE_MAX: Duration = Duration::from_secs(90);

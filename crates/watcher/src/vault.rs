@@ -10,6 +10,10 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use references::Source;
+use secrets::clock::now_seconds;
+use secrets::error::Error;
+use secrets::rate_limit::RateLimit;
+use secrets::vault::{LoginError, Mount, Scope, Settings, Token, Vault};
 use tokio::time::{Instant, sleep};
 use util::causes::with_causes;
 use util::log_limit::LogLimit;
@@ -17,10 +21,6 @@ use verdicts::{Answers, Content};
 
 use super::state::State;
 use super::{Flags, RETRY_MAX, RETRY_MIN, TICK, USER_AGENT};
-use crate::clock::now_seconds;
-use crate::error::Error;
-use crate::rate_limit::RateLimit;
-use crate::vault::{LoginError, Mount, Scope, Settings, Token, Vault};
 
 const DENIED: &str = "Vault denies the watcher a path, so an old secret there raises no alert. After you add a mount, run \
                       install.sh --apply --watcher. Vault also denies a mount that is misspelt or gone";

@@ -20,7 +20,7 @@ const WATCH_LIMIT: Duration = Duration::from_secs(45);
 
 const GONE: u16 = 410;
 
-pub(crate) enum PodEvent<'a> {
+pub enum PodEvent<'a> {
     /// The API server has accepted the watch.
     Started,
     Changed(&'a PodObject),
@@ -30,7 +30,7 @@ pub(crate) enum PodEvent<'a> {
 
 /// After each of these, only a new list shows the pods.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum WatchError {
+pub enum WatchError {
     #[error("the resource version has expired")]
     Expired,
     #[error("cannot watch the pods: {0}")]
@@ -60,7 +60,7 @@ struct Metadata {
 
 impl Cluster {
     /// Reports the events after `version`. Returns the version at which the next watch goes on.
-    pub(crate) async fn watch(&self, version: &str, on_event: impl FnMut(PodEvent<'_>)) -> Result<String, WatchError> {
+    pub async fn watch(&self, version: &str, on_event: impl FnMut(PodEvent<'_>)) -> Result<String, WatchError> {
         match timeout(WATCH_LIMIT, self.read_events(version.to_owned(), on_event)).await {
             Ok(result) => result,
             Err(_) => Err(WatchError::Failed(format!("no response within {} s", WATCH_LIMIT.as_secs()))),

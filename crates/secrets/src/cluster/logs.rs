@@ -15,14 +15,14 @@ use crate::request::{BODY_BYTES_MAX, Limits, RequestError};
 /// A kubelet answers within milliseconds. A node that does not answer costs this time once.
 pub(super) const LOG_LIMIT: Duration = Duration::from_secs(8);
 /// Each node has its own requests, so that a silent one delays no other.
-pub(crate) const NODES_AT_ONCE: usize = 16;
-pub(crate) const LOGS_PER_NODE: usize = 3;
+pub const NODES_AT_ONCE: usize = 16;
+pub const LOGS_PER_NODE: usize = 3;
 
 /// The path of a request for the log of one sidecar.
-pub(crate) struct Log(String);
+pub struct Log(String);
 
 /// What the requests for the logs of one node have shown.
-pub(crate) struct Node {
+pub struct Node {
     name: String,
     /// The last response of its kubelet, or the first request.
     last_sign: Cell<Instant>,
@@ -30,7 +30,7 @@ pub(crate) struct Node {
 }
 
 impl Log {
-    pub(crate) fn of(pod: &Pod, container: &str) -> Self {
+    pub fn of(pod: &Pod, container: &str) -> Self {
         let path = format!("/api/v1/namespaces/{}/pods/{}/log", pod.name.namespace, pod.name.name);
 
         Self(format!("{path}?container={container}&tailLines={TAIL_LINES}"))
@@ -38,7 +38,7 @@ impl Log {
 }
 
 impl Node {
-    pub(crate) fn new(name: String) -> Self {
+    pub fn new(name: String) -> Self {
         Self { name, last_sign: Cell::new(Instant::now()), outage: OnceCell::new() }
     }
 }
@@ -66,7 +66,7 @@ impl Cluster {
     }
 
     /// The error says why the log cannot be read.
-    pub(crate) async fn read_log(&self, log: &Log, node: &Node, bytes_max: usize) -> Result<String, String> {
+    pub async fn read_log(&self, log: &Log, node: &Node, bytes_max: usize) -> Result<String, String> {
         if let Some(why) = node.outage.get() {
             return Err(why.clone());
         }

@@ -9,7 +9,7 @@ use super::{Cluster, ONE_POD_LIMIT, refusal};
 use crate::request::{self, Limits};
 
 /// This is little for an API server, and hides the time of its webhooks.
-pub(crate) const PATCHES_AT_ONCE: usize = 8;
+pub const PATCHES_AT_ONCE: usize = 8;
 
 /// Flux removes the fields of managers whose names start with `kubectl`, and keeps this one's.
 const MANAGER: &str = "kubernetes-vault";
@@ -22,14 +22,14 @@ const FORBIDDEN_VALUE: &str = "2000-01-01T00:00:00+01:00";
 
 /// A StatefulSet uses a name again, so only the UID identifies a pod.
 #[derive(Clone)]
-pub(crate) struct PodReference {
-    pub(crate) namespace: String,
-    pub(crate) name: String,
-    pub(crate) uid: String,
+pub struct PodReference {
+    pub namespace: String,
+    pub name: String,
+    pub uid: String,
 }
 
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum PatchError {
+pub enum PatchError {
     #[error("the pod is gone")]
     Gone,
     #[error("no admission policy limits the watcher to this annotation. The chart installs one with watcher.refresh")]
@@ -39,18 +39,18 @@ pub(crate) enum PatchError {
 }
 
 impl PodReference {
-    pub(crate) fn of(pod: &Pod) -> Self {
+    pub fn of(pod: &Pod) -> Self {
         Self { namespace: pod.name.namespace.clone(), name: pod.name.name.clone(), uid: pod.uid.clone() }
     }
 }
 
 impl Cluster {
-    pub(crate) async fn set_refresh(&self, pod: &PodReference, value: &str) -> Result<(), PatchError> {
+    pub async fn set_refresh(&self, pod: &PodReference, value: &str) -> Result<(), PatchError> {
         self.patch(pod, value, "").await
     }
 
     /// Reading the policy would not show that it is active, or that it matches this user. So this is a dry run.
-    pub(crate) async fn check_policy(&self, pod: &PodReference) -> Result<(), PatchError> {
+    pub async fn check_policy(&self, pod: &PodReference) -> Result<(), PatchError> {
         match self.patch(pod, FORBIDDEN_VALUE, "&dryRun=All").await {
             Ok(()) => Err(PatchError::NoPolicy),
             Err(PatchError::Refused(message)) if message.contains(POLICY_MESSAGE) => Ok(()),

@@ -19,7 +19,7 @@ use crate::error::{Cause, Error};
 use crate::proxy::Proxy;
 
 #[derive(clap::Args, Clone, PartialEq, Eq, Debug)]
-pub(crate) struct KubeconfigFlags {
+pub struct KubeconfigFlags {
     /// The context of the kubeconfig.
     #[arg(long, value_name = "NAME")]
     pub(crate) context: Option<String>,
@@ -37,7 +37,7 @@ pub(crate) struct KubeconfigFlags {
     as_uid: Option<String>,
 }
 
-pub(crate) async fn client(flags: &KubeconfigFlags, user_agent: &'static str) -> Result<Client, Error> {
+pub async fn client(flags: &KubeconfigFlags, user_agent: &'static str) -> Result<Client, Error> {
     connect(flags, user_agent).await.map_err(Error::Kubeconfig)
 }
 

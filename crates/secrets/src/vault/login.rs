@@ -18,7 +18,7 @@ use crate::request::RequestError;
 const MESSAGE_CHARS_MAX: usize = 300;
 
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum LoginError {
+pub enum LoginError {
     #[error("Vault does not answer")]
     Request(#[from] RequestError),
     #[error("Vault answers {status}: {message}")]
@@ -33,14 +33,14 @@ pub(crate) enum LoginError {
 
 impl LoginError {
     /// An ingress may replace the body of Vault's own 403 with its error page.
-    pub(crate) fn is_denied(&self) -> bool {
+    pub fn is_denied(&self) -> bool {
         matches!(self, Self::Firewall | Self::Refused { status: StatusCode::FORBIDDEN, .. })
     }
 }
 
 impl Vault {
     /// Kubernetes auth and JWT auth take the same request. Returns the token and its TTL, which is zero if it has none.
-    pub(crate) async fn log_in(&self, mount: &str, role: &str, jwt: &[u8]) -> Result<(Token, Duration), LoginError> {
+    pub async fn log_in(&self, mount: &str, role: &str, jwt: &[u8]) -> Result<(Token, Duration), LoginError> {
         let jwt = String::from_utf8_lossy(jwt.trim_ascii()).into_owned();
         let mut login = LoginWithKubernetesRequest { mount: mount.trim_matches('/').into(), role: role.into(), jwt };
 
@@ -52,7 +52,7 @@ impl Vault {
         Ok((auth.client_token.into_bytes().into(), Duration::from_secs(auth.lease_duration)))
     }
 
-    pub(crate) async fn check_token(&self) -> Result<(), LoginError> {
+    pub async fn check_token(&self) -> Result<(), LoginError> {
         self.call(&LookupTokenSelfRequest {}).await.map(drop)
     }
 

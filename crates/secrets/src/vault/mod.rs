@@ -23,8 +23,8 @@ use references::{Source, encode};
 use serde_json::Value;
 use verdicts::{Answer, Answers, Content};
 
-pub(crate) use self::login::LoginError;
-pub(crate) use self::settings::{Settings, Token};
+pub use self::login::LoginError;
+pub use self::settings::{Settings, Token};
 use crate::clock::now_millis;
 use crate::rate_limit::RateLimit;
 use crate::request::{self, Limits, Reply, RequestError};
@@ -36,7 +36,7 @@ const REQUESTS_AT_ONCE: usize = 8;
 
 const FIREWALL: &str = "a proxy or a firewall answers 403, and not Vault";
 
-pub(crate) struct Vault {
+pub struct Vault {
     client: HttpClient,
     address: String,
     namespace: String,
@@ -44,13 +44,13 @@ pub(crate) struct Vault {
     /// VAULT_HEADERS may have another one.
     user_agent: &'static str,
     /// Only the watcher has one. It does not wait for a busy Vault here, because a quota may concern only one mount.
-    pub(crate) rate_limit: Option<Rc<RateLimit>>,
+    pub rate_limit: Option<Rc<RateLimit>>,
     /// The pause that the last response has asked for.
-    pub(crate) retry_after: Cell<Option<Duration>>,
+    pub retry_after: Cell<Option<Duration>>,
 }
 
 #[derive(Clone)]
-pub(crate) struct Mount {
+pub struct Mount {
     namespace: String,
     /// This is the start of a source's path, with a slash at its end.
     path: String,
@@ -61,7 +61,7 @@ pub(crate) struct Mount {
 
 /// Whether a round also asks when each static role was rotated. Only a running pod can have an old password.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Scope {
+pub enum Scope {
     Kv,
     KvAndStaticRoles,
 }
@@ -82,22 +82,22 @@ struct Round<'a> {
 }
 
 impl Vault {
-    pub(crate) fn for_watcher(mut self, user_agent: &'static str) -> Self {
+    pub fn for_watcher(mut self, user_agent: &'static str) -> Self {
         self.client.warn = |warning| tracing::warn!("{warning}");
 
         Self { user_agent, ..self }
     }
 
-    pub(crate) fn namespace(&self) -> &str {
+    pub fn namespace(&self) -> &str {
         &self.namespace
     }
 
-    pub(crate) fn address(&self) -> &str {
+    pub fn address(&self) -> &str {
         &self.address
     }
 
     /// `mounts` has those that earlier rounds have found, and gets the new ones.
-    pub(crate) async fn ask(&self, sources: BTreeSet<Source>, scope: Scope, mounts: &mut Vec<Mount>) -> Answers {
+    pub async fn ask(&self, sources: BTreeSet<Source>, scope: Scope, mounts: &mut Vec<Mount>) -> Answers {
         let round = &Round {
             vault: self,
             outage: OnceCell::new(),

@@ -19,7 +19,7 @@ use url::Url;
 use wire::verifier::{Verifier, certificates};
 use zeroize::Zeroizing;
 
-pub(crate) use self::token::Token;
+pub use self::token::Token;
 use super::Vault;
 use crate::error::{Cause, Error};
 use crate::proxy::{InvalidProxy, Proxy, parse_url};
@@ -28,14 +28,14 @@ use crate::user_info::UserInfo;
 
 const DEFAULT_ADDRESS: &str = "https://127.0.0.1:8200";
 
-pub(crate) struct Settings<'a> {
-    pub(crate) variable: &'a dyn Fn(&str) -> Option<String>,
-    pub(crate) home: PathBuf,
+pub struct Settings<'a> {
+    pub variable: &'a dyn Fn(&str) -> Option<String>,
+    pub home: PathBuf,
 }
 
 impl Vault {
     /// Returns `None` if the user has no token, and no agent that adds one.
-    pub(crate) async fn find(settings: &Settings<'_>) -> Result<Option<Self>, Error> {
+    pub async fn find(settings: &Settings<'_>) -> Result<Option<Self>, Error> {
         let token = settings.token().await?;
         if token.is_empty() && settings.get("AGENT_ADDR").is_none() {
             return Ok(None);
@@ -45,7 +45,7 @@ impl Vault {
     }
 
     /// The token may be empty.
-    pub(crate) fn with_token(settings: &Settings<'_>, token: &[u8]) -> Result<Self, Error> {
+    pub fn with_token(settings: &Settings<'_>, token: &[u8]) -> Result<Self, Error> {
         let mut address = settings.address();
         if settings.socket().is_some() {
             address = "http://localhost".to_owned();
@@ -77,7 +77,7 @@ impl Vault {
 }
 
 impl Settings<'_> {
-    pub(crate) fn of_process() -> Self {
+    pub fn of_process() -> Self {
         Settings { variable: &|name| std::env::var(name).ok(), home: std::env::home_dir().unwrap_or_default() }
     }
 

@@ -17,11 +17,11 @@ use crate::program;
 /// A token helper may ask the user to unlock a keychain.
 const HELPER_LIMIT: Duration = Duration::from_secs(60);
 
-pub(crate) type Token = Zeroizing<Vec<u8>>;
+pub type Token = Zeroizing<Vec<u8>>;
 
 impl Settings<'_> {
     /// The token is empty if the user has none.
-    pub(crate) async fn token(&self) -> Result<Token, Error> {
+    pub async fn token(&self) -> Result<Token, Error> {
         let token = match (self.get("TOKEN"), self.token_helper()) {
             (Some(token), _) => token.into_bytes().into(),
             (None, Some(helper)) => self.run_helper(&helper).await.map_err(|error| {
