@@ -2,9 +2,9 @@
 
 use crate::app::options;
 use config::{Config, PeerIdentity};
+use diagnostics::check::findings::{Finding, Group, Level};
+use diagnostics::check::permissions::TOKEN_REVIEW;
 use domain::binding::Rules;
-use domain::findings::{Finding, Group, Level};
-use domain::permissions::TOKEN_REVIEW;
 use domain::problem::Problem;
 use kubernetes::access;
 use kubernetes::client::{Client, ConfigSource};

@@ -4,9 +4,9 @@ use super::kubernetes::client_finding;
 use super::report::Checked;
 use crate::app::options;
 use config::Config;
-use domain::findings::Finding;
-use domain::kubelets;
-use domain::label_check::{DryRuns, LabelledPods, Policies, account_login};
+use diagnostics::check::findings::Finding;
+use diagnostics::check::kubelets;
+use diagnostics::check::label::{DryRuns, LabelledPods, Policies, account_login};
 use kubernetes::client::{self, Client};
 use kubernetes::label;
 

@@ -7,12 +7,12 @@ use tokio::time::timeout;
 
 use crate::app::options::accepts_calls;
 use config::Config;
+use diagnostics::check::findings::{Finding, Group, Level};
+use diagnostics::check::requested_roles::named;
+use diagnostics::check::unbound_pods::{ComparedPods, UnboundPod};
+use diagnostics::explain::ENABLE_CALLS;
 use domain::binding::Rules;
-use domain::explain::ENABLE_CALLS;
-use domain::findings::{Finding, Group, Level};
 use domain::pod::Pod;
-use domain::requested_roles::named;
-use domain::unbound_pods::{ComparedPods, UnboundPod};
 use kubernetes::client::Client;
 use kubernetes::peers::PeerDirectory;
 use kubernetes::pod_specs::pods_with_keep;

@@ -5,8 +5,8 @@
 use serde::Serialize;
 
 use config::{ConfigError, Diagnostic};
-use domain::findings::{Finding, Group, Level, worst};
-use domain::unbound_pods::UnboundPod;
+use diagnostics::check::findings::{Finding, Group, Level, worst};
+use diagnostics::check::unbound_pods::UnboundPod;
 use util::print::{Color, Paint, View, pretty, wrap};
 
 #[derive(Default)]

@@ -7,7 +7,7 @@ use std::time::Duration;
 use tokio::time::timeout;
 
 use crate::socket::{self, Answer, Request};
-use domain::findings::{Finding, Group, Level};
+use diagnostics::check::findings::{Finding, Group, Level};
 
 /// A follower waits 3 s for the status of its leader.
 const STATUS_LIMIT: Duration = Duration::from_secs(5);

@@ -4,7 +4,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use domain::explain::{DeliveryStatus, Fact};
+use diagnostics::explain::DeliveryStatus;
+use domain::work::Fact;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]

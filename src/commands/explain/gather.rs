@@ -12,12 +12,13 @@ use delivery::clock::Clock;
 use delivery::explain::Queries;
 use delivery::ports::{PodFeed, RulesReceiver};
 use delivery::reports::Reports;
+use diagnostics::explain::{self, Conclusion, Facts, Found, Replica};
 use domain::announcement::Announcement;
-use domain::explain::{self, Conclusion, Facts, Found, Replica, Work};
+use domain::ca_configmap::ca_config_map;
 use domain::ids::{InstanceKey, PodUid, Timestamp};
 use domain::ledger::Entry;
-use domain::permissions::ca_config_map;
 use domain::pod_name::PodName;
+use domain::work::Work;
 use kubernetes::ca::CaWriter;
 use kubernetes::client::Client;
 use kubernetes::events::{PastEvent, PastEventsError, past_events};
@@ -129,7 +130,10 @@ impl Explainer {
                 )),
             ),
         };
-        let reported = uid.map(|uid| [self.calls.facts(uid), self.reports.facts(uid)].concat()).unwrap_or_default();
+        let mut reported = uid.map(|uid| self.calls.facts(uid)).unwrap_or_default();
+        if let Some(status) = uid.and_then(|uid| self.reports.status(uid)) {
+            reported.extend(explain::report_facts(&status));
+        }
         Explanation {
             pod: facts.name.to_string(),
             kind: conclusion.kind().to_owned(),

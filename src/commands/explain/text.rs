@@ -1,7 +1,7 @@
 //! Formats an explanation: the conclusion, the facts, and what to do.
 
 use super::answer::Explanation;
-use domain::explain::DeliveryStatus;
+use diagnostics::explain::DeliveryStatus;
 use util::print::{Color, Paint, short_time, wrap};
 
 /// The width of the longest fact name.
@@ -48,7 +48,7 @@ pub(super) fn text(of: &Explanation, paint: Paint) -> String {
 mod tests {
     use super::super::answer::Event;
     use super::*;
-    use domain::explain::Fact;
+    use domain::work::Fact;
 
     fn stuck() -> Explanation {
         let fact = |name: &str, text: &str| Fact { name: name.to_owned(), text: text.to_owned() };

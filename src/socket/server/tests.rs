@@ -7,7 +7,7 @@ use crate::commands::explain::Explanation;
 use crate::commands::recover::{Recovery, Verdict, tests::plan};
 use crate::commands::status::{Status, tests::healthy};
 use crate::socket::{ClientError, FILE, ask};
-use domain::explain::DeliveryStatus;
+use diagnostics::explain::DeliveryStatus;
 use domain::ids::NodeId;
 use domain::pod_name::PodName;
 

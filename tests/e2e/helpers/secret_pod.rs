@@ -4,7 +4,7 @@ use std::fs;
 use std::path::PathBuf;
 
 use anyhow::{Context as _, Result, ensure};
-use domain::kubelets::VARIABLES_SINCE_MINOR;
+use diagnostics::check::kubelets::VARIABLES_SINCE_MINOR;
 use serde_json::{Value, json};
 use support::installation::cluster::{LIMIT, eventually};
 use support::installation::setup::Setup;

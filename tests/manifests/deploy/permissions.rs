@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use anyhow::{Result, ensure};
-use domain::permissions::{ca_uses, uses};
+use diagnostics::check::permissions::{ca_uses, uses};
 use serde_json::json;
 use testbed::Testbed;
 
@@ -58,7 +58,7 @@ fn wanted(own: &str, watched: Option<&str>, namespace: &str) -> BTreeSet<Permiss
         .chain(ca_uses(watched, "kubernetes-vault"))
         .map(|used| used.permission);
     let here = all.filter(|permission| permission.namespace.as_deref().is_none_or(|of| of == namespace));
-    let permission = |permission: domain::permissions::Permission| {
+    let permission = |permission: diagnostics::check::permissions::Permission| {
         let group = if permission.group.is_empty() { String::new() } else { format!(".{}", permission.group) };
         (format!("{}{group}", permission.resource), permission.name.unwrap_or_default(), permission.verb.to_owned())
     };

@@ -2,7 +2,7 @@
 //! uninstall. Each case starts and ends with an empty cluster and an empty Vault.
 
 use anyhow::{Context as _, Result, ensure};
-use domain::kubelets::VARIABLES_SINCE_MINOR;
+use diagnostics::check::kubelets::VARIABLES_SINCE_MINOR;
 use k8s_openapi::api::core::v1::Pod;
 use kube::api::ListParams;
 use kube::{Api, ResourceExt as _};

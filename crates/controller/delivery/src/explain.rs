@@ -10,8 +10,8 @@ use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
 
-use domain::explain::Work;
 use domain::ids::PodUid;
+use domain::work::Work;
 
 /// The control socket serves few clients, and each sends one query.
 const MAX_QUERIES: usize = 8;

@@ -239,7 +239,7 @@ fn not_injected(label: &str, value: &str) -> String {
     )
 }
 
-pub(super) fn refresh_problem(failure: Failure) -> Problem {
+pub fn refresh_problem(failure: Failure) -> Problem {
     let (cause, remedy) = match failure {
         Failure::VaultUnavailable => ("Vault does not answer, is sealed, or is not trusted", "check Vault"),
         Failure::NotWritten => (
@@ -261,7 +261,7 @@ pub(super) fn refresh_problem(failure: Failure) -> Problem {
 }
 
 /// For example "in 25 min".
-pub(super) fn time_left(left: Duration) -> String {
+pub fn time_left(left: Duration) -> String {
     match left.as_secs() {
         0 => "now".to_owned(),
         seconds @ ..120 => format!("in {seconds} s"),
@@ -270,7 +270,7 @@ pub(super) fn time_left(left: Duration) -> String {
     }
 }
 
-pub(super) fn without_period(cause: &str) -> &str {
+pub fn without_period(cause: &str) -> &str {
     cause.trim_end().trim_end_matches('.')
 }
 
@@ -280,7 +280,7 @@ fn sentences(problem: &Problem) -> String {
     format!("{}.{}", without_period(problem.cause()), remedy.unwrap_or_default())
 }
 
-pub(super) fn sentence(remedy: &str) -> String {
+pub fn sentence(remedy: &str) -> String {
     let mut chars = remedy.chars();
     let first = chars.next().into_iter().flat_map(char::to_uppercase);
     ended(&first.chain(chars).collect::<String>())

@@ -30,6 +30,11 @@ const EVENT_INTERVAL: Duration = Duration::from_secs(300);
 /// long for their sandbox get the Event.
 const MOUNT_PATIENCE: Duration = Duration::from_secs(30);
 
+/// The name of the ConfigMap with the CAs of the controller behind `service`.
+pub fn ca_config_map(service: &str) -> String {
+    format!("{service}-ca")
+}
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Request {
     /// Answer with [`Reconciler::written`] or [`Reconciler::failed`].

@@ -207,7 +207,7 @@ impl PodError {
 }
 
 /// The service account of `pod` with its namespace.
-pub(super) fn owner(pod: &Pod) -> String {
+pub fn owner(pod: &Pod) -> String {
     let namespace = &pod.reference.namespace;
     match &*pod.service_account {
         "" => format!("a mirror pod in the namespace {namespace}"),

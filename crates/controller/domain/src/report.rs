@@ -4,7 +4,7 @@ mod table;
 
 use std::net::IpAddr;
 
-pub use self::table::{Answer, Counts, Summary, Table};
+pub use self::table::{Answer, Counts, ReportStatus, Summary, Table};
 use super::binding::Rules;
 use super::call::{self, CallError};
 use super::ids::{RoleName, Timestamp};

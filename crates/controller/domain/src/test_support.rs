@@ -1,10 +1,10 @@
-//! The pod that the tests of this crate start from.
+//! The pod that the tests of this crate and of `diagnostics` start from.
 
 use crate::ids::PodRef;
 use crate::pod::{ContainerState, ContainerStatus, Phase, Pod, RoleRequest, Target, Termination};
 
 /// A pending pod with an address. It asks for the AppRole `web`, and its init container `install` is `target`.
-pub(crate) fn mk_pod(namespace: &str, name: &str, uid: &str, target: Target) -> Pod {
+pub fn mk_pod(namespace: &str, name: &str, uid: &str, target: Target) -> Pod {
     let (role, container) = (Some("web".into()), Some("install".into()));
     Pod {
         reference: PodRef { namespace: namespace.into(), name: name.into(), uid: uid.into() },
@@ -24,6 +24,6 @@ pub(crate) fn mk_pod(namespace: &str, name: &str, uid: &str, target: Target) -> 
 }
 
 /// An init container in its first start, which is not a sidecar.
-pub(crate) fn init(state: ContainerState, last: Option<Termination>) -> Target {
+pub fn init(state: ContainerState, last: Option<Termination>) -> Target {
     Target::Init { sidecar: false, never_restarts: false, restarts: 0, status: ContainerStatus { state, last } }
 }

@@ -17,8 +17,8 @@ use tokio::time::timeout;
 
 use super::client::ConfigSource;
 use super::pod_tokens::{VerifiedBy, is_service_account_token, try_token};
+use diagnostics::check::permissions::{Permission, Use};
 use domain::ids::Timestamp;
-use domain::permissions::{Permission, Use};
 use domain::problem::Problem;
 use util::causes::with_causes;
 
@@ -145,7 +145,7 @@ mod tests {
 
     use super::*;
     use crate::test_support::fake_api::{Answer, FakeApi, status};
-    use domain::permissions::uses;
+    use diagnostics::check::permissions::uses;
 
     fn review_of(allowed: bool) -> Answer {
         let object = json!({

@@ -6,7 +6,7 @@ use serde::Deserialize;
 
 use super::access::AccessError;
 use super::pages;
-use domain::kubelets::Kubelet;
+use diagnostics::check::kubelets::Kubelet;
 
 /// Only what is needed: the whole type would add its parser to the image.
 #[derive(Clone, Deserialize)]

@@ -13,10 +13,10 @@ use tokio::time::timeout;
 use super::access::{AccessError, answered, may};
 use super::pod_secrets::init_container;
 use super::unserved::{full_name, has_role_id, not_ended, visit_pods};
-use domain::explain::Label;
+use diagnostics::check::label::{DryRun, DryRuns, LabelledPods};
+use diagnostics::check::permissions::Permission;
+use diagnostics::explain::Label;
 use domain::label::{ACCOUNT_ROLE_LABEL, ERROR_ANNOTATION, ROLE_LABEL};
-use domain::label_check::{DryRun, DryRuns, LabelledPods};
-use domain::permissions::Permission;
 
 /// Listing the pods of a large cluster takes seconds.
 const LIST_LIMIT: Duration = Duration::from_secs(30);

@@ -17,10 +17,11 @@ use super::pages::{self, Change, MAX_ITEMS, WATCH_LIMIT};
 use super::unserved::{not_ended, pod_api};
 use super::watch::NamespaceFilter;
 use delivery::ports::EventRecorder;
+use diagnostics::remedies::check_command;
 use domain::announcement::Announcement;
 use domain::backoff::Backoff;
 use domain::ids::{PodRef, PodUid};
-use domain::label::{ACCOUNT_ROLE_LABEL, ROLE_LABEL, check_command};
+use domain::label::{ACCOUNT_ROLE_LABEL, ROLE_LABEL};
 use domain::pod::{CONTAINER_ANNOTATION, LOGIN_ANNOTATION};
 use util::log_limit::LogLimit;
 

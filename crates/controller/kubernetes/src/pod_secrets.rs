@@ -5,7 +5,7 @@ use kube::ResourceExt;
 use references::pod::{ContainerView, PodView, Value};
 
 use super::unserved::ROLE_ID_VARIABLE;
-use domain::explain::ConfigError;
+use diagnostics::explain::ConfigError;
 
 /// Each of the kubelet's errors for a `fileKeyRef` contains one of these.
 const FILE_KEY_REF_ERRORS: [&str; 3] = ["referenced by FileKeyRef", "parse env file", "not found in file"];

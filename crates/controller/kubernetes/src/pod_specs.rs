@@ -12,7 +12,7 @@ use super::access::AccessError;
 use super::annotations::is_ours_or_misspelt;
 use super::unserved::{full_name, has_role_id, not_ended, pending, visit_pods};
 use super::{label, pod_secrets};
-use domain::explain::{Keep, Spec};
+use diagnostics::explain::{Keep, Spec};
 use domain::ids::Timestamp;
 use domain::pod_name::PodName;
 

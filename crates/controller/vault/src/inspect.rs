@@ -24,10 +24,11 @@ use super::transport::client::Client;
 use super::transport::proxies::Proxies;
 use super::transport::request::{ApiPath, Request};
 use super::transport::tls::config_for;
-use domain::findings::{Finding, Group, Level};
+use diagnostics::check;
+use diagnostics::check::findings::{Finding, Group, Level};
+use diagnostics::check::requested_roles::RequestedRoles;
+use diagnostics::check::vault::RequiredCapability;
 use domain::ids::RoleName;
-use domain::requested_roles::RequestedRoles;
-use domain::vault_check::{self, RequiredCapability};
 use domain::vault_error::VaultError;
 
 /// For all requests after the login. Each has its own timeout; this one is for many roles on a slow Vault.
@@ -102,7 +103,7 @@ fn finding_of(error: SetupError) -> Finding {
             }
             finding
         }
-        SetupError::Retryable(error) => vault_check::error(&error),
+        SetupError::Retryable(error) => check::vault::error(&error),
     }
 }
 
@@ -121,9 +122,9 @@ async fn connect(options: &Options, limited: bool, findings: &mut Vec<Finding>) 
     findings.push(Finding::ok(Group::Vault, format!("{} answers{}", options.address, verified_by(options, &url))));
     let health = match response.is_html() {
         true => {
-            vault_check::error(&VaultError::Unavailable { status: response.status, retry_after: None, words: None })
+            check::vault::error(&VaultError::Unavailable { status: response.status, retry_after: None, words: None })
         }
-        false => vault_check::health(response.status),
+        false => check::vault::health(response.status),
     };
     let serves = health.level < Level::Error;
     findings.push(health);
@@ -134,7 +135,7 @@ async fn connect(options: &Options, limited: bool, findings: &mut Vec<Finding>) 
         return Ok(None);
     }
     let version = response.version().filter(|_| limited);
-    findings.extend(version.and_then(|version| vault_check::ignored_limits(&version)));
+    findings.extend(version.and_then(|version| check::vault::ignored_limits(&version)));
     Ok(Some(Client::new(&url, options.namespace.as_deref(), tls, &proxies)?.verified_by(&options.tls)))
 }
 
@@ -189,11 +190,11 @@ impl Inspector<'_> {
                 return;
             }
             Err(error) => {
-                findings.push(vault_check::error(&error));
+                findings.push(check::vault::error(&error));
                 return;
             }
         };
-        findings.extend(required_capabilities.iter().map(|demand| vault_check::capability(demand, &granted)));
+        findings.extend(required_capabilities.iter().map(|demand| check::vault::capability(demand, &granted)));
         for pki_role in certificates.iter().filter(|pki_role| grants(&granted, pki_role.path().plain(), "update")) {
             findings.extend(self.check_certificate_role(pki_role).await);
         }
@@ -286,7 +287,7 @@ impl Inspector<'_> {
             }
             // The mount and the policy have findings of their own.
             Ok(_) => None,
-            Err(error) => Some(vault_check::error(&error)),
+            Err(error) => Some(check::vault::error(&error)),
         }
     }
 

@@ -8,9 +8,9 @@ use tokio::time::Instant;
 use crate::scheduler::queue::Queue;
 use domain::announcement::Announcement;
 use domain::call::CallError;
-use domain::explain::Fact;
 use domain::ids::{PodRef, PodUid};
 use domain::limits::{Bucket, Rate};
+use domain::work::Fact;
 
 /// A refused pod tries again within a minute, and a try takes up to 30 s.
 const FORGET_AFTER: Duration = Duration::from_secs(120);

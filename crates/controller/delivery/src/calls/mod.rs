@@ -28,10 +28,10 @@ use crate::worker::job::{AttemptEnd, Job, Progress};
 use crate::worker::{self, settle};
 use domain::announcement::Announcement;
 use domain::call::{self, CallError};
-use domain::explain::Fact;
 use domain::ids::{PodRef, PodUid, RoleName};
 use domain::pod::{Pod, StartOutcome};
 use domain::proof::ProvenPod;
+use domain::work::Fact;
 
 /// Requests that the service's loop has not taken yet. It never waits, so they are few.
 const MAX_TURN_REQUESTS: usize = 64;

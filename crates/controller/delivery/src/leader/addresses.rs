@@ -4,9 +4,9 @@
 use std::collections::{HashMap, HashSet};
 use std::net::IpAddr;
 
-use domain::explain::AddressTaken;
 use domain::ids::PodUid;
 use domain::pod::Pod;
+use domain::work::AddressTaken;
 
 /// As many as there may be pods with annotations.
 const MAX_UNANNOTATED: usize = 65_536;

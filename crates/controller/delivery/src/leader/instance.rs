@@ -15,10 +15,10 @@ use crate::worker::AttemptReport;
 use crate::worker::job::{AttemptEnd, Job, Progress};
 use domain::announcement::Announcement;
 use domain::backoff::{ATTEMPT, DIAL, ROLE};
-use domain::explain::{self, AddressTaken, Work};
 use domain::ids::{InstanceKey, PodRef, PodUid, RoleName, Timestamp};
 use domain::limits::Limit;
 use domain::pod::{Candidate, Pod, StartOutcome, may_restart_in_place, runs_beside};
+use domain::work::{self, AddressTaken, Work};
 
 /// A login takes milliseconds. Pods that wait longer get an Event.
 const LOGIN_GRACE: Duration = Duration::from_secs(2);
@@ -280,9 +280,9 @@ impl Instance {
 
         Work {
             stage: Some(match self.stage {
-                Stage::Waiting => explain::Stage::Waiting,
-                Stage::Settled(_) => explain::Stage::Settled,
-                Stage::Closed => explain::Stage::Closed,
+                Stage::Waiting => work::Stage::Waiting,
+                Stage::Settled(_) => work::Stage::Settled,
+                Stage::Closed => work::Stage::Closed,
             }),
             seen_for: Some(now.duration_since(self.seen_at)),
             dial_failures,

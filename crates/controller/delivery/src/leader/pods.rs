@@ -19,10 +19,10 @@ use crate::ports::{Incident, PodEvent, ReadError};
 use crate::scheduler::Task;
 use crate::worker::AttemptReport;
 use crate::worker::job::{Job, Progress};
-use domain::explain::Work;
 use domain::ids::{InstanceKey, PodRef, PodUid};
 use domain::limits::Limit;
 use domain::pod::{Phase, Pod};
+use domain::work::Work;
 
 /// As many as fit into the ledger. Further pods wait until others have started.
 pub(crate) const MAX_TRACKED_PODS: usize = 65_536;

@@ -21,11 +21,11 @@ use crate::worker::job::{AttemptEnd, Progress};
 use domain::announcement::Announcement;
 use domain::backoff::ATTEMPT;
 use domain::binding::Rules;
-use domain::explain::{Stage, Work};
 use domain::ids::{ContainerId, InstanceKey, RoleName};
 use domain::limits::Limit;
 use domain::pod::{Candidate, Decision, Pod, PodError, StartOutcome, is_starting, runs_beside, start_outcome};
 use domain::proof::ProofError;
+use domain::work::{Stage, Work};
 
 /// A watched pod with the controller's annotations, or one that an earlier leader left open.
 pub(super) struct TrackedPod {

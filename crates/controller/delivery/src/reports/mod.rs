@@ -29,11 +29,10 @@ use crate::context::{Ports, permit};
 use crate::ports::{Leadership, Workloads};
 use domain::announcement::Announcement;
 use domain::call::CallError;
-use domain::explain::Fact;
 use domain::ids::{PodRef, PodUid, RoleName, Timestamp};
 use domain::pod::Pod;
 use domain::proof::ProvenPod;
-use domain::report::{self, Answer, Summary, Table};
+use domain::report::{self, Answer, ReportStatus, Summary, Table};
 use domain::restart::{Obstacle, Origin, RestartLimits, Scheduler};
 use util::log_limit::LogLimit;
 
@@ -115,10 +114,10 @@ impl Reports {
         received
     }
 
-    /// For `explain`. Only the leader has any.
-    pub fn facts(&self, pod: &PodUid) -> Vec<Fact> {
-        let Some(session) = self.0.lock().upgrade() else { return Vec::new() };
-        session.table.lock().facts(pod, session.ports.clock.now())
+    /// For `explain`. Only the leader has reports.
+    pub fn status(&self, pod: &PodUid) -> Option<ReportStatus> {
+        let session = self.0.lock().upgrade()?;
+        session.table.lock().status(pod, session.ports.clock.now())
     }
 }
 

@@ -7,9 +7,9 @@ use super::fixtures::{pod, running, with_status};
 use crate::explain::Queries;
 use crate::ports::PodEvent;
 use domain::announcement::Announcement;
-use domain::explain::{AddressTaken, Stage as Seen};
 use domain::ids::PodUid;
 use domain::vault_error::VaultError;
+use domain::work::{AddressTaken, Stage as Seen};
 
 fn leader(env: &TestEnv) -> Queries {
     let queries = Queries::default();

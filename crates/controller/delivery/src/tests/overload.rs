@@ -318,7 +318,7 @@ async fn outdated_pod_is_not_forgotten_while_it_is_refused() {
         assert!(!tokio::join!(others, repeated).1);
     }
 
-    assert!(!port.listener.reports.facts(&pod("pod-0", "10.9.0.0").reference.uid).is_empty());
+    assert!(port.listener.reports.status(&pod("pod-0", "10.9.0.0").reference.uid).is_some());
 }
 
 #[tokio::test(start_paused = true)]
@@ -337,10 +337,10 @@ async fn pod_keeps_and_withdraws_its_report_while_reads_hang() {
         sleep(20 * SECOND).await;
         times_out(outdated()).await;
     }
-    assert!(!port.listener.reports.facts(&uid).is_empty());
+    assert!(port.listener.reports.status(&uid).is_some());
 
     times_out(Report::default()).await;
-    assert!(port.listener.reports.facts(&uid).is_empty());
+    assert!(port.listener.reports.status(&uid).is_none());
 }
 
 // The handler of a report goes on if its connection breaks.
@@ -356,7 +356,7 @@ async fn slow_request_does_not_overwrite_its_withdrawal() {
     };
 
     assert!(tokio::join!(request, withdrawal).1);
-    assert!(port.listener.reports.facts(&pod("pod-0", "10.9.0.0").reference.uid).is_empty());
+    assert!(port.listener.reports.status(&pod("pod-0", "10.9.0.0").reference.uid).is_none());
 }
 
 #[tokio::test(start_paused = true)]

@@ -1,6 +1,6 @@
 //! The findings of `check`.
 
-use super::problem::Problem;
+use domain::problem::Problem;
 
 /// `check` shows the findings group by group, in this order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -4,10 +4,10 @@
 
 pub mod account_login;
 
-use super::explain::Label;
 use super::findings::{Finding, Group, Level};
-use super::label::{INSTALL_POLICIES, check_command};
 use super::requested_roles::named;
+use crate::explain::Label;
+use crate::remedies::{INSTALL_POLICIES, check_command};
 
 const WITHOUT_API: &str =
     "use Kubernetes 1.36, or the Kustomize component deploy/components/injection (docs/annotations.md)";

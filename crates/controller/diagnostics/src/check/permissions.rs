@@ -4,6 +4,8 @@
 
 use std::fmt;
 
+use domain::ca_configmap::ca_config_map;
+
 use super::findings::{Finding, Group, Level};
 
 /// One permission, in the fields of an access review.
@@ -85,12 +87,7 @@ pub fn uses(watched: Option<&str>, service: Option<(&str, &str)>) -> Vec<Use> {
     all
 }
 
-/// The name of the ConfigMap with the CAs of the controller behind `service`.
-pub fn ca_config_map(service: &str) -> String {
-    format!("{service}-ca")
-}
-
-/// The permissions for that ConfigMap alone. The API server also checks the name for a patch that creates an object,
+/// The permissions for the ConfigMap with the CAs alone. The API server also checks the name for a patch that creates an object,
 /// and for a list or watch that selects by name.
 pub fn ca_uses(watched: Option<&str>, service: &str) -> [Use; 4] {
     ["create", "patch", "list", "watch"].map(|verb| {

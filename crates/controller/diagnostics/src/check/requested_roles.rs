@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use super::binding::Rules;
+use domain::binding::Rules;
+use domain::ids::RoleName;
+use domain::pod::{Decision, Pod};
+
 use super::findings::{Finding, Group, Level};
-use super::ids::RoleName;
-use super::pod::{Decision, Pod};
 
 const MAX_NAMED: usize = 3;
 
@@ -74,8 +75,8 @@ pub fn named(pods: &[String]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::pod::ContainerState;
-    use crate::test_support::{init, mk_pod};
+    use domain::pod::ContainerState;
+    use domain::test_support::{init, mk_pod};
 
     fn pod(name: &str, role: Option<&str>) -> Pod {
         let mut pod = mk_pod("team-a", name, name, init(ContainerState::Waiting, None));

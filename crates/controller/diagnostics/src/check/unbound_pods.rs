@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use super::binding::{Judgement, Rules};
+use domain::binding::{Judgement, Rules};
+use domain::ids::{PodRef, RoleName};
+use domain::pod::{Pod, owner};
+
 use super::findings::{Finding, Group, Level};
-use super::ids::{PodRef, RoleName};
-use super::pod::{Pod, owner};
 use super::requested_roles::named;
 
 /// More findings do not fit on a screen. The JSON output lists all pods.
@@ -79,9 +80,9 @@ impl ComparedPods {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::binding::{Binding, Bindings, Pattern, RolePattern};
-    use crate::pod::{Phase, Target};
-    use crate::test_support::mk_pod;
+    use domain::binding::{Binding, Bindings, Pattern, RolePattern};
+    use domain::pod::{Phase, Target};
+    use domain::test_support::mk_pod;
 
     fn pod(namespace: &str, name: &str, role: Option<&str>) -> Pod {
         let mut pod = mk_pod(namespace, name, name, Target::Missing);

@@ -2,9 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use domain::ids::RoleName;
+use domain::vault_error::VaultError;
+
 use super::findings::{Finding, Group, Level};
-use super::ids::RoleName;
-use super::vault_error::VaultError;
 
 /// The capabilities of the controller's token on each path.
 pub type Capabilities = BTreeMap<String, Vec<String>>;

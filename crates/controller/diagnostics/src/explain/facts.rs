@@ -1,25 +1,19 @@
 //! The texts of the facts behind a conclusion, one per line. Programs read their names, so these never change.
 
-use serde::{Deserialize, Serialize};
+use domain::binding::{Judgement, Rules};
+use domain::ids::{InstanceKey, RoleName, Timestamp};
+use domain::ledger::{Attempt, AttemptState, Entry, Verdict};
+use domain::pod::{ContainerState, Phase, Pod, RoleRequest, Target, Termination};
+use domain::work::{AddressTaken, Fact, Stage, Work};
 
-use super::{AddressTaken, Facts, Found, Label, Replica, Stage, Work, status};
-use crate::binding::{Judgement, Rules};
-use crate::ids::{InstanceKey, RoleName, Timestamp};
-use crate::ledger::{Attempt, AttemptState, Entry, Verdict};
-use crate::pod::{ContainerState, Phase, Pod, RoleRequest, Target, Termination};
-use crate::requested_roles::named;
+use super::{Facts, Found, Label, Replica, status};
+use crate::check::requested_roles::named;
 
 /// Attempts per start; the last ones suffice.
 const MAX_ATTEMPTS: usize = 5;
 
 /// Starts per pod: a crash loop has many, and the last ones suffice.
 const MAX_STARTS: usize = 5;
-
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Fact {
-    pub name: String,
-    pub text: String,
-}
 
 pub fn facts(known: &Facts<'_>, now: Timestamp) -> Vec<Fact> {
     let mut all = Vec::new();
@@ -159,7 +153,7 @@ fn of_entry(key: &InstanceKey, entry: &Entry, now: Timestamp) -> String {
     let attempts: Vec<String> = entry.attempts[skipped..].iter().map(|attempt| of_attempt(attempt, now)).collect();
     let earlier = if skipped > 0 { format!("{skipped} earlier attempts; ") } else { String::new() };
     let attempts = if attempts.is_empty() { "no attempt".to_owned() } else { attempts.join("; ") };
-    let subject = match crate::call::is_call(key) {
+    let subject = match domain::call::is_call(key) {
         true => "a call from the pod".to_owned(),
         false => format!("{} {}{again}", key.container, key.container_id),
     };

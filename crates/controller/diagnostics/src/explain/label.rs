@@ -2,13 +2,15 @@
 //!
 //! The controller never reads a `role_id`: the kubelet's status shows that one is missing.
 
+use domain::announcement::sentence;
+use domain::label::ROLE_LABEL;
+use domain::pod::PodError;
+use domain::pod_name::PodName;
+
 use super::wording::one_line;
 use super::{Conclusion, ConfigError, Facts};
-use crate::announcement::sentence;
-use crate::label::{ENABLE_ACCOUNT_LOGIN, INSTALL_POLICIES, ROLE_LABEL, check_command};
-use crate::pod::PodError;
-use crate::pod_name::PodName;
-use crate::requested_roles::named;
+use crate::check::requested_roles::named;
+use crate::remedies::{ENABLE_ACCOUNT_LOGIN, INSTALL_POLICIES, check_command};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum LabelCause {

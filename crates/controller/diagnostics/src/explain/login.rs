@@ -1,10 +1,11 @@
 //! A pod that logs in with its service account. The controller knows only what its status says.
 
+use domain::pod::{ContainerState, Phase, Pod};
+use domain::pod_name::PodName;
+
 use super::secrets::{split, text_of};
 use super::wording::{after_colon, logs_command};
 use super::{DeliveryStatus, Facts};
-use crate::pod::{ContainerState, Phase, Pod};
-use crate::pod_name::PodName;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum LoginState {

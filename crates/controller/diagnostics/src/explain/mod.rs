@@ -8,29 +8,30 @@ mod facts;
 mod fuzz;
 mod label;
 mod login;
+mod report;
 mod secrets;
 mod spec;
 mod wording;
 
-use std::time::Duration;
-
+use domain::announcement::Announcement;
+use domain::binding::Rules;
+use domain::ca_configmap::WriteFailure;
+use domain::ids::{AttemptId, ContainerId, InstanceKey, RoleName};
+use domain::ledger::{AttemptState, Entry, Verdict};
+use domain::limits::Limit;
+use domain::pod::{Candidate, ContainerState, ContainerStatus, Decision, Phase, Pod, PodError, Target, runs_beside};
+use domain::pod_name::PodName;
+use domain::problem::Problem;
+use domain::work::{AddressTaken, Stage, Work};
 use serde::{Deserialize, Serialize};
 
-pub use self::facts::{Fact, facts};
+pub use self::facts::facts;
 pub use self::label::LabelCause;
 pub use self::login::LoginState;
+pub use self::report::report_facts;
 pub use self::secrets::SecretsCause;
 pub use self::spec::{ConfigError, Keep, Label, Spec};
 pub use self::wording::ENABLE_CALLS;
-use super::announcement::Announcement;
-use super::binding::Rules;
-use super::ca_configmap::WriteFailure;
-use super::ids::{AttemptId, ContainerId, InstanceKey, RoleName};
-use super::ledger::{AttemptState, Entry, Verdict};
-use super::limits::Limit;
-use super::pod::{Candidate, ContainerState, ContainerStatus, Decision, Phase, Pod, PodError, Target, runs_beside};
-use super::pod_name::PodName;
-use super::problem::Problem;
 
 /// What one replica knows about a pod.
 #[derive(Clone, Debug)]
@@ -77,50 +78,6 @@ pub enum Replica {
     Leads,
     /// The leader, as text.
     Follows(String),
-}
-
-/// The state of a pod in the leader's queue.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Work {
-    /// `None`: the pod cannot be served now.
-    pub stage: Option<Stage>,
-    /// An attempt is in progress. Then the failures and `wrong_pod` below are unknown.
-    pub in_progress: bool,
-    pub next: Option<Duration>,
-    /// How long this leader has seen the init container running.
-    pub seen_for: Option<Duration>,
-    /// Failed connections in a row.
-    pub dial_failures: u32,
-    /// Attempts in a row that failed after Vault had issued a `secret_id`.
-    pub attempt_failures: u32,
-    /// Starts of the init container in a row that cost a `secret_id` and failed.
-    pub crashes: u32,
-    /// Why Vault issues nothing for the pod's role, or for any role, and the time until the next request.
-    pub gate: Option<(Announcement, Duration)>,
-    /// Why the controller cannot connect to the pod's address now.
-    pub address: Option<AddressTaken>,
-    /// The limit that delays the pod.
-    pub limit: Option<Limit>,
-    /// The last push was answered by another pod.
-    pub wrong_pod: bool,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum AddressTaken {
-    /// Another live pod has the same address.
-    Shared(String),
-    /// The controller is delivering to another pod at this address.
-    Busy,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Stage {
-    /// The pod waits for its next attempt.
-    Waiting,
-    /// The pod has its `secret_id`.
-    Settled,
-    /// The pod gets no further attempt.
-    Closed,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]

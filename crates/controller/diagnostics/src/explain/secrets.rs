@@ -2,12 +2,13 @@
 //!
 //! None of them may read as a refused push. The controller knows only what the pod's status says, never a secret.
 
+use domain::ids::AttemptId;
+use domain::limits::Limit;
+use domain::pod::{ContainerState, Phase, Pod, Termination};
+use domain::pod_name::PodName;
+
 use super::wording::{after_colon, logs_command, meaning_of, one_line};
 use super::{Conclusion, ConfigError, Facts, entry_of, status};
-use crate::ids::AttemptId;
-use crate::limits::Limit;
-use crate::pod::{ContainerState, Phase, Pod, Termination};
-use crate::pod_name::PodName;
 
 /// Starts the termination message about a reference in a Secret or ConfigMap. Its exit code also has other causes.
 const REFERENCE_WORD: &str = "reference: ";

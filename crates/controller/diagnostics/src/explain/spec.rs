@@ -1,8 +1,9 @@
 //! Conclusions that depend on a pod's other containers and on its volumes.
 
+use domain::ca_configmap::FailureKind;
+use domain::pod::Pod;
+
 use super::{Conclusion, Facts, Found, label, login, secrets};
-use crate::ca_configmap::FailureKind;
-use crate::pod::Pod;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Spec {

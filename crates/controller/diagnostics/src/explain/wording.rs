@@ -1,12 +1,13 @@
 //! The texts of the conclusions: one sentence with the cause, and advice. Programs read `kind`, so it never changes.
 
+use domain::announcement::{sentence, without_period};
+use domain::label::ROLE_LABEL;
+use domain::ledger::{AttemptState, MAX_ENTRIES, TOMBSTONE_AGE, Verdict};
+use domain::pod::{CONTAINER_ANNOTATION, Phase, PodError, ROLE_ANNOTATION};
+use domain::pod_name::PodName;
+use domain::problem::Problem;
+
 use super::Conclusion;
-use crate::announcement::{sentence, without_period};
-use crate::label::ROLE_LABEL;
-use crate::ledger::{AttemptState, MAX_ENTRIES, TOMBSTONE_AGE, Verdict};
-use crate::pod::{CONTAINER_ANNOTATION, Phase, PodError, ROLE_ANNOTATION};
-use crate::pod_name::PodName;
-use crate::problem::Problem;
 
 const FIND_OTHER_POD: &str =
     "Find the other pod with kubectl get pods -o wide. This pod is served once no other pod has its address.";

@@ -8,9 +8,8 @@ use std::time::Duration;
 use wire::report::{Failure, REPEAT_INTERVAL, Report, Restartable};
 use wire::warning::Warning;
 
-use crate::announcement::{Announcement, refresh_problem, time_left};
+use crate::announcement::Announcement;
 use crate::call::CallError;
-use crate::explain::Fact;
 use crate::ids::{PodRef, PodUid, RoleName, Timestamp};
 use crate::limits::{Bucket, Rate};
 use crate::pod::Pod;
@@ -58,6 +57,17 @@ pub struct Table {
     events: Bucket,
     /// The pod of the last Event. The search continues after it, so that each pod gets its turn.
     last_announced: Option<PodUid>,
+}
+
+/// What a sidecar has reported last, and what has become of its request for a restart.
+#[derive(Debug, Default)]
+pub struct ReportStatus {
+    pub failure: Option<Failure>,
+    pub is_outdated: bool,
+    pub has_refused_edit: bool,
+    pub expires_in: Option<Duration>,
+    pub replaced_expires_in: Option<Duration>,
+    pub restart: Option<RestartState>,
 }
 
 struct Entry {
@@ -236,26 +246,17 @@ impl Table {
     }
 
     /// For `explain`.
-    pub fn facts(&self, uid: &PodUid, now: Timestamp) -> Vec<Fact> {
-        let Some(entry) = self.entries.get(uid) else { return Vec::new() };
-        let Report { outdated, failure, .. } = entry.report;
-        let left = |at: Timestamp| time_left(at.since(now));
-        let restart = match &entry.restart {
-            None if failure.is_some() => "waits until keep works again".to_owned(),
-            None | Some(RestartState::Due) => "waits for its turn".to_owned(),
-            Some(RestartState::TooSoon) => "waits for the end of a rollout, or for restarts.interval".to_owned(),
-            Some(RestartState::Started) => "a rollout is replacing the pod".to_owned(),
-            Some(RestartState::Blocked(obstacle)) => format!("not possible: {}", obstacle.problem()),
-        };
-        let lines = [
-            ("keep", failure.map(|failure| format!("fails: {}", refresh_problem(failure)))),
-            ("keep", entry.expires().map(|at| format!("a credential expires {}", left(at)))),
-            ("keep", outdated.then(|| "has newer values than the application".to_owned())),
-            ("keep", entry.replaced_expires().map(|at| format!("the first credentials expire {}", left(at)))),
-            ("keep", entry.report.edit_refused.then(|| "cannot apply an edit of a Secret or ConfigMap".to_owned())),
-            ("restart", outdated.then_some(restart)),
-        ];
-        lines.into_iter().filter_map(|(name, text)| Some(Fact { name: name.to_owned(), text: text? })).collect()
+    pub fn status(&self, uid: &PodUid, now: Timestamp) -> Option<ReportStatus> {
+        let entry = self.entries.get(uid)?;
+
+        Some(ReportStatus {
+            failure: entry.report.failure,
+            is_outdated: entry.report.outdated,
+            has_refused_edit: entry.report.edit_refused,
+            expires_in: entry.expires().map(|at| at.since(now)),
+            replaced_expires_in: entry.replaced_expires().map(|at| at.since(now)),
+            restart: entry.restart.clone(),
+        })
     }
 }
 

@@ -18,7 +18,7 @@ use crate::access::{AccessError, answered};
 use crate::pages::{self, Change};
 use crate::watch::NamespaceFilter;
 use domain::ca_configmap::RETRY;
-use domain::permissions::ca_config_map;
+use domain::ca_configmap::ca_config_map;
 use util::log_limit::LogLimit;
 
 /// Between two lists. The API server answers them from its cache.

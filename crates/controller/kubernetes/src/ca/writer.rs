@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use crate::access::{AccessError, answered};
 use delivery::ports::{VAULT_FILE, VaultAddress};
 use domain::ca_configmap::WriteFailure;
-use domain::permissions::ca_config_map;
+use domain::ca_configmap::ca_config_map;
 
 #[derive(Clone)]
 pub struct CaWriter {

@@ -3,7 +3,7 @@
 use crypto::{Hello, KeyExchange};
 use rustls::NamedGroup;
 
-use domain::findings::{Finding, Group, Level};
+use diagnostics::check::findings::{Finding, Group, Level};
 
 /// A server without the hybrid is no warning, because many installations cannot change theirs.
 pub(super) fn finding(hello: Hello, key_exchange: KeyExchange) -> Finding {

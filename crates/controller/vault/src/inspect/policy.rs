@@ -12,10 +12,10 @@ use super::{Inspector, MAX_ROLES};
 use crate::secret_id::capabilities::{capabilities, role_path};
 use crate::transport::request::{ApiPath, Request};
 use crate::transport::response::Data;
-use domain::findings::{Finding, Group, Level};
+use diagnostics::check;
+use diagnostics::check::findings::{Finding, Group, Level};
+use diagnostics::check::requested_roles::named;
 use domain::ids::RoleName;
-use domain::requested_roles::named;
-use domain::vault_check;
 
 /// Stands for the rest of a name in a rule with a wildcard.
 const ANY: &str = "any-name";
@@ -39,7 +39,7 @@ impl Inspector<'_> {
         let paths: Vec<String> = roles.iter().flat_map(of).map(|path| path.plain().to_owned()).collect();
         let granted = match capabilities(self.client, self.token, &paths).await {
             Ok(granted) => granted,
-            Err(error) => return Some(vault_check::error(&error)),
+            Err(error) => return Some(check::vault::error(&error)),
         };
         // A root token has a finding of its own.
         let changes = |one: &String| ["create", "update", "patch", "delete"].contains(&one.as_str());

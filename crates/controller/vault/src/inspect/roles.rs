@@ -8,10 +8,11 @@ use crate::secret_id::capabilities::{Destroy, destroy_path, grants, mount_advice
 use crate::transport::http_status::classify;
 use crate::transport::request::Request;
 use crate::transport::response::Response;
-use domain::findings::{Finding, Group, Level};
+use diagnostics::check;
+use diagnostics::check::findings::{Finding, Group, Level};
+use diagnostics::check::requested_roles::named;
+use diagnostics::check::vault::{Capabilities, Existence};
 use domain::ids::RoleName;
-use domain::requested_roles::named;
-use domain::vault_check::{self, Capabilities, Existence};
 use domain::vault_error::VaultError;
 
 /// No `secret_id` has this accessor: Vault's are UUIDs.
@@ -44,7 +45,7 @@ impl Inspector<'_> {
             };
         }
         let rules = self.policy_rules(role);
-        let finding = vault_check::role(role, &named(pods), may_ask, &existence, (&path, &rules));
+        let finding = check::vault::role(role, &named(pods), may_ask, &existence, (&path, &rules));
         match mount_advice(self.mount()) {
             Some(advice) if finding.level > Level::Ok => finding.remedy(advice),
             _ => finding,

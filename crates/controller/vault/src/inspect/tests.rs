@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use super::*;
 use crate::test_support::fake_vault::{CANARY, FakeVault, ReceivedRequest, Reply, errors, granted, lookup, mk_options};
-use domain::findings::worst;
+use diagnostics::check::findings::worst;
 
 /// The responses of a healthy Vault to a valid token whose policy grants `granted`.
 fn healthy(seen: &ReceivedRequest, granted: &[&str]) -> Reply {

@@ -6,8 +6,8 @@ use crate::auth::token::Token;
 use crate::transport::client::Client;
 use crate::transport::request::{ApiPath, Request};
 use crate::transport::response::CapabilitiesResponse;
+use diagnostics::check::vault::Capabilities;
 use domain::ids::RoleName;
-use domain::vault_check::Capabilities;
 use domain::vault_error::VaultError;
 
 /// Paths in one request.

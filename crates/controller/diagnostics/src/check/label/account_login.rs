@@ -1,10 +1,10 @@
 //! The findings of `check` about the label `vault-role`. That login is optional, so none of them is an error.
 
 use super::DryRun;
+use crate::check::findings::{Finding, Group, Level};
+use crate::check::requested_roles::named;
 use crate::explain::Label;
-use crate::findings::{Finding, Group, Level};
-use crate::label::ENABLE_ACCOUNT_LOGIN;
-use crate::requested_roles::named;
+use crate::remedies::ENABLE_ACCOUNT_LOGIN;
 
 /// `dry_run` is that of a pod with this label. The findings about `vault-approle` already explain one that has failed.
 pub fn of_dry_run(namespace: &str, dry_run: &DryRun) -> Option<Finding> {

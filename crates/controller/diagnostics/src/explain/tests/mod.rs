@@ -9,11 +9,14 @@ mod printed_facts;
 mod running_pods;
 mod secrets;
 
+use std::time::Duration;
+
+use domain::ids::{BootId, PodRef, PodUid, RoleName, Term, Timestamp};
+use domain::ledger::{Attempt, Proposer};
+use domain::pod::{RoleRequest, Termination};
+use domain::test_support::{init, mk_pod};
+
 use super::*;
-use crate::ids::{BootId, PodRef, PodUid, RoleName, Term, Timestamp};
-use crate::ledger::{Attempt, Proposer};
-use crate::pod::{RoleRequest, Termination};
-use crate::test_support::{init, mk_pod};
 
 fn name() -> PodName {
     "team-a/web".parse().unwrap()

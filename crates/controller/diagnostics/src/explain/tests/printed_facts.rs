@@ -1,5 +1,9 @@
 //! The facts that `explain` prints below its conclusion.
 
+use domain::report::ReportStatus;
+use domain::restart::{Obstacle, RestartState};
+use domain::work::Fact;
+
 use super::*;
 
 #[test]
@@ -7,7 +11,7 @@ fn facts_contain_no_accessors() {
     let mut case = case();
     let (key, mut known) = entry(AttemptState::Issued, false);
     known.attempts[0].accessors =
-        Some(crate::ledger::Accessors { wrapping: "accessor-canary".into(), secret_id: None });
+        Some(domain::ledger::Accessors { wrapping: "accessor-canary".into(), secret_id: None });
     case.ledger = vec![(key, known)];
     let printed = facts(&case.facts(), Timestamp(10_000));
     let text = |name: &str| printed.iter().find(|fact| fact.name == name).map(|fact| fact.text.as_str());
@@ -35,4 +39,23 @@ fn many_starts_and_attempts_are_shortened() {
     let ledger: Vec<&Fact> = printed.iter().filter(|fact| fact.name == "ledger").collect();
     assert_eq!(ledger.len(), 5);
     assert!(ledger[0].text.contains("59 earlier attempts") && ledger[0].text.len() < 500, "{}", ledger[0].text);
+}
+
+#[test]
+fn report_has_a_line_for_each_fault() {
+    assert_eq!(report_facts(&ReportStatus::default()), []);
+
+    let printed = report_facts(&ReportStatus {
+        is_outdated: true,
+        replaced_expires_in: Some(Duration::from_secs(600)),
+        restart: Some(RestartState::Blocked(Obstacle::Unready)),
+        ..ReportStatus::default()
+    });
+
+    let lines: Vec<String> = printed.iter().map(|fact| format!("{}: {}", fact.name, fact.text)).collect();
+    let blocked = format!("restart: not possible: {}", Obstacle::Unready.problem());
+    assert_eq!(
+        lines,
+        ["keep: has newer values than the application", "keep: the first credentials expire in 10 min", &blocked]
+    );
 }

@@ -46,7 +46,11 @@ fn blocked_restart_makes_the_old_expiry_a_warning() {
     record(table, "web", "outdated&replaced-expires-in=9").unwrap();
     assert_eq!(table.summary().into_values().next(), Some(Counts { outdated: 1, ..Counts::default() }));
     assert_eq!(reasons(table, 1), ["RestartBlocked", "SecretExpiring"]);
-    assert!(table.facts(&"web".into(), Timestamp(0))[2].text.contains("it has no Deployment"));
+
+    let status = table.status(&"web".into(), Timestamp(0)).unwrap();
+    let Some(RestartState::Blocked(obstacle)) = status.restart else { panic!("{status:?}") };
+    assert!(obstacle.problem().to_string().contains("it has no Deployment"));
+    assert_eq!(status.replaced_expires_in, Some(Duration::from_secs(9)));
 }
 
 #[test]
