@@ -1,7 +1,6 @@
 //! Checks Kubernetes: the permissions, the pods, and what the controller writes.
 
-use std::error::Error;
-
+use super::client_errors::{access_finding, client_finding};
 use super::{authentication, bindings, dry_runs, label, pods};
 use crate::app::options;
 use crate::cli::CheckFlags;
@@ -12,10 +11,9 @@ use diagnostics::check::requested_roles::{RequestedRoles, gather};
 use diagnostics::check::unbound_pods::UnboundPod;
 use domain::binding::Rules;
 use domain::pod::Pod;
-use kubernetes::access::{self, AccessError};
-use kubernetes::client::{self, Client, ClientError, ConfigSource};
+use kubernetes::access;
+use kubernetes::client::{self, Client, ConfigSource};
 use kubernetes::watch::{Feed, NamespaceFilter};
-use util::causes::with_causes;
 
 /// What Kubernetes answers.
 #[derive(Default)]
@@ -116,16 +114,4 @@ async fn permissions(kube: &Client, config: &Config, rules: &Rules, findings: &m
             false
         }
     }
-}
-
-fn access_finding(error: &AccessError) -> Finding {
-    Finding::of(Group::Kubernetes, Level::Error, &error.problem())
-}
-
-pub(super) fn client_finding(error: &ClientError) -> Finding {
-    let mut finding = Finding::of(Group::Kubernetes, Level::Error, &error.problem());
-    if let Some(cause) = error.source() {
-        finding.cause += &format!(": {}", with_causes(cause));
-    }
-    finding
 }

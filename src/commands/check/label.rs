@@ -1,6 +1,6 @@
 //! Checks the admission policies for the label, and the pods that have it.
 
-use super::kubernetes::client_finding;
+use super::client_errors::client_finding;
 use super::report::Checked;
 use crate::app::options;
 use config::Config;

@@ -5,6 +5,7 @@
 
 mod authentication;
 mod bindings;
+mod client_errors;
 mod dry_runs;
 mod kubernetes;
 mod label;

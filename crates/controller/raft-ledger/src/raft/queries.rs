@@ -14,7 +14,6 @@ use super::rpc::client::{CallError, Link};
 use super::rpc::frame::FrameError;
 use super::rpc::message::{Address, MemberRequest, MemberResponse, Request, Response};
 use super::running::Running;
-use super::service::Handle;
 use domain::ids::NodeId;
 
 /// The longest query names a pod, and has about 400 bytes.
@@ -63,6 +62,12 @@ pub(super) struct Queries {
 }
 
 impl Queries {
+    pub(super) fn open_inbox(&self) -> mpsc::Receiver<Query> {
+        let (inbox, queries) = mpsc::channel(MAX_WAITING);
+        *self.inbox.lock() = Some(inbox);
+        queries
+    }
+
     /// Passes a follower's query to the program.
     pub(super) async fn answer(&self, text: String) -> Result<String, &'static str> {
         if text.len() > MAX_QUERY_BYTES {
@@ -75,7 +80,7 @@ impl Queries {
         if answer.len() > MAX_ANSWER_BYTES { Err("its answer is too long") } else { Ok(answer) }
     }
 
-    async fn ask(&self, running: &Running, text: String, limit: Duration) -> Result<String, QueryError> {
+    pub(super) async fn ask(&self, running: &Running, text: String, limit: Duration) -> Result<String, QueryError> {
         let (target, ip) = running.leader().ok_or(QueryError::LeaderChanges)?;
         let leadership = (target, running.metrics().current_term);
         if self.closed.lock().is_some_and(|(by, at)| by == leadership && at.elapsed() < CLOSED_PAUSE) {
@@ -103,20 +108,5 @@ impl Queries {
             }
             Err(error) => Err(QueryError::Call(error)),
         }
-    }
-}
-
-impl Handle {
-    /// The queries that this node gets while it leads. The caller limits the time of each.
-    pub fn queries(&self) -> mpsc::Receiver<Query> {
-        let (inbox, queries) = mpsc::channel(MAX_WAITING);
-        *self.responder.queries.inbox.lock() = Some(inbox);
-        queries
-    }
-
-    /// Asks the leader, and waits at most `limit`. `None` if this node leads, or knows no leader.
-    pub async fn query_leader(&self, text: String, limit: Duration) -> Option<Result<String, QueryError>> {
-        let running = self.ledger.running().filter(|running| !running.is_leader() && running.leader().is_some())?;
-        Some(self.responder.queries.ask(&running, text, limit).await)
     }
 }

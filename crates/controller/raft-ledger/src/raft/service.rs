@@ -4,6 +4,7 @@
 //! node can join it yet.
 
 mod forming;
+mod queries;
 mod status;
 
 use std::net::SocketAddr;
