@@ -117,8 +117,8 @@ impl Command<'_> {
         cluster.read_logs(&mut pods, &self.selection).await;
 
         let times = Times { now_seconds: now_seconds(), changed_seconds: self.flags.changed_at };
-        let questions = pods.iter().flat_map(|pod| pod.questions(&self.selection, times)).collect();
-        let answers = self.ask_vault(questions, Scope::KvAndStaticRoles).await;
+        let sources = pods.iter().flat_map(|pod| pod.vault_sources(&self.selection, times)).collect();
+        let answers = self.ask_vault(sources, Scope::KvAndStaticRoles).await;
 
         let mut rows = Rows::default();
         let mut is_empty = true;

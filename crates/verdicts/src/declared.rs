@@ -12,9 +12,9 @@ use crate::verdict::{Advice, State, Verdict};
 /// The references that the init container reads, as far as the spec shows them.
 #[derive(Default)]
 pub(crate) struct Declared {
-    pub(crate) lines: Vec<Line>,
-    /// The spec does not show each line of SECRET_ENV and SECRET_FILES as the init container gets it.
-    pub(crate) has_hidden_lines: bool,
+    pub(crate) references: Vec<Line>,
+    /// The spec does not show each reference in SECRET_ENV and SECRET_FILES as the init container gets it.
+    pub(crate) has_hidden_references: bool,
     /// A list comes from an annotation, which a user may have edited since the container has read it.
     pub(crate) is_editable: bool,
     /// That annotation is empty now.
@@ -32,11 +32,11 @@ impl Declared {
         for (name, target) in [("SECRET_ENV", line::variable as TargetParser), ("SECRET_FILES", line::file)] {
             match view.text_of(ours, name) {
                 Some(text) => declared.add(text, target),
-                None => declared.has_hidden_lines = true,
+                None => declared.has_hidden_references = true,
             }
 
             match ours.variable(name) {
-                None => declared.has_hidden_lines |= !container.env_from.is_empty(),
+                None => declared.has_hidden_references |= !container.env_from.is_empty(),
                 Some(Value::Field(_)) => {
                     declared.is_editable = true;
                     declared.has_empty_annotation |= !view.text_of(ours, name).is_some_and(has_entry);
@@ -45,9 +45,9 @@ impl Declared {
             }
         }
 
-        if declared.lines.iter().any(has_expansion) {
-            declared.lines.retain(|line| !has_expansion(line));
-            declared.has_hidden_lines = true;
+        if declared.references.iter().any(has_expansion) {
+            declared.references.retain(|line| !has_expansion(line));
+            declared.has_hidden_references = true;
         }
 
         declared
@@ -55,29 +55,33 @@ impl Declared {
 
     /// Whether only the pod's summary can name all its sources.
     pub(crate) fn is_incomplete(&self) -> bool {
-        self.has_hidden_lines || self.resolves_objects
+        self.has_hidden_references || self.resolves_objects
     }
 
-    /// Returns the sources of the lines that the sidecar of a hand-written pod does not have.
+    /// Returns the sources of the references that the sidecar of a hand-written pod does not have.
     pub(crate) fn missing_in(&self, of_sidecar: &Self) -> Vec<Source> {
-        if of_sidecar.has_hidden_lines {
+        if of_sidecar.has_hidden_references {
             return Vec::new();
         }
 
-        self.lines.iter().filter(|line| !of_sidecar.lines.contains(line)).map(|line| line.source.clone()).collect()
+        self.references
+            .iter()
+            .filter(|line| !of_sidecar.references.contains(line))
+            .map(|line| line.source.clone())
+            .collect()
     }
 
     fn add(&mut self, text: &str, target: TargetParser) {
         for text in line::split(text) {
             // The init container refuses a longer list, and the time of a verdict grows with its square.
-            if self.lines.len() > REFERENCES_MAX {
-                self.has_hidden_lines = true;
+            if self.references.len() > REFERENCES_MAX {
+                self.has_hidden_references = true;
                 return;
             }
 
             match Line::parse(text, target, &|name| Some(name.to_owned())) {
-                Ok(line) => self.lines.extend(line),
-                Err(_) => self.has_hidden_lines = true,
+                Ok(line) => self.references.extend(line),
+                Err(_) => self.has_hidden_references = true,
             }
         }
     }
@@ -103,7 +107,7 @@ pub(crate) fn unresolved(pod: &PodObject, view: &PodView<'_>) -> Vec<Verdict> {
     if !is_injected {
         let mut files = Declared::default();
         files.add(view.option("secret-files"), line::file);
-        sources.extend(files.lines.into_iter().map(|line| line.source));
+        sources.extend(files.references.into_iter().map(|line| line.source));
     }
 
     let mut verdicts: Vec<Verdict> = sources.iter().map(|source| verdict.clone().about(source)).collect();

@@ -1,4 +1,4 @@
-//! What only a hand-written pod can have: a sidecar with other lines, and several init containers of ours.
+//! What only a hand-written pod can have: a sidecar with other references, and several init containers of ours.
 
 use references::Source;
 use references::line::{Line, Target};
@@ -10,14 +10,14 @@ use crate::object::{ContainerSpec, PodObject};
 
 #[derive(Default)]
 pub(crate) struct HandWritten {
-    /// The init container has a line for each of these sources that the sidecar does not have.
+    /// The init container has a reference to each of these sources that the sidecar does not have.
     pub(crate) missing_in_sidecar: Vec<Source>,
     /// The sidecar has other settings than the init container, and the spec does not show what they contain.
-    pub(crate) sidecar_may_lack_lines: bool,
+    pub(crate) sidecar_may_lack_references: bool,
     /// The sidecar has other settings than the init container, and they may name a secret.
-    pub(crate) sidecar_may_have_own_lines: bool,
-    /// The same holds for a further sidecar, whose log is not read.
-    pub(crate) other_sidecar_may_have_own_lines: bool,
+    pub(crate) sidecar_may_have_own_references: bool,
+    /// A further sidecar has other settings than each init container, and they may name a secret. Its log is not read.
+    pub(crate) other_sidecar_may_have_own_references: bool,
     /// The sidecar may update the files of another init container.
     pub(crate) sidecar_fits_other_init: bool,
     /// A pod needs one for each further role.
@@ -50,12 +50,12 @@ pub(crate) enum Updates {
 impl OtherInit {
     pub(crate) fn updates(&self, source: &Source) -> Updates {
         let Some(sidecar) = &self.sidecar else { return Updates::Never };
-        if !sidecar.declared.is_incomplete() && !sidecar.declared.lines.iter().any(|line| line.source == *source) {
+        if !sidecar.declared.is_incomplete() && !sidecar.declared.references.iter().any(|line| line.source == *source) {
             return Updates::Never;
         }
 
         let is_variable = |line: &Line| line.source == *source && matches!(line.target, Target::Variable { .. });
-        if !sidecar.is_running || self.declared.lines.iter().any(is_variable) {
+        if !sidecar.is_running || self.declared.references.iter().any(is_variable) {
             return Updates::Perhaps;
         }
 
@@ -78,8 +78,8 @@ impl HandWritten {
             let of_sidecar = Declared::of(pod, view, sidecar);
 
             found.missing_in_sidecar = of_init.missing_in(&of_sidecar);
-            found.sidecar_may_lack_lines = of_init.is_incomplete() || of_sidecar.has_hidden_lines;
-            found.sidecar_may_have_own_lines = may_have_lines(&of_sidecar);
+            found.sidecar_may_lack_references = of_init.is_incomplete() || of_sidecar.has_hidden_references;
+            found.sidecar_may_have_own_references = may_have_references(&of_sidecar);
         }
 
         let mut inits = vec![init];
@@ -101,7 +101,7 @@ impl HandWritten {
         for other in pod.all_our_sidecars(init) {
             let is_first = sidecar.is_some_and(|sidecar| sidecar.name == other.name);
             if !is_first && !inits.iter().any(|init| other.has_same_secret_settings(init)) {
-                found.other_sidecar_may_have_own_lines |= may_have_lines(&Declared::of(pod, view, other));
+                found.other_sidecar_may_have_own_references |= may_have_references(&Declared::of(pod, view, other));
             }
         }
 
@@ -109,6 +109,6 @@ impl HandWritten {
     }
 }
 
-fn may_have_lines(declared: &Declared) -> bool {
-    declared.is_incomplete() || !declared.lines.is_empty()
+fn may_have_references(declared: &Declared) -> bool {
+    declared.is_incomplete() || !declared.references.is_empty()
 }

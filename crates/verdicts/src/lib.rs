@@ -3,7 +3,7 @@
 //! | module | job |
 //! |---|---|
 //! | `object.rs`, `volume.rs`, `pod.rs`, `declared.rs` | the fields of a pod, what they say about its containers, and its references |
-//! | `hand_written.rs` | a sidecar with other lines, and further init containers of ours |
+//! | `hand_written.rs` | a sidecar with other references, and further init containers of ours |
 //! | `vault.rs` | what Vault says about a secret |
 //! | `selection.rs`, `times.rs` | the path and the time that the user has named |
 //! | `judge/`, `release.rs` | the verdicts for one pod, and for manifests |

@@ -303,7 +303,7 @@ impl ContainerSpec {
         self.volume_mounts.iter().map(|mount| &mount.name).chain(of_variables)
     }
 
-    /// Whether both containers get the same lists of secrets, even if the spec does not show their lines.
+    /// Whether both containers get the same lists of secrets, even if the spec does not show their references.
     pub(crate) fn has_same_secret_settings(&self, other: &Self) -> bool {
         self.env_from == other.env_from && self.secret_settings() == other.secret_settings()
     }

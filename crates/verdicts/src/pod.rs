@@ -105,15 +105,15 @@ impl Pod {
         let mut evidence = evidence(object, &status, summary.as_ref(), sidecar_status);
         // A sidecar without secrets publishes nothing.
         let has_empty_summary = summary == Some(Ok(Summary::default()));
-        if matches!(evidence, Evidence::InLog) && has_empty_summary && !hand_written.sidecar_may_have_own_lines {
+        if matches!(evidence, Evidence::InLog) && has_empty_summary && !hand_written.sidecar_may_have_own_references {
             evidence = Evidence::AtStart;
         }
 
         // A restart in place, which needs the sidecar, leaves no summary in the termination message.
         let shows_no_secret = init.is_some() && !view.reads_secrets();
-        let needs_summary = declared.has_hidden_lines || declared.is_editable && sidecar.is_some();
+        let needs_summary = declared.has_hidden_references || declared.is_editable && sidecar.is_some();
         let may_hide_secrets =
-            shows_no_secret && (needs_summary && summary.is_none() || hand_written.sidecar_may_have_own_lines);
+            shows_no_secret && (needs_summary && summary.is_none() || hand_written.sidecar_may_have_own_references);
 
         let metadata = &object.metadata;
         let name = Name { namespace: metadata.namespace.clone(), kind: "Pod".to_owned(), name: metadata.name.clone() };
@@ -165,7 +165,7 @@ impl Pod {
         // After a restart in place only the spec names the sources, and a user may have edited its annotations.
         let may_have_any = selection.includes_all()
             || self.declared.is_incomplete()
-            || self.hand_written.sidecar_may_have_own_lines
+            || self.hand_written.sidecar_may_have_own_references
             || self.at_start.sources.is_empty();
         self.sidecar.as_deref().filter(|_| may_have_any || !self.sources(selection).is_empty())
     }
@@ -203,7 +203,7 @@ impl Pod {
         let mut all: Vec<_> = published.map(|(source, secret)| (source, Some(secret))).collect();
         let at_start = OnceCell::new();
 
-        for line in &self.declared.lines {
+        for line in &self.declared.references {
             if all.iter().any(|(source, _)| is_same(source, &line.source)) {
                 continue;
             }
@@ -244,20 +244,20 @@ impl Pod {
         self.hand_written.missing_in_sidecar.iter().any(|other| is_same(source, other))
     }
 
-    /// Vault must be asked about these sources.
-    pub fn questions(&self, selection: &Selection, times: Times) -> Vec<Source> {
-        let mut questions = Vec::new();
+    /// Returns the sources that Vault must be asked about.
+    pub fn vault_sources(&self, selection: &Selection, times: Times) -> Vec<Source> {
+        let mut vault_sources = Vec::new();
         let others = self.other_sources(selection).into_iter().map(|(source, secret, _)| (source, Some(secret)));
 
         for (source, secret) in self.sources(selection).into_iter().chain(others) {
             let kind = secret.map_or(Kind::Unknown, |secret| secret.origin.kind);
             // A stated time needs Vault's clock, which each response has, even a refusal.
             if matches!(kind, Kind::Versioned | Kind::StaticRole | Kind::Unknown) || times.changed_seconds.is_some() {
-                questions.push(selection.for_user(&source, self.shown_vault_namespace()));
+                vault_sources.push(selection.for_user(&source, self.shown_vault_namespace()));
             }
         }
 
-        questions
+        vault_sources
     }
 }
 

@@ -74,9 +74,9 @@ impl Pod {
         }
 
         let mut certificate_expiry_seconds = self.certificate_expiry_seconds();
-        let questions = BTreeSet::from_iter(self.questions(selection, Times::default()));
+        let vault_sources = BTreeSet::from_iter(self.vault_sources(selection, Times::default()));
         if let Some(earlier) = earlier {
-            faults.extend(self.remaining_faults(earlier, selection, &questions, answers));
+            faults.extend(self.remaining_faults(earlier, selection, &vault_sources, answers));
 
             if self.is_silent(earlier) {
                 expiries.extend(earlier.final_expiry_seconds);
@@ -94,7 +94,7 @@ impl Pod {
             denied_mounts: self.denied_mounts(selection, answers),
             shows_fault: seen_state > State::Unknown,
             final_expiry_seconds: expiries.into_iter().min(),
-            is_unchecked: !self.is_terminating && self.is_unchecked(&questions, answers),
+            is_unchecked: !self.is_terminating && self.is_unchecked(&vault_sources, answers),
             has_shown_summary: self.has_summary() || earlier.is_some_and(|earlier| earlier.has_shown_summary),
             faults,
         })
@@ -145,7 +145,7 @@ impl Pod {
         &self,
         earlier: &Status,
         selection: &Selection,
-        questions: &BTreeSet<Source>,
+        vault_sources: &BTreeSet<Source>,
         answers: &Answers,
     ) -> Vec<Fault> {
         if earlier.faults.is_empty() {
@@ -160,7 +160,7 @@ impl Pod {
             let content = &answers.about(&asked).content;
 
             let is_lacking = matches!(content, Content::NotAsked | Content::Unavailable(_) | Content::Denied);
-            *lacks_answer.entry(path_of(&source)).or_default() |= is_lacking && questions.contains(&asked);
+            *lacks_answer.entry(path_of(&source)).or_default() |= is_lacking && vault_sources.contains(&asked);
         }
 
         let mut remaining = Vec::new();
@@ -194,13 +194,13 @@ impl Pod {
         }
     }
 
-    fn is_unchecked(&self, questions: &BTreeSet<Source>, answers: &Answers) -> bool {
+    fn is_unchecked(&self, vault_sources: &BTreeSet<Source>, answers: &Answers) -> bool {
         let lacks_log = match &self.evidence {
             Evidence::Lacking(verdict) => verdict.advice == Some(Advice::LogAccess),
             evidence => matches!(evidence, Evidence::InLog),
         };
 
-        let mut contents = questions.iter().map(|source| &answers.about(source).content);
+        let mut contents = vault_sources.iter().map(|source| &answers.about(source).content);
         lacks_log || contents.any(|content| matches!(content, Content::NotAsked | Content::Unavailable(_)))
     }
 }

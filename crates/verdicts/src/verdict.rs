@@ -138,7 +138,7 @@ pub enum Advice {
     CutList,
     OtherInitList,
     SameSettings,
-    HiddenLines,
+    HiddenReferences,
     RotatedLog,
     LogAccess,
     NoVault,
@@ -212,7 +212,7 @@ impl Advice {
             Self::SameSettings => {
                 "Give the sidecar the same SECRET_ENV, SECRET_FILES, SECRET_RESOLVE and envFrom as the init container, and replace the pods."
             }
-            Self::HiddenLines => {
+            Self::HiddenReferences => {
                 "Restart the pods with an image of 0.7.0 or later. If they get only a token, give our containers an empty SECRET_ENV and an empty SECRET_FILES in env."
             }
             Self::RotatedLog => {

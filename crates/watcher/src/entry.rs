@@ -19,12 +19,12 @@ const LOG_PAUSE_MIN: Duration = Duration::from_secs(2);
 /// The summary of a sidecar with the most references has about 50 kB.
 const SUMMARY_BYTES_MAX: usize = 256 << 10;
 /// An honest pod has fewer, even with a second init container.
-const QUESTIONS_MAX: usize = 2 * REFERENCES_MAX;
+const SOURCES_MAX: usize = 2 * REFERENCES_MAX;
 
 pub(super) struct Entry {
     pub(super) pod: Pod,
     /// Each source says whether a refresh would update it.
-    pub(super) questions: BTreeMap<Source, bool>,
+    pub(super) sources: BTreeMap<Source, bool>,
     /// It is `None` if `secrets` has no row for the pod.
     pub(super) status: Option<Status>,
     pub(super) attempt: Option<Attempt>,
@@ -70,7 +70,7 @@ impl Entry {
         let mut entry = Self {
             log_container: pod.log_to_read(&Selection::default()).map(str::to_owned),
             pod,
-            questions: BTreeMap::new(),
+            sources: BTreeMap::new(),
             status: None,
             attempt: None,
             wanted_refresh: None,
@@ -91,7 +91,7 @@ impl Entry {
 
         entry.status = earlier.status;
         entry.attempt = earlier.attempt;
-        entry.questions = earlier.questions;
+        entry.sources = earlier.sources;
         if let Some(log) = earlier.log {
             entry.set_log(log);
         }
@@ -140,16 +140,16 @@ impl Entry {
     }
 
     /// Returns whether they have changed.
-    pub(super) fn update_questions(&mut self, selection: &Selection) -> bool {
-        let all = self.pod.questions(selection, Times::default()).into_iter().take(QUESTIONS_MAX);
-        let mut questions: BTreeMap<Source, bool> = all.map(|source| (source, false)).collect();
+    pub(super) fn update_sources(&mut self, selection: &Selection) -> bool {
+        let all = self.pod.vault_sources(selection, Times::default()).into_iter().take(SOURCES_MAX);
+        let mut sources: BTreeMap<Source, bool> = all.map(|source| (source, false)).collect();
 
         for source in self.pod.refreshed_sources(selection) {
-            questions.entry(source).and_modify(|is_refreshed| *is_refreshed = !self.pod.is_excluded_from_refresh);
+            sources.entry(source).and_modify(|is_refreshed| *is_refreshed = !self.pod.is_excluded_from_refresh);
         }
 
-        let has_changed = questions != self.questions;
-        self.questions = questions;
+        let has_changed = sources != self.sources;
+        self.sources = sources;
         has_changed
     }
 

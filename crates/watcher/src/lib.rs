@@ -10,7 +10,7 @@
 //! | `selector.rs` | which pods that loop may patch |
 //! | `cluster_ca.rs` | the loop that follows a new CA of the cluster |
 //! | `state.rs`, `entry.rs` | what is known of all pods and of one, and what is due for it |
-//! | `questions.rs`, `patches.rs` | when Vault is asked for a path, and when a pod is patched again |
+//! | `vault_schedule.rs`, `patches.rs` | when Vault is asked for a path, and when a pod is patched again |
 //! | `snapshot.rs` | what the metrics and the probes show |
 //! | `metrics.rs` | the metrics, which `src/commands/watch.rs` serves |
 //!
@@ -23,7 +23,6 @@ mod logs;
 mod metrics;
 mod patches;
 mod pods;
-mod questions;
 mod refresh;
 mod selector;
 mod snapshot;
@@ -31,6 +30,7 @@ mod state;
 #[cfg(test)]
 mod tests;
 mod vault;
+mod vault_schedule;
 
 use std::cell::RefCell;
 use std::convert::Infallible;

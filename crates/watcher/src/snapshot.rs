@@ -89,7 +89,7 @@ impl Snapshot {
             cluster_seen_seconds: cluster_seen_seconds.unwrap_or_default(),
             visible_namespaces: named_scopes.collect(),
             vault_accepted_seconds: state.vault.last_success_seconds,
-            vault_delay: state.questions.delay(now),
+            vault_delay: state.vault_schedule.delay(now),
             unchecked_pods,
             refreshes: state.refreshes.clone(),
             is_ready: sees_cluster && state.vault.works(now),

@@ -10,7 +10,7 @@ use verdicts::{Answer, Answers, Pod, Selection};
 
 use super::entry::{Entry, LogRead};
 use super::patches::{Attempt, Outcome};
-use super::questions::Questions;
+use super::vault_schedule::VaultSchedule;
 
 /// A quiet watch and the check of the token each give a sign every 30 s.
 const SILENCE_MAX: Duration = Duration::from_secs(90);
@@ -21,22 +21,22 @@ const SUMMARY_BYTES_PER_NAMESPACE_MAX: usize = 16 << 20;
 /// A namespace gets this many patches before the next one has its turn.
 const PATCHES_PER_TURN: usize = 25;
 
-/// Collecting the questions visits each pod, so it does not follow each event.
-const QUESTIONS_INTERVAL: Duration = Duration::from_secs(1);
+/// Collecting the sources visits each pod, so it does not follow each event.
+const SOURCES_INTERVAL: Duration = Duration::from_secs(1);
 
 pub(super) struct State {
     pub(super) namespaces: BTreeMap<String, Namespace>,
     /// `None` stands for all namespaces.
     pub(super) scopes: BTreeMap<Option<String>, Contact>,
     pub(super) vault: Contact,
-    pub(super) questions: Questions,
+    pub(super) vault_schedule: VaultSchedule,
     pub(super) refreshes: BTreeMap<Outcome, u64>,
     answers: Answers,
     selection: Selection,
     /// Answers that have changed since the pods were judged.
     changed_sources: BTreeSet<Source>,
-    has_new_questions: bool,
-    questions_due_at: Option<Instant>,
+    has_new_sources: bool,
+    sources_due_at: Option<Instant>,
 }
 
 #[derive(Default)]
@@ -87,13 +87,13 @@ impl State {
             namespaces: BTreeMap::new(),
             scopes: scopes.map(|scope| (scope, Contact::default())).collect(),
             vault: Contact::default(),
-            questions: Questions::new(refresh_interval),
+            vault_schedule: VaultSchedule::new(refresh_interval),
             refreshes: BTreeMap::new(),
             selection: Selection::new(None, &answers.namespace, false),
             answers,
             changed_sources: BTreeSet::new(),
-            has_new_questions: false,
-            questions_due_at: None,
+            has_new_sources: false,
+            sources_due_at: None,
         }
     }
 
@@ -141,7 +141,7 @@ impl State {
         let name = pod.name.name.clone();
 
         let earlier = namespace.remove(&name);
-        self.has_new_questions |= earlier.as_ref().is_some_and(|earlier| earlier.pod.uid != pod.uid);
+        self.has_new_sources |= earlier.as_ref().is_some_and(|earlier| earlier.pod.uid != pod.uid);
 
         let entry = Entry::new(pod, earlier, now);
         namespace.summary_bytes += entry.log_bytes();
@@ -151,7 +151,7 @@ impl State {
     pub(super) fn remove_pod(&mut self, namespace: &str, name: &str) {
         let Some(found) = self.namespaces.get_mut(namespace) else { return };
 
-        self.has_new_questions |= found.remove(name).is_some();
+        self.has_new_sources |= found.remove(name).is_some();
         if found.pods.is_empty() {
             self.namespaces.remove(namespace);
         }
@@ -202,7 +202,7 @@ impl State {
         asked_at: Instant,
         retry_after: Option<Duration>,
     ) {
-        self.questions.note_answer(source, &answer.content, asked_at, retry_after);
+        self.vault_schedule.note_answer(source, &answer.content, asked_at, retry_after);
 
         if self.answers.by_source.get(&source.to_string()) != Some(&answer) {
             self.answers.by_source.insert(source.to_string(), answer);
@@ -212,48 +212,48 @@ impl State {
 
     pub(super) fn lose_vault(&mut self, now: Instant) {
         self.vault.fail();
-        self.questions.ask_all_again(now);
+        self.vault_schedule.ask_all_again(now);
     }
 
     /// Judges the pods whose facts or answers have changed.
     pub(super) fn judge(&mut self, now: Instant, now_seconds: i64) {
-        if self.questions_due_at.is_none_or(|due_at| due_at <= now) {
-            self.update_questions(now);
+        if self.sources_due_at.is_none_or(|due_at| due_at <= now) {
+            self.update_sources(now);
         }
 
         let changed = std::mem::take(&mut self.changed_sources);
         for entry in self.namespaces.values_mut().flat_map(|namespace| namespace.pods.values_mut()) {
             let has_new_facts = entry.has_new_facts;
             if has_new_facts {
-                self.has_new_questions |= entry.update_questions(&self.selection);
+                self.has_new_sources |= entry.update_sources(&self.selection);
             }
 
-            entry.has_new_answer |= !changed.is_empty() && entry.questions.keys().any(|one| changed.contains(one));
+            entry.has_new_answer |= !changed.is_empty() && entry.sources.keys().any(|one| changed.contains(one));
             if !has_new_facts && !entry.has_new_answer && !entry.has_just_expired(now_seconds) {
                 continue;
             }
 
             if entry.judge(&self.selection, &self.answers, now, now_seconds) && has_new_facts {
-                for source in entry.questions.keys() {
-                    self.questions.ask_again(source, entry.seen_at());
+                for source in entry.sources.keys() {
+                    self.vault_schedule.ask_again(source, entry.seen_at());
                 }
             }
         }
     }
 
-    fn update_questions(&mut self, now: Instant) {
-        self.questions_due_at = Some(now + QUESTIONS_INTERVAL);
+    fn update_sources(&mut self, now: Instant) {
+        self.sources_due_at = Some(now + SOURCES_INTERVAL);
 
-        if std::mem::take(&mut self.has_new_questions) {
+        if std::mem::take(&mut self.has_new_sources) {
             let mut all = Vec::new();
             for (name, namespace) in &self.namespaces {
-                let questions = namespace.pods.values().flat_map(|entry| &entry.questions);
-                all.extend(questions.map(|(source, is_refreshed)| (name.as_str(), source, *is_refreshed)));
+                let sources = namespace.pods.values().flat_map(|entry| &entry.sources);
+                all.extend(sources.map(|(source, is_refreshed)| (name.as_str(), source, *is_refreshed)));
             }
-            self.questions.set(all.into_iter(), now);
+            self.vault_schedule.set(all.into_iter(), now);
         }
 
-        let answered: BTreeSet<String> = self.questions.answered(now).map(Source::to_string).collect();
+        let answered: BTreeSet<String> = self.vault_schedule.answered(now).map(Source::to_string).collect();
         for (text, _) in self.answers.by_source.extract_if(.., |text, _| !answered.contains(text)) {
             self.changed_sources.extend(references::parse(&text).map(|reference| reference.source));
         }

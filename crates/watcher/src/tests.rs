@@ -133,8 +133,8 @@ impl World {
 
         let version = Version { number: self.version, created_micros: self.version };
         let last = self.requests.len() + REQUESTS_PER_SECOND;
-        while self.requests.len() < last && !self.state.questions.turns(now).is_empty() {
-            for source in self.state.questions.turns(now) {
+        while self.requests.len() < last && !self.state.vault_schedule.turns(now).is_empty() {
+            for source in self.state.vault_schedule.turns(now) {
                 let retry_after = match source.path.as_str() {
                     "kv/busy" => Some(Duration::from_secs(30)),
                     "kv/quota" => Some(Duration::from_secs(1)),

@@ -127,7 +127,7 @@ impl<'a> Session<'a> {
             self.check_token(state).await?;
         }
 
-        let turns = state.borrow().questions.turns(Instant::now());
+        let turns = state.borrow().vault_schedule.turns(Instant::now());
         if turns.is_empty() {
             sleep(TICK).await;
         }

@@ -23,7 +23,7 @@ const ANSWER_AGE_MAX: Duration = Duration::from_secs(600);
 /// At the default rate, a round over this many paths takes four minutes. Further ones stay unknown.
 const PATHS_PER_NAMESPACE_MAX: usize = 5_000;
 
-pub(super) struct Questions {
+pub(super) struct VaultSchedule {
     /// For the paths that a refresh would update. It is `None` without refreshes.
     refresh_interval: Option<Duration>,
     /// Each source says whether a refresh would update it.
@@ -42,7 +42,7 @@ struct History {
     may_be_old: bool,
 }
 
-impl Questions {
+impl VaultSchedule {
     pub(super) fn new(refresh_interval: Option<Duration>) -> Self {
         Self { refresh_interval, by_namespace: BTreeMap::new(), histories: BTreeMap::new() }
     }

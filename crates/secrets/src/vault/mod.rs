@@ -1,6 +1,6 @@
 //! Asks Vault for the mount of each path, the versions and keys of each KV secret, and the rotation of each static role.
 //!
-//! Must never happen: a request other than those of [`Question`] and `login.rs`. Another path could return a value, or create one.
+//! Must never happen: a request other than those of [`Lookup`] and `login.rs`. Another path could return a value, or create one.
 
 mod login;
 mod responses;
@@ -68,7 +68,7 @@ pub enum Scope {
 
 /// Each costs at most two requests. The texts are percent-encoded, and `mount` starts with its namespace.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
-enum Question {
+enum Lookup {
     Kv { mount: String, name: String, pinned: Option<String> },
     StaticRole { mount: String, name: String },
 }
@@ -106,7 +106,7 @@ impl Vault {
         };
         let mut by_source = BTreeMap::new();
         let mut unknown_mounts = BTreeMap::new();
-        let mut questions: BTreeMap<Question, Vec<(Source, Mount)>> = BTreeMap::new();
+        let mut lookups: BTreeMap<Lookup, Vec<(Source, Mount)>> = BTreeMap::new();
 
         for source in sources {
             let mount = match round.mount_of(&source, mounts, &mut unknown_mounts).await {
@@ -117,16 +117,16 @@ impl Vault {
                 }
             };
 
-            if let Some(question) = question(&source, &mount, scope) {
-                questions.entry(question).or_default().push((source, mount));
+            if let Some(lookup) = lookup(&source, &mount, scope) {
+                lookups.entry(lookup).or_default().push((source, mount));
             } else {
                 let content = if mount.engine == Engine::Kv1 { Content::KvVersion1 } else { Content::OtherEngine };
                 by_source.insert(source.to_string(), Answer { mount: mount.accessor, ..Answer::only(content) });
             }
         }
 
-        let mut answers = stream::iter(questions)
-            .map(async |(question, sources)| (round.answer(&question).await.unwrap_or_else(Answer::only), sources))
+        let mut answers = stream::iter(lookups)
+            .map(async |(lookup, sources)| (round.answer(&lookup).await.unwrap_or_else(Answer::only), sources))
             .buffer_unordered(REQUESTS_AT_ONCE);
         while let Some((answer, sources)) = answers.next().await {
             for (source, mount) in sources {
@@ -165,9 +165,9 @@ impl Vault {
 }
 
 impl Round<'_> {
-    async fn answer(&self, question: &Question) -> Result<Answer, Content> {
-        match question {
-            Question::Kv { mount, name, pinned } => match self.subkeys(mount, name, pinned.as_deref()).await {
+    async fn answer(&self, lookup: &Lookup) -> Result<Answer, Content> {
+        match lookup {
+            Lookup::Kv { mount, name, pinned } => match self.subkeys(mount, name, pinned.as_deref()).await {
                 Err(Content::Denied) => self.metadata(mount, name, pinned.as_deref()).await,
                 // An ingress may pass only the paths that its owner knows.
                 Err(Content::Unavailable(why)) if why == FIREWALL => {
@@ -175,7 +175,7 @@ impl Round<'_> {
                 }
                 result => result,
             },
-            Question::StaticRole { mount, name } => {
+            Lookup::StaticRole { mount, name } => {
                 let response = self.get(&format!("{mount}static-roles/{name}")).await?;
                 Ok(Answer::only(responses::of_static_role(&response)))
             }
@@ -269,18 +269,18 @@ fn parse_mount(data: &Value, source: &Source) -> Option<Mount> {
 }
 
 /// Returns `None` if Vault can say nothing about the source without its value.
-fn question(source: &Source, found: &Mount, scope: Scope) -> Option<Question> {
+fn lookup(source: &Source, found: &Mount, scope: Scope) -> Option<Lookup> {
     let mount = format!("{}{}", found.namespace, encode(&found.path));
 
     if found.engine == Engine::Kv2 {
         let name = encode(source.kv_name(&found.path)?).to_string();
         let pinned = source.version().map(|number| encode(number).to_string());
-        return Some(Question::Kv { mount, name, pinned });
+        return Some(Lookup::Kv { mount, name, pinned });
     }
 
     if found.is_database && scope == Scope::KvAndStaticRoles {
         let name = source.path.strip_prefix(&found.path)?.strip_prefix("static-creds/")?;
-        return Some(Question::StaticRole { mount, name: encode(name).to_string() });
+        return Some(Lookup::StaticRole { mount, name: encode(name).to_string() });
     }
 
     None

@@ -2,7 +2,7 @@
 
 use references::summary::Secret;
 
-use super::Case;
+use super::SourceInPod;
 use crate::hand_written::Updates;
 use crate::pod::Pod;
 use crate::selection::Selection;
@@ -17,8 +17,9 @@ impl Pod {
         for (source, secret, init) in self.other_sources(selection) {
             let answer = answers.about(&selection.for_user(&source, self.shown_vault_namespace()));
             let declared = init.map_or(&self.declared, |init| &init.declared);
-            let case = Case { pod: self, declared, source: &source, answer, answers, times, has_sidecar: false };
-            let mut verdict = case.with_evidence(secret);
+            let in_pod =
+                SourceInPod { pod: self, declared, source: &source, answer, answers, times, has_sidecar: false };
+            let mut verdict = in_pod.with_evidence(secret);
 
             let updates = match init {
                 Some(init) => init.updates(&source),
@@ -43,7 +44,7 @@ impl Pod {
         if self.has_node() && self.hand_written.other_inits.iter().any(|init| init.summary.is_none()) {
             verdicts.push(Verdict::doubt("a further init container has no list of versions", Advice::OtherInitList));
         }
-        if self.has_node() && self.hand_written.other_sidecar_may_have_own_lines {
+        if self.has_node() && self.hand_written.other_sidecar_may_have_own_references {
             verdicts.push(Verdict::doubt("a further sidecar may have secrets of its own", Advice::SameSettings));
         }
 
@@ -51,7 +52,7 @@ impl Pod {
     }
 }
 
-impl Case<'_> {
+impl SourceInPod<'_> {
     /// Whether a variable or a file may still have the init container's value, although the sidecar has a newer one.
     pub(super) fn may_have_older_first_value(&self, secret: &Secret) -> bool {
         let pod = self.pod;
@@ -59,15 +60,16 @@ impl Case<'_> {
             return false;
         }
 
-        let may_lack_lines = pod.hand_written.sidecar_may_lack_lines || pod.hand_written.sidecar_fits_other_init;
+        let may_lack_references =
+            pod.hand_written.sidecar_may_lack_references || pod.hand_written.sidecar_fits_other_init;
         if pod.at_start.sources.is_empty() {
-            return may_lack_lines || pod.is_missing_in_sidecar(self.source);
+            return may_lack_references || pod.is_missing_in_sidecar(self.source);
         }
-        if !may_lack_lines {
+        if !may_lack_references {
             return false;
         }
 
         let first = pod.at_start.sources.iter().find(|first| first.source == secret.source);
-        first.is_some_and(|first| !Case { has_sidecar: false, ..*self }.with_evidence(first).is_proven())
+        first.is_some_and(|first| !SourceInPod { has_sidecar: false, ..*self }.with_evidence(first).is_proven())
     }
 }

@@ -27,14 +27,21 @@ impl Pod {
 
         for (source, secret) in self.sources(selection) {
             let answer = answers.about(&selection.for_user(&source, namespace));
-            let case =
-                Case { pod: self, declared: &self.declared, source: &source, answer, answers, times, has_sidecar };
+            let in_pod = SourceInPod {
+                pod: self,
+                declared: &self.declared,
+                source: &source,
+                answer,
+                answers,
+                times,
+                has_sidecar,
+            };
 
             let mut verdict = match secret {
-                Some(secret) if self.has_summary() => case.with_evidence(secret),
-                _ => case.without_evidence(secret),
+                Some(secret) if self.has_summary() => in_pod.with_evidence(secret),
+                _ => in_pod.without_evidence(secret),
             };
-            if !case.is_other_vault(secret) {
+            if !in_pod.is_other_vault(secret) {
                 verdict.vault_version = answer.newest_version;
             }
             verdicts.push(verdict.about(&source));
@@ -73,7 +80,7 @@ impl Pod {
             Evidence::NoNode => {
                 Verdict { detail: "the pod has no node, so it holds nothing".to_owned(), ..Verdict::PROVEN }
             }
-            // A user has added a line to the annotation of a running pod.
+            // A user has added a reference to the annotation of a running pod.
             _ if self.has_summary() => {
                 Verdict::new(State::Unknown, "the pod has not read this secret", Advice::Restart)
             }
@@ -83,9 +90,9 @@ impl Pod {
 }
 
 /// One source of one pod.
-struct Case<'a> {
+struct SourceInPod<'a> {
     pod: &'a Pod,
-    /// The lines of the init container that has read this source.
+    /// The references of the init container that has read this source.
     declared: &'a Declared,
     source: &'a Source,
     answer: &'a Answer,
@@ -95,7 +102,7 @@ struct Case<'a> {
     has_sidecar: bool,
 }
 
-impl Case<'_> {
+impl SourceInPod<'_> {
     fn with_evidence(&self, secret: &Secret) -> Verdict {
         let verdict = self.by_values(secret);
         if verdict.state != State::Missing && self.is_gone(secret) {
@@ -117,9 +124,9 @@ impl Case<'_> {
         }
     }
 
-    /// Judges a secret whose lines are all for finished init containers. `if_held` applies if a container still has it.
+    /// Judges a secret that only finished init containers refer to. `if_held` applies if a container still has it.
     fn of_finished_init(&self, if_held: Verdict) -> Verdict {
-        if if_held.is_proven() || !(self.declared.is_editable || self.declared.has_hidden_lines) {
+        if if_held.is_proven() || !(self.declared.is_editable || self.declared.has_hidden_references) {
             return Verdict { detail: "only a finished init container has used it".to_owned(), ..Verdict::PROVEN };
         }
 
@@ -184,8 +191,8 @@ impl Case<'_> {
         }
     }
 
-    fn lines(&self) -> impl Iterator<Item = &Line> {
-        self.declared.lines.iter().filter(|line| is_same(&line.source, self.source))
+    fn references(&self) -> impl Iterator<Item = &Line> {
+        self.declared.references.iter().filter(|line| is_same(&line.source, self.source))
     }
 
     /// Whether the spec shows no container that still has the secret.
@@ -195,12 +202,12 @@ impl Case<'_> {
             _ => false,
         };
 
-        secret.keys.is_empty() && self.lines().next().is_some() && self.lines().all(is_gone)
+        secret.keys.is_empty() && self.references().next().is_some() && self.references().all(is_gone)
     }
 
     fn in_vault(&self, secret: Option<&Secret>) -> Result<Version, Verdict> {
         let in_objects = secret.into_iter().flat_map(|secret| &secret.keys).map(String::as_str);
-        let found = self.answer.content.version_with(self.lines().flat_map(Line::needed_keys).chain(in_objects));
+        let found = self.answer.content.version_with(self.references().flat_map(Line::needed_keys).chain(in_objects));
         let origin = secret.map(|secret| &secret.origin);
         // No two Vaults write the same secret in the same microsecond.
         let has_same_version =
@@ -235,7 +242,7 @@ impl Case<'_> {
 
     /// Returns the first variable or file that has the secret.
     fn name(&self) -> &str {
-        self.lines().next().map_or("the pod", |line| match &line.target {
+        self.references().next().map_or("the pod", |line| match &line.target {
             Target::Variable { container, name } => self.pod.containers.variable_name(container, name),
             Target::File(name) | Target::Directory(name) | Target::Part { origin: name, .. } => name,
         })
@@ -282,8 +289,8 @@ impl Case<'_> {
             Place::File { path, .. } => path,
         };
         let awaits_reaction = pod.summary().awaits_reaction;
-        let advice = if pod.hand_written.sidecar_may_lack_lines || pod.is_missing_in_sidecar(self.source) {
-            // A sidecar notes a place that it has no line for as changed, also in a new pod.
+        let advice = if pod.hand_written.sidecar_may_lack_references || pod.is_missing_in_sidecar(self.source) {
+            // A sidecar notes a place that it has no reference for as changed, also in a new pod.
             Advice::SameSettings
         } else if awaits_reaction {
             Advice::AwaitReaction

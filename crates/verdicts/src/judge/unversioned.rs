@@ -2,12 +2,12 @@
 
 use references::summary::{Kind, Secret};
 
-use super::Case;
+use super::SourceInPod;
 use crate::times::{CLOCK_ERROR_SECONDS, ROUNDING_SECONDS, printed};
 use crate::vault::{Content, DENIED};
 use crate::verdict::{Advice, State, Verdict};
 
-impl Case<'_> {
+impl SourceInPod<'_> {
     pub(super) fn of_unversioned(&self, secret: &Secret) -> Verdict {
         match self.times.changed_in_vault(self.answers) {
             Some(changed) => self.by_last_read(secret, changed, State::Unknown),

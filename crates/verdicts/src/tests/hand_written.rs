@@ -176,7 +176,7 @@ fn log_counts_if_nothing_else_shows_a_secret() {
 #[test]
 fn hidden_lines_without_a_summary_are_a_doubt() {
     let of_token = json!([{"name": "SECRET_ENV"}, {"name": "SECRET_FILES"}]);
-    let hidden = [(Unproven, Some(Advice::HiddenLines))];
+    let hidden = [(Unproven, Some(Advice::HiddenReferences))];
 
     for mut object in [pod(""), with_sidecar(0, 101)] {
         for (env, message, expected) in
@@ -281,7 +281,7 @@ fn sidecar_may_have_a_secret_of_its_own() {
     pod["spec"]["initContainers"][0]["env"] = json!([{"name": "SECRET_ENV"}]);
 
     assert_eq!(state(&pod, &line(&kv(1))), Outdated);
-    assert_eq!(outcome(&pod, ""), (Unproven, Some(Advice::HiddenLines)));
+    assert_eq!(outcome(&pod, ""), (Unproven, Some(Advice::HiddenReferences)));
 }
 
 #[test]

@@ -54,6 +54,6 @@ fn pod_of_the_parent_namespace_is_outdated() {
     pod["spec"]["initContainers"][0]["env"][0]["value"] = json!("app/PASSWORD=secret/db?namespace=shop#k");
     let selection = Selection::new(wanted("", "secret/db"), "shop", false);
 
-    assert_eq!(parse(&pod).unwrap().questions(&selection, Times::default()), [source("secret/db")]);
+    assert_eq!(parse(&pod).unwrap().vault_sources(&selection, Times::default()), [source("secret/db")]);
     assert_eq!(verdicts(&pod, "", &selection, &answers("secret/db", present(2, 2, "k")), None)[0].state, Outdated);
 }
