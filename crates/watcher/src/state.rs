@@ -57,9 +57,14 @@ pub(super) struct Contact {
 impl Contact {
     /// Returns whether this is the first success, or the first after a failure.
     pub(super) fn succeed(&mut self, now: Instant, now_seconds: i64) -> bool {
-        self.last_success_seconds = now_seconds;
+        let is_first = self.last_success.is_none();
+        let has_recovered = self.has_failed;
 
-        self.last_success.replace(now).is_none() | std::mem::take(&mut self.has_failed)
+        self.last_success = Some(now);
+        self.last_success_seconds = now_seconds;
+        self.has_failed = false;
+
+        is_first || has_recovered
     }
 
     pub(super) fn fail(&mut self) {

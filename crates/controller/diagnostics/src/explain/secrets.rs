@@ -95,10 +95,15 @@ impl SecretsCause {
                 "{name} probably has its token and is reading its secrets: the answer to its push was lost, and its \
                  init container no longer listens."
             ),
-            Self::Failed { code, message, .. } => format!(
-                "{name} got its token, but its init container could not deliver its secrets, and exited with {code}{}.",
-                after_colon(Some(split(message).0).filter(|cause| !cause.is_empty()).or(meaning_of(*code)))
-            ),
+            Self::Failed { code, message, .. } => {
+                let (cause, _) = split(message);
+                let cause = if cause.is_empty() { meaning_of(*code) } else { Some(cause) };
+
+                format!(
+                    "{name} got its token, but its init container could not deliver its secrets, and exited with {code}{}.",
+                    after_colon(cause)
+                )
+            }
             Self::ReferenceNotResolved { message } => format!(
                 "{name} does not start, because a reference in a Secret or ConfigMap is not resolved{}.",
                 after_colon(Some(split(message).0))
