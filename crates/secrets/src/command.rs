@@ -108,7 +108,7 @@ async fn report(flags: &Flags, namespace: Option<&str>) -> Result<Report, Error>
 impl Command<'_> {
     async fn ask_vault(&self, sources: BTreeSet<Source>, scope: Scope) -> Answers {
         let Some(vault) = &self.vault else { return Answers::default() };
-        vault.ask(sources, scope, &mut Vec::new()).await
+        vault.ask(sources, scope).await
     }
 
     /// Vault is asked last, so a change during the round cannot make an old pod look current.

@@ -13,7 +13,7 @@ use references::Source;
 use secrets::clock::now_seconds;
 use secrets::error::Error;
 use secrets::rate_limit::RateLimit;
-use secrets::vault::{LoginError, Mount, Scope, Settings, Token, Vault};
+use secrets::vault::{LoginError, Mount, Settings, SourceAnswer, Token, Vault};
 use tokio::time::{Instant, sleep};
 use util::causes::with_causes;
 use util::log_limit::LogLimit;
@@ -145,10 +145,7 @@ impl<'a> Session<'a> {
             self.mounts_expire_at = asked_at + MOUNTS_MAX_AGE;
         }
 
-        let mut answers = self.vault.ask([source.clone()].into(), Scope::KvAndStaticRoles, &mut self.mounts).await;
-        let (_, answer) = answers.by_source.pop_first().expect("each source gets an answer");
-
-        let retry_after = self.vault.retry_after.take();
+        let SourceAnswer { answer, retry_after } = self.vault.ask_one(source.clone(), &mut self.mounts).await;
 
         match &answer.content {
             Content::Present { .. } | Content::StaticRole { .. } | Content::Gone(_) => self.note_success(state),
@@ -182,7 +179,7 @@ impl<'a> Session<'a> {
         };
 
         // The answers so far stay. Otherwise a low quota would let no round finish.
-        if let Some(pause) = self.vault.retry_after.take() {
+        if let Some(pause) = error.retry_after() {
             self.rate_limit.pause(pause);
             if self.warnings.admit("busy").is_some() {
                 tracing::warn!("Vault asks for a pause of {} s. Lower --vault-requests-per-second", pause.as_secs());
@@ -240,7 +237,9 @@ impl<'a> Session<'a> {
         let result = vault.log_in(&self.flags.vault_auth_mount, role, &jwt).await;
 
         // The quota may be that of the auth mount alone, so the old token goes on reading.
-        if let Some(pause) = vault.retry_after.take() {
+        if let Err(error) = &result
+            && let Some(pause) = error.retry_after()
+        {
             self.login_at = Instant::now() + pause;
             if self.token.is_none() {
                 self.rate_limit.pause(pause);

@@ -22,7 +22,7 @@ pub enum LoginError {
     #[error("Vault does not answer")]
     Request(#[from] RequestError),
     #[error("Vault answers {status}: {message}")]
-    Refused { status: StatusCode, message: String },
+    Refused { status: StatusCode, message: String, retry_after: Option<Duration> },
     #[error("{FIREWALL}")]
     Firewall,
     #[error("the address of Vault or the auth mount is invalid")]
@@ -35,6 +35,11 @@ impl LoginError {
     /// An ingress may replace the body of Vault's own 403 with its error page.
     pub fn is_denied(&self) -> bool {
         matches!(self, Self::Firewall | Self::Refused { status: StatusCode::FORBIDDEN, .. })
+    }
+
+    /// Returns the pause that a busy Vault has asked for.
+    pub fn retry_after(&self) -> Option<Duration> {
+        if let Self::Refused { retry_after, .. } = self { *retry_after } else { None }
     }
 }
 
@@ -74,6 +79,7 @@ impl Vault {
 
         let errors = serde_json::from_slice(&reply.body).map(|found: EndpointError| found.errors.join(", "));
         let message = errors.unwrap_or_default().split_whitespace().collect::<Vec<_>>().join(" ");
-        Err(LoginError::Refused { status: reply.status, message: message.chars().take(MESSAGE_CHARS_MAX).collect() })
+        let message = message.chars().take(MESSAGE_CHARS_MAX).collect();
+        Err(LoginError::Refused { status: reply.status, message, retry_after: reply.retry_after })
     }
 }

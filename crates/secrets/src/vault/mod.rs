@@ -45,8 +45,13 @@ pub struct Vault {
     user_agent: &'static str,
     /// Only the watcher has one. It does not wait for a busy Vault here, because a quota may concern only one mount.
     pub rate_limit: Option<Rc<RateLimit>>,
-    /// The pause that the last response has asked for.
-    pub retry_after: Cell<Option<Duration>>,
+}
+
+/// The result for one source.
+pub struct SourceAnswer {
+    pub answer: Answer,
+    /// The pause that a busy Vault has asked for.
+    pub retry_after: Option<Duration>,
 }
 
 #[derive(Clone)]
@@ -61,7 +66,7 @@ pub struct Mount {
 
 /// Whether a round also asks when each static role was rotated. Only a running pod can have an old password.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Scope {
+pub(crate) enum Scope {
     Kv,
     KvAndStaticRoles,
 }
@@ -79,6 +84,7 @@ struct Round<'a> {
     outage: OnceCell<String>,
     clock_lead_millis: Cell<Option<i64>>,
     is_from_cache: Cell<bool>,
+    retry_after: Cell<Option<Duration>>,
 }
 
 impl Vault {
@@ -96,20 +102,54 @@ impl Vault {
         &self.address
     }
 
-    /// `mounts` has those that earlier rounds have found, and gets the new ones.
-    pub async fn ask(&self, sources: BTreeSet<Source>, scope: Scope, mounts: &mut Vec<Mount>) -> Answers {
-        let round = &Round {
-            vault: self,
+    pub(crate) async fn ask(&self, sources: BTreeSet<Source>, scope: Scope) -> Answers {
+        Round::new(self).ask(sources, scope, &mut Vec::new()).await
+    }
+
+    /// `mounts` has those that earlier requests have found, and gets the new one.
+    pub async fn ask_one(&self, source: Source, mounts: &mut Vec<Mount>) -> SourceAnswer {
+        let round = Round::new(self);
+        let mut answers = round.ask([source].into(), Scope::KvAndStaticRoles, mounts).await;
+        let (_, answer) = answers.by_source.pop_first().expect("each source gets an answer");
+
+        SourceAnswer { answer, retry_after: round.retry_after.get() }
+    }
+
+    async fn send(&self, method: Method, url: &str, body: &[u8]) -> Result<Reply, RequestError> {
+        let mut limits = Limits::time(REQUEST_LIMIT);
+        if let Some(rate_limit) = &self.rate_limit {
+            rate_limit.wait().await;
+            limits.waits = Duration::ZERO;
+        }
+
+        let request = |client: &reqwest::Client| {
+            let request = client.request(method.clone(), url).header(USER_AGENT, self.user_agent);
+            let request = request.headers(self.headers.clone());
+            if body.is_empty() { request } else { request.body(body.to_vec()) }
+        };
+        let start = async || self.client.send(request).await.map(http::Response::<reqwest::Body>::from);
+        request::send(limits, start).await
+    }
+}
+
+impl<'a> Round<'a> {
+    fn new(vault: &'a Vault) -> Self {
+        Self {
+            vault,
             outage: OnceCell::new(),
             clock_lead_millis: Cell::new(None),
             is_from_cache: Cell::new(false),
-        };
+            retry_after: Cell::new(None),
+        }
+    }
+
+    async fn ask(&self, sources: BTreeSet<Source>, scope: Scope, mounts: &mut Vec<Mount>) -> Answers {
         let mut by_source = BTreeMap::new();
         let mut unknown_mounts = BTreeMap::new();
         let mut lookups: BTreeMap<Lookup, Vec<(Source, Mount)>> = BTreeMap::new();
 
         for source in sources {
-            let mount = match round.mount_of(&source, mounts, &mut unknown_mounts).await {
+            let mount = match self.mount_of(&source, mounts, &mut unknown_mounts).await {
                 Ok(mount) => mount,
                 Err(content) => {
                     by_source.insert(source.to_string(), Answer::only(content));
@@ -126,7 +166,7 @@ impl Vault {
         }
 
         let mut answers = stream::iter(lookups)
-            .map(async |(lookup, sources)| (round.answer(&lookup).await.unwrap_or_else(Answer::only), sources))
+            .map(async |(lookup, sources)| (self.answer(&lookup).await.unwrap_or_else(Answer::only), sources))
             .buffer_unordered(REQUESTS_AT_ONCE);
         while let Some((answer, sources)) = answers.next().await {
             for (source, mount) in sources {
@@ -134,37 +174,16 @@ impl Vault {
             }
         }
 
-        let clock_lead_seconds = round.clock_lead_millis.get().map(|millis| (millis + 999).div_euclid(1_000));
+        let clock_lead_seconds = self.clock_lead_millis.get().map(|millis| (millis + 999).div_euclid(1_000));
         Answers {
-            address: self.address.clone(),
-            namespace: self.namespace.clone(),
+            address: self.vault.address.clone(),
+            namespace: self.vault.namespace.clone(),
             by_source,
             clock_lead_seconds,
-            is_from_cache: round.is_from_cache.get(),
+            is_from_cache: self.is_from_cache.get(),
         }
     }
 
-    async fn send(&self, method: Method, url: &str, body: &[u8]) -> Result<Reply, RequestError> {
-        let mut limits = Limits::time(REQUEST_LIMIT);
-        if let Some(rate_limit) = &self.rate_limit {
-            rate_limit.wait().await;
-            limits.waits = Duration::ZERO;
-        }
-
-        let request = |client: &reqwest::Client| {
-            let request = client.request(method.clone(), url).header(USER_AGENT, self.user_agent);
-            let request = request.headers(self.headers.clone());
-            if body.is_empty() { request } else { request.body(body.to_vec()) }
-        };
-        let start = async || self.client.send(request).await.map(http::Response::<reqwest::Body>::from);
-        let reply = request::send(limits, start).await;
-
-        self.retry_after.set(reply.as_ref().ok().and_then(|reply| reply.retry_after));
-        reply
-    }
-}
-
-impl Round<'_> {
     async fn answer(&self, lookup: &Lookup) -> Result<Answer, Content> {
         match lookup {
             Lookup::Kv { mount, name, pinned } => match self.subkeys(mount, name, pinned.as_deref()).await {
@@ -237,6 +256,7 @@ impl Round<'_> {
 
         let outage = |why: String| Content::Unavailable(self.outage.get_or_init(|| why).clone());
         let reply = self.vault.send(Method::GET, &format!("{}/v1/{path}", self.vault.address), &[]).await;
+        self.retry_after.set(reply.as_ref().ok().and_then(|reply| reply.retry_after));
         let reply = reply.map_err(|error| outage(format!("Vault does not answer: {error}")))?;
 
         // A date is rounded down, and has taken some time to arrive. So the largest lead is the best.

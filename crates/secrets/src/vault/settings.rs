@@ -7,7 +7,6 @@ mod headers;
 mod tests;
 mod token;
 
-use std::cell::Cell;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -71,7 +70,6 @@ impl Vault {
             headers,
             user_agent: crate::request::USER_AGENT,
             rate_limit: None,
-            retry_after: Cell::new(None),
         })
     }
 }

@@ -35,11 +35,7 @@ async fn serve(script: fn(&str) -> (&str, &str)) -> (Vault, Arc<Mutex<Vec<String
 async fn ask(sources: &[&str], script: fn(&str) -> (&str, &str)) -> (Answers, Vec<String>) {
     let (vault, seen) = serve(script).await;
     let answers = vault
-        .ask(
-            sources.iter().map(|text| references::parse(text).unwrap().source).collect(),
-            Scope::KvAndStaticRoles,
-            &mut Vec::new(),
-        )
+        .ask(sources.iter().map(|text| references::parse(text).unwrap().source).collect(), Scope::KvAndStaticRoles)
         .await;
     let mut seen = seen.lock().unwrap().clone();
     seen.sort();
@@ -168,6 +164,6 @@ async fn agent_may_listen_on_a_unix_socket() {
     let all = [("VAULT_AGENT_ADDR", address.as_str())];
     let vault = Vault::find(&Settings { variable: &variables(&all), home: home.path().into() }).await.unwrap().unwrap();
 
-    let answers = vault.ask([references::parse("kv/a").unwrap().source].into(), Scope::Kv, &mut Vec::new()).await;
+    let answers = vault.ask([references::parse("kv/a").unwrap().source].into(), Scope::Kv).await;
     assert_eq!(answers.by_source["kv/a"].content, Content::Denied);
 }
