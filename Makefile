@@ -74,6 +74,7 @@ lint: ## format, clippy, licences and bans, scripts, workflows, and the manual's
 	@cargo fmt --all --check
 	@scripts/lint-scripts
 	@scripts/workflows
+	@scripts/includes
 	@$(MAKE) docs deny
 	@scripts/cargo clippy --workspace --all-targets -- -D warnings
 

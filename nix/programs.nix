@@ -28,12 +28,6 @@ in
   controller = static {
     package = "kubernetes-vault";
     profile = "image";
-    paths = [
-      "src"
-      "crates"
-      "deploy/monitoring"
-      "charts/kubernetes-vault/policies"
-    ];
     rustflags = [
       "-L native=${import ./static-cxx.nix { inherit pkgs; }}"
       # rustc names libstdc++ after libc, which it needs. GNU ld, unlike rustup's lld, does not look back.
@@ -49,13 +43,6 @@ in
       "--features=aws-lc-rs"
     ];
     profile = "init";
-    paths = [
-      "crates/crypto"
-      "crates/references"
-      "crates/short-rsa"
-      "crates/wire"
-      "init"
-    ];
   };
   plugin = static {
     package = "kubernetes-vault-secrets";
@@ -63,18 +50,9 @@ in
     mainProgram = "kubectl-vault_secrets";
     # The profile `init` aborts at a panic, but `lint` must survive one in its CEL evaluator.
     profile = "image";
-    paths = [
-      "crates"
-      "charts/kubernetes-vault/policies"
-    ];
   };
   sample-app = static {
     package = "sample-app";
     profile = "init";
-    paths = [
-      "crates/crypto"
-      "crates/short-rsa"
-      "examples/sample-app"
-    ];
   };
 }

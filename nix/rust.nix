@@ -12,7 +12,7 @@
   mainProgram ? if test == null then package else test,
   profile,
   # The crates and other files that the program is made of.
-  paths,
+  paths ? (import ./workspace.nix).sourcesOf ([ package ] ++ otherPackages),
   rustflags ? [ ],
   nativeBuildInputs ? [ ],
   env ? { },

@@ -30,6 +30,26 @@ let
       [ -e "$target" ] || echo 'fn main() {}' > "$target"
     done
   '';
+
+  # The members that `member` depends on, also through a feature. A dependency may have another name than its package.
+  dependencies =
+    member:
+    let
+      packageOf = name: value: value.package or manifest.workspace.dependencies.${name}.package or name;
+      names = builtins.attrValues (builtins.mapAttrs packageOf (member.manifest.dependencies or { }));
+    in
+    named names;
+  named = names: builtins.filter (member: builtins.elem member.manifest.package.name names) members;
+  withKeys = map (member: member // { key = member.path; });
+  withDependencies =
+    names:
+    builtins.genericClosure {
+      startSet = withKeys (named names);
+      operator = member: withKeys (dependencies member);
+    };
+  sources =
+    member:
+    [ (if member.path == "." then "src" else member.path) ] ++ member.manifest.package.metadata.includes.build or [ ];
 in
 {
   inherit (manifest.workspace.package) version license;
@@ -41,5 +61,7 @@ in
   ]
   ++ map (member: if member.path == "." then "Cargo.toml" else "${member.path}/Cargo.toml") members;
   packages = map (member: member.manifest.package.name) members;
+  # The files that the programs of these packages are made of.
+  sourcesOf = names: builtins.concatMap sources (withDependencies names);
   standIns = builtins.concatStringsSep "" (map standIn members);
 }
