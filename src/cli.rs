@@ -210,6 +210,7 @@ impl Cli {
             args.drain(..if is(1, NAME) { 2 } else { 1 });
             args.insert(0, NAME.into());
         }
+
         let mut cli = Self { entry_point, ..Self::try_parse_from(with_two_dashes(args))? };
         if cli.version {
             cli.command = Some(Command::Version { output: Output::Text });
@@ -218,6 +219,7 @@ impl Cli {
             let text = "--namespace has no effect on the controller: set kubernetes.watchNamespace";
             return Err(Self::command().error(ErrorKind::ArgumentConflict, text));
         }
+
         Ok(cli)
     }
 
@@ -284,12 +286,14 @@ fn with_two_dashes(args: impl IntoIterator<Item = OsString>) -> Vec<OsString> {
             let name = text.split('=').next()?;
             OLD_STYLE.contains(&name).then(|| OsString::from(format!("--{text}")))
         });
+
         let arg = old.unwrap_or(arg);
         // The argument after `--config` is a path, even if it looks like a flag.
         is_value = !is_value
             && arg.to_str().and_then(|text| text.strip_prefix("--")).is_some_and(|name| OLD_STYLE.contains(&name));
         out.push(arg);
     }
+
     out
 }
 

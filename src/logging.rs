@@ -52,12 +52,14 @@ mod tests {
                 tracing::error!(target: "openraft::storage::callback", "an end");
                 tracing::error!(target: "openraft::core::raft_core", "an end");
                 tracing::error!(target: "openraft::raft::raft_inner", "an end");
+
                 tracing::warn!(target: "kube_client::client", "eof in poll");
                 tracing::error!(target: "kube_client::client::builder", "failed with status");
                 tracing::warn!(target: "kube_runtime::watcher", "watcher error 403");
                 tracing::error!(target: "kube_client::client::tls", "stale roots");
                 tracing::error!("own");
             });
+
             let text = std::fs::read_to_string(written.path()).unwrap();
             assert_eq!(text.lines().count(), 3, "{text}");
             assert!(["a failure", "stale roots", "own"].iter().all(|words| text.contains(words)), "{text}");

@@ -22,10 +22,12 @@ const RUNTIME_SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
 fn main() -> ExitCode {
     // Must run before a second thread starts. If it fails, the process only uses more memory.
     let _ = heap::share();
+
     // All TLS connections of this process use this provider. This fails only if one is installed already.
     if crypto::provider().install_default().is_err() {
         return fail("a second TLS provider is in this binary", cli::EXIT_FAILURE);
     }
+
     let cli = match Cli::read(std::env::args_os()) {
         Ok(cli) => cli,
         Err(error) => {
@@ -33,6 +35,7 @@ fn main() -> ExitCode {
             return ExitCode::from(u8::try_from(error.exit_code()).unwrap_or(cli::EXIT_USAGE));
         }
     };
+
     match &cli.command {
         None | Some(Command::Run) => run_controller(&cli),
         Some(Command::Lint(flags)) => ExitCode::from(lint::run(flags, cli.namespace.as_deref())),
@@ -48,6 +51,7 @@ fn run_command(command: &Command, cli: &Cli) -> ExitCode {
         Ok(runtime) => runtime,
         Err(error) => return fail(&format!("the async runtime cannot be started: {error}"), cli::EXIT_FAILURE),
     };
+
     let paint = print::Paint::of(&std::io::stdout());
     let in_pod = std::env::var_os("KUBERNETES_SERVICE_HOST").is_some_and(|host| !host.is_empty());
     let context = commands::Context {
@@ -57,6 +61,7 @@ fn run_command(command: &Command, cli: &Cli) -> ExitCode {
     };
     let output = runtime.block_on(commands::run(command, &context, paint));
     runtime.shutdown_timeout(RUNTIME_SHUTDOWN_TIMEOUT);
+
     match output {
         Ok(output) => {
             print::out(&output.text);
@@ -107,11 +112,13 @@ fn run_controller(cli: &Cli) -> ExitCode {
         Ok(loaded) => loaded,
         Err(error) => return fail(&error.to_string(), cli::EXIT_USAGE),
     };
+
     let level = cli.log_level.unwrap_or(config.log.level);
     let format = cli.log_format.unwrap_or(config.log.format);
     if let Err(error) = logging::start(level, format) {
         return fail(&format!("logs cannot be written: {error}"), cli::EXIT_FAILURE);
     }
+
     run_until_signal(config, &warnings)
 }
 
@@ -129,11 +136,13 @@ fn run_until_signal(config: Config, warnings: &[Diagnostic]) -> ExitCode {
     for warning in warnings {
         tracing::warn!("{warning}");
     }
+
     raise_file_limit();
     let runtime = match tokio::runtime::Builder::new_multi_thread().enable_all().build() {
         Ok(runtime) => runtime,
         Err(error) => return fail(&format!("no threads can be started: {error}"), cli::EXIT_FAILURE),
     };
+
     let result = runtime.block_on(async {
         let stop = CancellationToken::new();
         let signals = tokio::spawn(stop_on_signal(stop.clone()));
@@ -141,6 +150,7 @@ fn run_until_signal(config: Config, warnings: &[Diagnostic]) -> ExitCode {
         signals.abort();
         result
     });
+
     runtime.shutdown_timeout(RUNTIME_SHUTDOWN_TIMEOUT);
     let code = match result {
         Ok(()) => 0,
@@ -150,6 +160,7 @@ fn run_until_signal(config: Config, warnings: &[Diagnostic]) -> ExitCode {
             code
         }
     };
+
     // After a failure, or a signal during startup, the storage may still be open. That loses nothing: it survives a kill.
     heap::exit_without_destructors(code)
 }
@@ -162,10 +173,12 @@ async fn stop_on_signal(stop: CancellationToken) {
         );
         return;
     };
+
     tokio::select! {
         _ = terminate.recv() => {}
         _ = interrupt.recv() => {}
     }
+
     stop.cancel();
 }
 

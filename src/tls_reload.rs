@@ -25,11 +25,14 @@ pub(crate) async fn run(
         if !changed && !failing {
             continue;
         }
+
         let loaded = load();
         failing = loaded.is_err();
+
         if failing && !changed {
             continue;
         }
+
         metrics.tls_reloaded(used, failing);
         match loaded {
             Ok(()) => tracing::info!(tls.use = used.label(), "changed files are now in use"),
@@ -54,12 +57,14 @@ mod tests {
         let file = tempfile::NamedTempFile::new().unwrap();
         let watched = WatchedFiles::new([file.path().to_owned()]);
         std::fs::write(file.path(), "another").unwrap();
+
         let metrics = Arc::new(Metrics::new(Arc::new(SystemClock)).unwrap());
         let loads = AtomicUsize::new(0);
         let load = || {
             loads.fetch_add(1, Ordering::Relaxed);
             Ok(())
         };
+
         let reloading = run(watched, TlsUse::Metrics, metrics, load);
         assert!(tokio::time::timeout(3 * POLL_INTERVAL, reloading).await.is_err(), "it runs forever");
         assert_eq!(loads.into_inner(), 1);

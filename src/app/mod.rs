@@ -52,11 +52,13 @@ pub async fn run(config: Config, stop: CancellationToken) -> Result<(), Error> {
     let kube = client::connect().await?;
     let (rules, updates) = bindings::namespaces::add_to(rules, kube.clone()).await;
     tasks.spawn(updates);
+
     let (vault_service, issuer) = vault::Service::new(options::vault(&config), metrics.clone())?;
     let namespaces = options::namespaces(&config.kubernetes.watch_namespace);
     let not_injected = NotInjectedPods { client: kube.clone(), watched: namespaces.clone() };
     let (feed, watch) = StandbyFeed::new(Feed::new(kube.clone(), namespaces), rules.clone());
     let feed = Arc::new(feed);
+
     let instance = std::env::var("HOSTNAME").unwrap_or_else(|_| "kubernetes-vault".to_owned());
     let (recorder, event_writer) = KubeEventRecorder::new(kube.clone(), &instance, clock.clone());
     let state = Arc::new(ReplicaState {
@@ -93,12 +95,14 @@ pub async fn run(config: Config, stop: CancellationToken) -> Result<(), Error> {
             authentication::start(&config, node.certificate.clone(), issuer.clone(), &kube, &metrics, &tasks).await?;
         Ok((node, authentication))
     };
+
     let started = tokio::select! {
         () = stop.cancelled() => None,
         ended = &mut vault_task => Some(Err(vault_ended(ended))),
         started = starting => Some(started),
         never = control_socket::answer_while_starting(&config, &state, &issuer) => match never {},
     };
+
     let ended = match started {
         None => Ok(()),
         Some(Err(error)) => Err(error),
@@ -116,6 +120,7 @@ pub async fn run(config: Config, stop: CancellationToken) -> Result<(), Error> {
                 clock,
                 random: RandomSource::system(),
             };
+
             let explainer = Explainer {
                 handle: node.handle.clone(),
                 feed: ports.feed.clone(),
@@ -135,18 +140,23 @@ pub async fn run(config: Config, stop: CancellationToken) -> Result<(), Error> {
                 certificate: node.certificate.clone(),
             };
             let queries = explainer.queries.clone();
+
             let other_clusters = OtherClusters::default();
             control_socket::start(&config, &node, explainer, state.clone(), other_clusters.clone(), &tasks).await;
+
             match node.identity.clone() {
                 Some(identity) => gossip::start(&node, identity, metrics.clone(), other_clusters, &tasks),
                 None => tasks.spawn(MissingIdentity::new(&config, &node, ports.recorder.clone(), &metrics).run()),
             }
+
             tracing::info!(version = env!("CARGO_PKG_VERSION"), "kubernetes-vault has started");
             tasks.spawn(measure_storage(config.raft_dir.clone(), metrics.clone()));
+
             let deliveries = Deliveries::new(ports, &config, metrics, queries, authentication, not_injected);
             deliver_until_stopped(&config, node, deliveries, (vault_task, watch_task), &stop, &raft_stop).await
         }
     };
+
     tasks.shut_down().await;
     ended
 }
@@ -173,6 +183,7 @@ async fn deliver_until_stopped(
             Some(leadership) = node.leaderships.recv() => deliveries.begin(leadership),
         }
     };
+
     shutdown::shut_down(config, node, deliveries, raft_stop).await;
     ended
 }

@@ -52,6 +52,7 @@ pub(crate) fn vault(config: &Config) -> vault::Options {
             token_path: auth.token_path.clone(),
         },
     };
+
     vault::Options {
         address: vault.addr.as_str().to_owned(),
         namespace: vault.namespace.clone(),

@@ -75,6 +75,7 @@ pub(super) async fn start(
     let certificate = identity::establish(identity).await?;
     let identity = certificate.clone().filter(|_| !is_alone);
     let store = open(&config.raft_dir).await?;
+
     let claimant = Claimant {
         fresh: NodeId(random.next_u64()),
         pod: Some(uid.clone()),
@@ -86,11 +87,13 @@ pub(super) async fn start(
     let boot = BootId(random.next_u64());
     let node = marker.node;
     let bound_to_pod = claimant.bound_to_pod;
+
     let network = identity.clone().map(|identity| {
         let network: Arc<dyn Network> =
             Arc::new(TlsNetwork { identity, channel: Channel::Raft, ip, handshakes: Runtime::current() });
         network
     });
+
     let timing = &config.raft.timing;
     let options = Options {
         listen: SocketAddr::new(ip, PORT),
@@ -110,6 +113,7 @@ pub(super) async fn start(
         rollback_window: timing.rollback_window,
         random,
     };
+
     let (service, handle, leaderships) = Service::new(options);
     let (thread, task) = RaftThread::start(service.run(stop)).map_err(Error::Threads)?;
     Ok(Node {

@@ -14,9 +14,11 @@ pub(super) async fn shut_down(config: &Config, node: Node, mut deliveries: Deliv
     node.handle.prepare_stop();
     node.handle.hand_over().await;
     deliveries.drain().await;
+
     if config.raft.leave_on_terminate.leaves(node.bound_to_pod) {
         node.handle.leave().await;
     }
+
     raft_stop.cancel();
     node.close().await;
 }

@@ -34,6 +34,7 @@ impl PodArgument {
         if !KINDS.iter().any(|known| known.eq_ignore_ascii_case(kind)) {
             return Err(PodArgumentError::Usage);
         }
+
         match (name.split_once('/'), namespace) {
             (None, None) => Err(PodArgumentError::Usage),
             (None, Some(namespace)) => Ok(format!("{namespace}/{name}").parse()?),

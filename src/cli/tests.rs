@@ -16,6 +16,7 @@ fn lint_has_its_own_help() {
     let help = read(&["lint", "--help"]).unwrap_err().to_string();
     assert!(["Example:", "--namespace", "1  there is an error"].iter().all(|words| help.contains(words)), "{help}");
     assert!(!["controller", "--config", "--log-"].iter().any(|word| help.contains(word)), "{help}");
+
     for args in
         [["lint", "-n=a", "--config=b", "--log-level=info"], ["-n=a", "--config=b", "lint", "--log-format=json"]]
     {
@@ -42,6 +43,7 @@ fn one_dash_and_two_mean_the_same() {
         assert_eq!(cli.config, Some("/a.yml".into()), "{args:?}");
         assert_eq!(cli.log_level, Some(Level::Error), "{args:?}");
     }
+
     assert_eq!(read(&["--config=-config"]).unwrap().config, Some("-config".into()));
     assert_eq!(read(&["-log-format=json"]).unwrap().log_format, Some(Format::Json));
 }
@@ -53,14 +55,17 @@ fn entry_point_accepts_the_go_versions_arguments() {
         let all = std::iter::once("/usr/local/bin/docker-entrypoint.sh").chain(args.iter().copied());
         Cli::read(all.map(OsString::from))
     };
+
     for args in [[].as_slice(), &["kubernetes-vault"], &["--log-level=error"], &["/bin/kubernetes-vault", "run"]] {
         let cli = entered(args).unwrap();
         assert_eq!(cli.source(None).to_string(), "/kubernetes-vault/kubernetes-vault.yml", "{args:?}");
         assert_eq!(cli.source(Some("vault: {}".into())).to_string(), "$KUBERNETES_VAULT_LOCAL_CONFIG");
     }
+
     for args in [["-config=/a.yml"].as_slice(), &["kubernetes-vault", "--config", "/a.yml"]] {
         assert_eq!(entered(args).unwrap().source(Some("vault: {}".into())).to_string(), "/a.yml", "{args:?}");
     }
+
     let version = entered(&["kubernetes-vault", "version"]).unwrap().command;
     assert_eq!(version, Some(Command::Version { output: Output::Text }));
     // There is no shell in the image.
@@ -73,6 +78,7 @@ fn invalid_names_are_rejected_with_a_list() {
     for (name, level) in Level::ALL {
         assert_eq!(read(&["--log-level", name]).unwrap().log_level, Some(level));
     }
+
     for args in [
         ["--log-level=ERROR", "--log-format=Json", "version", "--output=JSON"].as_slice(),
         &["explain", "POD", "a/b"],
@@ -80,11 +86,14 @@ fn invalid_names_are_rejected_with_a_list() {
     ] {
         assert!(read(args).is_ok(), "any letter case: {args:?}");
     }
+
     let error = read(&["--log-level", "loud"]).unwrap_err();
     assert_eq!(error.exit_code(), i32::from(EXIT_USAGE));
+
     for (name, _) in Level::ALL {
         assert!(error.to_string().contains(name), "{error}");
     }
+
     let error = read(&["--log-format", "xml"]).unwrap_err().to_string();
     assert!(error.contains("text") && error.contains("json"), "{error}");
 }
@@ -107,14 +116,17 @@ fn status_and_recover() {
         command(&["recover", "--yes", "--output=json"]),
         Command::Recover { yes: true, lost: vec![], output: Output::Json }
     );
+
     let (one, other) = (NodeId(0xa1b2_c3d4_e5f6_0718), NodeId(5));
     assert_eq!(
         command(&["recover", "--yes", "--lost", &one.to_string(), "--lost", &other.to_string()]),
         Command::Recover { yes: true, lost: vec![one, other], output: Output::Text }
     );
     assert!(read(&["recover", "--lost=a1b2c3d4"]).unwrap_err().to_string().contains("16 hexadecimal digits"));
+
     let cli = read(&["status", "-config=/a.yml"]).unwrap();
     assert_eq!(cli.config, Some("/a.yml".into()));
+
     for args in [["status", "--yes"], ["status", "--output=xml"], ["recover", "now"], ["recover", "--yes=maybe"]] {
         assert_eq!(read(&args).unwrap_err().exit_code(), i32::from(EXIT_USAGE), "{args:?}");
     }
@@ -127,6 +139,7 @@ fn explain_accepts_the_forms_of_kubectl() {
         let Some(Command::Explain { pod, .. }) = cli.command else { panic!("{line}") };
         pod.resolve(cli.namespace.as_deref()).map(|pod| pod.to_string())
     };
+
     for line in [
         "explain pod team-a/web-0",
         "explain POD team-a/web-0 -n team-a",
@@ -137,9 +150,11 @@ fn explain_accepts_the_forms_of_kubectl() {
     ] {
         assert_eq!(pod(line).as_deref(), Ok("team-a/web-0"), "{line}");
     }
+
     for line in ["explain pod web-0", "explain node a/b", "explain pod", "explain a/b", "explain pod/a b -n c"] {
         assert_eq!(pod(line), Err(PodArgumentError::Usage), "{line}");
     }
+
     assert_eq!(pod("explain pod a/b -n c"), Err(PodArgumentError::TwoNamespaces));
     assert!(matches!(pod("explain pod a/b,c"), Err(PodArgumentError::Name(_))));
     assert!(read(&["explain"]).is_err() && read(&["explain", "pod", "b", "-n", "../a"]).is_err());
@@ -151,9 +166,11 @@ fn short_flags_of_kubectl_work() {
         let (short, long) = (read(&[command, "-o", "json"]), read(&[command, "--output=json"]));
         assert_eq!(short.unwrap(), long.unwrap());
     }
+
     for flag in ["--version", "-V"] {
         assert_eq!(read(&[flag]).unwrap().command, read(&["version"]).unwrap().command);
     }
+
     let Some(Command::Manifests(flags)) = read(&["-n", "a", "manifests"]).unwrap().command else { panic!() };
     assert_eq!(flags.namespace.as_deref(), Some("a"));
     assert!(read(&["-n", "a"]).is_err() && read(&["run", "-n", "a"]).is_err());
@@ -162,15 +179,19 @@ fn short_flags_of_kubectl_work() {
 #[test]
 fn run_and_check_reject_other_flags() {
     assert_eq!(read(&["run", "--config=/a.yml"]).unwrap().command, Some(Command::Run));
+
     let flags = CheckFlags::default();
     assert_eq!(read(&["check"]).unwrap().command, Some(Command::Check { flags: flags.clone(), output: Output::Text }));
+
     let all = read(&["check", "--all-pods", "--output=json"]).unwrap().command;
     assert_eq!(all, Some(Command::Check { flags: CheckFlags { all_pods: true, ..flags }, output: Output::Json }));
+
     for flags in
         [["--approle=../x", "-A"], ["--service-account=a", "-A"], ["--bindings=a", "-A"], ["--injection", "-A"]]
     {
         assert!(read(&["check", flags[0], flags[1]]).is_err(), "{flags:?}");
     }
+
     assert!(read(&["check", "--fix"]).is_err() && read(&["run", "--output=json"]).is_err());
 }
 
@@ -181,10 +202,12 @@ fn manifests_take_a_case_and_flags() {
         other => panic!("{args:?}: {other:?}"),
     };
     assert_eq!(read_flags(&["manifests"]), manifests::Flags::default());
+
     let flags =
         read_flags(&["manifests", "production", "--image", "controller=a:1", "--image=init=b:1", "--replicas=5"]);
     assert_eq!((flags.profile, flags.replicas), (Some(manifests::Profile::Production), Some(5)));
     assert_eq!(flags.images, ["controller=a:1", "init=b:1"]);
+
     for args in [["manifests", "nope"], ["manifests", "--replicas=x"], ["manifests", "--mode=nope"]] {
         assert_eq!(read(&args).unwrap_err().exit_code(), i32::from(EXIT_USAGE), "{args:?}");
     }

@@ -96,6 +96,7 @@ pub async fn run(command: &Command, context: &Context, paint: Paint) -> Result<C
             (Request::Recover { confirm: *yes, lost: lost.clone() }, view(output))
         }
     };
+
     match ask(context, &request).await {
         Ok(Answer::Status(status)) => Ok(status::output(&status, view)),
         Ok(Answer::Explanation(explanation)) => Ok(explain::output(&explanation, view)),
@@ -118,6 +119,7 @@ async fn ask(context: &Context, request: &Request) -> Result<Answer, CommandErro
         Request::Recover { .. } => ("recover".to_owned(), given),
         Request::Explain { pod } => (format!("explain pod {pod}"), None),
     };
+
     let config = match Config::load(&context.config) {
         Err(error) if context.is_misplaced(&error) => {
             return Err(CommandError::NotInPod(kubectl_exec(own_namespace, &command)));
@@ -127,6 +129,7 @@ async fn ask(context: &Context, request: &Request) -> Result<Answer, CommandErro
     if own_namespace.is_some_and(|namespace| namespace != config.kubernetes.service_namespace) {
         return Err(CommandError::OtherNamespace(config.kubernetes.service_namespace));
     }
+
     Ok(socket::ask(&config.raft_dir, request).await?)
 }
 
@@ -141,11 +144,13 @@ mod tests {
         let valid = "vault: {addr: 'http://vault:8200', token: x}\n\
                      kubernetes: {watchNamespace: a, serviceNamespace: b, service: c}\n";
         std::fs::write(&path, format!("raftDir: {}\n{valid}", directory.path().display())).unwrap();
+
         let context = |path: &std::path::Path, namespace: &str, is_workstation| Context {
             config: Source::file(path),
             namespace: Some(namespace.to_owned()),
             is_workstation,
         };
+
         let nowhere = directory.path().join("nowhere.yml");
         for (source, code, words) in [
             (context(&path, "b", true), EXIT_FAILURE, "is the controller running"),
@@ -161,6 +166,7 @@ mod tests {
             let json: serde_json::Value = serde_json::from_str(&output.text).unwrap();
             assert!(json["error"].as_str().is_some_and(|error| error.contains(words)), "{}", output.text);
             assert_eq!(output.code, code);
+
             let error =
                 Box::pin(run(&Command::Status { output: Output::Text }, &source, Paint::PLAIN)).await.unwrap_err();
             assert_eq!(error.code(), code, "text errors go to standard error");

@@ -31,6 +31,7 @@ fn text(Version { version, commit, build_date }: &Version, _: Paint) -> String {
     if !build_date.is_empty() {
         line += &format!(" built on {build_date}");
     }
+
     line + "\n"
 }
 

@@ -85,6 +85,7 @@ impl MetricsTls {
                 });
             }
         }
+
         match &tls.certificate {
             ServingCertificate::Files { cert, key } => {
                 let watched = WatchedFiles::new([cert.clone(), key.clone()]);
@@ -103,6 +104,7 @@ impl MetricsTls {
                     ip_sans: own_address().map(|ip| ip.to_string()).unwrap_or_default(),
                     ..CertificateRequest::default()
                 };
+
                 let own = Arc::clone(&this);
                 let vault = vault.clone();
                 let clock = own.clock.clone();
@@ -117,6 +119,7 @@ impl MetricsTls {
                 });
             }
         }
+
         Ok(this)
     }
 
@@ -168,6 +171,7 @@ impl MetricsTls {
     fn change(&self, change: impl FnOnce(&mut Parts)) -> Result<(), tls::Error> {
         let mut parts = self.parts.lock();
         change(&mut parts);
+
         let (Some(certificate), clients) = (&parts.certificate, &parts.clients) else { return Ok(()) };
         let clients = match clients {
             Clients::Any => None,
@@ -194,6 +198,7 @@ fn own_address() -> Option<IpAddr> {
     if let Some(ip) = std::env::var("POD_IP").ok().and_then(|text| text.parse().ok()) {
         return Some(ip);
     }
+
     let server: IpAddr = std::env::var("KUBERNETES_SERVICE_HOST").ok()?.parse().ok()?;
     let any: SocketAddr = if server.is_ipv4() { "0.0.0.0:0".parse().ok()? } else { "[::]:0".parse().ok()? };
     let socket = UdpSocket::bind(any).ok()?;

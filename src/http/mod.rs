@@ -35,6 +35,7 @@ pub(crate) async fn start(
     tasks: &Tasks,
 ) -> Result<(), tls::Error> {
     listen(config.health.address, "health.address", health_routes(endpoints.clone()), Options::default(), tasks).await;
+
     let address = config.prometheus.address;
     let routes = metrics_routes(endpoints);
     let options = Options { tls: None, observer: Some(metrics.clone()) };
@@ -42,6 +43,7 @@ pub(crate) async fn start(
         listen(address, "prometheus.address", routes, options, tasks).await;
         return Ok(());
     };
+
     let tls = MetricsTls::start(config, tls, vault, metrics.clone(), clock.clone(), tasks)?;
     let later = tasks.clone();
     // If Vault issues the certificate, this may take long.
@@ -49,6 +51,7 @@ pub(crate) async fn start(
         let options = Options { tls: Some(tls.loaded().await), ..options };
         listen(address, "prometheus.address", routes, options, &later).await;
     });
+
     Ok(())
 }
 

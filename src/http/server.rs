@@ -66,6 +66,7 @@ pub(super) async fn serve(listener: TcpListener, routes: Router, options: Option
             accepted = accept::or_pause("http", listener.accept()) => accepted,
         };
         let Some((stream, from)) = accepted else { continue };
+
         let serving = Arc::clone(&serving);
         let from = from.ip().to_canonical();
         let slot = limit.enter(from);
@@ -113,6 +114,7 @@ impl Serving {
                 timeout(LAST_ANSWER_TIMEOUT, connection).await.unwrap_or(Ok(()))
             }
         };
+
         if let Err(error) = ended {
             tracing::debug!(%error, "an HTTP connection ended early");
         }

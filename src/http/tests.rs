@@ -99,11 +99,13 @@ async fn invalid_requests_do_not_stop_the_listener() {
         let _ = stream.write_all(request).await;
         let _ = stream.shutdown().await;
         let answer = ask(stream, b"").await;
+
         // If the server rejects a head that is still being sent, the connection may be reset before the response is
         // read.
         let is_reset = answer.is_empty() && status == "431";
         assert!(is_reset || answer.contains(status), "{status}: {answer}");
     }
+
     assert!(get(address, "/metrics").await.ends_with("a_metric 1\n"));
 }
 
@@ -142,8 +144,10 @@ async fn new_tls_configuration_applies_to_new_connections() {
     let old = connect_tls(address).await;
     let first = server_certificate(&old);
     sender.send_replace(Some(mk_config()));
+
     let new = connect_tls(address).await;
     assert_ne!(first, server_certificate(&new));
+
     let request = b"GET /metrics HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n";
     for stream in [old, new] {
         assert!(ask(stream, request).await.ends_with("a_metric 1\n"));
@@ -161,10 +165,12 @@ async fn unfinished_handshakes_do_not_block_scrapers() {
     for _ in 0..400 {
         half_open.push(TcpStream::connect(address).await.unwrap());
     }
+
     let request = b"GET /metrics HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n";
     for _ in 0..3 {
         assert!(ask(connect_tls(address).await, request).await.ends_with("a_metric 1\n"));
     }
+
     let refused = observer.0.lock();
     assert!(refused.iter().filter(|cause| **cause == "too_many").count() >= 200, "{refused:?}");
 }
@@ -177,14 +183,18 @@ async fn silent_connections_do_not_block_the_kubelet() {
     for _ in 0..400 {
         silent.push(TcpStream::connect(address).await.unwrap());
     }
+
     assert!(get(address, "/livez").await.starts_with("HTTP/1.1 200"), "not even from the same address");
+
     // The kubelet connects from another address.
     let socket = tokio::net::TcpSocket::new_v4().unwrap();
     socket.bind("127.0.0.2:0".parse().unwrap()).unwrap();
     let stream = socket.connect(address).await.unwrap();
+
     for _ in 0..400 {
         silent.push(TcpStream::connect(address).await.unwrap());
     }
+
     let request = b"GET /livez HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n";
     assert!(ask(stream, request).await.starts_with("HTTP/1.1 200"), "the connection was dropped");
 }

@@ -15,6 +15,7 @@ pub(super) struct BindingMetrics {
 impl BindingMetrics {
     pub(super) fn new(metrics: &mut Registrar) -> prometheus::Result<Self> {
         metrics.begin(Section::Delivery);
+
         Ok(Self {
             count: metrics.gauge(metric("bindings", "Bindings in use."))?,
             enforced: metrics.gauge(metric(

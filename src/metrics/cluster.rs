@@ -84,6 +84,7 @@ pub(super) struct ClusterMetrics {
 impl ClusterMetrics {
     pub(super) fn new(metrics: &mut Registrar) -> prometheus::Result<Self> {
         metrics.begin(Section::Cluster);
+
         Ok(Self {
             leads: metrics.gauge(metric("raft_leader", "1 while this replica is the leader, which delivers."))?,
             leader_known: metrics.gauge(metric(
@@ -147,23 +148,29 @@ impl ClusterMetrics {
         for (cause, times) in &sampled.refused {
             raise(&self.refused.with_label_values(&[cause]), *times);
         }
+
         for (peer, times) in &sampled.other_secrets {
             raise(&self.other_secrets.with_label_values(&[peer.as_str()]), *times);
         }
+
         let raft = sampled.raft.as_ref();
         self.leads.set(raft.is_some_and(|raft| raft.leads).into());
         self.leader_known.set(raft.is_some_and(|raft| raft.leader_known).into());
         self.reachable.set(raft.and_then(|raft| raft.reachable).map(|voters| whole(voters as u64)));
         self.most_behind.set(raft.and_then(|raft| raft.most_behind).map(whole));
+
         // This replica may have changed its cluster, or be in none.
         self.info.reset();
+
         if let Some(raft) = raft {
             self.info.with_label_values(&[raft.cluster.as_str(), &raft.epoch.to_string()]).set(1);
         }
+
         // Values of the previous cluster would be misleading, so they are reset.
         let none = RaftSample::default();
         let raft = raft.unwrap_or(&none);
         self.voters.set(whole(raft.voters as u64));
+
         self.nodes.set(whole(raft.members as u64));
         self.term.set(whole(raft.term));
         self.lag.set(whole(raft.lag));

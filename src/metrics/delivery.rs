@@ -133,6 +133,7 @@ pub(super) struct DeliveryMetrics {
 impl DeliveryMetrics {
     pub(super) fn new(metrics: &mut Registrar) -> prometheus::Result<Self> {
         metrics.begin(Section::Delivery);
+
         Ok(Self {
             waiting: metrics.gauge(metric(
                 "waiting_pods",

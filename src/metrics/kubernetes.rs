@@ -43,6 +43,7 @@ pub(super) struct KubernetesMetrics {
 impl KubernetesMetrics {
     pub(super) fn new(metrics: &mut Registrar) -> prometheus::Result<Self> {
         metrics.begin(Section::Kubernetes);
+
         Ok(Self {
             fresh: metrics.gauge(metric(
                 "watch_fresh",
@@ -73,6 +74,7 @@ impl KubernetesMetrics {
         raise(&self.restarts, watch.restarts);
         raise(&self.errors, watch.errors);
         raise(&self.undecodable, watch.undecodable);
+
         for (result, times) in [("written", events.written), ("dropped", events.dropped), ("failed", events.failed)] {
             raise(&self.events.with_label_values(&[result]), times);
         }

@@ -84,6 +84,7 @@ impl Metrics {
         let cluster = ClusterMetrics::new(&mut metrics)?;
         let kubernetes = KubernetesMetrics::new(&mut metrics)?;
         let reports = ReportMetrics::new(&mut metrics)?;
+
         let tls = TlsMetrics::new(&mut metrics)?;
         let process = ProcessMetrics::new(&mut metrics)?;
         let (registry, described) = metrics.finish();
@@ -117,10 +118,12 @@ impl Metrics {
         self.kubernetes.observe(&sampled.watch, &sampled.events);
         self.reports.observe();
         self.process.observe(sampled.ready);
+
         let mut body = Vec::with_capacity(USUAL_BYTES);
         if let Err(error) = TextEncoder::new().encode(&self.registry.gather(), &mut body) {
             tracing::error!(%error, "metrics could not be written");
         }
+
         body
     }
 

@@ -35,8 +35,10 @@ impl ProcessMetrics {
             free: metrics.optional_gauge(metric("storage_free_bytes", "Free space on the file system of raftDir."))?,
             info: metrics.gauges(metric("build_info", "Always 1. The labels identify the build.").by(BUILD))?,
         };
+
         #[cfg(target_os = "linux")]
         metrics.external(prometheus::process_collector::ProcessCollector::for_self())?;
+
         let commit = option_env!("KUBERNETES_VAULT_COMMIT").unwrap_or("unknown");
         made.info.with_label_values(&[env!("CARGO_PKG_VERSION"), commit]).set(1);
         Ok(made)

@@ -57,6 +57,7 @@ pub(super) struct ReportMetrics {
 impl ReportMetrics {
     pub(super) fn new(metrics: &mut Registrar) -> prometheus::Result<Self> {
         metrics.begin(Section::Kubernetes);
+
         Ok(Self {
             pods: metrics
                 .gauges(metric("reporting_pods", "On the leader: pods whose keep reports this.").by(POD_LABELS))?,
@@ -83,6 +84,7 @@ impl ReportMetrics {
                 all.into_iter().filter(|(_, count)| *count > 0).map(|(name, count)| ([name, namespace, role], count)),
             );
         }
+
         self.pods.reset();
         let mut bytes = 0;
         for ([condition, namespace, role], count) in series {

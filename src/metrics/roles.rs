@@ -39,10 +39,12 @@ impl Roles {
         if known.names.contains(role) {
             return role.as_str();
         }
+
         let bytes = known.bytes + SERIES_OF_A_ROLE * (SERIES_BYTES + role.as_str().len());
         if !issued || bytes > MAX_ROLE_BYTES {
             return UNKNOWN_ROLE;
         }
+
         known.bytes = bytes;
         known.names.insert(role.clone());
         role.as_str()

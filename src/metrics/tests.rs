@@ -68,6 +68,7 @@ fn only_roles_that_vault_knows_become_labels() {
 /// Sets every possible label value.
 fn fill(metrics: &Metrics, name_of_role: impl Fn(usize) -> String) {
     const MANY: usize = 600;
+
     let refused = answer(400);
     for n in 0..MANY {
         let role = role(&name_of_role(n));
@@ -75,20 +76,24 @@ fn fill(metrics: &Metrics, name_of_role: impl Fn(usize) -> String) {
         metrics.secret_id_requested(&role, Some(&VaultError::Sealed));
         metrics.pushed(&role, &refused);
     }
+
     for event in ["joined", "left", "failed", "reaped"] {
         for n in 0..MAX_PEERS {
             metrics.gossip_changed(event, &format!("fd00:1234:5678:9abc:def0:1234:5678:{n:04x}"));
         }
         metrics.gossip_changed(event, "other");
     }
+
     for used in TlsUse::ALL {
         metrics.certificate_expires(used, Some(Validity { not_before: 1_500_000_000, not_after: 2_500_000_000 }));
     }
+
     let counts = Counts { failing: 1, expiring: 1, outdated: 1 };
     metrics.reports_changed(
         &(0..MANY).map(|n| ((n.to_string().into(), Some(role(&name_of_role(n)))), counts)).collect(),
         1,
     );
+
     metrics.token_granted(86_400, 86_400);
     metrics.delivered(Duration::from_millis(1));
     metrics.set_storage_space(Some(StorageSpace { used: 1 << 40, free: 1 << 40 }));
@@ -101,6 +106,7 @@ fn sampled() -> Sample {
         most_behind: Some(9),
         ..RaftSample::default()
     };
+
     let other_secrets = (1..=MAX_PEERS).map(|n| (format!("2001:db8:1234:5678:9abc:def0:1234:{n:04x}"), 9)).collect();
     Sample { raft: Some(raft), other_secrets, ..Sample::default() }
 }
@@ -110,6 +116,7 @@ fn scrape_stays_below_72_kib() {
     for length in [1, 20, 63, 512] {
         let metrics = metrics();
         fill(&metrics, |n| format!("{n:03}-{}", "r".repeat(length))[..length.max(3)].to_owned());
+
         let scrape = scrape_with(&metrics, &sampled());
         // Count ten digits for each value.
         let bytes = |of_role: bool| -> usize {
@@ -119,10 +126,12 @@ fn scrape_stays_below_72_kib() {
         };
         let (roles, rest) = (bytes(true), bytes(false));
         assert!(rest <= (72 << 10) - MAX_ROLE_BYTES, "{rest} bytes beside the roles");
+
         // The other roles share the label `unknown`.
         let unknown = SERIES_OF_A_ROLE * (SERIES_BYTES + UNKNOWN_ROLE.len());
         assert!(roles <= MAX_ROLE_BYTES + unknown, "{length}: {roles} bytes of roles");
         assert!(roles + rest < 72 << 10, "{length}: {roles} and {rest} bytes");
+
         let labels = scrape.lines().filter(|line| line.starts_with("kubernetesvault_vault_secret_id_requests_total{"));
         assert!(labels.count() > 10, "{length}: hardly any role is a label");
     }
@@ -132,12 +141,14 @@ fn scrape_stays_below_72_kib() {
 fn pods_beyond_the_limit_share_a_label() {
     let metrics = metrics();
     fill(&metrics, |n| format!("role-{n}"));
+
     let other = r#"reporting_pods{approle="(other)",condition="outdated",pod_namespace="(other)"}"#;
     assert_eq!(value(&metrics, other), Some(600.0));
     assert_eq!(
         value(&metrics, r#"reporting_pods{approle="role-0",condition="expiring",pod_namespace="0"}"#),
         Some(1.0)
     );
+
     metrics.reports_changed(&BTreeMap::new(), 0);
     assert!(!scrape(&metrics).contains("reporting_pods"));
 }
@@ -149,13 +160,16 @@ fn sampled_counters_never_decrease() {
     for (counted, shown) in [(1, 1.0), (3, 3.0), (3, 3.0), (2, 3.0)] {
         assert_eq!(read(&scrape_with(&metrics, &watch(counted)), "watch_restarts_total"), Some(shown));
     }
+
     metrics.another_cluster_met();
     metrics.another_epoch_met();
     metrics.peer_identity_missed();
+
     let other_secrets = [("10.0.0.7".to_owned(), 4)].into();
     let refused = Sample { refused: vec![("stranger", 2)], other_secrets, ..Sample::default() };
     let scrape = scrape_with(&metrics, &refused);
     assert_eq!(read(&scrape, r#"peers_with_another_secret_total{node="10.0.0.7"}"#), Some(4.0));
+
     let counted = [("stranger", 2.0), ("another_cluster", 1.0), ("another_epoch", 1.0), ("no_identity", 1.0)];
     for (cause, times) in counted.into_iter().chain([("not_member", 0.0)]) {
         assert_eq!(read(&scrape, &format!(r#"peers_refused_total{{cause="{cause}"}}"#)), Some(times));
@@ -168,16 +182,20 @@ fn cluster_gauges_are_reset_without_a_cluster() {
     let raft = RaftSample { leads: true, leader_known: true, voters: 3, members: 4, ..sampled().raft.unwrap() };
     let raft = RaftSample { term: 5, lag: 6, entries: 7, tombstones: 8, capacity: 9, ..raft };
     let scrape = scrape_with(&metrics, &Sample { raft: Some(raft), ..Sample::default() });
+
     let gauges = ["raft_leader", "raft_leader_known", "raft_voters", "raft_nodes_total", "raft_term"];
     let gauges = gauges.into_iter().chain(["raft_lag_entries", "ledger_entries", "ledger_tombstones"]);
     for gauge in gauges.clone() {
         assert!(read(&scrape, gauge) > Some(0.0), "{gauge}");
     }
+
     assert_eq!(read(&scrape, r#"raft_cluster_info{cluster_id="0123456789abcdef",epoch="0"}"#), Some(1.0));
+
     let scrape = self::scrape(&metrics);
     for gauge in gauges {
         assert_eq!(read(&scrape, gauge), Some(0.0), "{gauge}");
     }
+
     assert!(!scrape.contains("raft_cluster_info{") && !scrape.contains("\nkubernetesvault_raft_voters_reachable "));
 }
 
@@ -185,9 +203,11 @@ fn cluster_gauges_are_reset_without_a_cluster() {
 fn expired_token_has_no_expiry_metric() {
     let metrics = metrics();
     assert_eq!(value(&metrics, "vault_token_expiry_timestamp_seconds"), None);
+
     metrics.token_granted(3_600, 3_600);
     assert_eq!(value(&metrics, "vault_token_expiry_timestamp_seconds"), Some(1_700_003_600.0));
     assert_eq!(value(&metrics, "vault_token_ttl_seconds"), Some(3_600.0));
+
     metrics.token_gone();
     assert_eq!(value(&metrics, "vault_token_expiry_timestamp_seconds"), None);
 }
@@ -220,23 +240,29 @@ fn series(scrape: &str) -> BTreeSet<String> {
 fn all_counted_label_values_start_at_zero() {
     let metrics = metrics();
     let before = series(&scrape(&metrics));
+
     for incident in Incident::ALL {
         metrics.record_incident(incident, 1);
     }
+
     for how in [Revocation::Destroyed, Revocation::Unwrapped, Revocation::LeftToExpire] {
         metrics.revoked(how);
     }
+
     for limit in Limit::ALL {
         metrics.limited(limit);
     }
+
     let made_up = role("made-up");
     for status in [200, 409, 410, 421, 422, 503, 404] {
         metrics.pushed(&made_up, &answer(status));
     }
+
     metrics.pushed(&made_up, &Answer::incomplete("reset"));
     for error in errors() {
         metrics.secret_id_requested(&made_up, Some(&error));
     }
+
     let new: Vec<String> = series(&scrape(&metrics)).difference(&before).cloned().collect();
     assert!(new.iter().all(|name| name.ends_with(r#"{approle="unknown"}"#)), "{new:?}");
 }
@@ -262,6 +288,7 @@ fn errors() -> [VaultError; 12] {
 fn descriptions_match_a_full_scrape() {
     let metrics = metrics();
     fill(&metrics, |n| format!("role-{n}"));
+
     let scrape = scrape_with(&metrics, &sampled());
     let types: BTreeSet<&str> = scrape.lines().filter_map(|line| line.strip_prefix("# TYPE ")).collect();
     let described: Vec<String> =
@@ -274,6 +301,7 @@ fn descriptions_are_complete() {
     for one in metrics().descriptions() {
         assert!(one.help.ends_with('.') && !one.help.contains('\n'), "{}: {}", one.name, one.help);
         assert!(one.kind != Kind::Counter || one.name.ends_with("_total"), "{} is a counter", one.name);
+
         for Label { values, .. } in one.labels {
             match values {
                 Values::Known(all) => {

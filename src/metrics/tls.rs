@@ -118,9 +118,11 @@ impl TlsMetrics {
                 .by(REFUSALS),
             )?,
         };
+
         for used in TlsUse::ALL {
             made.failing.with_label_values(&[used.label()]);
         }
+
         Ok(made)
     }
 }
@@ -144,6 +146,7 @@ impl Metrics {
             }
             return;
         };
+
         self.tls.expiry.with_label_values(&label).set(validity.not_after);
         self.tls.lifetime.with_label_values(&label).set(validity.lifetime());
     }
@@ -179,9 +182,11 @@ mod tests {
         let metrics = metrics();
         let is_there = || scrape(&metrics).contains("certificate_expiry_timestamp_seconds{");
         assert!(!is_there());
+
         let validity = Validity { not_before: 1_799_000_000, not_after: 1_800_000_000 };
         metrics.certificate_expires(TlsUse::Peers, Some(validity));
         assert_eq!(value(&metrics, r#"certificate_expiry_timestamp_seconds{use="peers"}"#), Some(1_800_000_000.0));
+
         metrics.certificate_expires(TlsUse::Peers, None);
         metrics.certificate_expires(TlsUse::Peers, None);
         assert!(!is_there() && !scrape(&metrics).contains("certificate_lifetime_seconds{"));
@@ -201,13 +206,17 @@ mod tests {
         let metrics = metrics();
         let failing = || value(&metrics, r#"tls_reload_failing{use="metrics"}"#);
         assert_eq!(failing(), Some(0.0));
+
         metrics.tls_reloaded(TlsUse::Metrics, true);
         assert_eq!(failing(), Some(1.0));
+
         metrics.tls_reloaded(TlsUse::Metrics, false);
         assert_eq!(failing(), Some(0.0));
+
         for result in ["ok", "failed"] {
             assert_eq!(value(&metrics, &format!(r#"tls_reloads_total{{result="{result}",use="metrics"}}"#)), Some(1.0));
         }
+
         assert_eq!(value(&metrics, r#"tls_reloads_total{result="failed",use="vault_client"}"#), Some(0.0));
     }
 
@@ -225,10 +234,12 @@ mod tests {
         let metrics = metrics();
         metrics.scraper_refused("too_many");
         metrics.scraper_refused("made up");
+
         for (cause, times) in [("too_many", 1.0), ("other", 1.0), ("not_tls", 0.0)] {
             let series = format!(r#"metrics_connections_refused_total{{cause="{cause}"}}"#);
             assert_eq!(value(&metrics, &series), Some(times), "{series}");
         }
+
         assert!(!scrape(&metrics).contains("made up"));
     }
 

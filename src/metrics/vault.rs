@@ -40,6 +40,7 @@ pub(super) struct VaultMetrics {
 impl VaultMetrics {
     pub(super) fn new(metrics: &mut Registrar) -> prometheus::Result<Self> {
         metrics.begin(Section::Vault);
+
         Ok(Self {
             usable: metrics.gauge(metric(
                 "vault_usable",

@@ -61,6 +61,7 @@ pub(crate) async fn ask(directory: &Path, request: &Request) -> Result<Answer, C
         Ok(Err(cause)) => return Err(connect_error(path, cause)),
         Err(_) => return Err(ClientError::TimedOut(path)),
     };
+
     match serde_json::from_slice(&line) {
         Ok(Answer::Error(why)) => Err(ClientError::Controller(why)),
         Ok(answer) => Ok(answer),
@@ -73,11 +74,14 @@ async fn exchange(path: &Path, request: &Request) -> io::Result<Vec<u8>> {
     let mut line = serde_json::to_vec(request)?;
     line.push(b'\n');
     stream.write_all(&line).await?;
+
     let mut answer = Vec::new();
     stream.take(MAX_ANSWER_BYTES).read_to_end(&mut answer).await?;
+
     if answer.is_empty() {
         return Err(io::Error::other("it was closed without an answer, perhaps because of too many connections"));
     }
+
     Ok(answer)
 }
 

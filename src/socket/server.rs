@@ -65,6 +65,7 @@ impl Socket {
     pub(crate) async fn bind(directory: &Path) -> Result<Self, BindError> {
         let path = socket_path(directory)?;
         remove_stale(&path).await?;
+
         let failed = |operation| {
             let path = path.clone();
             move |cause| BindError::Io { path, operation, cause }
@@ -73,6 +74,7 @@ impl Socket {
         // Fails if the file exists, even as a symbolic link. Clients cannot connect before `listen`.
         socket.bind(&path).map_err(failed("created"))?;
         fs::set_permissions(&path, Permissions::from_mode(0o600)).map_err(failed("given mode 0600"))?;
+
         let made = fs::symlink_metadata(&path).map_err(failed("read"))?;
         let listener = socket.listen(BACKLOG).map_err(failed("listened on"))?;
         Ok(Self { listener, file: (made.dev(), made.ino()), path })
@@ -96,6 +98,7 @@ impl Socket {
                 accepted = util::accept::or_pause("control socket", self.listener.accept()) => accepted,
             };
             let Some((stream, _)) = accepted else { continue };
+
             // At the limit, close new connections: the existing ones have a time limit.
             let Ok(place) = connections.clone().try_acquire_owned() else { continue };
             let control = control();
@@ -132,6 +135,7 @@ async fn remove_stale(path: &Path) -> Result<(), BindError> {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
         Err(error) => return Err(failed("read")(error)),
     }
+
     match timeout(PROBE_LIMIT, UnixStream::connect(path)).await {
         Ok(Err(error)) if error.kind() == io::ErrorKind::ConnectionRefused => {
             fs::remove_file(path).map_err(failed("removed"))
@@ -151,6 +155,7 @@ async fn serve_connection(mut stream: UnixStream, control: ControlOrRefusal) -> 
         },
         Err(_) => Answer::Error("no request arrived in time".to_owned()),
     };
+
     let mut line = serde_json::to_vec(&answer)?;
     line.push(b'\n');
     timeout(TRANSFER_LIMIT, stream.write_all(&line)).await?

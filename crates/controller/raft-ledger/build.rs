@@ -6,6 +6,7 @@ fn main() {
     for variable in ["ROCKSDB_LIB_DIR", "ROCKSDB_STATIC"] {
         println!("cargo::rerun-if-env-changed={variable}");
     }
+
     let is_program = var_os("CARGO_PKG_NAME").is_some_and(|name| name == "kubernetes-vault");
     match var_os("ROCKSDB_LIB_DIR") {
         None if is_program => println!(

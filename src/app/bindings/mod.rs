@@ -26,6 +26,7 @@ pub(super) fn start(
         tracing::warn!("there are no bindings: every pod in a watched namespace may use any AppRole of the policy");
         return Ok(watch::Sender::new(Arc::default()).subscribe());
     };
+
     let loader = Loader { seen: files.read(), files, wrapping_ttl: wrapping_ttl.clone() };
     let (sender, receiver) = watch::channel(report_loaded(loader.parse()?, metrics));
     tasks.spawn(reload(loader, sender, metrics.clone()));
@@ -57,6 +58,7 @@ impl Loader {
 async fn reload(mut loader: Loader, sender: watch::Sender<Arc<Rules>>, metrics: Arc<Metrics>) {
     loop {
         sleep(POLL_INTERVAL).await;
+
         // Large files take longer than an election timeout, so they must not hold a thread of the runtime.
         let loaded;
         (loaded, loader) = match spawn_blocking(move || (loader.load_changes(), loader)).await {
@@ -66,6 +68,7 @@ async fn reload(mut loader: Loader, sender: watch::Sender<Arc<Rules>>, metrics: 
                 return metrics.bindings_failing();
             }
         };
+
         match loaded {
             None => {}
             Some(Ok(loaded)) => {

@@ -21,6 +21,7 @@ pub(in crate::app) async fn add_to(
     let (known, mut current) = watch::channel(listed.unwrap_or_default().0);
     let (rules, receiver) = watch::channel(Arc::new((*first).clone().with_namespaces(current.borrow().clone())));
     let watching = watch_while_needed(files.clone(), kube, known);
+
     let combining = async move {
         loop {
             tokio::select! {

@@ -22,8 +22,10 @@ impl Running {
         let writer = log.reopen().unwrap();
         let subscriber = tracing_subscriber::fmt().with_writer(writer).with_ansi(false).finish();
         let logs = tracing::subscriber::set_default(subscriber);
+
         let directory = tempfile::tempdir().unwrap();
         fs::write(directory.path().join("teams.yaml"), GOOD).unwrap();
+
         let files = BindingFiles { path: directory.path().to_owned(), enforce: true };
         let metrics = Arc::new(Metrics::new(Arc::new(SystemClock)).unwrap());
         let ttl = WrappingTtl::default();
@@ -70,9 +72,11 @@ async fn invalid_files_keep_the_old_bindings() {
         assert!(log.contains("The previous bindings stay in use"), "{log}");
         assert!(!running.rules.has_changed().unwrap() && running.is_failing(), "{shown}");
     }
+
     let log = running.change(|directory| fs::write(directory.join("teams.yaml"), &second).unwrap()).await;
     assert!(log.contains("changed bindings are now in use"), "{log}");
     assert!(running.rules.has_changed().unwrap() && !running.is_failing());
+
     let Rules::Enforced(bindings) = &**running.rules.borrow_and_update() else { panic!("not enforced") };
     assert_eq!(bindings.names().collect::<Vec<_>>(), ["more"]);
 }
@@ -101,11 +105,13 @@ async fn deleted_files_keep_the_old_bindings() {
     let running = Running::start();
     let twice = running.change(|directory| fs::write(directory.join("more.yaml"), GOOD).unwrap()).await;
     assert!(twice.contains("teams.yaml:2: a binding has the name \"teams\", which more.yaml already uses"), "{twice}");
+
     let empty = running.change(|directory| {
         fs::remove_file(directory.join("more.yaml")).unwrap();
         fs::remove_file(directory.join("teams.yaml")).unwrap();
     });
     assert!(empty.await.contains("no bindings. To let"));
+
     let gone = running.change(|directory| fs::remove_dir(directory).unwrap()).await;
     assert!(gone.contains("No such file") && gone.contains(&running.directory.path().display().to_string()), "{gone}");
     assert!(!running.rules.has_changed().unwrap() && running.is_failing());

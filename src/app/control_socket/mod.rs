@@ -64,9 +64,11 @@ pub(super) async fn answer_while_starting(config: &Config, state: &ReplicaState,
         let cause = vault.problem().map(|problem| format!(" It cannot use Vault: {problem}")).unwrap_or_default();
         format!("this replica has not started yet, and serves no pod. It waits for {what}.{cause}")
     };
+
     if let Ok(socket) = Socket::bind(&config.raft_dir).await {
         socket.refuse_all(why).await;
     }
+
     std::future::pending().await
 }
 
@@ -94,6 +96,7 @@ pub(super) async fn start(
         state,
     });
     tasks.spawn(replica.clone().answer_followers());
+
     match Socket::bind(&config.raft_dir).await {
         Ok(socket) => _ = tasks.spawn_graceful(|stop| socket.serve(replica, stop)),
         Err(error) => {
@@ -145,6 +148,7 @@ impl Replica {
             bytes: rocks::disk_bytes(&self.raft_dir).ok(),
             bound_to_pod: self.bound_to_pod,
         };
+
         let waiting = sampling::waiting(&self.state);
         let validity = self.certificate.as_ref().and_then(ClusterIdentity::validity);
         let empty = Status {
@@ -175,6 +179,7 @@ impl Replica {
             leader_error: None,
             another_cluster_met_ms: self.other_clusters.recent().and_then(|ago| u64::try_from(ago.as_millis()).ok()),
         };
+
         match self.handle.status() {
             Some(seen) => cluster_status(&seen, &names, empty),
             None => Status { forming: Some(self.handle.forming()), ..empty },
@@ -189,6 +194,7 @@ impl Replica {
             let advice = "This replica knows no leader. It may be cut off from one, so also run explain in these pods";
             explanation.advice.push(format!("{advice}: {}.", others.join(", ")));
         }
+
         Explanation { answered_by: name(&names, &self.pod), ..explanation }
     }
 
@@ -221,6 +227,7 @@ fn cluster_status(seen: &NodeStatus, names: &Names, empty: Status) -> Status {
         }),
         reachable: seen.reaches(member),
     });
+
     Status {
         node: seen.node.to_string(),
         cluster: Some(seen.cluster.to_string()),

@@ -44,9 +44,11 @@ pub(in crate::app) async fn start(
     let restarts = config
         .restarts
         .map(|limits| Restarts { workloads: Arc::new(KubeWorkloads::new(kube.clone(), limits)), limits });
+
     let Some(identity) = identity else {
         return Ok(Authentication { pod_client: Arc::new(pod_client), calls, reports, restarts, ca: None });
     };
+
     let tokens = Arc::new(PodTokens::new(kube.clone(), &options::scope(config).audience()));
     let pod_client = Arc::new(pod_client.authenticating(identity.clone(), tokens.clone()));
     if let Some(address) = config.calls {
@@ -66,6 +68,7 @@ pub(in crate::app) async fn start(
         };
         tasks.spawn(listener.run(socket));
     }
+
     tasks.spawn(async move { tokens.run().await });
     let ca = CaPublisher {
         writer: options::ca_writer(config, kube),

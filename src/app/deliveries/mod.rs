@@ -58,10 +58,12 @@ impl Deliveries {
     pub(super) fn begin(&mut self, leadership: Leadership) {
         self.metrics.leadership_changed();
         self.current = Some(leadership.ended.clone());
+
         let ports = self.ports.clone();
         let limits = self.limits;
         let ignores_missing_label = self.ignores_missing_label;
         let metrics = self.metrics.clone();
+
         let queries = self.queries.open();
         let Authentication { calls, reports, restarts, ca, .. } = self.authentication.clone();
         let not_injected = self.not_injected.clone();
@@ -69,11 +71,13 @@ impl Deliveries {
             let ended = leadership.ended.clone();
             let take_reports = Box::pin(reports.run(ports.clone(), leadership.clone(), restarts));
             let delivery = Service::new(ports.clone(), leadership, limits).with_queries(queries).with_calls(calls);
+
             let publish_cas = async {
                 if let Some(ca) = ca {
                     ca.run(ports.feed.events(), &*ports.recorder).await;
                 }
             };
+
             let report = not_injected.report(&*ports.recorder, |count| metrics.set_not_injected_pods(count));
             let warn = warn_starting_pods(&ports, ignores_missing_label);
             let while_leading = async {
@@ -128,8 +132,10 @@ mod tests {
         let mut deliveries = JoinSet::new();
         deliveries.spawn(async {});
         assert!(timeout(Duration::from_secs(60), delivery_failure(&mut deliveries)).await.is_err());
+
         deliveries.spawn(async {});
         deliveries.spawn(bug());
+
         let result = timeout(Duration::from_secs(60), delivery_failure(&mut deliveries)).await;
         assert!(matches!(result, Ok(Error::Ended("delivery"))), "{result:?}");
     }

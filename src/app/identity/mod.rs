@@ -84,8 +84,10 @@ fn from_files(deps: &Deps<'_>, scope: Scope, files: &PeerFiles) -> Result<Cluste
     let watched = WatchedFiles::new([files.cert.clone(), files.key.clone(), files.ca.clone()]);
     let identity = ClusterIdentity::from_files(&scope, &paths, deps.clock.now())?;
     let clock = deps.clock.clone();
+
     let metrics = deps.metrics.clone();
     metrics.certificate_expires(TlsUse::Peers, identity.validity());
+
     let own = identity.clone();
     let load = move || {
         let new = ClusterIdentity::from_files(&scope, &paths, clock.now())?;
@@ -152,6 +154,7 @@ async fn from_vault(deps: Deps<'_>, scope: Scope, pki: &PeerPki) -> ClusterIdent
         ttl: format!("{}s", PEER_TTL.as_secs()),
         ..CertificateRequest::default()
     };
+
     let path = deps.config.raft_dir.join(stored::CERTIFICATE_FILE);
     let origin = format!("{}/issue/{}", pki.mount, pki.role);
     let loaded = stored::read(&path, &origin).and_then(|loaded| {
@@ -159,6 +162,7 @@ async fn from_vault(deps: Deps<'_>, scope: Scope, pki: &PeerPki) -> ClusterIdent
         Ok((loaded, identity))
     });
     let is_new = loaded.is_err();
+
     let (issued, identity) = match loaded {
         Ok(loaded) => loaded,
         Err(why) => {
@@ -166,14 +170,18 @@ async fn from_vault(deps: Deps<'_>, scope: Scope, pki: &PeerPki) -> ClusterIdent
             first_certificate(&deps, &request, &scope, &origin, &pki.cas).await
         }
     };
+
     let Deps { vault, metrics, clock, tasks, .. } = deps;
     let (latest, changes) = watch::channel(issued.clone());
+
     let validity = identity.validity();
     metrics.certificate_expires(TlsUse::Peers, validity);
+
     let issued = Mutex::new(issued);
     let new_ca = Notify::new();
     let issued_identity =
         IssuedIdentity { scope, issued, identity: identity.clone(), latest, new_ca, metrics, clock: clock.clone() };
+
     let mounts = pki.cas.clone();
     tasks.spawn(async move {
         let renew_now = Notify::new();
@@ -186,6 +194,7 @@ async fn from_vault(deps: Deps<'_>, scope: Scope, pki: &PeerPki) -> ClusterIdent
         );
         let failing = |failing| issued_identity.metrics.tls_reloaded(TlsUse::Peers, failing);
         let trust_cas = vault.run_ca_polling(CA_BACKENDS, &mounts, |bundle| issued_identity.trust_cas(bundle), failing);
+
         tokio::join!(
             renew,
             trust_cas,
@@ -193,6 +202,7 @@ async fn from_vault(deps: Deps<'_>, scope: Scope, pki: &PeerPki) -> ClusterIdent
             stored::write_changes(path, changes, is_new)
         )
     });
+
     identity
 }
 
@@ -210,11 +220,13 @@ async fn first_certificate(
 ) -> (IssuedPeer, ClusterIdentity) {
     let Deps { vault, metrics, clock, startup, .. } = deps;
     startup.set_waits_for("Vault, which issues the first certificate for peers");
+
     let mut failures = 0;
     let mut last_logged = None::<tokio::time::Instant>;
     loop {
         // Vault's own state is logged elsewhere.
         vault.usable().await;
+
         let (why, backoff) = match issue(vault, request, origin, cas).await {
             Ok(issued) => match ClusterIdentity::from_vault(scope, &issued, clock.now()) {
                 Ok(identity) => {
@@ -229,11 +241,13 @@ async fn first_certificate(
             Err(error) => (error.to_string(), backoff::VAULT),
         };
         startup.set_waits_for(&format!("a certificate for peers from Vault ({origin}): {why}"));
+
         if last_logged.is_none_or(|at| at.elapsed() >= LOG_INTERVAL) {
             tracing::warn!(cause = why, "waiting for a certificate for peers from Vault ({origin})");
             metrics.certificate_renewed(true);
             last_logged = Some(tokio::time::Instant::now());
         }
+
         failures += 1;
         sleep(backoff.wait(failures, rand::random())).await;
     }

@@ -40,6 +40,7 @@ pub(super) async fn write_changes(path: PathBuf, mut issued: watch::Receiver<Iss
     if is_new {
         issued.mark_changed();
     }
+
     while let Ok(()) = issued.changed().await {
         let path = path.clone();
         let issued = issued.borrow_and_update().clone();
@@ -62,9 +63,11 @@ fn write(path: &Path, bytes: &[u8]) -> io::Result<()> {
     if let Some(directory) = path.parent() {
         std::fs::create_dir_all(directory)?;
     }
+
     // Replace the file atomically: a partly written one would be found only when Vault is sealed.
     let new = path.with_extension("new");
     let _ = std::fs::remove_file(&new);
+
     let mut file = std::fs::OpenOptions::new().write(true).create_new(true).mode(0o600).open(&new)?;
     file.write_all(bytes)?;
     file.sync_all()?;
@@ -86,6 +89,7 @@ mod tests {
             assert_eq!(std::fs::read_to_string(&path).unwrap(), content);
             assert_eq!(std::fs::metadata(&path).unwrap().permissions().mode() & 0o777, 0o600);
         }
+
         assert_eq!(std::fs::read_dir(path.parent().unwrap()).unwrap().count(), 1);
     }
 
@@ -94,6 +98,7 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join(CERTIFICATE_FILE);
         assert_eq!(read(&path, "pki/issue/peer").err().unwrap().to_string(), "raftDir has none");
+
         let issued = IssuedPeer {
             origin: "pki/issue/peer".to_owned(),
             certificate: String::new(),
@@ -102,6 +107,7 @@ mod tests {
             cas: String::new(),
             former: Vec::new(),
         };
+
         store(&path, &issued);
         assert!(read(&path, "pki/issue/peer").is_ok());
         assert_eq!(

@@ -35,6 +35,7 @@ impl Endpoints for ReplicaState {
         if let Some((_, body)) = cached.as_ref().filter(|(at, _)| at.elapsed() < CACHE_TTL) {
             return body.clone();
         }
+
         let body = self.metrics.encode(&sampling::sample(self, self.ready().is_ok()));
         *cached = Some((Instant::now(), body.clone()));
         body

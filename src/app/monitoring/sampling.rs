@@ -75,6 +75,7 @@ fn raft_sample(status: &NodeStatus) -> RaftSample {
 pub(in crate::app) async fn measure_storage(directory: PathBuf, metrics: Arc<Metrics>) {
     let mut ticks = interval(CHECK_INTERVAL);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+
     loop {
         ticks.tick().await;
         let directory = directory.clone();
@@ -110,6 +111,7 @@ mod tests {
             lag,
             silent_for,
         };
+
         let silent = |ms| Some(Duration::from_millis(ms));
         NodeStatus {
             node: NodeId(1),

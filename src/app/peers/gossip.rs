@@ -79,6 +79,7 @@ async fn run(deps: Deps, stop: CancellationToken) {
                 () = sleep(CHECK_INTERVAL) => continue,
             }
         };
+
         let (seeds_sender, seeds) = watch::channel(seeds);
         let handle = deps.handle.clone();
         let options = Options {
@@ -93,6 +94,7 @@ async fn run(deps: Deps, stop: CancellationToken) {
             wake: Arc::new(move || handle.wake()),
             seed: RandomSource::system().next_u64(),
         };
+
         let (service, gossip) = match Service::bind(options).await {
             Ok(bound) => bound,
             Err(error) => {
@@ -100,12 +102,15 @@ async fn run(deps: Deps, stop: CancellationToken) {
                 return;
             }
         };
+
         let ended = CancellationToken::new();
         let running = tokio::spawn(service.run(ended.clone()));
+
         tokio::select! {
             () = stop.cancelled() => gossip.leave().await,
             () = update_seeds(&deps, &status, &seeds_sender) => {}
         }
+
         ended.cancel();
         if running.await.is_err() {
             tracing::error!("gossip failed; this is a bug");
@@ -125,6 +130,7 @@ async fn update_seeds(deps: &Deps, then: &NodeStatus, seeds: &watch::Sender<Vec<
             }
             () = sleep(CHECK_INTERVAL) => {}
         }
+
         let same = |now: NodeStatus| (now.node, now.cluster, now.epoch) == (then.node, then.cluster, then.epoch);
         if !deps.handle.status().is_none_or(same) {
             return;
@@ -189,12 +195,14 @@ mod tests {
             let (near, far) = duplex(1 << 16);
             let own = own.clone();
             let handshake = Box::pin(async move { Ok(Connection::new(own.accept(channel, far).await?, Format::V1)) });
+
             let dials = async {
                 // A port scanner connects and closes the connection.
                 if is_replica {
                     assert!(other.connect(channel, near).await.is_err());
                 }
             };
+
             let (admitted, ()) =
                 tokio::join!(listener.admit(Incoming { from: HERE, handshake }, listener.enter(HERE)), dials);
             let is_distinguished = match admitted {

@@ -59,12 +59,14 @@ impl MissingIdentity {
         while self.handle.status().is_none() {
             sleep(CHECK_INTERVAL).await;
         }
+
         loop {
             if let Some((own, other)) = self.find_other_replica().await {
                 self.warn(&own, &other);
                 sleep(WARN_INTERVAL).await;
                 continue;
             }
+
             tokio::select! {
                 Ok(()) = changed.changed() => {}
                 () = sleep(WARN_INTERVAL) => {}
@@ -85,6 +87,7 @@ impl MissingIdentity {
         let why = Error::NeedIdentity.to_string();
         tracing::warn!(peer = %other, "{why}");
         self.metrics.peer_identity_missed();
+
         if let Some(namespace) = self.namespace.clone() {
             let pod = PodRef { namespace, name: own.name.clone(), uid: self.uid.clone() };
             self.recorder.announce(&pod, Announcement::NoPeerIdentity(why));

@@ -51,16 +51,20 @@ pub(super) async fn discover(
         let (uid, ip) = peers.own().await?;
         return Ok(Peers { directory: Arc::new(peers), uid, is_alone: false, ip });
     }
+
     if std::env::var_os("KUBECONFIG").is_some_and(|path| !path.is_empty()) {
         tracing::info!("KUBECONFIG is set and raft.peers is not, so this replica runs alone");
         let directory = Arc::new(SingleReplica(watch::Sender::new(0)));
         return Ok(Peers { directory, uid: ALONE.into(), is_alone: true, ip: ANY });
     }
+
     let kubernetes = &config.kubernetes;
     let directory = PeerDirectory::new(kube, &kubernetes.service_namespace, &kubernetes.service);
     tasks.spawn_graceful(|stop| PeerWatcher::new(directory.clone()).run(stop));
+
     let mut known = OwnPod::from_env();
     known.uid = known.uid.or_else(|| volume.pod_uid.clone());
+
     let uid = own_uid(&directory, &known, config).await;
     let directory = Arc::new(ServicePeers::new(directory, uid.clone()));
     Ok(Peers { directory, uid, is_alone: false, ip: ANY })
@@ -77,9 +81,11 @@ async fn own_uid(directory: &PeerDirectory, known: &OwnPod, config: &Config) -> 
             ),
             Err(error) => error.to_string(),
         };
+
         if attempts.is_multiple_of(LOG_EVERY) {
             tracing::warn!("cannot find out which pod this is: {why}; set POD_UID with the downward API");
         }
+
         attempts += 1;
         sleep(RETRY_INTERVAL).await;
     }

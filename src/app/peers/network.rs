@@ -43,6 +43,7 @@ impl Acceptor for TlsListener {
         let (stream, from) = self.listener.accept().await?;
         // Send heartbeats immediately.
         stream.set_nodelay(true)?;
+
         let identity = self.identity.clone();
         let channel = self.channel;
         let handshakes = self.handshakes.clone();
@@ -80,10 +81,12 @@ impl Network for TlsNetwork {
             }
             _ => {}
         }
+
         let failure = explain(error);
         if failure.may_be_go_version() && speaks_go_version(SocketAddr::new(address.ip(), gossip::PORT)).await {
             return ProbeError::GoVersion;
         }
+
         match failure {
             PeerTlsError::AnotherCa | PeerTlsError::NotAccepted(_) => ProbeError::OtherSecret,
             PeerTlsError::OutOfTime => ProbeError::CertificateExpired,
@@ -113,6 +116,7 @@ async fn dial(from: IpAddr, to: SocketAddr) -> io::Result<TcpStream> {
     if from.is_unspecified() {
         return TcpStream::connect(to).await;
     }
+
     let socket = if from.is_ipv4() { TcpSocket::new_v4()? } else { TcpSocket::new_v6()? };
     socket.bind(SocketAddr::new(from, 0))?;
     socket.connect(to).await
@@ -160,12 +164,16 @@ mod tests {
             let network = TlsNetwork { identity: identity.clone(), channel, ip, handshakes: handshakes.clone() };
             let mut acceptor = TlsListener { listener, identity, channel, handshakes };
             let dialled = tokio::spawn(async move { network.connect(address).await.map(drop) });
+
             let mut handshake = acceptor.accept().await.unwrap().handshake;
             assert!(timeout(Duration::from_millis(50), &mut handshake).await.is_err(), "nothing runs there yet");
+
             let (stop, stopped) = oneshot::channel::<()>();
             let driver = std::thread::spawn(move || other.block_on(stopped));
+
             let (accepted, dialled) = tokio::join!(handshake, dialled);
             assert!(accepted.is_ok() && dialled.unwrap().is_ok());
+
             drop(stop);
             driver.join().unwrap().unwrap_err();
         });

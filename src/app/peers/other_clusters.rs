@@ -33,9 +33,11 @@ mod tests {
     async fn another_cluster_is_forgotten_after_a_minute() {
         let other_clusters = OtherClusters::default();
         assert_eq!(other_clusters.recent(), None);
+
         other_clusters.clone().record();
         tokio::time::advance(Duration::from_secs(59)).await;
         assert_eq!(other_clusters.recent(), Some(Duration::from_secs(59)));
+
         tokio::time::advance(Duration::from_secs(1)).await;
         assert_eq!(other_clusters.recent(), None);
     }

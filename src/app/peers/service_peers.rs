@@ -41,6 +41,7 @@ impl ServicePeers {
         if !self.has_no_endpoints(peers.is_empty()) {
             return Ok(peers);
         }
+
         let siblings = self.directory.siblings(&self.own).await?;
         if !self.warned.swap(true, Relaxed) {
             tracing::warn!(
@@ -49,6 +50,7 @@ impl ServicePeers {
                  by their StatefulSet or Deployment instead. Correct the name, or the service's selector"
             );
         }
+
         Ok(siblings)
     }
 

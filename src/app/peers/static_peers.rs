@@ -72,6 +72,7 @@ impl StaticPeers {
             if attempts.is_multiple_of(LOG_EVERY) {
                 tracing::warn!("cannot find out which of raft.peers this replica is: {}", unknown.join("; "));
             }
+
             attempts += 1;
             sleep(RETRY_INTERVAL).await;
         }
@@ -87,6 +88,7 @@ impl StaticPeers {
                 Err(error) => unknown.push(format!("{peer}: {error}")),
             }
         }
+
         self.last.lock().by_uid.extend(listed.iter().map(|peer| (peer.uid.clone(), peer.clone())));
         (listed, unknown)
     }
@@ -112,14 +114,17 @@ fn own(listed: Vec<Listed>, all: bool, is_local: impl Fn(IpAddr) -> bool) -> Res
     if mine.len() > 1 {
         mine.retain(|peer| std::net::TcpListener::bind((peer.address, PORT)).is_ok());
     }
+
     let Some(me) = mine.into_iter().next() else {
         return if all { Err(OwnAddressError::NotListed) } else { Ok(None) };
     };
+
     // Debian maps a machine's own name to such an address. It works only if all replicas are on one machine.
     let loopback = me.address.is_loopback();
     if loopback && others.iter().any(|peer| !peer.address.is_loopback()) {
         return Err(OwnAddressError::Loopback(me.name.to_string(), me.address));
     }
+
     Ok((all || !loopback).then_some(me))
 }
 
@@ -133,6 +138,7 @@ impl Directory for StaticPeers {
         if !unknown.is_empty() && unknown != last.errors {
             tracing::warn!("some of raft.peers cannot be resolved and count as unreachable: {}", unknown.join("; "));
         }
+
         last.errors = unknown;
         Ok(last.by_uid.values().cloned().collect())
     }
@@ -163,6 +169,7 @@ mod tests {
         // A name with a NUL is never sent to a resolver.
         let (listed, unknown) = resolved(["gone\0", "10.0.0.1"]).await;
         assert_eq!(unknown.len(), 1, "{unknown:?}");
+
         let me = own(listed.clone(), false, |address| address == HERE).unwrap();
         assert_eq!(me.map(|me| me.address), Some(HERE));
         assert_eq!(own(listed.clone(), false, |_| false), Ok(None), "this one may be behind the other name");
@@ -177,6 +184,7 @@ mod tests {
         let seen = directory.listed().await.unwrap();
         assert_eq!((seen.len(), address(&seen)), (2, Some(NO_ADDRESS)));
         assert_eq!(directory.pods(&seen).await, BTreeMap::new(), "nothing shows that it is absent");
+
         // If the resolver fails, the last address is used.
         let known = Listed { address: HERE, ..listed(&peer(name), NO_ADDRESS) };
         directory.last.lock().by_uid.insert(known.uid.clone(), known);
@@ -190,6 +198,7 @@ mod tests {
         let why = own(listed.clone(), true, is_local).unwrap_err().to_string();
         assert!(why.contains("/etc/hosts") && why.contains("IP address"), "{why}");
         assert_eq!(own(listed[..1].to_vec(), false, is_local), Ok(None), "the others may be elsewhere");
+
         let (listed, _) = resolved(["127.0.1.1", "127.0.1.2"]).await;
         assert!(own(listed, true, is_local).unwrap().is_some(), "all replicas are on one machine");
     }

@@ -25,6 +25,7 @@ pub(super) async fn check(kube: &Client, source: ConfigSource, config: &Config, 
             verified => verified,
         },
     };
+
     let ok = |how: &str| {
         Finding::ok(Group::Kubernetes, format!("pods can authenticate with the audience {audience}: {how}"))
     };
@@ -39,6 +40,7 @@ pub(super) async fn check(kube: &Client, source: ConfigSource, config: &Config, 
             return Finding::new(Group::Kubernetes, Level::Warning, text).remedy("run check in the controller's pod");
         }
     };
+
     let is_needed = (rules.is_enforced() && rules.needs_proofs()) || config.calls.is_some();
     let level = if is_needed { Level::Error } else { Level::Warning };
     Finding::of(Group::Kubernetes, level, &problem.within("pods cannot authenticate: "))

@@ -37,11 +37,13 @@ fn load(files: &BindingFiles, wrapping_ttl: &WrappingTtl) -> (Option<Rules>, Vec
         Ok(loaded) => loaded,
         Err(error) => return (None, vec![finding(Level::Error, error.to_string())]),
     };
+
     let count = match rules.is_enforced() {
         true => finding(Level::Ok, format!("bindings: {}", rules.count())),
         false => finding(Level::Warning, format!("bindings: {}, which are not enforced", rules.count()))
             .remedy("remove bindings.enforce once no pod is reported"),
     };
+
     let warnings = warnings.into_iter().map(|warning| finding(Level::Warning, warning));
     (Some(rules), std::iter::once(count).chain(warnings).collect())
 }
@@ -51,6 +53,7 @@ pub(super) async fn with_namespaces(kube: &Client, rules: Rules, findings: &mut 
     if !rules.needs_namespaces() {
         return rules;
     }
+
     match namespaces::list(kube).await {
         Ok((all, _)) => rules.with_namespaces(all),
         Err(error) => {
@@ -69,10 +72,12 @@ pub(super) fn planned_pods(rules: &Rules, flags: &CheckFlags, namespace: Option<
     if flags.approles.is_empty() || matches!(rules, Rules::Open) {
         return Vec::new();
     }
+
     let Some(namespace) = namespace else {
         let text = "the AppRoles of --approle were not compared with the bindings";
         return vec![Finding::new(Group::AppRoles, Level::Warning, text).remedy("add --namespace")];
     };
+
     let account = flags.service_account.as_deref().unwrap_or("default");
     flags.approles.iter().filter_map(|role| planned_pod(rules, namespace, account, role)).collect()
 }
@@ -93,6 +98,7 @@ fn planned_pod(rules: &Rules, namespace: &str, account: &str, role: &RoleName) -
         }
         Judgement::Denied(closest) => closest,
     };
+
     let remedy = closest.map_or_else(
         || "add a binding".to_owned(),
         |(binding, field)| {

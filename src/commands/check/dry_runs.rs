@@ -31,6 +31,7 @@ pub(super) async fn try_all(
     let mut seen = BTreeSet::new();
     let mut tried: Vec<&String> = namespaces.iter().filter(|namespace| seen.insert(*namespace)).collect();
     tried.truncate(MAX_NAMESPACES);
+
     let mut findings = Vec::new();
     if !matches!(config.raft.identity, PeerIdentity::None { .. }) {
         findings.extend(config_maps(kube, config, &tried, is_named).await);
@@ -39,6 +40,7 @@ pub(super) async fn try_all(
     if may_write_events {
         findings.extend(events(kube, &tried).await);
     }
+
     let left_out = seen.len() - tried.len();
     let untried = match (tried.len(), left_out) {
         (0, _) => "no write was tried, because no annotated pod is pending".to_owned(),
@@ -55,8 +57,10 @@ async fn config_maps(kube: &Client, config: &Config, tried: &[&String], is_named
         Ok(Answer::Ca(cas)) => Some(cas),
         _ => None,
     };
+
     let writer = options::ca_writer(config, kube);
     let results = join_all(tried.iter().map(|namespace| writer.dry_run(namespace, cas.as_deref()))).await;
+
     let name = ca_config_map(&config.kubernetes.service);
     let mut written = Vec::new();
     let mut findings = Vec::new();
@@ -65,6 +69,7 @@ async fn config_maps(kube: &Client, config: &Config, tried: &[&String], is_named
             written.push(namespace.clone());
             continue;
         };
+
         let level = match failure.kind {
             FailureKind::NoPermission => continue,
             FailureKind::Other if is_named || is_awaited(kube, namespace, &name).await => Level::Error,
@@ -72,10 +77,12 @@ async fn config_maps(kube: &Client, config: &Config, tried: &[&String], is_named
         };
         findings.push(Finding::of(Group::Kubernetes, level, &failure.problem));
     }
+
     if !written.is_empty() {
         let text = format!("a dry run writes the ConfigMap with the controller's CA in {}", named(&written));
         findings.push(Finding::ok(Group::Kubernetes, text));
     }
+
     findings
 }
 
@@ -90,6 +97,7 @@ async fn without_vault(kube: &Client, config: &Config, tried: &[&String]) -> Opt
         ca_config_map(&config.kubernetes.service),
         named(&namespaces)
     );
+
     let remedy = "let the controller write it, or replace it with the output of kubernetes-vault ca";
     (!namespaces.is_empty()).then(|| Finding::new(Group::Kubernetes, Level::Warning, cause).remedy(remedy))
 }
@@ -103,6 +111,7 @@ async fn events(kube: &Client, tried: &[&String]) -> Vec<Finding> {
             Err(error) => refused.entry(error.to_string()).or_default().push(namespace.clone()),
         }
     }
+
     let warning = |(error, namespaces): (String, Vec<String>)| {
         Finding::new(
             Group::Kubernetes,

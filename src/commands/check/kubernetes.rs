@@ -47,14 +47,17 @@ pub(super) async fn check(
 
     let watched = &config.kubernetes.watch_namespace;
     findings.extend(bindings::planned_pods(rules, flags, named.or(watched.exact())));
+
     let only = named.filter(|namespace| watched.matches(namespace));
     let scope = only.or(watched.exact());
     let filter = only.map_or_else(|| options::namespaces(watched), |only| NamespaceFilter::One(only.into()));
     let feed = Feed::new(kube.clone(), filter);
     let pending = pods::pending(&feed, &mut findings).await;
+
     // Those of pending pods come first.
     let mut namespaces: Vec<String> = scope.map(str::to_owned).into_iter().collect();
     namespaces.extend(pending.iter().flatten().map(|pod| pod.reference.namespace.to_string()));
+
     let mut requested_roles = pending.map(|pods| gather(&pods, rules));
     let mut unbound_pods = None;
     if all_pods {
@@ -66,12 +69,14 @@ pub(super) async fn check(
         };
         unbound_pods = pods::unbound(&feed, rules, visit, &mut findings).await;
     }
+
     if flags.all_pods {
         findings.extend(pods::keep_without_calls(&kube, config, scope).await);
         let limit =
             "not checked here: whether a pod's secrets are old, expired or missing; run kubernetes-vault secrets -A";
         findings.push(Finding::new(Group::Kubernetes, Level::Ok, limit));
     }
+
     findings.extend(dry_runs::try_all(&kube, config, (&namespaces, only.is_some()), may_write_events).await);
     findings.extend(label::check(&kube, config, scope, &namespaces).await);
     KubernetesState { findings, requested_roles, unbound_pods }
@@ -82,11 +87,13 @@ async fn connect(findings: &mut Vec<Finding>) -> Result<(Client, ConfigSource), 
     let name = access::who_am_i(&kube).await.map_err(|error| access_finding(&error))?;
     let name = name.map_or_else(String::new, |name| format!(" to {name}"));
     findings.push(Finding::ok(Group::Kubernetes, format!("the API server answers{name}")));
+
     if source == ConfigSource::Kubeconfig {
         let text = "the permissions below belong to the kubeconfig's user, not to the controller's service account";
         let warning = Finding::new(Group::Kubernetes, Level::Warning, text);
         findings.push(warning.remedy("run check in the controller's pod to check the service account"));
     }
+
     Ok((kube, source))
 }
 
@@ -97,12 +104,14 @@ async fn permissions(kube: &Client, config: &Config, rules: &Rules, findings: &m
     let service = config.raft.peers.is_empty().then_some(service);
     let mut uses = permissions::uses(kubernetes.watch_namespace.exact(), service);
     uses.extend(permissions::ca_uses(kubernetes.watch_namespace.exact(), &kubernetes.service));
+
     if rules.needs_namespaces() {
         uses.extend(permissions::namespace_uses());
     }
     if let Some(restarts) = config.restarts {
         uses.extend(permissions::restart_uses(kubernetes.watch_namespace.exact(), restarts.allows_rollouts));
     }
+
     match tokio::try_join!(access::review(kube, uses), access::may(kube, &permissions::TOKEN_REVIEW)) {
         Ok((answers, may_review_tokens)) => {
             findings.extend(permissions::findings(&answers));

@@ -50,6 +50,7 @@ async fn check(context: &Context, flags: &CheckFlags) -> Checked {
     if flags.injection {
         return label::alone(namespace).await;
     }
+
     let (config, warnings) = match Config::load(source) {
         Ok(loaded) => loaded,
         Err(error) if context.is_misplaced(&error) => {
@@ -60,24 +61,30 @@ async fn check(context: &Context, flags: &CheckFlags) -> Checked {
         }
         Err(error) => return Checked { findings: of_error(&error), ..Checked::default() },
     };
+
     let mut findings = of_warnings(&warnings);
     let unusable = unusable_files(&config, SystemClock.now());
+
     let (rules, of_bindings) = bindings::configured(&config);
     findings.extend(of_bindings);
+
     let configured = unusable.is_empty() && rules.is_some();
     if configured {
         findings.push(Finding::ok(Group::Configuration, format!("{source} can be used")));
     }
+
     findings.extend(unusable);
     findings.extend(peers(&config.raft.identity));
     findings.extend(address_for_pods(&config));
     findings.extend(restarts(&config));
+
     let watched = namespace.filter(|namespace| config.kubernetes.watch_namespace.matches(namespace));
     if let (Some(namespace), None) = (namespace, watched) {
         let text = format!("kubernetes.watchNamespace does not include the namespace {namespace}");
         let error = Finding::new(Group::Configuration, Level::Error, text);
         findings.push(error.remedy("add it, or its pods wait without an Event"));
     }
+
     let kubernetes = kubernetes::check(&config, rules, flags, namespace).await;
     findings.extend(kubernetes.findings);
     findings.extend(vault_and_roles(&config, kubernetes.requested_roles, flags).await);
@@ -91,12 +98,14 @@ async fn vault_and_roles(config: &Config, requested: Option<RequestedRoles>, fla
     for role in &flags.approles {
         requested.roles.entry(role.clone()).or_default().insert(0, "--approle".to_owned());
     }
+
     let no_role = requested.roles.is_empty() && requested.running.is_empty() && requested.refused.is_empty();
     let options = options::vault(config);
     let mut findings = vault::inspect(&options, &requested, &certificates(config), &mounts(config)).await;
     let has_vault_error = findings.iter().any(|finding| finding.group == Group::Vault && finding.level == Level::Error);
     findings.extend(running::findings(&config.raft_dir, has_vault_error).await);
     findings.extend(requested.refused);
+
     if unknown {
         let text = "the AppRoles that pods request are unknown";
         findings.push(Finding::new(Group::AppRoles, Level::Warning, text).remedy("see the findings under Kubernetes"));
@@ -104,6 +113,7 @@ async fn vault_and_roles(config: &Config, requested: Option<RequestedRoles>, fla
         let text = "no annotated pod is pending, so no AppRole was checked: use check --approle NAME -n NAMESPACE";
         findings.push(Finding::ok(Group::AppRoles, text));
     }
+
     findings
 }
 
@@ -118,9 +128,11 @@ fn unusable_files(config: &Config, now: Timestamp) -> Vec<Finding> {
             errors.extend(metrics_tls::read_certificate(cert, key, now).err());
         }
     }
+
     if let PeerIdentity::Files(paths) = &config.raft.identity {
         errors.extend(ClusterIdentity::from_files(&options::scope(config), paths, now).err());
     }
+
     // The message already says what to do.
     errors.iter().map(|error| Finding::new(Group::Configuration, Level::Error, with_causes(error))).collect()
 }
@@ -147,6 +159,7 @@ fn address_for_pods(config: &Config) -> Option<Finding> {
     let home = &config.kubernetes.service_namespace;
     let finding =
         |cause: String, remedy: String| Finding::new(Group::Configuration, Level::Warning, cause).remedy(remedy);
+
     let is_own = match &host {
         Host::Domain(name) => name.trim_end_matches('.') == "localhost",
         Host::Ipv4(address) => address.is_loopback(),
@@ -156,10 +169,12 @@ fn address_for_pods(config: &Config) -> Option<Finding> {
         let cause = format!("vault.addr is {host}, which in a pod is the pod itself");
         return Some(finding(cause, "use an address that pods can reach, or set VAULT_ADDR in them".to_owned()));
     }
+
     let is_short = matches!(&host, Host::Domain(name) if !name.contains('.'));
     if !is_short || config.kubernetes.watch_namespace.exact() == Some(home) {
         return None;
     }
+
     let cause =
         format!("vault.addr has the host {host} without a namespace, so pods look for it in their own namespace");
     Some(finding(cause, format!("add its namespace: {host}.{home}.svc, if Vault is in {home}")))
@@ -172,9 +187,11 @@ fn certificates(config: &Config) -> Vec<CertificateRole> {
     {
         roles.push(CertificateRole { section: "prometheus.tls", mount: mount.clone(), role: role.clone() });
     }
+
     if let PeerIdentity::VaultPki(pki) = &config.raft.identity {
         roles.push(CertificateRole { section: "raft.tls", mount: pki.mount.clone(), role: pki.role.clone() });
     }
+
     roles
 }
 
@@ -186,22 +203,26 @@ fn mounts(config: &Config) -> Vec<(&'static str, String)> {
             mounts.push((key, mount.clone()));
         }
     };
+
     if let Some(tls) = &config.prometheus.tls {
         if let ServingCertificate::VaultPki { mount, .. } = &tls.certificate {
             add("prometheus.tls.vaultCertBackend", mount);
         }
+
         if let Some(ClientCas::VaultPki(cas)) = &tls.clients {
             for mount in cas {
                 add(metrics_tls::CA_BACKENDS, mount);
             }
         }
     }
+
     if let PeerIdentity::VaultPki(pki) = &config.raft.identity {
         add("raft.tls.vaultCertBackend", &pki.mount);
         for mount in &pki.cas {
             add(identity::CA_BACKENDS, mount);
         }
     }
+
     mounts
 }
 
@@ -219,13 +240,16 @@ mod tests {
             let (config, _) = Config::parse(&yaml, &|_: &str| None).ok().unwrap();
             address_for_pods(&config).map(|finding| finding.cause + &finding.remedy.unwrap_or_default())
         };
+
         let (home, other, all) = ("home", "team-a", "'~'");
         assert!(warning("http://vault", other).is_some_and(|text| text.contains("vault.home.svc")));
         assert!(warning("https://VAULT", all).is_some());
         assert_eq!(warning("http://vault", home), None);
+
         for host in ["http://vault.vault", "https://vault.example", "http://10.0.0.1"] {
             assert_eq!(warning(host, all), None, "{host}");
         }
+
         for host in ["http://localhost", "http://127.0.0.1", "http://[::1]"] {
             assert!(warning(host, home).is_some_and(|text| text.contains("VAULT_ADDR")), "{host}");
         }

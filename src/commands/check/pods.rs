@@ -36,6 +36,7 @@ pub(super) async fn service(kube: &Client, config: &Config) -> Option<Finding> {
     if !config.raft.peers.is_empty() {
         return None;
     }
+
     let namespace = &config.kubernetes.service_namespace;
     let name = &config.kubernetes.service;
     let directory = PeerDirectory::new(kube.clone(), namespace, name);
@@ -50,6 +51,7 @@ pub(super) async fn service(kube: &Client, config: &Config) -> Option<Finding> {
         Err(error) if error.is_missing() => format!("there is no service {namespace}/{name}, or it has no selector"),
         Err(_) => return None,
     };
+
     Some(warning(
         format!("{what}, so replicas find each other only by their StatefulSet or Deployment"),
         "if a replica is running, correct kubernetes.service, or the service's selector",
@@ -67,18 +69,21 @@ pub(super) async fn unserved_pods(kube: &Client, config: &Config) -> Vec<Finding
             found => found,
         }
     });
+
     // A failure to list pods is reported with the annotated pods.
     let Ok(Ok(Unserved { not_annotated, not_watched })) = found.await else { return Vec::new() };
     let finding = |pods: &[String], cause: &str, remedy: &str| {
         (!pods.is_empty())
             .then(|| warning(format!("these pods get no secret_id, because {cause}: {}", named(pods)), remedy))
     };
+
     let not_annotated = finding(
         &not_annotated,
         "they have no kubernetes-vault annotations",
         "annotate the pods (in a Deployment: the pod template), see docs/other-installations.md; or replace their init \
          container with the label, see docs/annotations.md",
     );
+
     let not_watched = finding(
         &not_watched,
         "kubernetes.watchNamespace does not match their namespaces",
@@ -100,6 +105,7 @@ pub(super) async fn unbound(
         compared.compare(pod, rules);
         visit(pod);
     };
+
     let listed = timeout(LIST_ALL_TIMEOUT, feed.all(read)).await;
     let failed = match listed {
         Ok(Ok(rest)) => {
@@ -112,10 +118,12 @@ pub(super) async fn unbound(
         Ok(Err(error)) => error.0,
         Err(_) => format!("no complete list within {} s", LIST_ALL_TIMEOUT.as_secs()),
     };
+
     findings.push(warning(
         format!("not all pods can be listed, so those without a binding are unknown: {failed}"),
         "run check --all-pods again",
     ));
+
     None
 }
 
@@ -133,14 +141,17 @@ pub(super) async fn pending(feed: &Feed, findings: &mut Vec<Finding>) -> Option<
             return None;
         }
     };
+
     if waiting.rest.truncated {
         findings.push(warning("there are too many pending pods; the AppRoles of some are not checked"));
     }
+
     if !waiting.rest.undecodable.is_empty() {
         let pods = named(&waiting.rest.undecodable);
         let text = format!("pods that cannot be decoded are not served: {pods}");
         findings.push(warning(&text).remedy("explain pod shows why"));
     }
+
     findings.push(Finding::ok(Group::Kubernetes, format!("annotated pods that are pending: {}", waiting.pods.len())));
     Some(waiting.pods)
 }
@@ -150,6 +161,7 @@ pub(super) async fn keep_without_calls(kube: &Client, config: &Config, scope: Op
     if accepts_calls(config) {
         return None;
     }
+
     let watched = |namespace: &str| config.kubernetes.watch_namespace.matches(namespace);
     let failed = match timeout(LIST_ALL_TIMEOUT, pods_with_keep(kube, scope, watched)).await {
         Ok(Ok(pods)) if pods.is_empty() => return None,

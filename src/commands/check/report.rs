@@ -75,6 +75,7 @@ pub(super) fn report(checked: &Checked, view: View) -> String {
     let findings = &checked.findings;
     let count = |level: Level| findings.iter().filter(|finding| finding.level == level).count();
     let errors = count(Level::Error);
+
     let warnings = count(Level::Warning);
     let in_order = || Group::ALL.into_iter().flat_map(|group| findings.iter().filter(move |one| one.group == group));
     match view {
@@ -101,6 +102,7 @@ pub(super) fn report(checked: &Checked, view: View) -> String {
                 }
                 text += &line(finding, paint);
             }
+
             text + &format!("\n{}, {}\n", counted(errors, "error"), counted(warnings, "warning"))
         }
     }
@@ -121,11 +123,13 @@ fn line(finding: &Finding, paint: Paint) -> String {
         Level::Warning => Color::Yellow,
         Level::Error => Color::Red,
     };
+
     let lead = format!("  {:<9}", finding.level.label());
     let mut text = paint.wrap(color, &lead, &finding.cause);
     if let Some(remedy) = &finding.remedy {
         text += &wrap("           -> ", remedy);
     }
+
     text
 }
 
@@ -181,6 +185,7 @@ Vault
         assert_eq!(json["findings"][2]["group"], "vault");
         assert_eq!(json["findings"][2]["remedy"], "unseal it (vault operator unseal)");
         assert!(json["findings"][0]["remedy"].is_null());
+
         let passed = report(&Checked { findings: findings().split_off(1), ..Checked::default() }, View::Json);
         assert_eq!(
             serde_json::from_str::<serde_json::Value>(&passed).unwrap()["well"],
@@ -207,6 +212,7 @@ Vault
         for key in ["vault.addr", "vault.token", "kubernetes.watchNamespace", "kubernetes.service "] {
             assert!(has(Level::Error, key), "{key}: {found:?}");
         }
+
         assert!(has(Level::Warning, "vault.tokn"), "{found:?}");
     }
 

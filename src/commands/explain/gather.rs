@@ -58,12 +58,14 @@ impl Explainer {
             pod_specs::read(&self.kube, name, &config_map, self.clock.now()),
             past_events(&self.kube, name)
         );
+
         let all = self.handle.ledger_now().unwrap_or_default();
         let entries = all.named(name.namespace(), name.name()).map(|(key, entry)| (key.clone(), entry.clone()));
         let mut ledger: Vec<(InstanceKey, Entry)> = entries.collect();
         if let Ok(Some(pod)) = &found {
             ledger.retain(|(key, _)| key.pod == pod.reference.uid);
         }
+
         let uid = match &found {
             Ok(Some(pod)) => Some(pod.reference.uid.clone()),
             _ => ledger.last().map(|(key, _)| key.pod.clone()),
@@ -72,6 +74,7 @@ impl Explainer {
             Some(uid) => self.queries.ask(uid).await,
             None => None,
         };
+
         let remembered = uid.as_ref().map(|uid| self.recent_events.of(uid)).unwrap_or_default();
         let rules = self.rules.borrow().clone();
         let mut facts = Facts {
@@ -100,11 +103,13 @@ impl Explainer {
             approle_mount: &self.approle_mount,
             ca_failure: None,
         };
+
         if let Some(certificate) = &self.certificate
             && explain::conclude(&facts) == Conclusion::InitWaiting
         {
             facts.ca_failure = self.ca_writer.dry_run(name.namespace(), Some(&certificate.cas())).await.err();
         }
+
         self.explanation(&facts, uid.as_ref(), &remembered, listed)
     }
 
@@ -117,6 +122,7 @@ impl Explainer {
     ) -> Explanation {
         let now = self.clock.now();
         let conclusion = explain::conclude(facts);
+
         let (events, incomplete) = match listed {
             Ok(listed) => {
                 let of_pod = listed.into_iter().filter(|event| uid.is_none_or(|uid| event.uid == uid.as_str()));
@@ -130,10 +136,12 @@ impl Explainer {
                 )),
             ),
         };
+
         let mut reported = uid.map(|uid| self.calls.facts(uid)).unwrap_or_default();
         if let Some(status) = uid.and_then(|uid| self.reports.status(uid)) {
             reported.extend(explain::report_facts(&status));
         }
+
         Explanation {
             pod: facts.name.to_string(),
             kind: conclusion.kind().to_owned(),

@@ -52,12 +52,15 @@ impl RecentEvents {
             }
             entries.order.push_back(pod.clone());
         }
+
         let events = entries.by_pod.entry(pod.clone()).or_default();
         let before = events.iter().position(|past| past.what.reason() == what.reason());
         let count = before.map_or(0, |at| events.remove(at).count) + 1;
+
         if events.len() >= MAX_REASONS {
             events.remove(0);
         }
+
         events.push(RecentEvent { what: what.clone(), count, at: Instant::now() });
     }
 
@@ -94,6 +97,7 @@ mod tests {
         for what in [sealed(), Announcement::LedgerFull, sealed()] {
             log.record(&pod, &what);
         }
+
         let events: Vec<_> = log.of(&pod).into_iter().map(|past| (past.what, past.count)).collect();
         assert_eq!(events, [(Announcement::LedgerFull, 1), (sealed(), 2)]);
         assert!(log.of(&PodUid::from("b")).is_empty());
@@ -105,6 +109,7 @@ mod tests {
         for n in 0..3 * MAX_PODS {
             log.record(&PodUid::from(format!("{n}").as_str()), &sealed());
         }
+
         let remembered = log.0.lock();
         assert_eq!((remembered.by_pod.len(), remembered.order.len()), (MAX_PODS, MAX_PODS));
         assert!(remembered.by_pod.contains_key(&PodUid::from(format!("{}", 3 * MAX_PODS - 1).as_str())));

@@ -13,6 +13,7 @@ pub(super) fn text(of: &Explanation, paint: Paint) -> String {
         DeliveryStatus::OnItsWay | DeliveryStatus::Unknown => Color::Yellow,
         DeliveryStatus::Stuck => Color::Red,
     };
+
     // The conclusion stays on one line, so that scripts can read it as the first line.
     let mut text = paint.paint(color, &of.conclusion) + "\n\n";
     let mut last = "";
@@ -21,26 +22,32 @@ pub(super) fn text(of: &Explanation, paint: Paint) -> String {
         last = &fact.name;
         text += &wrap(&format!("{name:<NAME_COLUMN$} "), &fact.text);
     }
+
     if !of.events.is_empty() || of.events_incomplete.is_some() {
         text += "\nEvents from the controller\n";
     }
+
     for event in &of.events {
         let times = if event.count > 1 { format!(" ({} times)", event.count) } else { String::new() };
         let ago = event.ago_ms.map_or_else(String::new, |ago| format!(", {} ago", short_time(ago)));
         text += &wrap("- ", &format!("{}{times}{ago}: {}", event.reason, event.note));
     }
+
     if let Some(why) = &of.events_incomplete {
         text += &wrap("  ", why);
     }
     if !of.advice.is_empty() {
         text += "\nWhat to do\n";
     }
+
     for advice in &of.advice {
         text += &wrap("- ", advice);
     }
+
     if of.outlook == DeliveryStatus::Served {
         text += "\nThis does not say whether its secrets are current: run kubernetes-vault secrets.\n";
     }
+
     text
 }
 

@@ -76,6 +76,7 @@ impl Recovery {
             last_log: one.last.map(|last| LogPosition { term: last.term.0, index: last.index }),
             error: None,
         });
+
         let silent = found.missing.iter().filter_map(|missing| match missing {
             Missing::NoAnswer { peer, error, .. } => Some(Peer {
                 address: peer.address.to_string(),
@@ -87,10 +88,12 @@ impl Recovery {
             }),
             _ => None,
         });
+
         let unaccounted = found.missing.iter().filter_map(|missing| match missing {
             Missing::Unaccounted(voter, _) | Missing::StorageMayExist(voter, _) => Some(voter.to_string()),
             _ => None,
         });
+
         let peers = answers.chain(silent).collect();
         let verdict = match &found.outcome {
             Err(refusal) => Verdict::Refused { reasons: vec![refusal.to_string()] },

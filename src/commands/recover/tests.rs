@@ -26,6 +26,7 @@ fn peers() -> Vec<Peer> {
         last_log,
         error: error.map(str::to_owned),
     };
+
     vec![
         peer(10, Some("a1b2c3d4e5f60718"), Some(LogPosition { term: 7, index: 812 }), None),
         peer(11, None, None, Some("connection refused")),
@@ -47,6 +48,7 @@ fn refused_recovery_has_reasons() {
     let reasons = vec!["two of three voters answer: they elect a leader by themselves".to_owned()];
     let answer = Recovery { has_leader: false, peers: peers(), verdict: Verdict::Refused { reasons } };
     assert_eq!(output(&answer, View::Text(Paint::PLAIN)).code, EXIT_FAILURE);
+
     let golden = "\
 Nothing was changed: this replica must not form the cluster again now.
 - two of three voters answer: they elect a leader by themselves
@@ -58,6 +60,7 @@ Nothing was changed: this replica must not form the cluster again now.
 fn possible_recovery_describes_its_effects() {
     let possible = Recovery { has_leader: false, peers: peers(), verdict: Verdict::Possible(plan()) };
     assert_eq!(output(&possible, View::Text(Paint::PLAIN)).code, EXIT_OK);
+
     let golden = "\
 Nothing was changed yet.
 The quorum is lost. With --yes, node a1b2c3d4e5f60718, which has the newest log
@@ -67,6 +70,7 @@ are lost, and they are rejected if they come back. Make sure that they are
 permanently lost before you continue.
 ";
     assert_eq!(text(&possible), format!("{TABLE}{golden}"));
+
     let done = Recovery { has_leader: false, peers: peers(), verdict: Verdict::Done(plan()) };
     let golden = "\
 Node a1b2c3d4e5f60718 has formed the cluster again, with epoch 1. The others
@@ -85,6 +89,7 @@ fn recover_names_pods_lost_voters_or_the_leader() {
     let member = |n| membership::Member { address: peer(n).address, pod: peer(n).uid, bound_to_pod: false };
     let last = Some(LogId { term: Term(2), index: 9 });
     let survivor = AnsweringPeer { peer: peer(0), node: NodeId(0xa1b2_c3d4_0000_0000), epoch: Some(Epoch(0)), last };
+
     let newcomer = AnsweringPeer { peer: peer(1), node: NodeId(0x7766_5544_0000_0000), epoch: None, last: None };
     let silent = Missing::NoAnswer { peer: peer(2), error: ProbeError::Refused, pod: PodState::NotRunning };
     let found = quorum::Recovery {
@@ -97,6 +102,7 @@ fn recover_names_pods_lost_voters_or_the_leader() {
         ],
         outcome: Ok(Epoch(1)),
     };
+
     let possible = text(&Recovery::new(&found, false)).split_whitespace().collect::<Vec<_>>().join(" ");
     for words in [
         "a1b2c3d4 0 2/9 10.88.0.0 kubernetes-vault-0",
@@ -107,6 +113,7 @@ fn recover_names_pods_lost_voters_or_the_leader() {
     ] {
         assert!(possible.contains(words), "{words}: {possible}");
     }
+
     let healthy = quorum::Recovery { outcome: Err(quorum::RecoverError::Leader), ..found };
     let text = text(&Recovery::new(&healthy, true));
     assert!(text.ends_with("\nThe cluster has a leader, so there is nothing to recover. Nothing was changed.\n"));

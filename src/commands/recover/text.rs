@@ -11,6 +11,7 @@ pub(super) fn text(of: &Recovery, paint: Paint) -> String {
             text += &paint.wrap(Color::Yellow, "! ", &format!("{}: {error}", host(&peer.address)));
         }
     }
+
     text.push('\n');
     match &of.verdict {
         Verdict::Refused { .. } if of.has_leader => {
@@ -36,6 +37,7 @@ pub(super) fn text(of: &Recovery, paint: Paint) -> String {
             );
         }
     }
+
     text
 }
 
@@ -46,6 +48,7 @@ fn describe_plan(of: &Recovery, plan: &Plan) -> String {
     if let Some(LogPosition { term, index }) = log {
         text += &format!(", which has the newest log (term {term}, index {index}),");
     }
+
     text += &format!(" forms the cluster again from its own ledger, with epoch {}.", plan.epoch);
     if !plan.unaccounted.is_empty() {
         text += &format!(
@@ -54,6 +57,7 @@ fn describe_plan(of: &Recovery, plan: &Plan) -> String {
             plan.unaccounted.join(", ")
         );
     }
+
     text
 }
 

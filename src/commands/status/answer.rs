@@ -159,6 +159,7 @@ impl Status {
                 member.reachable = seen.reachable;
             }
         }
+
         Self { leader_status: Some(Box::new(leader)), ..self }
     }
 
@@ -172,12 +173,14 @@ impl Status {
         let mut problems = self.cluster_problems();
         let leader = self.leader_status.as_deref();
         problems.extend(leader.into_iter().flat_map(Self::cluster_problems));
+
         if self.another_cluster_met_ms.or(leader.and_then(|leader| leader.another_cluster_met_ms)).is_some() {
             problems.push(format!(
                 "there are two clusters behind this service: a peer belongs to another one. Both deliver, and \
                  {SEVERAL_CLUSTERS_REMEDY}"
             ));
         }
+
         problems.extend(self.certificate_problems());
         problems.extend(self.delivery_problems());
         problems
@@ -198,6 +201,7 @@ impl Status {
         let leader = self.leader_status.as_deref();
         let leaders_vault = leader.and_then(|leader| leader.vault.as_ref());
         let leaders_vault = leaders_vault.map(|why| format!("the leader cannot use Vault: {why}"));
+
         let leaders_watch = leader.and_then(|leader| leader.watch.as_ref());
         let leaders_watch = leaders_watch.map(|why| format!("the leader's watch on pods is not up to date: {why}"));
         let oldest = self.waiting.oldest_ms.max(leader.map_or(0, |leader| leader.waiting.oldest_ms));
@@ -213,17 +217,20 @@ impl Status {
             let reasons = self.forming.clone().unwrap_or_default();
             return std::iter::once("this replica is in no cluster yet".to_owned()).chain(reasons).collect();
         }
+
         let voters: Vec<&Member> = self.members.iter().filter(|member| member.kind == MemberKind::Voter).collect();
         let reached = voters.iter().filter(|voter| voter.reachable != Some(false)).count();
         if self.role == Role::Leader && reached * 2 <= voters.len() {
             return vec![format!("only {reached} of {} voters can be reached: quorum is lost", voters.len())];
         }
+
         if self.role == Role::Leader && self.leader.is_none() {
             return vec!["most voters no longer answer: quorum is lost".to_owned()];
         }
         if self.leader.is_none() {
             return vec!["no leader is known: nothing is delivered until one is elected".to_owned()];
         }
+
         Vec::new()
     }
 }

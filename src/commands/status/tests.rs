@@ -13,6 +13,7 @@ pub(crate) fn healthy() -> Status {
         progress: Some(Progress { lag, acknowledged_ms }),
         reachable,
     };
+
     Status {
         version: "0.1.0".to_owned(),
         node: "a1b2c3d4e5f60718".to_owned(),
@@ -85,10 +86,12 @@ fn follower_shows_unknown_values_as_question_marks() {
     let mut status = healthy();
     status.role = Role::Follower;
     status.members.truncate(1);
+
     let member = &mut status.members[0];
     (member.progress, member.reachable, member.kind) = (None, None, MemberKind::Learner);
     member.address = "[2001:db8:1111:2222:3333:4444:5555:6666]:45679".to_owned();
     member.pod = Some("a-release-of-a-chart-with-a-long-name-kubernetes-vault-0".to_owned());
+
     let text = text(&status);
     let golden = "
 NODE      KIND     LAG  ACKED  UP  ADDRESS                POD
@@ -96,6 +99,7 @@ a1b2c3d4  learner    ?      ?  ?   …33:4444:5555:6666     …me-kubernetes-vau
 
 ?: only the leader knows this value.
 ";
+
     let table: String = text.lines().skip_while(|line| !line.is_empty()).map(|line| line.to_owned() + "\n").collect();
     let squeezed = |text: &str| text.split_whitespace().map(str::to_owned).collect::<Vec<_>>();
     assert_eq!(squeezed(&table)[..7], squeezed(golden)[..7]);
@@ -136,8 +140,10 @@ fn waiting_and_rejected_pods_are_counted() {
     let line = |pods, oldest_ms, refused| waiting(Waiting { pods, oldest_ms, refused });
     assert_eq!(line(1, 4_200, 0), "1 pod, for 4.2s");
     assert_eq!(line(30, 180_000, 2), "30 pods, the oldest for 3m; rejected until changed: 2");
+
     let mut status = healthy();
     (status.vault, status.watch) = (Some("Vault is sealed".to_owned()), Some("connection refused".to_owned()));
+
     let text = text(&status);
     assert!(text.contains("\nvault    not usable\nwatch    not up to date\n"), "{text}");
 }
@@ -159,16 +165,21 @@ fn sizes_are_short() {
 fn a_lost_quorum_or_leader_is_a_problem() {
     let mut status = healthy();
     assert_eq!(status.problems(), [""; 0]);
+
     status.members[1].reachable = Some(false);
     assert_eq!(status.problems(), ["only 1 of 3 voters can be reached: quorum is lost"]);
+
     status.leader = None;
     assert!(status.problems()[0].contains("quorum is lost"), "a leader without a lease says why it has none");
+
     status.members[1].reachable = Some(true);
     assert!(status.problems()[0].contains("quorum is lost"), "also before a voter counts as lost");
+
     status.members[1].reachable = Some(false);
     status.leader = healthy().leader;
     status.role = Role::Follower;
     assert_eq!(status.problems(), [""; 0], "a follower's view of others says nothing of the quorum");
+
     status.leader = None;
     assert!(status.problems()[0].starts_with("no leader is known"));
 }
@@ -177,11 +188,13 @@ fn a_lost_quorum_or_leader_is_a_problem() {
 fn two_clusters_behind_one_service_are_a_problem() {
     let mut status = healthy();
     status.another_cluster_met_ms = Some(4_000);
+
     let problems = status.problems();
     assert!(
         problems.len() == 1 && problems[0].contains("two clusters") && problems[0].contains("raftDir"),
         "{problems:?}"
     );
+
     status.leader = None;
     assert_eq!(status.problems().len(), 2, "other problems are still reported");
 }
@@ -192,6 +205,7 @@ fn causes_of_waiting_pods_are_problems() {
     status.role = Role::Follower;
     status.waiting = Waiting { pods: 3, oldest_ms: 120_000, refused: 1 };
     assert_eq!(status.problems(), [""; 0], "they may be served any moment");
+
     status.waiting.oldest_ms = 180_000;
     status.vault = Some("Vault is sealed; unseal it".to_owned());
     status.watch = Some("connection refused".to_owned());
@@ -203,6 +217,7 @@ fn causes_of_waiting_pods_are_problems() {
             "a pod has waited for its secret_id for 3m; its Events and explain say why",
         ]
     );
+
     status.leader = None;
     assert_eq!(status.problems().len(), 4, "other problems are still reported");
 }
@@ -211,6 +226,7 @@ fn causes_of_waiting_pods_are_problems() {
 fn follower_reports_the_problems_of_its_leader() {
     let mut own = Status { role: Role::Follower, node: "0f1e2d3c4b5a6978".to_owned(), ..healthy() };
     own.members.iter_mut().for_each(|member| (member.progress, member.reachable) = (None, None));
+
     let leader = Status { vault: Some("sealed".to_owned()), watch: Some("403".to_owned()), ..healthy() };
     let merged = own.clone().with_leader(leader.clone());
     assert_eq!(

@@ -10,15 +10,18 @@ pub(super) fn text(of: &Status, paint: Paint) -> String {
     for problem in of.problems() {
         text += &paint.wrap(Color::Red, "! ", &problem);
     }
+
     if !text.is_empty() {
         text.push('\n');
     }
+
     let pod = of.pod.as_deref().map_or_else(String::new, |pod| format!(", pod {pod}"));
     let leader_pod = of.leader_pod().map_or_else(String::new, |pod| format!(", pod {pod}"));
     let cluster = of.cluster.as_ref().map_or_else(|| "none yet".to_owned(), |id| format!("{id}, epoch {}", of.epoch));
     let bound = if of.storage.bound_to_pod { "ephemeral" } else { "persistent" };
     let log = &of.log;
     let ledger = &of.ledger;
+
     // Without a connection to a majority, it stays Raft's leader until it hears from another one, but it delivers
     // nothing.
     let lease = if of.role == Role::Leader && of.leader.is_none() { " without a lease" } else { "" };
@@ -49,16 +52,19 @@ pub(super) fn text(of: &Status, paint: Paint) -> String {
     ] {
         text += &wrap(&format!("{name:<9}"), &value);
     }
+
     if !of.members.is_empty() {
         text.push('\n');
         text += &table(&["NODE", "KIND", ">LAG", ">ACKED", "UP", "ADDRESS", "POD"], of.members.iter().map(member_row));
     }
+
     if of.members.iter().any(|member| member.progress.is_none()) {
         text += "\n?: only the leader knows this value.\n";
     }
     if let Some((pod, why)) = of.leader_pod().zip(of.leader_error.as_ref()) {
         text += &wrap("", &format!("Run status in the pod {pod}: {why}."));
     }
+
     text
 }
 

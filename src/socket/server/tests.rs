@@ -60,13 +60,16 @@ async fn send(directory: &Path, request: &[u8]) -> String {
 async fn requests_are_answered() {
     let directory = tempfile::tempdir().unwrap();
     let _stop = serving(directory.path()).await;
+
     let answer = ask(directory.path(), &Request::Status).await.unwrap();
     assert_eq!(answer, Answer::Status(Box::new(healthy())));
+
     let request = Request::Explain { pod: "team-a/web".parse().unwrap() };
     let Answer::Explanation(answer) = ask(directory.path(), &request).await.unwrap() else {
         unreachable!("another answer")
     };
     assert_eq!(answer.pod, "team-a/web");
+
     for (confirm, done) in [(false, false), (true, true)] {
         let request = Request::Recover { confirm, lost: vec![] };
         let Answer::Recovery(recovery) = ask(directory.path(), &request).await.unwrap() else {
@@ -81,9 +84,11 @@ async fn socket_is_private_and_removed_at_the_end() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join(FILE);
     let socket = Socket::bind(directory.path()).await.unwrap();
+
     let made = fs::symlink_metadata(&path).unwrap();
     assert!(made.file_type().is_socket());
     assert_eq!(made.permissions().mode() & 0o777, 0o600);
+
     drop(socket);
     assert!(fs::symlink_metadata(&path).is_err());
 }
@@ -94,10 +99,13 @@ async fn only_stale_sockets_are_replaced() {
     let path = directory.path().join(FILE);
     drop(std::os::unix::net::UnixListener::bind(&path).unwrap());
     assert!(matches!(ask(directory.path(), &Request::Status).await, Err(ClientError::NotListening(_))));
+
     let first = Socket::bind(directory.path()).await.unwrap();
     assert!(matches!(Socket::bind(directory.path()).await, Err(BindError::Occupied(_))));
+
     // Closing the first socket does not remove the file of the second.
     fs::remove_file(&path).unwrap();
+
     let _second = Socket::bind(directory.path()).await.unwrap();
     drop(first);
     assert!(path.exists());
@@ -110,6 +118,7 @@ async fn other_files_and_links_are_left_alone() {
     fs::write(&path, "data").unwrap();
     assert!(matches!(Socket::bind(directory.path()).await, Err(BindError::NotASocket(_))));
     assert_eq!(fs::read(&path).unwrap(), b"data");
+
     fs::remove_file(&path).unwrap();
     for target in ["precious", "nowhere"] {
         fs::write(&precious, "data").unwrap();
@@ -143,6 +152,7 @@ async fn missing_controller_is_explained() {
 async fn invalid_requests_get_an_error() {
     let directory = tempfile::tempdir().unwrap();
     let _stop = serving(directory.path()).await;
+
     for (request, expected) in [
         (&b"\n"[..], "invalid request"),
         (b"GET / HTTP/1.1\r\n\r\n", "invalid request"),
@@ -159,6 +169,7 @@ async fn invalid_requests_get_an_error() {
         let answer = send(directory.path(), request).await;
         assert!(answer.starts_with("{\"error\":") && answer.contains(expected), "{request:?}: {answer}");
     }
+
     assert!(send(directory.path(), b"{\"command\":\"status\"}\n").await.starts_with("{\"status\":{"));
 }
 
@@ -170,8 +181,10 @@ async fn silent_connections_are_limited() {
     for _ in 0..MAX_CONNECTIONS {
         silent.push(UnixStream::connect(directory.path().join(FILE)).await.unwrap());
     }
+
     let error = ask(directory.path(), &Request::Status).await.unwrap_err();
     assert!(matches!(error, ClientError::ConnectionLost { .. }), "{error}");
+
     silent.clear();
     let mut answered = false;
     for _ in 0..100 {
@@ -181,5 +194,6 @@ async fn silent_connections_are_limited() {
         }
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
+
     assert!(answered);
 }

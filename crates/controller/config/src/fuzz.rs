@@ -15,6 +15,7 @@ fn configuration() {
          kubernetes.watchNamespace: Team-a\nkubernetes.serviceNamespace: a\nkubernetes.service: b # name\n\
          raftDir: /raft\nprometheus: {address: ':9102'}\nlog: {level: info}\n---\n",
     ];
+
     let env = |_: &str| Some("hvs.CAESIJcanaryGGjMGDpYdaYbhRdrEcoxC".to_owned());
     fuzzing::text(&seeds, |yaml| {
         let result = Config::parse(yaml, &env);
@@ -39,6 +40,7 @@ fn count_nodes(node: &Node) -> usize {
 #[test]
 fn yaml_limits() {
     const LIMIT: Budget = Budget { nodes: 40, bytes: 200 };
+
     let seeds =
         ["a: &x {b: [1, ~, 'c''[']}\nd: {<<: *x, e: !!str 2}\n", "- &y |\n  \"[\n- [*y, \"\\\"{\"] # [\n- ? k\n"];
     fuzzing::text(&seeds, |yaml| {
@@ -99,6 +101,7 @@ fn watch_namespace() {
         {
             assert!(quoted.matches(text) && !quoted.matches(&format!("{text}x")));
         }
+
         assert_eq!(WatchNamespace::parse(text).ok()?.exact().is_some(), !text.starts_with('~'));
         Some(())
     });

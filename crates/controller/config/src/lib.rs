@@ -84,10 +84,12 @@ impl Config {
             invalid_file(what.unwrap_or(error.what), line.or(error.line))
         })?;
         dotted::nest(&mut root, "");
+
         let mut cx = Context::new(yaml, env);
         if more_documents {
             cx.warn(&Location::absent(""), "has more than one YAML document; only the first is read");
         }
+
         keys::check(&root, &mut cx);
         let config = read(&root, &mut cx);
         match config {
@@ -105,12 +107,14 @@ fn read(root: &tree::Node, cx: &mut Context<'_>) -> Option<Config> {
         .map_or_else(|| PathBuf::from("/var/lib/kubernetes-vault/"), |setting| PathBuf::from(setting.value));
     let vault = vault::read(&root.section("vault", cx), cx);
     let raft = raft::read(&root.section("raft", cx), vault.as_ref().map(|vault| &vault.login), cx);
+
     let kubernetes = kubernetes::read(&root.section("kubernetes", cx), cx);
     let bindings = bindings::read(&root.section("bindings", cx), cx);
     let calls = calls::read(&root.section("calls", cx), raft.as_ref(), cx);
     let restarts = restarts::read(&root.section("restarts", cx), calls.is_some(), cx);
     let prometheus_section = root.section("prometheus", cx);
     let prometheus = prometheus::read(&prometheus_section, cx);
+
     let health_section = root.section("health", cx);
     let health = health::read(&health_section, cx);
     if prometheus.address.collides(&health.address) {
@@ -124,6 +128,7 @@ fn read(root: &tree::Node, cx: &mut Context<'_>) -> Option<Config> {
             ),
         );
     }
+
     let limits = limits::read(&root.section("limits", cx), cx);
     let log = log::read(&root.section("log", cx), cx);
     Some(Config {

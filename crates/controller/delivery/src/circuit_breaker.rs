@@ -43,12 +43,15 @@ impl CircuitBreaker {
 
     fn fail(&mut self, role: &RoleName, error: &VaultError, now: Instant, random: f64) {
         self.cause = Some(Announcement::of_vault_error(role, error));
+
         // Requests that were in flight at the first failure say nothing new: count one failure a step.
         if self.failures == 0 || self.probing || now >= self.open_until {
             self.failures += 1;
             self.probing = false;
+
             let at_least = error.retry_after();
             self.retry_after_at = at_least.map(|_| now);
+
             let is_election = error.may_be_election() && self.failures <= ELECTION_FAILURES;
             let schedule = if is_election { ELECTION } else { self.schedule };
             self.open_until = now + schedule.wait(self.failures, random).max(at_least.unwrap_or_default());
@@ -83,11 +86,13 @@ impl CircuitBreakers {
         if self.blocked(role, now).is_some() {
             return false;
         }
+
         let before = self.roles.get_mut(role).into_iter().chain([&mut self.vault]);
         for breaker in before.filter(|breaker| breaker.failures > 0) {
             breaker.open_until = now + PROBE_LIMIT;
             breaker.probing = true;
         }
+
         true
     }
 
@@ -113,11 +118,13 @@ impl CircuitBreakers {
             }
             Some(error) => {
                 self.vault.fail(role, error, now, random);
+
                 // The probe learnt nothing about the role: the next request probes again.
                 if let Some(breaker) = self.roles.get_mut(role).filter(|breaker| breaker.probing) {
                     breaker.probing = false;
                     breaker.open_until = now;
                 }
+
                 false
             }
         }
@@ -167,12 +174,15 @@ mod tests {
         for _ in 0..64 {
             assert!(breakers.allow(&role("a"), start));
         }
+
         for _ in 0..64 {
             fails(&mut breakers, "a", &VaultError::Sealed, start);
         }
+
         assert!(!breakers.allow(&role("a"), start));
         assert!(breakers.allow(&role("a"), at(start, 1000)));
         assert!(!breakers.allow(&role("b"), at(start, 1001)));
+
         fails(&mut breakers, "a", &VaultError::Sealed, at(start, 1002));
         assert!(!breakers.allow(&role("b"), at(start, 1010)));
         assert!(breakers.allow(&role("b"), at(start, 2000)));
@@ -198,6 +208,7 @@ mod tests {
         let start = Instant::now();
         let mut breakers = CircuitBreakers::new(start);
         let until = fails(&mut breakers, "missing", &VaultError::UnknownRole, start);
+
         let cause = Announcement::RoleRefused(role("missing"), VaultError::UnknownRole.problem());
         assert_eq!(breakers.blocked(&role("missing"), start), Some((cause, until)));
         assert!(!breakers.allow(&role("missing"), start));
@@ -215,6 +226,7 @@ mod tests {
             assert!(breakers.allow(&role("a"), at(start, millis)));
             breakers.record_result(&role("a"), at(start, millis), Some(&refused), at(start, millis), 0.0);
         }
+
         assert_eq!(breakers.blocked(&role("a"), at(start, 100)), None);
     }
 
@@ -225,6 +237,7 @@ mod tests {
         let limited = VaultError::RateLimited { retry_after: Some(Duration::from_secs(7)), words: None };
         let until = fails(&mut breakers, "a", &limited, start);
         assert_eq!(until, start + Duration::from_secs(7));
+
         // In a burst, Vault serves some requests after it has rejected others.
         assert!(!breakers.record_result(&role("a"), start, None, at(start, 5), 0.0));
         assert!(!breakers.allow(&role("a"), at(start, 6_999)));
@@ -238,6 +251,7 @@ mod tests {
         let mut breakers = CircuitBreakers::new(start);
         let probed = fails(&mut breakers, "a", &VaultError::UnknownRole, start);
         assert!(breakers.allow(&role("a"), probed));
+
         let until = fails(&mut breakers, "a", &VaultError::Sealed, probed);
         assert!(until < probed + VAULT.initial);
         assert!(breakers.allow(&role("a"), until));
@@ -248,6 +262,7 @@ mod tests {
         let start = Instant::now();
         let mut breakers = CircuitBreakers::new(start);
         let until = fails(&mut breakers, "a", &VaultError::UnknownRole, start);
+
         let limited = VaultError::RateLimited { retry_after: Some(Duration::from_secs(10)), words: None };
         let vault_until = fails(&mut breakers, "b", &limited, start);
         assert!(until < vault_until);

@@ -214,6 +214,7 @@ impl Bindings {
                     indexes.push(index);
                 }
             };
+
             if binding.roles.iter().all(RolePattern::is_name) {
                 binding.roles.iter().for_each(|role| add(&mut by_role, &role.0));
             } else if binding.namespaces.iter().all(|name| !name.0.contains('*')) {
@@ -222,6 +223,7 @@ impl Bindings {
                 patterns.push(index);
             }
         }
+
         Self {
             all: all.into(),
             by_role: by_role.into(),
@@ -241,6 +243,7 @@ impl Bindings {
         let named = [self.by_role.get(&role), self.by_namespace.get(namespace)].into_iter().flatten().flatten();
         let mut candidates: Vec<usize> = named.chain(&*self.patterns).copied().collect();
         candidates.sort();
+
         let known = self.namespaces.get(namespace);
         let mut closest: Option<(&Binding, Field)> = None;
         for binding in candidates.into_iter().map(|index| &self.all[index]) {
@@ -252,6 +255,7 @@ impl Bindings {
                 Err(_) => {}
             }
         }
+
         // The candidates do not include the bindings of other namespaces.
         let of_another = || {
             self.all.iter().find_map(|one| Some((one, one.mismatch(namespace, known, service_account, &role).err()??)))
@@ -280,6 +284,7 @@ impl Binding {
         if !self.namespaces.iter().any(|pattern| pattern.matches(namespace)) {
             return Err(Some(Field::Namespace));
         }
+
         // A mirror pod has no service account. Any node can create one in any namespace, so no binding matches it.
         let is_account =
             self.service_accounts.is_empty() || self.service_accounts.iter().any(|one| one.matches(account));
@@ -289,6 +294,7 @@ impl Binding {
         if has_role && self.namespace_labels.is_empty() {
             return Ok(());
         }
+
         let known = known.ok_or(Field::UnknownNamespace)?;
         if !self.namespace_labels.iter().all(|(key, value)| known.labels.get(key) == Some(value)) {
             return Err(Some(Field::NamespaceLabels));
@@ -296,6 +302,7 @@ impl Binding {
         if !has_role && !known.roles.split([',', '\n']).any(|listed| listed.trim().eq_ignore_ascii_case(role)) {
             return Err(Some(Field::Annotation));
         }
+
         Ok(())
     }
 }

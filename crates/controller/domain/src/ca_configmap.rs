@@ -106,11 +106,13 @@ impl Reconciler {
         if !matches!(decide(pod), Decision::Wait | Decision::Deliver(_)) {
             return self.pod_removed(&pod.reference);
         }
+
         let is_listed = self.is_listed;
         let list = self.pod_list;
         let uid = &pod.reference.uid;
         let namespace = self.open(&pod.reference.namespace);
         let before = namespace.waiting.remove(uid);
+
         if has_started(pod) {
             return;
         }
@@ -118,6 +120,7 @@ impl Reconciler {
             // The ConfigMap may have been deleted.
             namespace.stored = None;
         }
+
         let (since, next_event) = before.map_or((now, now), |before| (before.since, before.next_event));
         let mut waiting = WaitingPod { pod: pod.clone(), list, since, next_event };
         let event = namespace.reportable().and_then(|failure| waiting.event(failure, is_listed, now));
@@ -143,6 +146,7 @@ impl Reconciler {
             // The permission to write has probably come with that to list.
             self.namespaces.values_mut().for_each(|namespace| namespace.retry_soon(now));
         }
+
         let deleted: Vec<_> = self.namespaces.keys().filter(|name| !versions.contains_key(*name)).cloned().collect();
         deleted.iter().for_each(|name| self.observed(name, None, now));
         versions.into_iter().for_each(|(name, version)| self.observed(&name, Some(version), now));
@@ -163,12 +167,14 @@ impl Reconciler {
         if self.namespaces.get(name).and_then(|namespace| namespace.stored.as_ref()) == version.as_ref() {
             return;
         }
+
         let namespace = self.open(name);
         if namespace.stored.is_some() != version.is_some() {
             // An operator may have resolved the error.
             namespace.failure = None;
             namespace.retry_soon(now);
         }
+
         namespace.stored = version;
         if let Some(in_flight) = &mut namespace.in_flight {
             in_flight.is_overtaken = true;
@@ -195,13 +201,16 @@ impl Reconciler {
                 Step::Forget => self.namespaces.remove(name).is_none(),
             }
         });
+
         due.sort_by_key(|(has_no_waiting_pod, since, ..)| (*has_no_waiting_pod, *since));
         due.truncate(MAX_REQUESTS - self.requests);
         self.requests += due.len();
+
         let generation = self.generation;
         for (.., name, _) in &due {
             self.open(name).in_flight = Some(InFlight { generation, is_overtaken: false });
         }
+
         due.into_iter().map(|(.., name, request)| (name, request)).collect()
     }
 
@@ -210,6 +219,7 @@ impl Reconciler {
         if !in_flight.is_overtaken {
             namespace.stored = Some(version.clone());
         }
+
         namespace.written = Some((version, in_flight.generation));
         namespace.failures = 0;
         namespace.failure = None;
@@ -219,12 +229,14 @@ impl Reconciler {
     pub fn searched(&mut self, name: &Arc<str>, has_pod: bool) {
         let Some((namespace, _)) = self.finish(name) else { return };
         namespace.has_pod = has_pod;
+
         if has_pod || !namespace.waiting.is_empty() {
             return;
         }
         if namespace.stored.is_none() {
             self.namespaces.remove(name);
         }
+
         self.open.remove(name);
     }
 
@@ -234,16 +246,20 @@ impl Reconciler {
         let Some((namespace, _)) = self.finish(name) else { return };
         namespace.failures = namespace.failures.saturating_add(1);
         namespace.not_before = now + RETRY.wait(namespace.failures, random);
+
         let Some(failure) = failure else { return };
         let is_new = namespace.failure.replace(failure.clone()).is_none_or(|before| before.kind != failure.kind);
+
         if namespace.reportable().is_none() {
             return;
         }
+
         let mut events = Vec::new();
         for waiting in namespace.waiting.values_mut() {
             waiting.next_event = if is_new { now } else { waiting.next_event };
             events.extend(waiting.event(&failure, is_listed, now));
         }
+
         self.announcements.extend(events);
     }
 
@@ -316,6 +332,7 @@ impl WaitingPod {
         if now < self.next_event || (failure.kind == FailureKind::NoPermission && !is_listed && !lacks_volume) {
             return None;
         }
+
         self.next_event = now + EVENT_INTERVAL;
         Some((self.pod.reference.clone(), Announcement::CaConfigMapNotWritten(failure.problem.clone())))
     }

@@ -132,6 +132,7 @@ pub fn decide(
     if rules.is_enforced() && rules.is_denied(pod, &role) {
         return Err(PodError::not_bound(pod, role).into());
     }
+
     Ok(role)
 }
 
@@ -143,14 +144,17 @@ pub(super) fn check_caller(caller: &ProvenPod, from: IpAddr, pod: &Pod, now: Tim
     if !is_caller || is_deleted || pod.phase.is_final() {
         return Err(CallError::Gone);
     }
+
     if pod.ips.is_empty() {
         // An init container may call before the kubelet has reported it.
         return Err(CallError::Unavailable("the pod's status has no address yet".to_owned().into()));
     }
+
     // So a stolen token is not enough.
     if !pod.ips.contains(&from) {
         return Err(CallError::Address(other_address(pod, from)));
     }
+
     Ok(())
 }
 
@@ -159,6 +163,7 @@ fn other_address(pod: &Pod, from: IpAddr) -> Problem {
     if !pod.host_network {
         return Problem::new(cause, PROXY_REMEDY);
     }
+
     Problem::new(
         format!(
             "{cause}: the pod has hostNetwork, and its node reaches the controller from another address, such as that \

@@ -63,6 +63,7 @@ impl Answer {
             "" => format!("it answered {status}").into(),
             _ => text.within(&format!("it answered {status}: ")),
         };
+
         match status {
             status::DONE => Self::Accepted { named, unresolved: None },
             // The push did not arrive completely. The init container has used nothing of it and still waits.
@@ -180,10 +181,12 @@ pub fn settle_by_start_outcome(
                     *verdict = Verdict::Lost;
                 }
             }
+
             verdicts
         }
         StartOutcome::Lost => all(Verdict::Lost),
     };
+
     // FENCING: a former leader's ledger lags, so its successor may already have sent what is only claimed there.
     let claimed = entry.attempts.iter().filter(|a| a.state == AttemptState::Claimed && a.by.term <= term);
     verdicts.extend(claimed.map(|a| (a.id.clone(), Verdict::NeverSent)));

@@ -42,6 +42,7 @@ impl<G: Ord + Clone, K> FairQueue<G, K> {
                 self.groups.insert(group.clone(), Group { turn: id, keys: BTreeMap::from([(id, key)]) });
             }
         }
+
         self.len += 1;
         id
     }
@@ -52,6 +53,7 @@ impl<G: Ord + Clone, K> FairQueue<G, K> {
         let waiting = self.groups.get_mut(&group)?;
         let (_, key) = waiting.keys.pop_first()?;
         self.len -= 1;
+
         if waiting.keys.is_empty() {
             self.groups.remove(&group);
         } else {
@@ -59,6 +61,7 @@ impl<G: Ord + Clone, K> FairQueue<G, K> {
             waiting.turn = self.count;
             self.turns.insert(self.count, group);
         }
+
         Some(key)
     }
 
@@ -67,10 +70,12 @@ impl<G: Ord + Clone, K> FairQueue<G, K> {
         let waiting = self.groups.get_mut(group)?;
         let key = waiting.keys.remove(&id)?;
         self.len -= 1;
+
         if waiting.keys.is_empty() {
             self.turns.remove(&waiting.turn);
             self.groups.remove(group);
         }
+
         Some(key)
     }
 
@@ -97,9 +102,11 @@ mod tests {
         for n in 0..10_000 {
             queue.push(&"many", n);
         }
+
         for n in 0..10 {
             assert_eq!(queue.pop(), Some(n));
         }
+
         queue.push(&"few", 77_777);
         assert!((0..2).any(|_| queue.pop() == Some(77_777)), "it waited for more than one round");
     }

@@ -10,11 +10,13 @@ use crate::storage::{StorageKind, locate};
 #[test]
 fn mountinfo() {
     const POD: &str = "/var/lib/kubelet/pods/0b1c9ee3-7b3c-4c5e-9d0f-1b2a3c4d5e6f";
+
     let seeds = [
         format!("1 0 0:2 / / rw master:3 - overlay overlay rw\n2 1 8:1 {POD}/etc-hosts /etc/hosts rw - ext4 /dev/a rw"),
         format!("3 1 8:1 {POD}/volumes/kubernetes.io~empty-dir/raft /raft\\040log rw - ext4 /dev/a rw"),
         "4 1 0:9 / /raft\\040log/ rw - tmpfs tmpfs rw".to_owned(),
     ];
+
     fuzzing::text(&seeds, |mounts| {
         let with_volume = format!("{mounts}\n9 1 8:2 / /raft\\040log rw - ext4 /dev/b rw");
         assert_eq!(locate(&with_volume, "/raft log").kind, StorageKind::Outlives, "the last mount hides the others");

@@ -87,6 +87,7 @@ impl RoleName {
         if text.len() > MAX_ROLE_NAME_BYTES {
             return Err(InvalidRoleName::TooLong);
         }
+
         let is_end = |c: char| c.is_ascii_alphanumeric() || c == '_';
         if let Some(bad) = text.chars().find(|&c| !is_end(c) && !matches!(c, '-' | '.')) {
             return Err(InvalidRoleName::Character(bad));
@@ -94,6 +95,7 @@ impl RoleName {
         if !text.starts_with(is_end) || !text.ends_with(is_end) {
             return Err(InvalidRoleName::End);
         }
+
         Ok(Self(text.into()))
     }
 
@@ -192,9 +194,11 @@ mod tests {
         for bad in ["", "..", ".", "../admin", "a/b", "a%2fb", "a\nb", "rôle", "a\0b", "a?b", "a#b", "a b"] {
             assert!(RoleName::parse(bad).is_err(), "{bad:?}");
         }
+
         for bad in ["-a", "a-", ".a", "a.", "...", "-"] {
             assert_eq!(RoleName::parse(bad), Err(InvalidRoleName::End), "{bad:?}");
         }
+
         assert_eq!(RoleName::parse(&"a".repeat(10_000)), Err(InvalidRoleName::TooLong));
     }
 

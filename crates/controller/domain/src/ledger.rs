@@ -64,6 +64,7 @@ impl Ledger {
                 Ok(())
             }
         };
+
         match result {
             Ok(()) => Reply::Done,
             Err(refused) => Reply::Refused(refused),
@@ -110,32 +111,39 @@ impl Ledger {
         if claim.by.term != term {
             return Err(Refused::Fenced);
         }
+
         if !self.entries.contains_key(&claim.key) {
             self.make_room()?;
             let mut pod = claim.pod.clone();
             let role = claim.role.clone();
+
             if pod.uid == claim.key.pod {
                 // A command that was read from the log holds the uid twice. Sharing one copy saves memory.
                 pod.uid = claim.key.pod.clone();
             }
+
             let entry = Entry { pod, role, attempts: Vec::with_capacity(1), closed: None };
             self.entries.insert_mut(claim.key.clone(), entry);
         }
+
         let entry = self.entries.get_mut(&claim.key).ok_or(Refused::NotOpen)?;
         if let Some(known) = entry.attempt(&claim.attempt) {
             let same = known.state == AttemptState::Claimed && known.by == claim.by;
             return if same { Ok(()) } else { Err(Refused::NotOpen) };
         }
+
         if entry.closed.is_some() {
             return Err(Refused::Closed);
         }
         if entry.attempts.iter().any(|a| a.state == AttemptState::Issued && a.by == claim.by) {
             return Err(Refused::Busy);
         }
+
         supersede(&mut entry.attempts);
         if entry.attempts.len() >= MAX_ATTEMPTS {
             return Err(Refused::TooManyAttempts);
         }
+
         entry.role = claim.role.clone();
         entry.attempts.push(Attempt {
             id: claim.attempt.clone(),
@@ -144,6 +152,7 @@ impl Ledger {
             accessors: None,
             pushed_until: None,
         });
+
         Ok(())
     }
 
@@ -152,14 +161,17 @@ impl Ledger {
         if issued.by.term != term {
             return Err(Refused::Fenced);
         }
+
         let entry = self.entries.get_mut(&issued.key).ok_or(Refused::NotOpen)?;
         if entry.closed.is_some() {
             return Err(Refused::Closed);
         }
+
         let attempt = entry.attempts.iter_mut().find(|a| a.id == issued.attempt).ok_or(Refused::NotOpen)?;
         if attempt.by != issued.by {
             return Err(Refused::Fenced);
         }
+
         match attempt.state {
             AttemptState::Claimed => {
                 attempt.state = AttemptState::Issued;
@@ -181,15 +193,18 @@ impl Ledger {
                 attempt.state = attempt.state.after(*verdict);
             }
         }
+
         if entry.accepted().is_some() || outcome.close {
             // The later of both times: with the earlier one, the next command might remove the entry at once.
             entry.closed.get_or_insert(self.latest.max(outcome.at));
         }
+
         if let (Some(closed), true) = (entry.closed, entry.is_settled()) {
             // No `secret_id` is left to destroy, and there are many tombstones.
             entry.attempts.iter_mut().for_each(|attempt| attempt.accessors = None);
             self.tombstones.insert_mut((closed, outcome.key.clone()));
         }
+
         Ok(())
     }
 
@@ -216,6 +231,7 @@ fn supersede(attempts: &mut Vec<Attempt>) {
     for attempt in attempts.iter_mut().filter(|a| a.state == AttemptState::Issued) {
         attempt.state = AttemptState::Unknown;
     }
+
     if attempts.len() >= MAX_ATTEMPTS
         && let Some(oldest) = attempts.iter().position(|a| matches!(a.state, AttemptState::Over(_)))
     {

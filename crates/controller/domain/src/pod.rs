@@ -245,14 +245,17 @@ pub fn is_starting(pod: &Pod, now: Timestamp) -> bool {
     if pod.phase == Phase::Pending {
         return true;
     }
+
     let Some(RoleRequest { target: Target::Init { sidecar, never_restarts, restarts, status }, .. }) =
         &pod.role_request
     else {
         return false;
     };
+
     if pod.phase.is_final() || pod.deleting {
         return false;
     }
+
     match &status.state {
         ContainerState::Running { since, .. } if *sidecar => {
             *restarts == 0 && since.is_some_and(|since| now.since(since) < SIDECAR_WAITS)
@@ -268,6 +271,7 @@ pub fn decide(pod: &Pod) -> Decision {
     if pod.deleting || pod.phase.is_final() {
         return Decision::Ignore;
     }
+
     match candidate(pod, role_request) {
         Ok(Some(candidate)) => Decision::Deliver(candidate),
         Ok(None) => Decision::Wait,
@@ -301,6 +305,7 @@ fn candidate(pod: &Pod, role_request: &RoleRequest) -> Result<Option<Candidate>,
     let container = role_request.container.clone();
     let container = container.ok_or_else(|| missing(CONTAINER_ANNOTATION, |misspelt| &misspelt.container))?;
     let role = RoleName::parse(role)?;
+
     let (sidecar, never_restarts, restarts, status) = match &role_request.target {
         Target::Missing => return Err(PodError::NoSuchContainer(container)),
         Target::Ordinary => return Err(PodError::OrdinaryContainer(container)),
@@ -371,6 +376,7 @@ pub fn start_outcome(found: Option<&Pod>, reference: &PodRef, id: &ContainerId) 
         let at = end.at;
         return StartOutcome::Exited { code, message, at, next: start_after(status, id) };
     }
+
     let Some(status) = status.filter(|_| !pod.phase.is_final()) else {
         return if matches!(pod.phase, Phase::Running | Phase::Succeeded) {
             StartOutcome::Passed
@@ -378,6 +384,7 @@ pub fn start_outcome(found: Option<&Pod>, reference: &PodRef, id: &ContainerId) 
             StartOutcome::Lost
         };
     };
+
     match &status.state {
         ContainerState::Running { id: Some(now), .. } if now == id => StartOutcome::Open,
         // Without an id, the status does not say which start it describes. The next one will.

@@ -56,6 +56,7 @@ impl FromStr for PodName {
         if !is_namespace(namespace) || !is_name || name.split('.').any(str::is_empty) {
             return Err(InvalidPodName::Characters);
         }
+
         Ok(Self { namespace: namespace.to_owned(), name: name.to_owned() })
     }
 }
@@ -96,6 +97,7 @@ mod tests {
     #[test]
     fn a_name_cannot_change_a_path_or_a_selector() {
         assert_eq!("web-0".parse::<PodName>(), Err(InvalidPodName::NoNamespace));
+
         let long = format!("default/{}", "x".repeat(254));
         for bad in
             ["/web", "default/", "a/b/c", "../x", "a/..", "a/b,c", "a/b=c", "A/b", "a/B", "a/b c", "a/b\n", &long]

@@ -83,6 +83,7 @@ impl Proof {
 impl TokenError {
     pub fn problem(&self) -> Problem {
         const MOUNT: &str = "mount a projected serviceAccountToken, as in docs/authentication.md";
+
         match self {
             Self::Expired => Problem::new(
                 "its token has expired, or is not valid yet",

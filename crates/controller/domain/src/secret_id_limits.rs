@@ -42,6 +42,7 @@ impl SecretIdLimits {
             };
             cidrs.iter().flat_map(of).collect()
         };
+
         RequestedLimits {
             ttl: self.ttl,
             num_uses: self.num_uses,
@@ -78,6 +79,7 @@ impl Cidr {
         if text == "pod" {
             return Some(Self::Pod);
         }
+
         let (address, length) = text.split_once('/')?;
         let address: IpAddr = address.parse().ok()?;
         let is_number = length.bytes().all(|byte| byte.is_ascii_digit());
@@ -107,6 +109,7 @@ mod tests {
             cidrs: vec![Cidr::Pod],
             token_cidrs: vec![Cidr::parse("10.0.0.0/8").unwrap(), Cidr::Pod],
         };
+
         let requested = limits.for_pod(&["10.1.2.3".parse().unwrap(), "fd00::1".parse().unwrap()]);
         assert_eq!(requested.cidrs, ["10.1.2.3/32", "fd00::1/128"]);
         assert_eq!(requested.token_cidrs, ["10.0.0.0/8", "10.1.2.3/32", "fd00::1/128"]);
@@ -119,6 +122,7 @@ mod tests {
         for text in ["pod", "10.0.0.0/8", "0.0.0.0/0", "fd00::/8", "10.1.2.3/32"] {
             assert!(Cidr::parse(text).is_some(), "{text}");
         }
+
         for text in ["", "Pod", "10.0.0.1", "10.0.0.0/33", "10.0.0.0/+8", "fd00::/129", "10.0.0/8", "a/8", "10.0.0.0/"]
         {
             assert_eq!(Cidr::parse(text), None, "{text}");

@@ -71,6 +71,7 @@ impl VaultError {
             Some(_) => problem,
             None => Problem::new(problem.cause(), remedy),
         };
+
         match self {
             Self::UnknownRole => {
                 Problem::new("the AppRole does not exist", "create it, or correct the pod's annotation or label")

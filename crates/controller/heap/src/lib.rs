@@ -12,6 +12,7 @@ pub fn share() -> bool {
         // SAFETY: mallopt(3) takes two numbers and no pointer, and no other thread runs yet.
         unsafe { libc::mallopt(libc::M_ARENA_MAX, 1) == 1 }
     }
+
     #[cfg(not(target_env = "gnu"))]
     true
 }
@@ -26,6 +27,7 @@ pub fn exit_without_destructors(code: u8) -> ! {
         // SAFETY: _exit(2) takes a number, and runs no code of this process.
         unsafe { libc::_exit(code.into()) }
     }
+
     #[cfg(not(target_env = "gnu"))]
     std::process::exit(code.into())
 }
@@ -44,12 +46,15 @@ mod tests {
         extern "C" fn destructor() {
             std::process::abort();
         }
+
         const IS_CHILD: &str = "KV_EXITING_CHILD";
+
         if std::env::var_os(IS_CHILD).is_some() {
             // SAFETY: the function lives as long as the process. C++ registers its destructors in the same list.
             assert_eq!(unsafe { libc::atexit(destructor) }, 0);
             super::exit_without_destructors(7);
         }
+
         let mut child = Command::new(std::env::current_exe().unwrap());
         child.arg("no_destructor_runs_at_the_exit").env(IS_CHILD, "1");
         assert_eq!(child.output().unwrap().status.code(), Some(7));

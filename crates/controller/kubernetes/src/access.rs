@@ -91,6 +91,7 @@ pub async fn may(client: &kube::Client, permission: &Permission) -> Result<bool,
         name: permission.name.clone(),
         ..ResourceAttributes::default()
     };
+
     let spec = SelfSubjectAccessReviewSpec { resource_attributes: Some(attributes), ..Default::default() };
     let asked = SelfSubjectAccessReview { spec, ..Default::default() };
     let answer = answered(reviews.create(&PostParams::default(), &asked)).await?;
@@ -128,6 +129,7 @@ pub async fn try_event(client: &kube::Client, namespace: &str, now: Timestamp) -
         regarding: Some(ObjectReference { kind, name, namespace: text(namespace), ..ObjectReference::default() }),
         ..Event::default()
     };
+
     let dry_run = PostParams { dry_run: true, ..PostParams::default() };
     answered(Api::namespaced(client.clone(), namespace).create(&dry_run, &event)).await.map(drop)
 }
@@ -160,15 +162,19 @@ mod tests {
         let api = FakeApi::new([], review_of(true));
         let answers = review(&api.client(), uses(Some("team-a"), Some(("vault-system", "kv")))).await.unwrap();
         assert!(answers.len() == 8 && answers.iter().all(|(_, granted)| *granted));
+
         let asked: Vec<Value> =
             api.requests().into_iter().map(|asked| asked.body["spec"]["resourceAttributes"].clone()).collect();
         let has = |wanted: &Value| asked.contains(wanted);
         assert!(has(&json!({"group": "", "resource": "pods", "verb": "watch", "namespace": "team-a"})), "{asked:?}");
+
         let endpoints =
             json!({"group": "", "resource": "endpoints", "verb": "get", "namespace": "vault-system", "name": "kv"});
         assert!(has(&endpoints), "{asked:?}");
+
         let all = review(&api.client(), uses(None, None)).await.unwrap();
         assert!(all.iter().all(|(used, _)| used.permission.namespace.is_none()));
+
         let last = api.requests().pop().unwrap();
         assert_eq!(last.path, "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews");
         assert!(last.body["spec"]["resourceAttributes"].get("namespace").is_none(), "no namespace means all");
@@ -179,10 +185,12 @@ mod tests {
         let api = FakeApi::new([], review_of(false));
         let answers = review(&api.client(), uses(None, None)).await.unwrap();
         assert!(answers.iter().all(|(_, granted)| !*granted));
+
         let stranger = FakeApi::new([], Answer::Json(401, status(401, "Unauthorized", "who?")));
         let error = review(&stranger.client(), uses(None, None)).await.unwrap_err();
         assert_eq!(error, AccessError::Unauthenticated("who?".to_owned()));
         assert!(matches!(who_am_i(&stranger.client()).await, Err(AccessError::Unauthenticated(_))));
+
         let old = FakeApi::new([], Answer::Json(404, status(404, "NotFound", "no such resource")));
         assert_eq!(who_am_i(&old.client()).await, Ok(None));
     }

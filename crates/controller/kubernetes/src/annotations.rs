@@ -69,6 +69,7 @@ impl<'de> Visitor<'de> for AnnotationsVisitor {
                 }
             }
         }
+
         Ok(all)
     }
 }
@@ -117,14 +118,17 @@ impl AnnotationName {
             _ if POLICY_ANNOTATIONS.contains(&name) => return Self::OfPolicy,
             _ => {}
         }
+
         let lower = name.to_ascii_lowercase();
         // A cheap filter for the annotations of all pods: both words are hardly ever misspelt at once.
         if name.len() > MAX_NAME_BYTES || !(lower.contains("boostport") || lower.contains("vault")) {
             return Self::Other;
         }
+
         let distance = |annotation: &str| strsim::osa_distance(&lower, annotation);
         let to_role = distance(ROLE_ANNOTATION);
         let to_container = distance(CONTAINER_ANNOTATION);
+
         let may_be = |annotation: &str, distance: usize| {
             distance <= MAX_TYPOS
                 || lower.starts_with(PREFIX)
@@ -186,6 +190,7 @@ mod tests {
         ] {
             assert_eq!(like(name), expected, "{name}");
         }
+
         assert!(POLICY_ANNOTATIONS.iter().all(|name| like(name).is_none()));
         assert_eq!(like(&format!("{PREFIX}{}", "x".repeat(MAX_NAME_BYTES))), None);
     }

@@ -57,8 +57,10 @@ impl CaPublisher {
         let mut answers = FuturesUnordered::new();
         let mut scan = pin!(Fuse::terminated());
         let mut data = (self.data)().map(Arc::new);
+
         let mut tick = interval(TICK);
         tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
+
         loop {
             tokio::select! {
                 () = &mut observer => return,
@@ -83,10 +85,12 @@ impl CaPublisher {
                     }
                 }
             }
+
             let Some(data) = &data else { continue };
             for (namespace, request) in run.reconciler.requests(run.started.elapsed()) {
                 answers.push(self.send(&feed, namespace, request, data.clone()));
             }
+
             for (pod, what) in run.reconciler.take_announcements() {
                 recorder.announce(&pod, what);
             }
@@ -114,6 +118,7 @@ async fn namespaces_of_running_pods(feed: &Feed) -> BTreeSet<Arc<str>> {
                 );
             }
         }
+
         failures = failures.saturating_add(1);
         sleep(RETRY.wait(failures, rand::random())).await;
     }

@@ -95,6 +95,7 @@ pub async fn connect_from_anywhere() -> Result<(kube::Client, ConfigSource), Cli
         let at = if is_set("KUBECONFIG") { ConfigSource::Kubeconfig } else { ConfigSource::InCluster };
         return Ok((connect().await?, at));
     }
+
     let mut config = kubeconfig::load(None, None).map_err(ClientError::NoConfig)?.config;
     config.headers.push((USER_AGENT, HeaderValue::from_static(AGENT)));
     Ok((build(&config).map_err(ClientError::Credentials)?, ConfigSource::Kubeconfig))
@@ -116,6 +117,7 @@ fn build(config: &Config) -> Result<kube::Client, kubeconfig::Error> {
     tcp.set_keepalive(Some(KEEPALIVE_AFTER));
     tcp.set_keepalive_interval(Some(KEEPALIVE_EVERY));
     tcp.set_keepalive_retries(Some(KEEPALIVE_TRIES));
+
     let tls = config.rustls_https_connector_with_connector(tcp)?;
     let http: HttpClient<_, Body> = HttpClient::builder(TokioExecutor::new())
         .pool_timer(TokioTimer::new())
@@ -125,6 +127,7 @@ fn build(config: &Config) -> Result<kube::Client, kubeconfig::Error> {
     let stack = ClientBuilder::new(http, config.default_namespace.clone())
         .with_layer(&MapErrLayer::new(BoxError::from))
         .with_layer(&config.extra_headers_layer()?);
+
     // The innermost layer, so that each request has the current credentials.
     Ok(match config.auth_layer()? {
         Some(credentials) => stack

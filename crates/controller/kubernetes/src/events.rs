@@ -166,6 +166,7 @@ impl EventWriter {
             stop.cancelled().await;
             sleep(DRAIN_LIMIT).await;
         };
+
         // What is lost is not a warning, or the next leader announces it again.
         tokio::select! {
             () = self.write_all(&stop) => {}
@@ -176,6 +177,7 @@ impl EventWriter {
     async fn write_all(&mut self, stop: &CancellationToken) {
         let mut sweep = interval(SWEEP_INTERVAL);
         sweep.set_missed_tick_behavior(MissedTickBehavior::Delay);
+
         let mut stopping = false;
         loop {
             tokio::select! {
@@ -258,6 +260,7 @@ impl EventWriter {
                 Ok(Err(error)) => (0, with_causes(&error)),
                 Err(_) => (0, format!("no answer within {} s", WRITE_LIMIT.as_secs())),
             };
+
             if code == 403 && !why.contains("being terminated") {
                 // An API server that has just started may answer 403 for a moment. A recent refusal in any namespace
                 // confirms the answer, so that one namespace after another does not delay all Events.
@@ -265,26 +268,32 @@ impl EventWriter {
                     self.forbid(pod, &why);
                     break;
                 }
+
                 let _cut_short = self.stop.run_until_cancelled(sleep(FORBIDDEN_RETRY_DELAY)).await;
                 continue;
             }
+
             // The first try succeeded and its answer was lost: names are unique, and a patch never conflicts.
             if last && code == 409 {
                 self.counters.written.fetch_add(1, Relaxed);
                 return true;
             }
+
             // The namespace or the Event is gone: no error, and a retry would not help.
             if matches!(code, 403 | 404 | 409) {
                 break;
             }
+
             if last || matches!(code, 400 | 422) {
                 if let Some(omitted) = self.log.admit("events") {
                     tracing::warn!(%pod, pod.uid = %pod.uid, code, cause = why, omitted, "an Event could not be written");
                 }
                 break;
             }
+
             sleep(RETRY_DELAY).await;
         }
+
         self.counters.failed.fetch_add(1, Relaxed);
         false
     }
@@ -301,9 +310,11 @@ impl EventWriter {
         if self.forbidden.len() >= FORBIDDEN_NAMESPACES {
             self.forbidden.clear();
         }
+
         let refusals = self.forbidden.get(&pod.namespace).map_or(1, |(refusals, _)| refusals.saturating_add(1));
         let until = Instant::now() + FORBIDDEN.wait(refusals, rand::random());
         self.forbidden.insert(Arc::clone(&pod.namespace), (refusals, until));
+
         if !std::mem::replace(&mut self.warned, true) {
             tracing::warn!(
                 namespace = %pod.namespace, cause = why,
@@ -326,6 +337,7 @@ impl EventWriter {
             }
             _ => ("v1", "Pod"),
         };
+
         Event {
             metadata: ObjectMeta {
                 namespace: Some(pod.namespace.to_string()),

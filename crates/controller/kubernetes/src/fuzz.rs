@@ -19,10 +19,12 @@ fn annotations() {
         assert_eq!(role.as_deref(), all.get(ROLE_ANNOTATION).map(String::as_str));
         assert_eq!(container.as_deref(), all.get(CONTAINER_ANNOTATION).map(String::as_str));
         assert_eq!(login_container.as_deref(), all.get(LOGIN_ANNOTATION).map(String::as_str));
+
         for name in misspelt.into_iter().flat_map(|names| [names.role, names.container]).flatten() {
             assert!(all.contains_key(&*name) && name.len() <= MAX_NAME_BYTES);
             assert!(![ROLE_ANNOTATION, CONTAINER_ANNOTATION].contains(&&*name));
         }
+
         Some(())
     });
 }

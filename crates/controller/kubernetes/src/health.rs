@@ -124,16 +124,21 @@ mod tests {
     async fn fresh_means_synced_and_recently_connected() {
         let health = WatchHealth::new();
         assert!(!health.fresh(), "nothing was seen yet");
+
         health.connected();
         assert!(!health.fresh(), "the list is not complete yet");
+
         health.set_synced();
         tokio::time::advance(GRACE * 3).await;
         assert!(health.fresh(), "an idle cluster says nothing for minutes");
+
         health.disconnected();
         assert!(!health.fresh());
+
         health.connected();
         health.disconnected();
         assert!(health.fresh(), "a moment without connection changes nothing");
+
         tokio::time::advance(GRACE).await;
         assert!(!health.fresh());
     }

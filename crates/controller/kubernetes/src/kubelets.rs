@@ -38,6 +38,7 @@ pub async fn list(client: &kube::Client) -> Result<Vec<Kubelet>, AccessError> {
     let request = |params| {
         client.request(Request::new("/api/v1/nodes").list(&params).expect("a limit and a token are valid parameters"))
     };
+
     let add = |node: Node| {
         kubelets.push(Kubelet { node: node.metadata.name, version: node.status.node_info.kubelet_version });
     };

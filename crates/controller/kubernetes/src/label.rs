@@ -60,12 +60,14 @@ pub async fn pods(
         let namespace = pod.metadata.namespace.as_deref().filter(|namespace| watched(namespace));
         let Some((namespace, label)) = namespace.zip(of(pod)) else { return };
         found.namespace.get_or_insert_with(|| namespace.to_owned());
+
         if !label.has_init_container {
             found.unchanged.push(full_name(pod));
         } else if label.audience.is_some_and(|other| other != audience) {
             found.of_another_installation.push(full_name(pod));
         }
     };
+
     // `check` reports pods that cannot be listed.
     let _ = timeout(LIST_LIMIT, visit_pods(client, namespace, not_ended().labels(ROLE_LABEL), visit)).await;
     found
@@ -98,6 +100,7 @@ pub async fn lacks_api(client: &kube::Client) -> bool {
             Ok(_) | Err(_) => return false,
         }
     }
+
     true
 }
 
@@ -108,6 +111,7 @@ pub async fn dry_runs(client: &kube::Client, namespace: &str) -> DryRuns {
     if may(client, &create).await == Ok(false) {
         return DryRuns::NotAllowed(namespace.to_owned());
     }
+
     let (valid, misspelt) = tokio::join!(
         dry_run(client, namespace, ROLE_LABEL, json!({})),
         dry_run(client, namespace, ROLE_LABEL, json!({"pod.boostport.com/vault-no-such-annotation": "true"})),
@@ -136,6 +140,7 @@ async fn dry_run(client: &kube::Client, namespace: &str, label: &str, annotation
             }],
         },
     });
+
     let pod: Pod = serde_json::from_value(pod).expect("the fields are those of a pod");
     let params = PostParams { dry_run: true, ..PostParams::default() };
     match answered(Api::<Pod>::namespaced(client.clone(), namespace).create(&params, &pod)).await {
@@ -167,10 +172,12 @@ mod tests {
         };
         let mut old = labelled("a", "old", "home/kv");
         old["spec"]["initContainers"] = Value::Null;
+
         let all =
             [labelled("b", "far", "b/kv"), labelled("a", "ours", "home/kv"), labelled("a", "theirs", "b/kv"), old];
         let api = FakeApi::new([], Answer::Json(200, page("1", "", &all)));
         let found = pods(&api.client(), None, |namespace| namespace == "a", "kubernetes-vault://home/kv").await;
+
         let expected = LabelledPods {
             namespace: Some("a".into()),
             unchanged: vec!["a/old".into()],
@@ -185,6 +192,7 @@ mod tests {
             let resource = json!({"kind": kind, "name": "x", "singularName": "", "namespaced": false, "verbs": []});
             Answer::Json(200, json!({"kind": "APIResourceList", "groupVersion": "x", "resources": [resource]}))
         };
+
         let error = |code| Answer::Json(code, status(code, "", ""));
         let lacks = async |beta| lacks_api(&FakeApi::new([list("ValidatingAdmissionPolicy")], beta).client()).await;
         assert!(lacks(error(404)).await);

@@ -38,6 +38,7 @@ pub async fn run(client: &kube::Client, known: &watch::Sender<Namespaces>) {
             }
             Ok(Ok(())) | Err(_) => failures = 0,
         }
+
         sleep(ATTEMPT.wait(failures, rand::random())).await;
     }
 }
@@ -45,6 +46,7 @@ pub async fn run(client: &kube::Client, known: &watch::Sender<Namespaces>) {
 async fn list_and_watch(client: &kube::Client, known: &watch::Sender<Namespaces>) -> Result<(), AccessError> {
     let (all, mut version) = list(client).await?;
     known.send_if_modified(|known| std::mem::replace(known, all) != *known);
+
     let api: Api<ApiNamespace> = Api::all(client.clone());
     let apply = |change| {
         known.send_if_modified(|all| match change {

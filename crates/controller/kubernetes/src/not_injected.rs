@@ -72,6 +72,7 @@ impl NotInjectedPods {
                 tracing::warn!(%pod, omitted, "a pod has the label, but no init container; run {command}");
             }
         };
+
         let mut failures = 0_u32;
         loop {
             sleep(PAUSE.wait(failures, rand::random())).await;
@@ -79,7 +80,9 @@ impl NotInjectedPods {
                 failures = 0;
                 continue;
             };
+
             failures = failures.saturating_add(1);
+
             // A single failure is usual: the API server restarts, or the version of the list is too old.
             if failures > 1 && log_limit.admit("list").is_some() {
                 tracing::warn!(%error, "labelled pods without the init container cannot be found; trying again");
@@ -105,13 +108,16 @@ impl NotInjectedPods {
                 }
                 Change::Applied(metadata) | Change::Deleted(metadata) => _ = found.remove(&reference(metadata).uid),
             }
+
             found.len()
         };
+
         let request = |params| async move { api.list_metadata(&params).await };
         let mut count = 0;
         let add = |pod: PartialObjectMeta<_>| count = apply(Change::Applied(pod.metadata));
         let mut version = pages::list(not_ended().labels(login.label), MAX_ITEMS, request, add).await?;
         set_count(count);
+
         let params = WatchParams::default().fields(NOT_ENDED).labels(login.label);
         let visit = |change| {
             set_count(apply(change));
@@ -188,6 +194,7 @@ mod tests {
     async fn each_label_needs_its_own_marker() {
         let mut logs_in = unchanged("shop", "logs-in");
         logs_in["metadata"]["annotations"][LOGIN_ANNOTATION] = json!("vault-init");
+
         let list = || Answer::Json(200, page("1", "", &[logs_in.clone(), unchanged("shop", "old")]));
         let api = FakeApi::new([], list());
         let pods = NotInjectedPods { client: api.client(), watched: NamespaceFilter::One("shop".into()) };

@@ -46,6 +46,7 @@ where
             return Ok(page.metadata.resource_version.unwrap_or_default());
         }
     }
+
     Err(AccessError::TooManyPages(pages_max))
 }
 
@@ -70,10 +71,12 @@ where
             }
             WatchEvent::Error(status) => return Err(kube::Error::Api(status).into()),
         };
+
         let (Change::Applied(metadata) | Change::Deleted(metadata)) = &change;
         *version = metadata.resource_version.clone().unwrap_or_default();
         visit(change).await;
     }
+
     Ok(())
 }
 

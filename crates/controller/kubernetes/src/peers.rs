@@ -150,6 +150,7 @@ impl PeerDirectory {
                 failed => return failed,
             }
         }
+
         self.endpoints().await
     }
 
@@ -164,12 +165,15 @@ impl PeerDirectory {
             SliceAccess::RefusedSince(since) => since,
             _ => now,
         };
+
         if error.is_forbidden() && now < refused_since + FORBIDDEN_AFTER {
             *access = SliceAccess::RefusedSince(refused_since);
             return;
         }
+
         *access = SliceAccess::NoneUntil(now + FORBIDDEN_FOR);
         drop(access);
+
         let warned = self.shared.warned_slices.swap(true, Relaxed);
         if !warned {
             let namespace = &*self.namespace;
@@ -185,6 +189,7 @@ impl PeerDirectory {
         if list.metadata.continue_.is_some_and(|more| !more.is_empty()) {
             return Err(failed(what(), format!("there are more than {MAX_SLICES}")));
         }
+
         let version = list.metadata.resource_version.filter(|version| !version.is_empty());
         let version = version.ok_or_else(|| failed(what(), "the list has no resourceVersion"))?;
         Ok(Listed { peers: parse::from_slices(&list.items), version: Some(version) })
@@ -210,6 +215,7 @@ impl PeerDirectory {
         if parse::is_truncated(&found) {
             return Err(failed(what(), "the list was truncated at 1,000 addresses"));
         }
+
         Ok(found)
     }
 
@@ -234,6 +240,7 @@ fn fallback_reason(error: &PeersError) -> String {
         return "the API server has no EndpointSlices (discovery.k8s.io/v1), which came with Kubernetes 1.21"
             .to_owned();
     }
+
     format!(
         "{error}; Endpoints do not show whether a peer is terminating (grant list and watch on \
          endpointslices.discovery.k8s.io in this namespace)"

@@ -34,6 +34,7 @@ pub(super) fn config_error(pod: &Pod) -> Option<ConfigError> {
         if FILE_KEY_REF_ERRORS.iter().any(|words| message.contains(words)) {
             return Some(ConfigError::FileKeyRef { container: container.name.clone(), message: message.clone() });
         }
+
         let role_id = container.env.iter().flatten().find(|env| env.name == ROLE_ID_VARIABLE)?;
         let source = role_id.value_from.as_ref()?.config_map_key_ref.as_ref()?;
         let config_map = source.name.clone();
@@ -155,10 +156,12 @@ mod tests {
             let state = json!({"waiting": {"reason": "CreateContainerConfigError", "message": message}});
             config_error(&pod(&env, name, &state))
         };
+
         let role_id = Some(ConfigError::RoleId { config_map: "ids".to_owned(), key: "web".to_owned() });
         assert_eq!(error("init", "configmap \"ids\" not found"), role_id);
         assert_eq!(error("init", "couldn't find key web in ConfigMap shop/ids"), role_id);
         assert_eq!(error("init", "configmap \"other\" not found"), None);
+
         for message in [
             "cannot find the volume \"vault-env\" referenced by FileKeyRef",
             "couldn't parse env file",

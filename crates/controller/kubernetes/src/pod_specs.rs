@@ -117,6 +117,7 @@ mod tests {
             let pod = json!({"spec": {"containers": [container]}, "status": {"containerStatuses": [status]}});
             keep(&serde_json::from_value(pod).unwrap(), Timestamp(seconds * 1_000)).map(|keep| keep.fails)
         };
+
         let running = json!({"running": {"startedAt": "1970-01-01T00:00:00Z"}});
         assert_eq!(fails(json!([]), false, &running, 61), None);
         assert_eq!(fails(json!(["keep"]), true, &running, 61), Some(false));

@@ -95,6 +95,7 @@ impl PodTokens {
         if fetched_at.is_some_and(|at| at.elapsed() < FETCH_PAUSE) {
             return;
         }
+
         *fetched_at = Some(Instant::now());
         let fetched = self.fetch().await;
         match fetched {
@@ -145,11 +146,13 @@ impl PodTokens {
         if !claims.audiences().contains(&self.audience) {
             return Err(TokenError::Audience(self.audience.clone()));
         }
+
         let mut verified = self.verify_with_known_keys(token);
         if matches!(verified, Err(TokenError::Unverifiable(_))) {
             self.refresh().await;
             verified = self.verify_with_known_keys(token);
         }
+
         let Err(TokenError::Unverifiable(undecided)) = verified else {
             return verified.map(|()| VerifiedBy::PublishedKeys);
         };
@@ -174,10 +177,12 @@ impl TokenVerifier for PodTokens {
         let token = token.trim_ascii();
         let claims = Claims::read(token)?;
         let pod = claims.pod().ok_or(TokenError::Unreadable)?;
+
         if let VerifiedBy::TokenReview(why) = self.authenticate(token, &claims, from).await? {
             let cause = why.cause();
             self.first_review.call_once(|| tracing::info!("a pod's token was verified with a TokenReview: {cause}"));
         }
+
         Ok(pod)
     }
 }

@@ -178,11 +178,13 @@ impl SlimPod {
         let spec = spec.unwrap_or_default();
         let status = status.unwrap_or_default();
         let oversight = oversight(&metadata, &spec);
+
         let reference = PodRef {
             namespace: given(metadata.namespace).ok_or(NoIdentity("namespace"))?.into(),
             name: given(metadata.name).ok_or(NoIdentity("name"))?.into(),
             uid: PodUid::from(given(metadata.uid).ok_or(NoIdentity("uid"))?.as_str()),
         };
+
         let login_container = metadata.annotations.as_ref().and_then(|all| all.login_container.as_deref());
         Ok(Pod {
             login: login_container.map(|name| Box::new(login_status(name, &spec, &status))),
@@ -211,6 +213,7 @@ fn oversight(metadata: &Metadata, spec: &Spec) -> Option<Oversight> {
         let container = spec.init_containers.iter().chain(&spec.containers).flatten().find(|one| has_it(one))?;
         (!annotations.ignores_references).then(|| container.name.as_str().into())
     };
+
     if has_label {
         first_container(|one| one.words().any(|word| word.has_reference)).map(Oversight::ReferenceInArguments)
     } else if is_injected {
@@ -253,6 +256,7 @@ fn role_request(annotations: Annotations, spec: &Spec, status: &Status) -> Optio
     if role.is_none() && container.is_none() && misspelt.is_none() {
         return None;
     }
+
     let target = container.as_deref().map_or(Target::Missing, |name| target(name, spec, status));
     let kept = |text: Arc<str>| if text.len() > MAX_NAME_BYTES { truncate(&text, MAX_NAME_BYTES).into() } else { text };
     Some(RoleRequest { role: role.map(kept), container: container.map(kept), misspelt, target })
@@ -271,10 +275,12 @@ fn target(name: &str, spec: &Spec, status: &Status) -> Target {
         let is_ordinary = spec.containers.iter().flatten().any(|container| container.name == name);
         return if is_ordinary { Target::Ordinary } else { Target::Missing };
     };
+
     let status_of = |name: &str| status.init_container_statuses.iter().flatten().find(|status| status.name == name);
     let container = &init[place];
     let of_it = status_of(name);
     let mut status = of_it.map(container_status).unwrap_or_default();
+
     // Init containers run in order: this one succeeded before an earlier one was started again, so it will run again.
     let runs_again = |before: &Container| !before.is_sidecar() && status_of(&before.name).is_some_and(is_unfinished);
     if let ContainerState::Terminated(end) = &status.state
@@ -283,10 +289,12 @@ fn target(name: &str, spec: &Spec, status: &Status) -> Target {
     {
         status = ContainerStatus { state: ContainerState::Waiting, last: Some(end.clone()) };
     }
+
     let last_code = match &status.state {
         ContainerState::Terminated(end) => end.exit_code,
         _ => status.last.as_ref().map_or(0, |end| end.exit_code),
     };
+
     Target::Init {
         sidecar: container.is_sidecar(),
         never_restarts: container.never_restarts_after(last_code, spec.restart_policy.as_deref()),
@@ -348,6 +356,7 @@ fn container_status(status: &SlimContainerStatus) -> ContainerStatus {
         }
         _ => ContainerState::Waiting,
     };
+
     let last = status.last_state.as_ref().and_then(|state| state.terminated.as_ref()).map(termination);
     ContainerStatus { state, last }
 }

@@ -166,6 +166,7 @@ impl StandbyFeed {
                 DeliveryState::Refused => counts.refused += 1,
             }
         }
+
         counts
     }
 }
@@ -198,6 +199,7 @@ impl StandbyWatch {
     async fn run_loop(&self) {
         let mut events = self.inner.events();
         let mut last_relist = None::<Instant>;
+
         let mut due = None::<Instant>;
         let mut sidecar_sweep = interval(SIDECAR_SWEEP_INTERVAL);
         let mut rules = self.shared.rules.clone();
@@ -237,6 +239,7 @@ impl Shared {
             PodEvent::Applied(pod) if !matters(&pod) => PodEvent::Removed(pod),
             event => event,
         };
+
         let rules = self.rules.borrow().clone();
         let mut cache = self.cache.lock();
         // Most events are of running pods. They must not wake the leader.
@@ -244,6 +247,7 @@ impl Shared {
         {
             return;
         }
+
         cache.apply(&event, max_pods, &rules);
         for subscriber in cache.subscribers.values_mut().filter(|subscriber| !subscriber.needs_replay) {
             if subscriber.queue.len() >= MAX_QUEUED {
@@ -252,6 +256,7 @@ impl Shared {
             } else {
                 subscriber.queue.push_back(event.clone());
             }
+
             subscriber.notify.notify_one();
         }
     }
@@ -262,10 +267,12 @@ impl Shared {
         if !subscriber.needs_replay {
             return subscriber.queue.pop_front().map_or(NextEvents::None, NextEvents::One);
         }
+
         subscriber.needs_replay = false;
         if cache.overflowed {
             self.relist.notify_one();
         }
+
         NextEvents::All(cache.replay())
     }
 }
@@ -308,6 +315,7 @@ impl PodCache {
     fn remember(&mut self, pod: &Arc<Pod>, max_pods: usize, rules: &Rules) {
         let uid = &pod.reference.uid;
         self.forget(uid);
+
         let unannotated = pod.role_request.is_none();
         let kept = if unannotated { self.unannotated } else { self.pods.len() - self.unannotated };
         if kept >= max_pods {
@@ -316,6 +324,7 @@ impl PodCache {
             self.has_dropped = true;
             return;
         }
+
         self.unannotated += usize::from(unannotated);
         self.pods.insert(
             uid.clone(),
@@ -350,11 +359,13 @@ impl PodCache {
                 replay.push_back(PodEvent::Synced);
             }
         }
+
         if self.listing {
             replay.push_back(PodEvent::Restarted);
             let current = self.pods.values().filter(|cached| cached.list == self.list);
             replay.extend(current.map(|cached| PodEvent::Applied(Arc::clone(&cached.pod))));
         }
+
         replay
     }
 }

@@ -34,6 +34,7 @@ pub async fn unserved(
         if !waits_for_a_push(pod) {
             return;
         }
+
         let annotated = pod.metadata.annotations.iter().flatten().any(|(name, _)| is_ours_or_misspelt(name));
         if !watched(pod.metadata.namespace.as_deref().unwrap_or_default()) {
             found.not_watched.push(full_name(pod));
@@ -41,6 +42,7 @@ pub async fn unserved(
             found.not_annotated.push(full_name(pod));
         }
     };
+
     visit_pods(client, namespace, pending(), visit).await?;
     Ok(found)
 }
@@ -105,16 +107,21 @@ mod tests {
                 "name": "install", "image": "", "imageID": "", "ready": false, "restartCount": 0,
                 "state": {"running": {"startedAt": "2026-01-01T00:00:00Z"}},
             }]);
+
             if !annotated {
                 pod["metadata"]["annotations"] = json!({"other": "x"});
             }
+
             pod
         };
+
         let mut started = waiting_pod("team-a", "started", false);
         started["status"]["initContainerStatuses"][0]["state"] = json!({"terminated": {"exitCode": 0}});
+
         let first = [waiting_pod("team-a", "served", true), waiting_pod("team-a", "bare", false), started];
         let mut stranger = waiting_pod("team-a", "stranger", false);
         stranger["spec"]["initContainers"][0]["env"] = json!(null);
+
         let last = [waiting_pod("team-b", "elsewhere", true), stranger];
         let api = FakeApi::new([Answer::Json(200, page("5", "next", &first))], Answer::Json(200, page("5", "", &last)));
         let found = unserved(&api.client(), None, |namespace| namespace == "team-a").await.unwrap();

@@ -66,6 +66,7 @@ impl PodFeed for Feed {
         if namespace.is_empty() || !namespace.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-') {
             return Err(ReadError(format!("{namespace:?} is not a namespace")));
         }
+
         let pods = PodApi::new(self.client.clone(), Some(namespace));
         let selector = format!("metadata.name={name}");
         let page = timeout(READ_LIMIT, pods.page(&selector, None)).await;
@@ -80,6 +81,7 @@ impl PodFeed for Feed {
                 }
             }
         }
+
         Ok(None)
     }
 }

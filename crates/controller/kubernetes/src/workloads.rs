@@ -61,11 +61,13 @@ impl KubeWorkloads {
         if owner.kind != OwnerKind::ReplicaSet {
             return Ok(owner);
         }
+
         let kinds = [OwnerKind::Deployment, OwnerKind::Rollout];
         let workload = decode::owner(&owner.namespace, &self.get(&owner).await?["metadata"], &kinds)?;
         if workload.kind == OwnerKind::Rollout && !self.allows_rollouts {
             return Err(Obstacle::RolloutsDisabled);
         }
+
         Ok(workload)
     }
 
@@ -119,10 +121,12 @@ impl Workloads for KubeWorkloads {
         if object.metadata.deletion_timestamp.is_some() {
             return Ok(None);
         }
+
         let mut origin = origin_of(&pod.namespace, &object);
         if let Ok(owner) = origin.owner {
             origin.owner = self.workload_of(owner).await;
         }
+
         Ok(Some(origin))
     }
 
@@ -151,6 +155,7 @@ impl Workloads for KubeWorkloads {
     async fn restart(&self, workload: &Workload, now: Timestamp) -> Result<Option<Workload>, Obstacle> {
         let reference = &workload.reference;
         self.check_guard(reference).await?;
+
         // Argo Rollouts copies whole seconds to its status, and restarts until both times are equal.
         let fraction = if reference.kind == OwnerKind::Rollout { now.0 % 1_000 } else { 0 };
         let time = jiff::Timestamp::from_millisecond((now.0 - fraction).cast_signed()).unwrap_or_default();
@@ -158,6 +163,7 @@ impl Workloads for KubeWorkloads {
             "metadata": {"resourceVersion": *workload.version},
             "spec": spec_with(reference.kind, &time.to_string()),
         });
+
         match self.patch(reference, PatchParams::apply(MANAGER), &patch).await {
             Ok(object) => Ok(Some(decode::workload(reference, &object))),
             Err(AccessError::Answered { code: 409, .. }) => Ok(None),

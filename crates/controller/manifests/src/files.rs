@@ -29,11 +29,13 @@ pub(super) fn write_all(directory: &Path, files: &[File]) -> Result<Vec<PathBuf>
         }
         paths.push(path);
     }
+
     for (file, path) in files.iter().zip(&paths) {
         let parent = path.parent().unwrap_or(directory);
         fs::create_dir_all(parent).map_err(|cause| Error::Write { path: parent.to_owned(), cause })?;
         fs::write(path, &file.text).map_err(|cause| Error::Write { path: path.clone(), cause })?;
     }
+
     Ok(paths)
 }
 

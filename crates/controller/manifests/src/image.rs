@@ -43,16 +43,19 @@ pub(super) fn parse_flags(given: &[String]) -> Result<Images, Error> {
                 "--image {text}: give NAME=IMAGE, such as controller=registry.example/controller:1.0"
             ));
         };
+
         let Some((_, image)) = Image::ALL.into_iter().find(|(known, _)| *known == name) else {
             return usage(format!(
                 "--image {text}: there is no image {name:?}; choose from controller, init and sample-app"
             ));
         };
+
         check_reference(name, reference)?;
         if images.insert(image, reference.to_owned()).is_some() {
             return usage(format!("--image {name}=... is given twice; give it once"));
         }
     }
+
     Ok(images)
 }
 
@@ -70,26 +73,31 @@ fn check_reference(name: &str, reference: &str) -> Result<(), Error> {
             ));
         }
     }
+
     let (path, tag) = match rest.rsplit_once(':') {
         // After the colon of a registry's port there is a slash.
         Some((path, tag)) if !tag.contains('/') => (path, Some(tag)),
         _ => (rest, None),
     };
+
     let word = |text: &str, more: &str| {
         let fits = |c: char| c.is_ascii_alphanumeric() || more.contains(c);
         text.starts_with(|c: char| c.is_ascii_alphanumeric() || c == '_') && text.chars().all(fits)
     };
+
     let fits = path.split('/').all(|part| word(part, ".-_:")) && tag.is_none_or(|tag| word(tag, ".-_"));
     if !fits {
         return usage(format!(
             "--image {name}={reference}: that is not a valid image; give one such as registry.example/{name}:1.0"
         ));
     }
+
     if digest.is_none() && tag.is_none_or(|tag| tag == "latest") {
         // Nodes would keep different images under that name.
         return usage(format!(
             "--image {name}={reference}: name a version, by a tag other than \"latest\" or by digest, so that all nodes run the same image"
         ));
     }
+
     Ok(())
 }

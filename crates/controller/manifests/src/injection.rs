@@ -54,6 +54,7 @@ fn spec(file: &str, variables: &[(&str, String)]) -> Value {
         .iter()
         .map(|(name, expression)| context! { name => *name, expression => expression.as_str() })
         .collect();
+
     context! {
         head => Value::from_safe_string(head.join("\n")),
         settings => variables,

@@ -54,6 +54,7 @@ pub fn generate(flags: &Flags) -> Result<Output, Error> {
             if *flags != allowed {
                 return usage("without a PROFILE, only --output-dir and --image can be used: name a PROFILE");
             }
+
             let files = output::all_profiles(&image::parse_flags(&flags.images)?)?;
             files::write_all(directory, &files).map(Output::Files)
         }

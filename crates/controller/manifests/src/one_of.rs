@@ -22,6 +22,7 @@ impl<T: Copy + Send + Sync + 'static> TypedValueParser for OneOf<T> {
         if let Some(&(_, value)) = found {
             return Ok(value);
         }
+
         let names = PossibleValuesParser::new(self.0.iter().map(|&(name, _)| name));
         // clap's own error message for an invalid value.
         let refused = names.parse_ref(command, arg, text);

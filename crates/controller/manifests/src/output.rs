@@ -59,6 +59,7 @@ pub(super) fn printed(settings: &Settings) -> Result<String, Error> {
     if settings.profile == Profile::Monitoring {
         templates.push("monitoring/dashboard.yaml");
     }
+
     let documents: Vec<String> =
         templates.iter().map(|template| render(template, settings, context! {})).collect::<Result<_, _>>()?;
     Ok(format!("{GENERATED_HEADER}\n{}", documents.join("---\n")))
@@ -83,6 +84,7 @@ pub(super) fn all_profiles(images: &Images) -> Result<Vec<File>, Error> {
             files.extend(overlay(&defaults(profile, mode), NAME)?);
         }
     }
+
     let tls_secret = Some("kubernetes-vault-scraper".to_owned());
     let https = Settings { tls_secret, ..defaults(Profile::Monitoring, Mode::default()) };
     files.extend(directory("monitoring-tls", &[SERVICE_MONITOR], "monitoring-tls/kustomization.yaml", &https, NAME)?);
@@ -99,16 +101,19 @@ fn overlay(settings: &Settings, base_namespace: &str) -> Result<Vec<File>, Error
         Profile::SampleApp => format!("{}/{}", profile.name(), settings.mode.name()),
         _ => profile.name().to_owned(),
     };
+
     let kustomization = if profile.has_base() {
         "kustomization.yaml".to_owned()
     } else {
         format!("{}/kustomization.yaml", profile.name())
     };
+
     let mut files = directory(&name, &templates(settings), &kustomization, settings, base_namespace)?;
     if profile == Profile::Monitoring {
         let before_kustomization = files.len() - 1;
         files.insert(before_kustomization, File { path: format!("{name}/dashboard.json"), text: DASHBOARD.to_owned() });
     }
+
     Ok(files)
 }
 

@@ -60,6 +60,7 @@ impl Settings {
             Profile::Production | Profile::ExternalCa => (NAME, TEAM_WATCH),
             _ => (NAME, TRIAL_WATCH),
         };
+
         Self {
             profile,
             namespace: namespace.to_owned(),
@@ -85,6 +86,7 @@ impl Settings {
         reject_unused_flags(profile, flags)?;
         let mut settings = Self::defaults(profile, flags.mode.unwrap_or_default(), image::parse_flags(&flags.images)?);
         settings.policies = policies(flags)?;
+
         for (image, reference) in &settings.images {
             let is_injected = *image == Image::Init && flags.injection;
             if !is_injected && !image.is_used_by(profile) {
@@ -95,6 +97,7 @@ impl Settings {
                 ));
             }
         }
+
         if let Some(namespace) = &flags.namespace {
             settings.namespace = namespace_name("--namespace", namespace)?;
             // That namespace may have a controller of its own.
@@ -103,30 +106,35 @@ impl Settings {
                 settings.watch_namespace.clone_from(&settings.namespace);
             }
         }
+
         if let Some(text) = &flags.watch_namespace {
             settings.watch_namespace = watch_namespace(profile, &settings.namespace, text)?;
         }
         if let Some(addr) = &flags.vault_addr {
             settings.vault_addr = Some(vault_addr(profile, addr)?);
         }
+
         if let Some(replicas) = flags.replicas {
             settings.replicas = replica_count(replicas)?;
         }
         if let Some(secret) = &flags.secret {
             settings.secret = secret_name("--secret", secret)?;
         }
+
         if let Some(secret) = &flags.tls_secret {
             settings.tls_secret = Some(secret_name("--tls-secret", secret)?);
         }
         if let Some(namespace) = &flags.prometheus_namespace {
             settings.prometheus_namespace = namespace_name("--prometheus-namespace", namespace)?;
         }
+
         if let Some(namespace) = &flags.controller_namespace {
             settings.controller_namespace = Some(namespace_name("--controller-namespace", namespace)?);
         }
         if let Some(mount) = &flags.pki_mount {
             settings.pki_mount = pki_mount(mount)?;
         }
+
         settings.bindings = flags.bindings;
         settings.calls |= flags.calls;
         settings.token_review = flags.token_review;
@@ -156,6 +164,7 @@ fn policies(flags: &Flags) -> Result<Policies, Error> {
 /// A flag without an effect is an error, because its user expects one.
 fn reject_unused_flags(profile: Profile, flags: &Flags) -> Result<(), Error> {
     use Profile::{ExternalCa, GoVersion, Monitoring, OneNamespace, Production, QuickStart, Replicated, SampleApp};
+
     let controllers: &[Profile] = &[QuickStart, Replicated, Production, ExternalCa, OneNamespace];
     let table: [(&str, bool, &[Profile]); 14] = [
         ("--bindings", flags.bindings, controllers),
@@ -181,6 +190,7 @@ fn reject_unused_flags(profile: Profile, flags: &Flags) -> Result<(), Error> {
         ("--controller-namespace", flags.controller_namespace.is_some(), &[SampleApp]),
         ("--mode", flags.mode.is_some(), &[SampleApp]),
     ];
+
     for (flag, is_given, profiles) in table {
         if is_given && !profiles.contains(&profile) {
             let names: Vec<&str> = profiles.iter().map(|profile| profile.name()).collect();
@@ -191,6 +201,7 @@ fn reject_unused_flags(profile: Profile, flags: &Flags) -> Result<(), Error> {
             ));
         }
     }
+
     Ok(())
 }
 
@@ -213,18 +224,22 @@ fn watch_namespace(profile: Profile, namespace: &str, text: &str) -> Result<Stri
                  replicated, production or external-ca",
             );
         }
+
         if has_variable(text) {
             return usage(
                 "--watch-namespace: \"$\" with the next character names a variable of the controller's environment; use \"$\" at the end only",
             );
         }
+
         return Ok(text.to_owned());
     };
+
     if profile == Profile::OneNamespace && name != namespace {
         return usage(format!(
             "one-namespace serves the namespace that it is in, and that is {namespace}: give --namespace {name} alone, or choose quick-start"
         ));
     }
+
     Ok(name.to_owned())
 }
 
@@ -235,12 +250,14 @@ fn vault_addr(profile: Profile, text: &str) -> Result<String, Error> {
              https://vault.example:8200",
         );
     };
+
     if profile.has_tls() && !addr.is_https() {
         return usage(format!(
             "{} verifies Vault by its CA, and http:// has no certificate: give an https:// address, or choose replicated",
             profile.name()
         ));
     }
+
     Ok(text.to_owned())
 }
 
@@ -257,6 +274,7 @@ fn replica_count(replicas: u32) -> Result<u32, Error> {
     if REPLICAS.contains(&replicas) {
         return Ok(replicas);
     }
+
     let why = match replicas {
         0 => "no pod would be served",
         2 => "two cannot tolerate the loss of one",

@@ -95,6 +95,7 @@ pub(super) fn environment() -> Result<Environment<'static>, minijinja::Error> {
     environment.add_filter("indent", minijinja::filters::indent);
     environment
         .set_syntax(SyntaxConfig::builder().trim_blocks(true).lstrip_blocks(true).keep_trailing_newline(true).build()?);
+
     environment.set_undefined_behavior(UndefinedBehavior::Strict);
     environment.set_formatter(write_scalar);
     environment.set_loader(|name| {

@@ -83,6 +83,7 @@ fn seed(secret: &[u8], scope: &Scope) -> Result<Zeroizing<[u8; SEED_BYTES]>, aws
     for (length, part) in lengths.iter().zip(parts) {
         info.extend([length.as_slice(), part.as_bytes()]);
     }
+
     // No salt: the secret is random already, and a salt would have to be shared as well.
     let extracted = hkdf::Salt::new(hkdf::HKDF_SHA256, &[]).extract(secret);
     let mut seed = Zeroizing::new([0; SEED_BYTES]);
@@ -130,6 +131,7 @@ fn leaf_params(scope: &Scope) -> Result<CertificateParams, Error> {
     let mut params = params_without_expiry("kubernetes-vault peer");
     params.subject_alt_names = vec![SanType::DnsName(name(SERVER_NAME)?), SanType::URI(name(&scope.uri())?)];
     params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
+
     // Each replica is both client and server.
     params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
     Ok(params)
@@ -142,6 +144,7 @@ fn params_without_expiry(common_name: &str) -> CertificateParams {
     params.distinguished_name = DistinguishedName::new();
     params.distinguished_name.push(DnType::CommonName, common_name);
     params.not_before = date_time_ymd(1970, 1, 1);
+
     // RFC 5280's "no well-defined expiration date".
     params.not_after = date_time_ymd(9999, 12, 31);
     params

@@ -16,6 +16,7 @@ fn pem_blocks() {
             assert!(bundle.contains(block) && block.matches("-----").count() == 4);
             assert!(PrivateKeyDer::from_pem_slice(block.as_bytes()).is_err());
         }
+
         let certificates = pem::certificates(bundle.as_bytes()).ok()?;
         let encoded = pem::encode(&certificates);
         assert_eq!(pem::certificate_blocks(&encoded).count(), certificates.len());

@@ -33,6 +33,7 @@ pub async fn speaks_go_version(gossip: SocketAddr) -> bool {
 async fn ask(gossip: SocketAddr) -> std::io::Result<Vec<u8>> {
     let mut stream = TcpStream::connect(gossip).await?;
     stream.write_all(PING).await?;
+
     let mut answer = Vec::new();
     let mut stream = stream.take(ANSWER_BYTES_MAX);
     // memberlist closes the connection after its answer; `LIMIT` ends connections to others.

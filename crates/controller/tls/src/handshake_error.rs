@@ -82,6 +82,7 @@ pub fn explain(error: &io::Error) -> PeerTlsError {
     if let Some(cause) = error.get_ref().and_then(|inner| inner.downcast_ref::<Error>()) {
         return explain_tls(cause);
     }
+
     match error.kind() {
         ErrorKind::UnexpectedEof
         | ErrorKind::ConnectionReset

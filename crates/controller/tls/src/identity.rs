@@ -104,8 +104,10 @@ impl ClusterIdentity {
         if let Some(second) = second {
             cas.push(DerivedCa::new(second, scope)?.certificate()?);
         }
+
         let mut roots = RootCertStore::empty();
         cas.iter().try_for_each(|ca| roots.add(ca.clone())).map_err(Error::Setup)?;
+
         let leaf = ca.issue(scope)?;
         let verifier = verifier(scope, roots, Naming::UriOrService)?;
         Self::build(verifier, &cas, vec![leaf.certificate], leaf.key, None).map_err(Error::Setup)
@@ -175,6 +177,7 @@ impl ClusterIdentity {
         if Arc::ptr_eq(&now, handshake_state) || now.verifier.trusts(chain, UnixTime::now()) {
             return Ok(watched);
         }
+
         let refused = rustls::Error::InvalidCertificate(rustls::CertificateError::UnknownIssuer);
         Err(io::Error::new(io::ErrorKind::InvalidData, refused))
     }
@@ -193,6 +196,7 @@ impl ClusterIdentity {
         let certificate = Arc::new(CertifiedKey::from_der(chain.clone(), key.clone_key(), &provider())?);
         let mut calls = server(Arc::new(NoClientAuth), chain.clone(), key.clone_key())?;
         calls.alpn_protocols = vec![wire::proof::PROTOCOL.into()];
+
         let server = server(verifier.clone(), chain.clone(), key.clone_key())?;
         let client = client(Arc::clone(&verifier), chain, key)?;
         let configs = |channel: Channel| {
@@ -202,6 +206,7 @@ impl ClusterIdentity {
             client.alpn_protocols = channel.alpn();
             ChannelConfigs { server: Arc::new(server), client: Arc::new(client) }
         };
+
         let state = TlsState {
             raft: configs(Channel::Raft),
             gossip: configs(Channel::Gossip),
@@ -272,6 +277,7 @@ fn server(
         .with_protocol_versions(&[&TLS13])?
         .with_client_cert_verifier(verifier)
         .with_single_cert(chain, key)?;
+
     // Peers stay connected, so resumption saves nothing. It would skip the certificate check, and early data can be
     // replayed.
     config.session_storage = Arc::new(NoServerSessionStorage {});
@@ -292,6 +298,7 @@ fn client(
         .with_client_auth_cert(chain, key)?;
     config.resumption = Resumption::disabled();
     config.enable_early_data = false;
+
     // The name is the same for all peers, so there is no reason to send it.
     config.enable_sni = false;
     Ok(config)

@@ -75,12 +75,14 @@ impl IssuedPeer {
             cas: self.cas.clone(),
             former: self.former.clone(),
         };
+
         // Growing the buffer would leave copies of the key that are not wiped.
         let mut bytes = Zeroizing::new(Vec::with_capacity(TYPICAL_BYTES));
         // Serialising fails only for maps with keys that are no strings, and there are none.
         if serde_json::to_writer(&mut *bytes, &stored).is_err() {
             bytes.clear();
         }
+
         bytes
     }
 
@@ -91,6 +93,7 @@ impl IssuedPeer {
         if stored.version != VERSION {
             return Err(Error::issued("the copy on disk is from another version"));
         }
+
         Ok(Self {
             origin: take(&mut stored.origin),
             certificate: take(&mut stored.certificate),
@@ -106,6 +109,7 @@ impl IssuedPeer {
         let seconds = now.0 / 1000;
         let gone = |block: &&str| !certificate_blocks(cas).any(|new| new == *block);
         let until = seconds + PEER_TTL.as_secs();
+
         let mut former: Vec<FormerCa> = self.former.iter().filter(|ca| ca.until > seconds).cloned().collect();
         former.retain(|ca| gone(&ca.certificate.as_str()));
         former.extend(
@@ -178,6 +182,7 @@ mod tests {
         assert_eq!((&read.origin, &read.certificate, &read.cas), (&issued.origin, &issued.certificate, &issued.cas));
         assert_eq!((&read.ca_chain, &read.former), (&issued.ca_chain, &issued.former));
         assert_eq!(read.key.expose_secret(), "the key");
+
         for bad in ["", "{}", &String::from_utf8_lossy(&issued.to_bytes()).replace("\"version\":1", "\"version\":9")] {
             let error = IssuedPeer::from_bytes(bad.as_bytes()).err().unwrap().to_string();
             assert!(error.contains("on disk"), "{error}");
@@ -192,6 +197,7 @@ mod tests {
         assert_eq!(issued.former, [FormerCa { certificate: block("one").trim_end().to_owned(), until }]);
         assert_eq!(issued.with_cas(&block("two"), at(until - 1)).former.len(), 1);
         assert_eq!(issued.with_cas(&block("two"), at(until)).former, []);
+
         let back = issued.with_cas(&(block("one") + &block("two")), at(200));
         assert_eq!(back.former, [], "Vault has it again");
     }

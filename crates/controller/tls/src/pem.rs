@@ -9,6 +9,7 @@ pub use wire::verifier::certificates;
 pub fn certificate_blocks(bundle: &str) -> impl Iterator<Item = &str> {
     const BEGIN: &str = "-----BEGIN CERTIFICATE-----";
     const END: &str = "-----END CERTIFICATE-----";
+
     bundle.split_inclusive(END).filter_map(|part| {
         let block = &part[part.rfind(BEGIN)?..];
         let base64 = block[BEGIN.len()..].strip_suffix(END)?.trim_ascii_end().trim_end_matches('=');
@@ -32,6 +33,7 @@ pub(crate) fn encode(certificates: &[CertificateDer<'_>]) -> String {
         pem.extend(certificate.chunks(48).map(|line| wire::base64_encode(line) + "\n"));
         pem += "-----END CERTIFICATE-----\n";
     }
+
     pem
 }
 

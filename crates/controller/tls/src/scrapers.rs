@@ -61,6 +61,7 @@ impl ServerCertificate {
                 builder.with_client_cert_verifier(verifier.map_err(|cause| rustls::Error::General(cause.to_string()))?)
             }
         };
+
         let mut config = builder.with_single_cert(self.chain.clone(), self.key.clone_key())?;
         config.session_storage = Arc::new(NoServerSessionStorage {});
         config.send_tls13_tickets = 0;
@@ -102,6 +103,7 @@ pub fn scraper_config(
 /// The metric label for a failed handshake.
 pub fn scraper_error_label(error: &std::io::Error) -> &'static str {
     use super::PeerTlsError;
+
     match super::explain(error) {
         PeerTlsError::NoCertificate => "no_certificate",
         PeerTlsError::AnotherCa

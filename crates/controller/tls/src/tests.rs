@@ -98,6 +98,7 @@ fn accepting_client(
         Some((chain, key)) => builder.with_client_auth_cert(chain, key).unwrap(),
         None => builder.with_no_client_auth(),
     };
+
     config.alpn_protocols = Channel::Raft.alpn();
     config
 }

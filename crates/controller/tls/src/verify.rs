@@ -54,6 +54,7 @@ impl Scope {
             .map_err(|_| Error::InvalidCertificate(CertificateError::BadEncoding))?;
         let uri = self.uri();
         let names = self.dns_names();
+
         // webpki's own check accepts wildcards.
         let is_accepted = |found: &str| names.iter().any(|name| name.eq_ignore_ascii_case(found));
         let by_uri = certificate.valid_uri_names().any(|found| found == uri);

@@ -92,6 +92,7 @@ impl Validity {
         if seconds < self.not_before {
             return Err(CertificateError::NotYetValid(self.not_before - seconds));
         }
+
         Ok(())
     }
 }
@@ -136,6 +137,7 @@ fn check(
     if usage.is_some_and(|usage| !usage.value.any && !allows(usage.value)) {
         return Err(CertificateError::NotFor(role));
     }
+
     // Other certificates are not checked: they may include a root that the peer does not need.
     Validity::of(&leaf).check(now)?;
     validity(chain)
@@ -169,6 +171,7 @@ mod tests {
         for form in [colons.clone(), format!(" sha256:{plain} "), format!("sha256 Fingerprint={colons}")] {
             assert_eq!(Fingerprint::parse(&form), Some(parsed), "{form}");
         }
+
         assert_eq!(parsed.to_string(), colons);
         for bad in ["", "00ff", &"0".repeat(63), &"0".repeat(65), &"g".repeat(64)] {
             assert_eq!(Fingerprint::parse(bad), None, "{bad}");
@@ -182,6 +185,7 @@ mod tests {
             (params.not_before, params.not_after) = (date_time_ymd(from, 1, 1), date_time_ymd(until, 1, 1));
             params.self_signed(&KeyPair::generate().unwrap()).unwrap().der().clone()
         };
+
         let (old, new) = (made(2016, 2026), made(2025, 2035));
         let first = validity(&[new, old]).unwrap();
         assert_eq!(first.not_after, date_time_ymd(2026, 1, 1).unix_timestamp());

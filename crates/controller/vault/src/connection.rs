@@ -70,6 +70,7 @@ impl Connector<'_> {
     pub(super) async fn connect(&self) -> Result<Arc<Client>, SetupError> {
         let bundle = ca::load(self.options, self.url, self.proxies, None).await?;
         let client = Arc::new(self.client(bundle.as_deref())?);
+
         if let (Ca::Pki { fingerprints, .. }, Some(bundle)) = (&self.options.tls.ca, &bundle)
             && fingerprints.is_empty()
         {
@@ -79,6 +80,7 @@ impl Connector<'_> {
                  them with vault.tls.caFingerprint"
             );
         }
+
         self.adopt(&client, bundle);
         Ok(client)
     }
@@ -92,6 +94,7 @@ impl Connector<'_> {
         if self.url.scheme() != "https" {
             return std::future::pending().await;
         }
+
         let mut state = ReloadState::new(watched);
         loop {
             sleep(POLL_INTERVAL).await;
@@ -103,11 +106,13 @@ impl Connector<'_> {
     async fn reload_if_due(&self, state: &mut ReloadState) {
         let changed = state.watched.changed();
         state.files_pending |= changed;
+
         let asks = matches!(self.options.tls.ca, Ca::Pki { .. })
             && (state.polled.elapsed() >= MOUNT_POLL_INTERVAL || self.session.is_unavailable());
         if !(state.files_pending || state.old_root_needed.is_some() || asks) {
             return;
         }
+
         state.polled = Instant::now();
         let overlap_is_over = state.old_root_needed.is_none_or(|at| at.elapsed() >= OLD_ROOT_OVERLAP);
         match self.reload(state.files_pending, overlap_is_over).await {
@@ -135,9 +140,11 @@ impl Connector<'_> {
                          changes"
                     );
                 }
+
                 if state.old_root_needed.is_none() || state.files_pending || state.failure_reported {
                     self.session.meter.reloaded(false);
                 }
+
                 state.files_pending = false;
                 state.failure_reported = false;
                 state.old_root_needed = Some(Instant::now());
@@ -160,6 +167,7 @@ impl Connector<'_> {
         if let Some(client) = &self.options.tls.client {
             paths.extend([client.certificate.clone(), client.key.clone()]);
         }
+
         paths
     }
 
@@ -178,6 +186,7 @@ impl Connector<'_> {
             },
             loaded => loaded,
         };
+
         let configured = match configured {
             Ok(configured) => configured,
             Err(SetupError::Retryable(_)) => return Reload::NoResponse,
@@ -186,6 +195,7 @@ impl Connector<'_> {
         if configured == used && !own_certificate_changed {
             return Reload::Unchanged;
         }
+
         let is_pki = matches!(self.options.tls.ca, Ca::Pki { .. });
         let cause = match self.connect_with(configured.as_deref()).await {
             // Keep the old root for now, but use a new client certificate at once.
@@ -198,13 +208,16 @@ impl Connector<'_> {
             Ok(client) => return self.switch_to(client, configured, used.as_deref(), Reload::Replaced),
             Err(error) => error.to_string(),
         };
+
         if check_health(&current).await.is_err() {
             return Reload::NoResponse;
         }
+
         // Only the CAs of a mount may be combined with the old ones; the CAs of a file are used exactly as configured.
         let (true, Some(old), Some(new)) = (is_pki, used.as_deref(), configured) else {
             return Reload::Rejected(cause);
         };
+
         let both = match ca::union(old, &new) {
             Ok(both) => both,
             Err(fatal) => return Reload::Rejected(fatal.to_string()),
@@ -233,6 +246,7 @@ impl Connector<'_> {
             );
             self.session.meter.ca_changed();
         }
+
         self.adopt(&Arc::new(client), bundle);
         outcome
     }

@@ -113,6 +113,7 @@ fn login_remedy(mount: &str, cause: &str) -> String {
     if !cause.contains("signature") {
         return "check the role's bound service account names and namespaces, and its audience".to_owned();
     }
+
     let lacks_keys = "Vault lacks the keys with which this cluster signs service account tokens";
     // install.sh names its mount INSTALLATION-jwt.
     match mount.strip_suffix("-jwt") {

@@ -75,6 +75,7 @@ pub async fn inspect(
             return findings;
         }
     };
+
     let unverified = match login::get_token(&client, &options.login).await {
         Ok(unverified) => unverified,
         Err(error) => {
@@ -82,15 +83,18 @@ pub async fn inspect(
             return findings;
         }
     };
+
     let inspector = Inspector { client: &client, options, unverified: &unverified, token: &unverified.token };
     if timeout(LIMIT, inspector.check_all(requested_roles, certificates, mounts, &mut findings)).await.is_err() {
         let text = format!("Vault was too slow: the checks did not finish within {} s", LIMIT.as_secs());
         findings.push(Finding::new(Group::Vault, Level::Warning, text).remedy("run the check again"));
     }
+
     // A token from a cache may also be in use by the running controller.
     if unverified.is_own {
         login::revoke(&client, &unverified.token).await;
     }
+
     findings
 }
 
@@ -112,6 +116,7 @@ async fn connect(options: &Options, limited: bool, findings: &mut Vec<Finding>) 
     let url = options.url()?;
     options.check_mounts()?;
     options.login.check()?;
+
     let proxies = Proxies::from_env();
     let bundle = ca::load(options, &url, &proxies, None).await?;
     let tls = config_for(&url, bundle.as_deref(), &options.tls)?;
@@ -120,6 +125,7 @@ async fn connect(options: &Options, limited: bool, findings: &mut Vec<Finding>) 
     let response =
         whole.exchange(&Request::get(ApiPath::default().then("sys/health"))).await.map_err(SetupError::Retryable)?;
     findings.push(Finding::ok(Group::Vault, format!("{} answers{}", options.address, verified_by(options, &url))));
+
     let health = match response.is_html() {
         true => {
             check::vault::error(&VaultError::Unavailable { status: response.status, retry_after: None, words: None })
@@ -128,12 +134,14 @@ async fn connect(options: &Options, limited: bool, findings: &mut Vec<Finding>) 
     };
     let serves = health.level < Level::Error;
     findings.push(health);
+
     if let Some((hello, key_exchange)) = whole.last_handshake().filter(|_| url.scheme() == "https") {
         findings.push(key_exchange::finding(hello, key_exchange));
     }
     if !serves {
         return Ok(None);
     }
+
     let version = response.version().filter(|_| limited);
     findings.extend(version.and_then(|version| check::vault::ignored_limits(&version)));
     Ok(Some(Client::new(&url, options.namespace.as_deref(), tls, &proxies)?.verified_by(&options.tls)))
@@ -170,17 +178,22 @@ impl Inspector<'_> {
         if !self.check_token(findings).await {
             return;
         }
+
         for (key, mount) in mounts {
             findings.push(self.check_mount(key, mount).await);
         }
+
         let mut roles: Vec<(&RoleName, &Vec<String>)> = requested_roles.roles.iter().collect();
         roles.sort_by_key(|(_, pods)| std::cmp::Reverse(pods.len()));
         roles.extend(requested_roles.running.iter().filter(|(role, _)| !requested_roles.roles.contains_key(role)));
+
         let left_out = roles.len().saturating_sub(MAX_ROLES);
         roles.truncate(MAX_ROLES);
+
         let required_capabilities = self.required_capabilities(certificates);
         let mut paths: Vec<String> = required_capabilities.iter().map(|demand| demand.path.clone()).collect();
         paths.extend(roles.iter().flat_map(|(role, _)| self.paths_of(role)));
+
         let granted = match capabilities(self.client, self.token, &paths).await {
             Ok(granted) => granted,
             Err(VaultError::Forbidden(_)) => {
@@ -195,9 +208,11 @@ impl Inspector<'_> {
             }
         };
         findings.extend(required_capabilities.iter().map(|demand| check::vault::capability(demand, &granted)));
+
         for pki_role in certificates.iter().filter(|pki_role| grants(&granted, pki_role.path().plain(), "update")) {
             findings.extend(self.check_certificate_role(pki_role).await);
         }
+
         findings.extend(self.check_changes(roles.iter().map(|(role, _)| *role)).await);
         for (role, pods) in &roles {
             let mut finding = self.check_role(role, pods, &granted).await;
@@ -207,10 +222,12 @@ impl Inspector<'_> {
             }
             findings.push(finding);
         }
+
         if left_out > 0 {
             let text = format!("{left_out} more AppRoles that pods ask for were not checked");
             findings.push(Finding::new(Group::AppRoles, Level::Warning, text));
         }
+
         findings.extend(self.check_destroy(&roles, &granted));
     }
 
@@ -258,12 +275,14 @@ impl Inspector<'_> {
             granted: "the token may renew itself".to_owned(),
             without: without.to_owned(),
         };
+
         let renewal = match &self.options.login {
             Login::Token { .. } => Some(renewal(Level::Error, "the token expires, and nothing replaces it")),
             Login::Kubernetes { .. } => Some(renewal(Level::Warning, "each token is replaced by a login instead")),
             // Another program renews it.
             Login::File(_) => None,
         };
+
         let certificates = certificates.iter().map(|pki_role| RequiredCapability {
             group: Group::Vault,
             path: pki_role.path().plain().to_owned(),

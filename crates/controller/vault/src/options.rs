@@ -73,12 +73,14 @@ impl Options {
         if !matches!(url.scheme(), "http" | "https") {
             return Err(bad("only http:// and https:// are supported"));
         }
+
         if url.host_str().is_none_or(str::is_empty) {
             return Err(bad("it names no host"));
         }
         if !url.username().is_empty() || url.password().is_some() {
             return Err(bad("it must not contain a user or password"));
         }
+
         Ok(url)
     }
 
@@ -90,6 +92,7 @@ impl Options {
         if let Ca::Pki { mounts: pki, .. } = &self.tls.ca {
             mounts.extend(pki.iter().map(|mount| ("vault.tls.vaultCABackends", mount.as_str())));
         }
+
         for (key, mount) in mounts {
             let mut parts = mount.trim_matches('/').split('/');
             // A dot segment would change the path that contains the mount.
@@ -97,6 +100,7 @@ impl Options {
                 return Err(FatalError::Mount { key, mount: mount.to_owned() });
             }
         }
+
         Ok(())
     }
 }

@@ -103,7 +103,9 @@ impl Handle {
                 // All replicas renew in the same minute; spread the load on Vault.
                 () = renew_now.notified() => sleep(MAX_JITTER.mul_f64(rand::random())).await,
             }
+
             session.usable().await;
+
             let began = Instant::now();
             let limit = retry_limit(expires.left(now()).max(MIN_INTERVAL));
             let mut failures = 0;
@@ -118,6 +120,7 @@ impl Handle {
                     }
                     Err(error) => (error.to_string(), is_refusal(&error)),
                 };
+
                 failures += 1;
                 if let Some(omitted) = log_limit.admit(&request.mount) {
                     tracing::warn!(
@@ -128,13 +131,16 @@ impl Handle {
                         "no certificate from Vault; the previous one stays in use, if there is one"
                     );
                 }
+
                 let again = RETRY.wait(failures, rand::random());
                 if is_refusal || began.elapsed() + again > limit {
                     break (None, is_refusal);
                 }
+
                 sleep(again).await;
             };
             session.meter.certificate(issued.is_none());
+
             let wait = match issued {
                 Some(ttl) => {
                     expires = Deadline::after(ttl, now());
@@ -162,6 +168,7 @@ impl Handle {
     ) {
         let session = &self.shared.session;
         let log_limit = LogLimit::<String>::default();
+
         let mut known = String::new();
         let mut failures = 0;
         let mut refused = false;
@@ -174,10 +181,12 @@ impl Handle {
                 // An unavailable Vault says nothing about the CAs.
                 Err(SetupError::Retryable(_)) => refused,
             };
+
             if is_refused != refused {
                 refused = is_refused;
                 on_refusal(refused);
             }
+
             let cause = match fetched {
                 Ok(bundle) if bundle == known => None,
                 Ok(bundle) => match accept(&bundle) {
@@ -190,6 +199,7 @@ impl Handle {
                 Err(error) => Some(error.to_string()),
             };
             failures = if cause.is_some() { failures + 1 } else { 0 };
+
             if let Some(cause) = cause
                 && let Some(omitted) = log_limit.admit("cas")
             {
@@ -199,6 +209,7 @@ impl Handle {
                     "the CA certificates of PKI mounts cannot be fetched; the previous ones stay in use"
                 );
             }
+
             let wait = if failures > 0 && known.is_empty() {
                 backoff::VAULT.wait(failures, rand::random())
             } else {

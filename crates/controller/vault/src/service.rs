@@ -47,6 +47,7 @@ impl Service {
         let url = options.url()?;
         options.check_mounts()?;
         options.login.check()?;
+
         let wrapping_ttl = HeaderValue::from_str(options.wrapping_ttl.trim());
         let wrapping_ttl = wrapping_ttl.map_err(|_| FatalError::Header { key: "vault.wrappingTTL" })?;
         let namespace = options.namespace.clone().filter(|namespace| !namespace.is_empty());
@@ -56,6 +57,7 @@ impl Service {
             namespace: namespace.clone(),
             server_name: options.tls.server_name.clone(),
         };
+
         let session = Arc::new(Session::new(address, meter));
         let shared = Shared {
             session: Arc::clone(&session),
@@ -80,6 +82,7 @@ impl Service {
             () = cancel.cancelled() => return Ok(()),
             connected = self.retry(|| connector.connect()) => connected?,
         };
+
         let log_in_and_renew = async {
             let log_in = async || {
                 // A corrected CA may have replaced the client since the last try.
@@ -90,11 +93,13 @@ impl Service {
                 () = cancel.cancelled() => return Ok(()),
                 token = self.retry(log_in) => token?,
             };
+
             tracing::info!(vault.addr = %self.options.address, "logged in to Vault");
             let client = self.session.client().unwrap_or(client);
             TokenRenewer::new(Arc::clone(&self.session), client, &self.options.login, token).run(&cancel).await;
             Ok(())
         };
+
         tokio::select! {
             ended = log_in_and_renew => ended,
             () = connector.run(watched) => Ok(()),
@@ -114,8 +119,10 @@ impl Service {
                 Err(SetupError::Fatal(fatal)) => return Err(fatal),
                 Err(SetupError::Retryable(error)) => error,
             };
+
             failures += 1;
             self.session.record_setup_error(&error);
+
             let wait = backoff::VAULT.wait(failures, rand::random());
             tokio::time::sleep(error.retry_after().map_or(wait, |asked| asked.max(wait))).await;
         }

@@ -66,6 +66,7 @@ impl Session {
     pub(super) fn new(address: VaultAddress, meter: Arc<dyn Meter>) -> Self {
         let state = State::Starting("not logged in yet".into());
         meter.vault_state(&state);
+
         Self {
             client: RwLock::default(),
             address: RwLock::new(Arc::new(address)),
@@ -144,6 +145,7 @@ impl Session {
             }
             is_current
         });
+
         if dropped {
             self.meter.token_gone();
             self.set_state(&State::Unavailable(cause.into()));
@@ -188,6 +190,7 @@ impl Session {
         if !changed {
             return;
         }
+
         self.meter.vault_state(new);
         match new {
             State::Usable if self.outage_logged.swap(false, Ordering::Relaxed) => tracing::info!("Vault is usable"),
@@ -210,6 +213,7 @@ impl Session {
             // Another request found out first, or the token was replaced.
             return true;
         }
+
         match lookup_self(client, token).await {
             Err(VaultError::Forbidden(_)) => {
                 self.drop_token(token, "the controller's Vault token was revoked or has expired");

@@ -84,6 +84,7 @@ impl BindingFiles {
                 reader.read(name, &text::decode(content));
             }
         }
+
         let Reader { bindings, mut problems, warnings, .. } = reader;
         if bindings.is_empty() && problems.is_empty() {
             problems.push(format!(
@@ -91,12 +92,14 @@ impl BindingFiles {
                 self.path.display()
             ));
         }
+
         if bindings.len() > MAX_BINDINGS {
             problems.push(format!("more than {MAX_BINDINGS} bindings: use patterns"));
         }
         if !problems.is_empty() {
             return Err(BindingsError(problems));
         }
+
         let bindings = Bindings::new(bindings);
         Ok((if self.enforce { Rules::Enforced(bindings) } else { Rules::Tried(bindings) }, warnings))
     }
@@ -109,6 +112,7 @@ fn shortened(mut message: String) -> String {
         let middle = message.floor_char_boundary(kept)..message.floor_char_boundary(message.len() - kept);
         message.replace_range(middle, "...");
     }
+
     message
 }
 
@@ -156,9 +160,11 @@ impl Reader {
                 return;
             }
         };
+
         if more {
             self.problems.push(format!("{name}: has more than one YAML document: put all bindings into one"));
         }
+
         let Value::Map(entries) = &root.value else {
             self.problems.push(format!("{name}: has no key \"bindings\" with a list (is it empty?)"));
             return;
@@ -192,10 +198,13 @@ impl Reader {
             return self.problem(file, node, "must have the keys name, approles and namespaces", "a binding");
         };
         let before = self.problems.len();
+
         for (key, child) in entries.iter().filter(|(key, _)| !KEYS.contains(&key.as_str())) {
             self.problem(file, child, &format!("is an unknown key; the valid keys are {}", KEYS.join(", ")), key);
         }
+
         self.duplicates(file, entries, "");
+
         let find = |key: &str| entries.iter().find(|(name, _)| name == key).map(|(_, child)| child);
         let name = match find("name").map(|child| &child.value) {
             Some(Value::Text(name)) if !name.is_empty() => name.clone(),
@@ -204,6 +213,7 @@ impl Reader {
         if let Some(earlier) = self.names.insert(name.clone(), file.name.clone()) {
             self.problem(file, node, &format!("has the name {name:?}, which {earlier} already uses"), "a binding");
         }
+
         let mut list = |key: &str, is_required: bool| {
             let Some(child) = find(key) else {
                 if is_required {
@@ -213,15 +223,18 @@ impl Reader {
             };
             self.texts(file, key, r#"["team-*"]"#, child)
         };
+
         let roles = list("approles", true);
         let namespaces = list("namespaces", true);
         let service_accounts = list("serviceAccounts", false);
+
         let roles = roles.into_iter().filter_map(|(node, text)| {
             let accepted = |c: char| c.is_ascii_alphanumeric() || "_-.*{}".contains(c);
             self.check_characters(file, node, "approles", &text, accepted);
             RolePattern::parse(&text).map_err(|error| self.problem(file, node, &error.to_string(), &text)).ok()
         });
         let roles: Vec<RolePattern> = roles.collect();
+
         let mut patterns = |key: &str, accepted: fn(char) -> bool, texts: Vec<(&Node, String)>| -> Vec<Pattern> {
             let texts = texts.into_iter().map(|(node, text)| {
                 self.check_characters(file, node, key, &text, accepted);
@@ -231,6 +244,7 @@ impl Reader {
         };
         let namespaces = patterns("namespaces", is_of_a_label, namespaces);
         let service_accounts = patterns("serviceAccounts", |c| c == '.' || is_of_a_label(c), service_accounts);
+
         let limits = find("secretID").map(|child| self.limits(file, child, &name)).unwrap_or_default();
         let namespace_labels = find("namespaceLabels").map(|child| self.labels(file, child)).unwrap_or_default();
         let authenticated = find("authenticated").is_some_and(|child| self.flag(file, "authenticated", child));
@@ -262,6 +276,7 @@ impl Reader {
         if entries.is_empty() {
             self.problem(file, node, "must have one label or more, such as {tenant: shop}", "namespaceLabels");
         }
+
         self.duplicates(file, entries, "");
         let mut labels = Vec::new();
         for (key, child) in entries {
@@ -270,6 +285,7 @@ impl Reader {
                 _ => self.problem(file, child, "must be the whole value of a label, without patterns", key),
             }
         }
+
         labels
     }
 
@@ -282,6 +298,7 @@ impl Reader {
                 return Vec::new();
             }
         };
+
         let mut texts = Vec::new();
         for item in items {
             match &item.value {
@@ -289,6 +306,7 @@ impl Reader {
                 _ => self.problem(file, item, "has an item that is empty or not a string", key),
             }
         }
+
         texts
     }
 

@@ -15,5 +15,6 @@ pub(crate) fn read(section: &Section<'_>, raft: Option<&Raft>, cx: &mut Context<
     if raft.is_some_and(|raft| matches!(raft.identity, PeerIdentity::None { .. })) {
         cx.warn(&location, "has no effect without a certificate to present to pods: set raft.secrets or raft.tls");
     }
+
     Some(address)
 }

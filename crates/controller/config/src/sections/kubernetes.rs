@@ -31,6 +31,7 @@ pub(crate) fn read(section: &Section<'_>, cx: &mut Context<'_>) -> Option<Kubern
     let service = label(section, "service", "the name of the controller's service", cx);
     let ca_config_map_labels = labels(section, "caConfigMapLabels", cx);
     let ignore_missing_label = section.flag("ignoreMissingLabel", cx);
+
     Some(Kubernetes {
         watch_namespace: watch_namespace?,
         service_namespace: service_namespace?,
@@ -60,6 +61,7 @@ fn labels(section: &Section<'_>, name: &str, cx: &mut Context<'_>) -> BTreeMap<S
         };
         cx.problem(&item.location, problem);
     }
+
     labels
 }
 
@@ -84,5 +86,6 @@ fn label(section: &Section<'_>, name: &str, what: &str, cx: &mut Context<'_>) ->
         cx.problem(&setting.location, format!("must be {what} ({LABEL_ACCEPTED})"));
         return None;
     }
+
     Some(setting.value)
 }

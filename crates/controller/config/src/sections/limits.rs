@@ -34,6 +34,7 @@ pub(super) fn in_flight(section: &Section<'_>, unit: &str, max: usize, cx: &mut 
     if accepted.is_none() {
         cx.problem(&location, format!("must be a whole number of {unit}, from 1 to {max}"));
     }
+
     accepted
 }
 

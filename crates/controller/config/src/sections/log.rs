@@ -82,6 +82,7 @@ fn choice<T: FromStr<Err = UnknownName> + Default>(section: &Section<'_>, name: 
     let Some(setting) = section.text(name, cx) else {
         return T::default();
     };
+
     setting.value.parse().unwrap_or_else(|error: UnknownName| {
         cx.problem(&setting.location, error.to_string());
         T::default()

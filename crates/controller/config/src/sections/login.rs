@@ -36,6 +36,7 @@ pub struct KubernetesAuth {
 pub(crate) fn read(vault: &Section<'_>, cx: &mut Context<'_>) -> Option<Login> {
     let token = vault.text("token", cx);
     let token_file = vault.text("tokenFile", cx);
+
     let section = vault.section("kubernetesAuth", cx);
     let mount = section.text("mount", cx);
     let role = section.text("role", cx);
@@ -43,6 +44,7 @@ pub(crate) fn read(vault: &Section<'_>, cx: &mut Context<'_>) -> Option<Login> {
     let kubernetes = [&mount, &role, &token_path].into_iter().flatten().next();
     let kubernetes = kubernetes.map(|_| vault.location("kubernetesAuth"));
     check_exactly_one(vault, [location(&token), location(&token_file), kubernetes.clone()], cx);
+
     // Check each of them even if too many are set, to report all problems at once.
     let token = token.and_then(|setting| read_token(&setting, cx)).map(Login::Token);
     let token_file = token_file.and_then(|setting| readable(setting, cx)).map(Login::TokenFile);
@@ -83,6 +85,7 @@ fn read_token(setting: &Located<String>, cx: &mut Context<'_>) -> Option<SecretS
         cx.problem(&setting.location, "must be a Vault token: one word of printable ASCII characters");
         return None;
     }
+
     Some(SecretString::from(token))
 }
 
@@ -97,6 +100,7 @@ fn read_kubernetes(
         Some(setting) => mount(&setting, cx),
         None => Some("kubernetes".to_owned()),
     };
+
     let role = match role {
         Some(role) => role_name(role, cx),
         None => {
@@ -104,6 +108,7 @@ fn read_kubernetes(
             None
         }
     };
+
     let token_path = token_path.unwrap_or_else(|| Located {
         value: SERVICE_ACCOUNT_TOKEN.to_owned(),
         location: Location::absent(section.key("tokenPath")),

@@ -63,6 +63,7 @@ fn read_tls(section: &Section<'_>, cx: &mut Context<'_>) -> Option<PrometheusTls
     let key = section.text("certKey", cx);
     check_pair(section, [("vaultCertBackend", &backend), ("vaultCertRole", &role)], cx);
     check_pair(section, [("certFile", &cert), ("certKey", &key)], cx);
+
     if let (Some(vault), Some(file)) = (backend.as_ref().or(role.as_ref()), cert.as_ref().or(key.as_ref())) {
         cx.problem(
             &vault.location,
@@ -74,6 +75,7 @@ fn read_tls(section: &Section<'_>, cx: &mut Context<'_>) -> Option<PrometheusTls
             ),
         );
     }
+
     let locations = ["certFile", "vaultCertBackend"].map(|name| section.location(name));
     let named = locations.iter().find(|location| location.at.is_some());
     if let (None, None, None, None, Some(location)) = (&backend, &role, &cert, &key, named) {
@@ -83,8 +85,10 @@ fn read_tls(section: &Section<'_>, cx: &mut Context<'_>) -> Option<PrometheusTls
             "is empty, so /metrics is served without TLS: remove the key, or set the environment variable that it names",
         );
     }
+
     let has_pair = (backend.is_some() && role.is_some()) || (cert.is_some() && key.is_some());
     let clients = read_clients(section, has_pair, cx);
+
     let certificate = match (backend, role, cert, key) {
         (Some(backend), Some(role), ..) => vault_certificate(&backend, role, cx),
         (_, _, Some(cert), Some(key)) => {
@@ -104,6 +108,7 @@ fn read_clients(section: &Section<'_>, has_certificate: bool, cx: &mut Context<'
             "and prometheus.tls.caCert are mutually exclusive: set only one of them for the CAs of scrapers",
         );
     }
+
     let first = backends.as_ref().map(|setting| &setting.location).or(file.as_ref().map(|setting| &setting.location));
     if let (Some(location), false) = (first, has_certificate) {
         cx.problem(
@@ -112,6 +117,7 @@ fn read_clients(section: &Section<'_>, has_certificate: bool, cx: &mut Context<'
              prometheus.tls.certFile and prometheus.tls.certKey",
         );
     }
+
     match (backends, file) {
         (Some(backends), _) => Some(ClientCas::VaultPki(mounts(&backends.value, cx))),
         (None, Some(file)) => Some(ClientCas::File(file.value.into())),

@@ -71,6 +71,7 @@ pub struct PeerPki {
 pub(crate) fn read(section: &Section<'_>, login: Option<&Login>, cx: &mut Context<'_>) -> Option<Raft> {
     let tls = section.section("tls", cx);
     let certificates = read_certificates(&tls, cx);
+
     let secrets_location = section.location("secrets");
     let secrets = read_secrets(section, cx);
     let cluster_name = section.text("clusterName", cx);
@@ -78,6 +79,7 @@ pub(crate) fn read(section: &Section<'_>, login: Option<&Login>, cx: &mut Contex
         if secrets.is_some() {
             cx.warn(&secrets_location, "is not used: the certificates of raft.tls take precedence");
         }
+
         if let Some(setting) = &cluster_name {
             cx.warn(
                 &setting.location,
@@ -86,6 +88,7 @@ pub(crate) fn read(section: &Section<'_>, login: Option<&Login>, cx: &mut Contex
             );
         }
     }
+
     let cluster_name = match cluster_name {
         Some(setting) if !is_dns_label(&setting.value) => {
             cx.problem(&setting.location, format!("must be a name: {LABEL_ACCEPTED}"));
@@ -94,9 +97,11 @@ pub(crate) fn read(section: &Section<'_>, login: Option<&Login>, cx: &mut Contex
         Some(setting) => setting.value,
         None => String::new(),
     };
+
     let peers = peers::read(section, cx);
     let timing = timing::read(section, cx);
     let leave_on_terminate = read_leave(section, cx);
+
     let identity = match (certificates, secrets) {
         (Some(identity), _) => identity,
         (None, Some((first, second))) => PeerIdentity::Secrets(first, second),
@@ -130,6 +135,7 @@ fn read_certificates(section: &Section<'_>, cx: &mut Context<'_>) -> Option<Peer
     let role = section.text("vaultCertRole", cx);
     let cas = section.list("vaultCABackends", cx);
     let vault = [&backend, &role].into_iter().flatten().map(|setting| &setting.location);
+
     let empty = files.iter().map(|(name, setting)| (*name, setting.is_some())).chain([
         ("vaultCertBackend", backend.is_some()),
         ("vaultCertRole", role.is_some()),
@@ -141,6 +147,7 @@ fn read_certificates(section: &Section<'_>, cx: &mut Context<'_>) -> Option<Peer
             cx.problem(&location, "is empty: remove the key, or set the environment variable that it names");
         }
     }
+
     let first_of_vault = vault.chain(cas.as_ref().map(|setting| &setting.location)).next();
     let first_file = files.iter().find_map(|(_, setting)| setting.as_ref());
     if let (Some(location), Some(file)) = (first_of_vault, first_file) {
@@ -153,8 +160,10 @@ fn read_certificates(section: &Section<'_>, cx: &mut Context<'_>) -> Option<Peer
                 file.location.key
             ),
         );
+
         return None;
     }
+
     if first_of_vault.is_some() { read_pki(section, [backend, role], cas, cx) } else { read_files(section, files, cx) }
 }
 
@@ -170,6 +179,7 @@ fn read_files(
             cx.problem(&first.location, format!("needs {} to be set as well", missing.join(" and ")));
         }
     }
+
     let [cert, key, ca] = settings.map(|(_, setting)| setting.and_then(|setting| readable(setting, cx)));
     Some(PeerIdentity::Files(PeerFiles { cert: cert?, key: key?, ca: ca? }))
 }
@@ -189,8 +199,10 @@ fn read_pki(
                  certificates",
             );
         }
+
         return None;
     };
+
     let own = mount(&backend, cx);
     let role = role_name(role, cx)?;
     let own = own?;
@@ -200,6 +212,7 @@ fn read_pki(
 
 fn read_secrets(section: &Section<'_>, cx: &mut Context<'_>) -> Option<(SecretString, Option<SecretString>)> {
     let problems_before = cx.problems.len();
+
     let Some(Located { value: items, location }) = section.list("secrets", cx) else {
         let location = section.location("secrets");
         if location.at.is_some() && cx.problems.len() == problems_before {
@@ -211,15 +224,18 @@ fn read_secrets(section: &Section<'_>, cx: &mut Context<'_>) -> Option<(SecretSt
     if items.len() > 2 {
         cx.problem(&location, "has more than two secrets: keep the current one, and one more during a rotation");
     }
+
     let secrets: Vec<Option<SecretString>> = items.into_iter().map(|item| read_secret(item, cx)).collect();
     // If one secret is invalid, use neither: the second one would take the place of the first.
     let secrets: Vec<SecretString> = secrets.into_iter().collect::<Option<_>>()?;
     let mut secrets = secrets.into_iter();
     let first = secrets.next()?;
+
     let second = secrets.next();
     if second.as_ref().is_some_and(|second| second.expose_secret() == first.expose_secret()) {
         cx.problem(&location, "has the same secret twice: the two must differ");
     }
+
     Some((first, second))
 }
 
@@ -230,6 +246,7 @@ fn read_secret(setting: Located<String>, cx: &mut Context<'_>) -> Option<SecretS
     let secret = value.trim();
     let mut different = [false; 256];
     secret.bytes().for_each(|byte| different[usize::from(byte)] = true);
+
     let different = different.iter().filter(|seen| **seen).count();
     if secret.len() < SECRET_BYTES_MIN || different < SECRET_DIFFERENT_BYTES_MIN {
         cx.problem(
@@ -239,8 +256,10 @@ fn read_secret(setting: Located<String>, cx: &mut Context<'_>) -> Option<SecretS
                  or a patterned one can be guessed"
             ),
         );
+
         return None;
     }
+
     Some(SecretString::from(secret))
 }
 

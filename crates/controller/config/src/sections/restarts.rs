@@ -18,9 +18,11 @@ pub(crate) fn read(section: &Section<'_>, accepts_calls: bool, cx: &mut Context<
         interval: time(section, "interval", defaults.interval, &INTERVAL, cx).unwrap_or(defaults.interval),
         allows_rollouts: section.flag("rollouts", cx),
     };
+
     let is_enabled = section.flag("enabled", cx);
     if is_enabled && !accepts_calls {
         cx.warn(&section.location("enabled"), "has no effect without calls.address, where pods report");
     }
+
     is_enabled.then_some(limits)
 }

@@ -55,6 +55,7 @@ pub(crate) fn read(section: &Section<'_>, cx: &mut Context<'_>) -> Option<Timing
     let defaults = Timing::default();
     let heartbeat = time(section, "heartbeat", defaults.heartbeat, &HEARTBEAT, cx);
     let election_min = time(section, "electionMin", defaults.election_min, &ELECTION, cx);
+
     let election_max = time(section, "electionMax", defaults.election_max, &ELECTION, cx);
     let dead_server_grace = time(section, "deadServerGrace", defaults.dead_server_grace, &DEAD_SERVER_GRACE, cx);
     let rollback_window = time(section, "rollbackWindow", defaults.rollback_window, &ROLLBACK_WINDOW, cx);
@@ -65,6 +66,7 @@ pub(crate) fn read(section: &Section<'_>, cx: &mut Context<'_>) -> Option<Timing
         dead_server_grace: dead_server_grace?,
         rollback_window: rollback_window?,
     };
+
     check(section, &timing, cx);
     Some(timing)
 }
@@ -81,6 +83,7 @@ pub(crate) fn time(
         return Some(default);
     };
     let read = wire::duration::parse(&setting.value).ok().and_then(|duration| Duration::try_from(duration).ok());
+
     // Raft uses whole milliseconds.
     let whole = |duration: &Duration| duration.subsec_nanos().is_multiple_of(1_000_000);
     let time = read.filter(whole).filter(|duration| bounds.contains(duration));
@@ -94,6 +97,7 @@ pub(crate) fn time(
             ),
         );
     }
+
     time
 }
 
@@ -109,6 +113,7 @@ fn check(section: &Section<'_>, timing: &Timing, cx: &mut Context<'_>) {
             ),
         );
     }
+
     if election_min >= election_max {
         cx.problem(
             &configured_location(section, ["electionMin", "electionMax"]),
@@ -118,6 +123,7 @@ fn check(section: &Section<'_>, timing: &Timing, cx: &mut Context<'_>) {
             ),
         );
     }
+
     if dead_server_grace < election_max * ELECTIONS_PER_GRACE {
         cx.problem(
             &configured_location(section, ["deadServerGrace", "electionMax"]),

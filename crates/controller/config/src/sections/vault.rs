@@ -49,6 +49,7 @@ impl VaultAddr {
     pub fn parse(text: &str) -> Option<Self> {
         // The parser removes white space, but pods get the original text.
         let has_no_whitespace = !text.chars().any(|c| c.is_whitespace() || c.is_control());
+
         // The parser also accepts `http:host`, `http:///host` and `http://host\path`, which Go reads differently. An @
         // is rejected everywhere: a password that contains a slash would be parsed as a path.
         let has_http_scheme = text.split_once("://").is_some_and(|(scheme, rest)| {
@@ -56,6 +57,7 @@ impl VaultAddr {
                 && !rest.starts_with('/')
                 && !rest.contains(['\\', '@'])
         });
+
         let url = Url::parse(text).ok()?;
         let has_no_credentials = url.username().is_empty() && url.password().is_none();
         let is_base_url = url.has_host() && has_no_credentials && url.query().is_none() && url.fragment().is_none();
@@ -95,10 +97,12 @@ pub(crate) fn read(section: &Section<'_>, cx: &mut Context<'_>) -> Option<Vault>
         Some(setting) => read_namespace(&setting, cx).map(Some),
         None => Some(None),
     };
+
     let approle_mount = match section.text("approleMount", cx) {
         Some(setting) => read_approle_mount(&setting, cx),
         None => Some("approle".to_owned()),
     };
+
     let wrapping_ttl = match section.text("wrappingTTL", cx) {
         Some(setting) => {
             let ttl = WrappingTtl::parse(&setting.value);
@@ -109,6 +113,7 @@ pub(crate) fn read(section: &Section<'_>, cx: &mut Context<'_>) -> Option<Vault>
         }
         None => Some(WrappingTtl::default()),
     };
+
     let pod_metadata = section.flag("podMetadata", cx);
     let tls_section = section.section("tls", cx);
     let is_required = tls_section.flag("required", cx);
@@ -123,6 +128,7 @@ pub(crate) fn read(section: &Section<'_>, cx: &mut Context<'_>) -> Option<Vault>
             cx.warn(&section.location("tls"), "has no effect: vault.addr is an http:// address");
         }
     }
+
     Some(Vault {
         addr: addr?,
         login: login?,
@@ -140,6 +146,7 @@ fn read_addr(section: &Section<'_>, cx: &mut Context<'_>) -> Option<VaultAddr> {
         cx.problem(&section.location("addr"), "is required: the URL of Vault, such as https://vault.example:8200");
         return None;
     };
+
     let addr = VaultAddr::parse(&text);
     if addr.is_none() {
         cx.problem(
@@ -148,6 +155,7 @@ fn read_addr(section: &Section<'_>, cx: &mut Context<'_>) -> Option<VaultAddr> {
              no ? or #, no user or password",
         );
     }
+
     addr
 }
 
@@ -167,6 +175,7 @@ fn read_approle_mount(setting: &Located<String>, cx: &mut Context<'_>) -> Option
     if let Some((mount, _)) = path.split_once("/role/") {
         cx.warn(&setting.location, format!("looks like the path of a role: name the mount alone, such as {mount}"));
     }
+
     Some(path)
 }
 
@@ -180,9 +189,11 @@ fn read_tls(section: &Section<'_>, cx: &mut Context<'_>) -> Option<VaultTls> {
             None
         }
     };
+
     let cert = section.text("clientCert", cx);
     let key = section.text("clientKey", cx);
     check_pair(section, [("clientCert", &cert), ("clientKey", &key)], cx);
+
     let cert = cert.and_then(|setting| readable(setting, cx));
     let key = key.and_then(|setting| readable(setting, cx));
     let client = cert.zip(key).map(|(certificate, key)| ClientCertificate { certificate, key });
@@ -193,6 +204,7 @@ fn read_roots(section: &Section<'_>, cx: &mut Context<'_>) -> Option<Ca> {
     let backends = section.list("vaultCABackends", cx);
     let file = section.text("caCert", cx);
     let pins = section.list("caFingerprint", cx);
+
     if let (Some(backends), Some(_)) = (&backends, &file) {
         cx.problem(
             &backends.location,
@@ -200,15 +212,18 @@ fn read_roots(section: &Section<'_>, cx: &mut Context<'_>) -> Option<Ca> {
              not both",
         );
     }
+
     if let (Some(pins), None) = (&pins, &backends) {
         // Without the mounts, the pin would have no effect.
         cx.problem(&pins.location, "needs vault.tls.vaultCABackends: it pins the CA that is read from there");
     }
+
     let pin = section.location("caFingerprint");
     if pins.is_none() && pin.at.is_some() {
         // An unset environment variable must not disable the pin.
         cx.problem(&pin, "pins nothing: set a fingerprint, or remove the key");
     }
+
     let fingerprints = pins.map(|pins| read_fingerprints(&pins.value, cx)).unwrap_or_default();
     match (backends, file) {
         (Some(backends), _) => Some(Ca::Pki { mounts: mounts(&backends.value, cx), fingerprints }),
@@ -235,5 +250,6 @@ fn read_fingerprints(settings: &[Located<String>], cx: &mut Context<'_>) -> Vec<
             ),
         }
     }
+
     fingerprints
 }

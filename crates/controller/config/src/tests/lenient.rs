@@ -48,10 +48,12 @@ log.level: info
     assert_eq!(config.vault.tls.server_name.as_deref(), Some("vault.internal"));
     assert!(matches!(config.vault.tls.roots, Ca::Pki { fingerprints, .. } if fingerprints.len() == 1));
     assert_eq!(config.kubernetes.service, "c");
+
     // A duplicate is an error, in either notation.
     let error = reject(&format!("{MINIMAL}vault.addr: http://other\n"));
     assert_eq!((error.problems()[0].key.as_str(), error.problems()[0].line), ("vault.addr", Some(8)));
     assert!(error.to_string().contains("set twice"), "{error}");
+
     let list = warnings(&format!("{MINIMAL}vault.adr: x\n"));
     assert!(list[0].starts_with("vault.adr (line 8) is an unknown key"), "{list:?}");
 }
@@ -63,13 +65,16 @@ fn file_is_read_in_the_encodings_of_windows() {
         std::fs::write(file.path(), bytes).unwrap();
         Config::load(&Source::file(file.path()))
     };
+
     let utf16: Vec<u8> = format!("\u{feff}{MINIMAL}").encode_utf16().flat_map(u16::to_le_bytes).collect();
     assert_eq!(load(&utf16).ok().unwrap().0.vault.addr.as_str(), "http://vault:8200");
+
     // Not text at all.
     let error = load(&[0xff, 0xfe, b'a']).err().unwrap().to_string();
     assert!(error.contains("the file has a character that is not UTF-8"), "{error}");
     // Invalid UTF-8 is an error in a value, not in a comment.
     assert!(load(&[b"# caf\xe9\n", MINIMAL.as_bytes()].concat()).is_ok());
+
     let error = load(&[MINIMAL.as_bytes(), b"raftDir: /caf\xe9\n"].concat()).err().unwrap().to_string();
     assert!(error.contains("raftDir (line 8) has a character that is not UTF-8: save the file as UTF-8"), "{error}");
 }
@@ -91,6 +96,7 @@ fn number_for_a_text() {
     assert!(matches!(config.vault.login, Login::Token(token) if token.expose_secret() == "0123456"));
     assert_eq!(config.kubernetes.watch_namespace.exact(), Some("1e3"));
     assert_eq!(config.kubernetes.service, "7");
+
     let ttl = accept(&with_vault("wrappingTTL: 60")).vault.wrapping_ttl;
     assert_eq!(ttl.as_str(), "60");
 }
@@ -125,12 +131,15 @@ fn variables_are_expanded_after_parsing() {
         "CA" => Some("one".to_owned()),
         _ => None,
     };
+
     let yaml = https(&MINIMAL.replace("http://vault:8200", "${ADDR}/p"));
     let (config, _) = Config::parse(&yaml, &env).ok().unwrap();
     assert_eq!(config.vault.addr.as_str(), "http://vault:8200/p");
+
     let yaml = MINIMAL.replace("canary-token", "\"$TOKEN\"");
     let keys = Config::parse(&yaml, &env).err().unwrap();
     assert_eq!(keys.problems()[0].key, "vault.token");
+
     let yaml = https(&with_vault("tls: {vaultCABackends: [$CA, two]}"));
     let (config, _) = Config::parse(&yaml, &env).ok().unwrap();
     let mounts = vec!["one".to_owned(), "two".to_owned()];
@@ -153,9 +162,11 @@ kubernetes:
     assert_eq!(config.kubernetes.service, "mine");
     assert!(matches!(config.vault.login, Login::Token(token) if token.expose_secret() == "42"));
     assert_eq!(warnings.iter().map(|warning| warning.key.as_str()).collect::<Vec<_>>(), ["x-names"]);
+
     // Only the first document is read.
     let list = self::warnings(&format!("---\n{MINIMAL}---\nvault: 1\n"));
     assert!(list.len() == 1 && list[0].contains("more than one YAML document"), "{list:?}");
+
     // JSON is YAML; so is a file with a byte order mark and Windows' line ends.
     accept(
         "{\"vault\": {\"addr\": \"http://v\", \"token\": \"t\"}, \"kubernetes\": {\"watchNamespace\": \"a\", \

@@ -12,11 +12,13 @@ fn with_limits(flow: &str) -> String {
 #[test]
 fn defaults_and_every_key() {
     assert_eq!(accept(MINIMAL).limits, Limits::default());
+
     let limits = accept(&with_limits(
         "inFlight: 50, vaultRequestsPerSecond: 200, perRolePerSecond: '0.5', perNamespacePerSecond: 12.25, \
          crashLoopMax: 5s",
     ))
     .limits;
+
     let want = Limits {
         in_flight: 50,
         vault: Rate::per_second(200),
@@ -34,18 +36,22 @@ fn invalid_limits_are_rejected() {
             let yaml = with_limits(&format!("{key}: {value}"));
             assert_eq!(problem_keys(&yaml), [format!("limits.{key}")], "{value}");
         }
+
         let error = reject(&with_limits(&format!("{key}: 0"))).to_string();
         assert!(
             error.contains("(line 8) must be a rate per second such as 200 or 0.5, from 0.01 to 1000000"),
             "{error}"
         );
     }
+
     for value in ["0", "-1", "2.5", "10001", "all", "1e3"] {
         let yaml = with_limits(&format!("inFlight: {value}"));
         assert_eq!(problem_keys(&yaml), ["limits.inFlight"], "{value}");
     }
+
     let error = reject(&with_limits("inFlight: 0")).to_string();
     assert!(error.contains("must be a whole number of deliveries, from 1 to 10000"), "{error}");
+
     for value in ["0", "5", "999ms", "-1s", "4m1s", "5 minutes"] {
         let yaml = with_limits(&format!("crashLoopMax: {value}"));
         assert_eq!(problem_keys(&yaml), ["limits.crashLoopMax"], "{value}");

@@ -134,6 +134,7 @@ fn page() -> String {
             page.push_str(&row(key));
         }
     }
+
     page
 }
 
@@ -153,17 +154,20 @@ fn row(key: &Key) -> String {
         Kind::Listen => "address",
         Kind::Choice => "enum",
     };
+
     let default = match key.default {
         Fallback::Required => "**required**".to_owned(),
         Fallback::Unset => String::new(),
         Fallback::Value(value) => format!("`{value}`"),
         Fallback::Words(words) => words.to_owned(),
     };
+
     let change = match key.change {
         Change::Restart => "",
         Change::File => ". Read again when it changes",
         Change::Renewed => ". Read again from Vault",
     };
+
     let needs_example = key.kind != Kind::Path && !matches!(key.default, Fallback::Value(_));
     let example = if needs_example { format!(". Example: `{}`", key.example) } else { String::new() };
     format!("| `{}` | {kind} | {default} | {}{change}{example}{mark} |\n", key.name, key.meaning)
@@ -192,13 +196,16 @@ fn yaml(set: impl Fn(&Key) -> bool) -> String {
     for key in KEYS.iter().filter(|key| set(key)) {
         let mut sections: Vec<&str> = key.name.split('.').collect();
         let last = sections.pop().unwrap();
+
         let common = before.iter().zip(&sections).take_while(|(one, other)| one == other).count();
         for (depth, section) in sections.iter().enumerate().skip(common) {
             writeln!(text, "{}{section}:", "  ".repeat(depth)).unwrap();
         }
+
         writeln!(text, "{}{last}: {}", "  ".repeat(sections.len()), key.example).unwrap();
         before = sections;
     }
+
     text
 }
 
@@ -238,6 +245,7 @@ fn page_is_up_to_date() {
     if std::env::var_os("KV_WRITE_DOCS").is_some() {
         std::fs::write(path(), page()).unwrap();
     }
+
     let file = std::fs::read_to_string(path()).unwrap_or_default();
     let differs = page().lines().zip(file.lines()).position(|(made, found)| made != found);
     assert!(
@@ -260,6 +268,7 @@ fn the_example_of_every_key_loads() {
         load(&variant(added, left_out));
         tried.extend(*added);
     }
+
     for key in KEYS {
         assert!(tried.contains(&key.name), "{} is in no example", key.name);
         assert!(!key.meaning.is_empty() && !key.meaning.contains(['|', '\n']), "{}", key.name);
@@ -275,6 +284,7 @@ fn comparable(config: &Config) -> String {
         Login::Token(_) => "a token".to_owned(),
         Login::TokenFile(path) => format!("{path:?}"),
     };
+
     format!(
         "{raft_dir:?} {:?} {:?} {:?} {:?} {login} {:?} {:?} {:?} {:?} {:?} {kubernetes:?} {bindings:?} {calls:?} {restarts:?} {prometheus:?} {health:?} \
          {limits:?} {log:?}",
@@ -297,6 +307,7 @@ fn defaults_match_the_page() {
         "  token: $VAULT_TOKEN\n",
         "  kubernetesAuth:\n    role: r\n    tokenPath: /var/run/secrets/vault/token\n",
     );
+
     let mut compared = 0;
     for key in KEYS {
         let Fallback::Value(value) = key.default else { continue };
@@ -312,15 +323,19 @@ fn defaults_match_the_page() {
             }
             None => (&base, format!("{base}{section}:\n  {last}: {value}\n")),
         };
+
         let dir = tempfile::tempdir().unwrap();
         let read = |yaml: &str| match Config::parse(&with_files(yaml, dir.path()), &example_env) {
             Ok((config, _)) => comparable(&config),
             Err(error) => panic!("{}: {error}", key.name),
         };
         assert_eq!(read(without), read(&with), "{} is not {value} by default", key.name);
+
         compared += 1;
     }
+
     assert!(compared >= 15, "only {compared} defaults were compared");
+
     let Limits { in_flight, .. } = Limits::default();
     assert!(page().contains(&format!("| `limits.inFlight` | number | `{in_flight}` |")));
 }

@@ -28,6 +28,7 @@ fn defaults() {
     assert_eq!(raft.cluster_name, "");
     assert_eq!(raft.peers, []);
     assert_eq!(raft.leave_on_terminate, LeaveOnTerminate::Auto);
+
     let Timing { heartbeat, election_min, election_max, dead_server_grace, rollback_window } = raft.timing;
     assert_eq!([heartbeat, election_min, election_max].map(|time| time.as_millis()), [60, 150, 300]);
     assert_eq!(dead_server_grace, Duration::from_mins(10));
@@ -45,6 +46,7 @@ fn every_key_is_read() {
     assert_eq!([first.expose_secret(), second.expose_secret()], [FIRST, SECOND]);
     assert_eq!(raft.cluster_name, "blue");
     assert_eq!(raft.peers.iter().map(ToString::to_string).collect::<Vec<_>>(), ["kv-0", "kv-1", "[fd00::1]"]);
+
     let Timing { heartbeat, election_min, election_max, dead_server_grace, rollback_window } = raft.timing;
     assert_eq!([heartbeat, election_min, election_max].map(|time| time.as_millis()), [100, 500, 1000]);
     assert_eq!(dead_server_grace, Duration::from_hours(1));
@@ -110,10 +112,12 @@ fn weak_or_too_many_secrets_are_rejected() {
         assert_eq!(problem_keys(&yaml), keys, "{secrets}");
         assert!(!reject(&yaml).to_string().contains("canary"));
     }
+
     // 32 bytes as openssl prints them, with the newline of a file; one text for two.
     let hex = "0123456789abcdef".repeat(2);
     let yaml = with_raft(&format!("secrets: \"{hex}\\n\""));
     assert!(matches!(identity(&yaml), PeerIdentity::Secrets(first, None) if first.expose_secret() == hex));
+
     let env = |name: &str| (name == "BOTH").then(|| format!("{FIRST},{SECOND}"));
     let (config, _) = Config::parse(&with_raft("secrets: $BOTH"), &env).ok().unwrap();
     assert!(matches!(config.raft.identity, PeerIdentity::Secrets(_, Some(second)) if second.expose_secret() == SECOND));
@@ -145,13 +149,16 @@ fn certificates_from_vault_take_precedence() {
             warning.contains("raft.secrets") && warning.contains("certificates of raft.tls take precedence"),
             "{warning}"
         );
+
         match identity(&yaml) {
             PeerIdentity::VaultPki(pki) => pki,
             _ => panic!("another identity"),
         }
     };
+
     let (mount, role) = ("pki/peers".to_owned(), "peer".to_owned());
     assert_eq!(pki(""), PeerPki { cas: vec![mount.clone()], mount: mount.clone(), role: role.clone() });
+
     let named = pki(", vaultCABackends: [old, new]");
     assert_eq!(named, PeerPki { mount, role, cas: vec!["old".to_owned(), "new".to_owned()] });
 }
@@ -204,7 +211,9 @@ fn times_must_go_together() {
         let error = reject(&yaml).to_string();
         assert!(error.contains(says), "{error}");
     }
+
     assert_eq!(accept(&with_raft("heartbeat: 74ms")).raft.timing.heartbeat, Duration::from_millis(74));
+
     // Short times, as test clusters use them.
     accept(&with_raft("heartbeat: 10ms, electionMin: 30ms, electionMax: 60ms, deadServerGrace: 2s"));
 }
@@ -221,6 +230,7 @@ fn other_raft_keys_are_checked() {
     ] {
         assert_eq!(problem_keys(&with_raft(flow)), [key], "{flow}");
     }
+
     for (text, want) in
         [("auto", LeaveOnTerminate::Auto), ("never", LeaveOnTerminate::Never), ("ALWAYS", LeaveOnTerminate::Always)]
     {

@@ -21,6 +21,7 @@ kubernetes:
   service: {}
 log: loud
 ";
+
     let error = reject(yaml);
     let found: Vec<(&str, Option<usize>)> = error.problems().iter().map(|p| (p.key.as_str(), p.line)).collect();
     assert_eq!(
@@ -38,6 +39,7 @@ log: loud
             ("log", Some(11)),
         ]
     );
+
     let text = error.to_string();
     assert!(
         text.starts_with("the configuration has 10 problems:\n\n* vault.WrappingTtl (line 5) is set twice"),
@@ -127,6 +129,7 @@ fn pasted_character_is_named_with_its_line() {
         let error = reject(&yaml).to_string();
         assert!(error.contains(says), "{says}: {error}");
     }
+
     // In a comment they are allowed.
     accept(&format!("# “vault” – a\u{a0}b\n{MINIMAL}"));
 }
@@ -225,6 +228,7 @@ fn every_listed_key_has_a_reader() {
         for (depth, part) in key.split('.').enumerate() {
             yaml.push_str(&format!("\n{}{part}:", "  ".repeat(depth)));
         }
+
         yaml.push_str(" [{a: b}]\n");
         let error = reject(&yaml);
         assert!(error.problems().iter().any(|p| p.key.starts_with(key)), "{key} is not read: {error}");

@@ -15,6 +15,7 @@ fn defaults() {
     assert!(matches!(&config.vault.login, Login::Token(token) if token.expose_secret() == "canary-token"));
     assert!(!config.vault.skip_token_role_name_validation);
     assert_eq!(config.vault.namespace, None);
+
     assert_eq!(config.vault.approle_mount, "approle");
     assert_eq!(config.vault.wrapping_ttl.as_str(), "60s");
     assert_eq!(config.vault.tls, VaultTls { roots: Ca::Public, server_name: None, client: None });
@@ -31,6 +32,7 @@ fn every_key_is_read() {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("file.pem");
     std::fs::write(&file, "x").unwrap();
+
     let pin = "AB:".repeat(31) + "ab";
     let yaml = format!(
         "raftDir: /raft
@@ -59,6 +61,7 @@ log: {{level: WARN, format: json}}
     let config = accept(&yaml);
     assert_eq!(config.raft_dir, PathBuf::from("/raft"));
     assert!(config.kubernetes.watch_namespace.matches("team-a"));
+
     let tls = config.prometheus.tls.unwrap();
     let certificate = ServingCertificate::VaultPki { mount: "pki".to_owned(), role: "metrics".to_owned() };
     assert_eq!(tls.certificate, certificate);
@@ -66,6 +69,7 @@ log: {{level: WARN, format: json}}
     assert_eq!(config.prometheus.address.to_string(), "127.0.0.1:9090");
     assert_eq!(config.health.address.to_string(), "[::1]:8081");
     assert_eq!(config.log, Log { level: Level::Warn, format: Format::Json });
+
     check_vault(&config.vault, &file);
 }
 
@@ -73,12 +77,14 @@ fn check_vault(vault: &Vault, file: &std::path::Path) {
     // The text is unchanged, although the parsed URL is in lower case.
     assert_eq!(vault.addr.as_str(), "https://Vault.example:8200/");
     assert_eq!(vault.addr.url().host_str(), Some("vault.example"));
+
     let Login::Kubernetes(login) = &vault.login else { panic!("another login") };
     assert_eq!((login.mount.as_str(), login.role.as_str(), login.token_path.as_path()), ("k8s", "broker", file));
     assert!(vault.skip_token_role_name_validation);
     assert_eq!(vault.namespace.as_deref(), Some("org/team"));
     assert_eq!(vault.approle_mount, "team/approle");
     assert_eq!(vault.wrapping_ttl.as_str(), "1m30s");
+
     let mounts = vec!["root-ca".to_owned(), "team/pki".to_owned()];
     assert_eq!(vault.tls.roots, Ca::Pki { mounts, fingerprints: vec![Fingerprint([0xab; 32])] });
     assert_eq!(vault.tls.server_name.as_deref(), Some("vault.internal"));
@@ -91,13 +97,17 @@ fn exactly_one_login() {
     for key in ["vault.token ", "vault.tokenFile", "vault.kubernetesAuth"] {
         assert!(error.contains(key), "{key}: {error}");
     }
+
     let error = reject(&with_vault("tokenFile: /etc/hosts")).to_string();
     assert!(error.contains("vault.token (line 3) and vault.tokenFile are both set"), "{error}");
+
     let error = reject(&with_vault("kubernetesAuth: {role: r, tokenPath: /etc/hosts}")).to_string();
     assert!(error.contains("vault.token (line 3) and vault.kubernetesAuth are both set"), "{error}");
+
     let yaml = with_vault("tokenFile: /etc/hosts\nkubernetesAuth: {role: r, tokenPath: /etc/hosts}");
     let error = reject(&yaml).to_string();
     assert!(error.contains("vault.tokenFile and vault.kubernetesAuth are all set"), "{error}");
+
     // A key that is empty after expansion counts as unset.
     let (config, warnings) = parse(&with_vault("tokenFile: $UNSET\nkubernetesAuth:")).ok().unwrap();
     assert!(matches!(config.vault.login, Login::Token(_)));
@@ -109,6 +119,7 @@ fn exactly_one_login() {
 fn kubernetes_auth() {
     let config = accept(&with_login("kubernetesAuth: {role: r, tokenPath: /etc/hosts}"));
     assert!(matches!(config.vault.login, Login::Kubernetes(auth) if auth.mount == "kubernetes"));
+
     for (flow, key) in [
         ("{mount: k8s, tokenPath: /etc/hosts}", "role"),
         ("{role: a/b, tokenPath: /etc/hosts}", "role"),
@@ -149,6 +160,7 @@ fn addresses_of_vault() {
     for addr in ["https://vault", "HTTPS://VAULT:8200", "http://[::1]:8200/prefix/"] {
         assert_eq!(accept(&with(addr)).vault.addr.as_str(), addr);
     }
+
     for addr in [
         "vault:8200",
         "vault",
@@ -203,6 +215,7 @@ fn grammar_of_values() {
         keys.dedup();
         assert_eq!(keys, [key], "{lines}");
     }
+
     assert_eq!(problem_keys(&with_login("tokenFile: /nonexistent")), ["vault.tokenFile"]);
 }
 
@@ -216,6 +229,7 @@ fn grammar_of_values_elsewhere() {
     ] {
         assert_eq!(problem_keys(&MINIMAL.replace(old, new)), [key], "{new}");
     }
+
     for (section, key) in [
         ("log: {level: loud}", "log.level"),
         ("log: {format: xml}", "log.format"),
@@ -248,8 +262,10 @@ fn empty_metrics_certificate_is_a_warning() {
 fn prometheus_tls() {
     let tls = accept(&with_prometheus("certFile: /not/there.pem, certKey: /not/there.key")).prometheus;
     assert_eq!(tls.address, ListenAddr::port(443));
+
     let tls = accept(&with_prometheus("certFile: /a, certKey: /b, caCert: /c")).prometheus.tls.unwrap();
     assert_eq!(tls.clients, Some(ClientCas::File("/c".into())));
+
     for (flow, keys) in [
         ("vaultCertBackend: pki", vec!["prometheus.tls.vaultCertBackend"]),
         ("vaultCertRole: r", vec!["prometheus.tls.vaultCertRole"]),
@@ -276,6 +292,7 @@ fn ca_config_map_labels_follow_kubernetes_rules() {
     let with = |labels: &str| format!("{MINIMAL}  caConfigMapLabels: [{labels}]\n");
     let labels = accept(&with("example.com/Team=a_B.c, empty=")).kubernetes.ca_config_map_labels;
     assert_eq!(Vec::from_iter(labels), [("empty".into(), String::new()), ("example.com/Team".into(), "a_B.c".into())]);
+
     let long = format!("a={}", "b".repeat(64));
     for invalid in ["team", "=a", "a/=b", "/a=b", "A.com/a=b", "a/b/c=d", "a=-b", "a=b=c", "a=b c", "ok=2", &long] {
         assert_eq!(problem_keys(&with(&format!("ok=1, {invalid}"))), ["kubernetes.caConfigMapLabels[1]"], "{invalid}");

@@ -20,6 +20,7 @@ fn capped(test: impl FnOnce()) {
     if std::env::var_os(IN_CHILD).is_some() {
         return test();
     }
+
     let output = Command::new("sh")
         .args(["-c", &format!("ulimit -d {MEMORY_KIB} && ulimit -t {CPU_SECONDS} && exec \"$0\" --exact \"$1\"")])
         .arg(std::env::current_exe().unwrap())
@@ -90,9 +91,11 @@ fn nesting_has_a_limit() {
             assert_refused(&[&above], too_deep);
             assert!(reject(&above).to_string().contains(too_deep));
         }
+
         for unit in ["[", "{", "[']',", "[ # ]\n", "{a: "] {
             assert_refused(&[format!("a: it's\nb: {}", unit.repeat(1_000_000 / unit.len()))], too_deep);
         }
+
         assert_refused(&["&a [*a]"], too_deep);
     });
 }
@@ -126,11 +129,13 @@ fn long_mappings_and_lists_take_linear_time() {
         let binding = |more: String| [format!("bindings: [{{name: a, namespaces: [a], {more}}}]")];
         let labels = list(30_000, |index| format!("{{k{index}: v}}"));
         load(&binding(format!("approles: [a], namespaceLabels: {{<<: [{labels}]}}"))).unwrap();
+
         let roles = list(60_000, |index| if index < 30_000 { "a".into() } else { "b".into() });
         let rules = load(&binding(format!("approles: [{roles}]"))).unwrap();
         for _ in 0..10 {
             assert!(rules.terms("other", "web", &RoleName::parse("b").unwrap(), &[]).is_none());
         }
+
         assert_refused(&binding(format!("approles: ['{}!']", "a".repeat(100_000))), "no regular expressions");
     });
 }
@@ -142,9 +147,11 @@ fn the_configuration_has_limits() {
         let with_nodes = |nodes: usize| format!("{MINIMAL}x: [{}]", list(nodes - 17, |_| "a".into()));
         assert_eq!(warnings(&with_nodes(10_000)).len(), 1);
         assert!(reject(&with_nodes(10_001)).to_string().contains("exceeds the limit of 10000 keys and values"));
+
         let with_bytes = |bytes: usize| format!("{MINIMAL}x: {}", "x".repeat(bytes - 125));
         assert_eq!(warnings(&with_bytes(128 * 1024)).len(), 1);
         assert!(reject(&with_bytes(128 * 1024 + 1)).to_string().contains("exceeds the limit of 131072 bytes"));
+
         let unknown: String = (0..1000).map(|index| format!("k{index}:\n")).collect();
         let warnings = warnings(&format!("{MINIMAL}{unknown}"));
         assert_eq!(warnings[50..], ["the file has more of these; only the first 50 are shown"]);

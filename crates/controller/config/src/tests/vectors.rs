@@ -59,6 +59,7 @@ fn contradictory() {
         let found = error.problems().iter().any(|p| p.key == key && p.to_string().contains(other));
         assert!(found, "{key} {other}\n{text}");
     }
+
     assert_eq!(error.problems().len(), 6, "{text}");
 }
 

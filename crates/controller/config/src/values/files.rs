@@ -15,6 +15,7 @@ pub(crate) fn readable(setting: Located<String>, cx: &mut Context<'_>) -> Option
         cx.problem(&location, "must be the path of a file, not its content");
         return None;
     }
+
     let path = PathBuf::from(&value);
     if let Err(error) = try_read(&path) {
         // A variable in the path may contain a token: `/certs/$VAULT_TOKEN`.
@@ -22,6 +23,7 @@ pub(crate) fn readable(setting: Located<String>, cx: &mut Context<'_>) -> Option
         cx.problem(&location, format!("names a file that cannot be read: {shown}: {error}"));
         return None;
     }
+
     Some(path)
 }
 

@@ -70,6 +70,7 @@ mod tests {
         {
             assert_eq!(text.parse::<ListenAddr>().unwrap().to_string(), want);
         }
+
         for text in ["", ":", "localhost:80", "1.2.3.4", "::1:80", ":65536", ":-1", ":+1", " :80"] {
             assert!(text.parse::<ListenAddr>().is_err(), "{text:?}");
         }

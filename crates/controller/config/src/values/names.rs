@@ -70,6 +70,7 @@ mod tests {
         ] {
             assert_eq!(mount_path(text).as_deref(), want, "{text:?}");
         }
+
         assert!(is_segment("role-1") && !is_segment("a/b") && !is_segment(""));
     }
 

@@ -33,10 +33,12 @@ impl WatchNamespace {
             let name = text.to_lowercase();
             return if is_dns_label(&name) { Ok(Self::Exact(name)) } else { Err(NamespaceError::Name) };
         };
+
         let pattern = quote_literals(pattern);
         if classes(&pattern) > MAX_CLASSES {
             return Err(NamespaceError::Pattern(format!("it has more than {MAX_CLASSES} character classes")));
         }
+
         // The Go version uses the same prefix: the flag applies to every branch of the expression.
         Regex::new(&format!("(?i){pattern}"))
             .map(Self::Pattern)
@@ -84,6 +86,7 @@ fn quote_literals(pattern: &str) -> String {
             rest = &after[width..];
         }
     }
+
     out.push_str(rest);
     out
 }
@@ -141,6 +144,7 @@ mod tests {
             assert!(error.contains("regular expression"), "{error}");
             assert!(!error.contains('\n'), "{error}");
         }
+
         let error = WatchNamespace::parse("~(canary-hunter2").err().unwrap().to_string();
         assert!(!error.contains("hunter2"), "{error}");
         assert!(error.contains("unclosed group"), "{error}");

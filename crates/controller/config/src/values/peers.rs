@@ -33,6 +33,7 @@ impl PeerAddr {
             },
         };
         ServerName::try_from(host).ok()?;
+
         let port = match port {
             // `parse` accepts a sign.
             Some(port) if port.bytes().all(|byte| byte.is_ascii_digit()) => {
@@ -70,6 +71,7 @@ pub(crate) fn read(section: &Section<'_>, cx: &mut Context<'_>) -> Vec<PeerAddr>
             ),
         }
     }
+
     peers
 }
 
@@ -90,6 +92,7 @@ mod tests {
             let (peer, its_port) = PeerAddr::parse(text).unwrap();
             assert_eq!((peer.to_string().as_str(), its_port), (shown, port), "{text}");
         }
+
         for text in [
             "", ":1", "a:", "a:0", "a:+1", "a:65536", "a b", "a:1:2", "fd00::1", "[a]:1", "[::1", "[::1]1", "http://a",
             "a/b",

@@ -22,6 +22,7 @@ pub(crate) fn is_generated_service_token(token: &str) -> bool {
     } else {
         return false;
     };
+
     match body.split_once('.') {
         None => id(body),
         Some((body, namespace)) => {
@@ -47,6 +48,7 @@ mod tests {
         ] {
             assert!(is_generated_service_token(token), "{token}");
         }
+
         for token in [
             "",
             "root",

@@ -35,6 +35,7 @@ pub(crate) fn parse(text: &str) -> Option<Duration> {
         Some(seconds) => Duration::from_secs(seconds),
         None => Duration::try_from(wire::duration::parse(text).ok()?).ok()?,
     };
+
     // Go stores a duration as 63 bits of nanoseconds, so a longer one would overflow in Vault.
     (duration.as_nanos() <= i64::MAX as u128).then_some(duration)
 }

@@ -14,6 +14,7 @@ pub(crate) fn nest(node: &mut Node, prefix: &str) {
     };
     let (dotted, plain): (Vec<_>, Vec<_>) = std::mem::take(entries).into_iter().partition(is_dotted);
     *entries = plain;
+
     for (key, child) in dotted {
         let Some((section, rest)) = key.split_once('.') else { continue };
         let at = child.at;
@@ -26,6 +27,7 @@ pub(crate) fn nest(node: &mut Node, prefix: &str) {
             _ => entries.push((section.to_owned(), Node { at, value: Value::Map(vec![inner]) })),
         }
     }
+
     for (key, child) in entries {
         let path = join(prefix, key);
         if is_section(&path) {

@@ -13,10 +13,12 @@ pub(crate) fn expand(text: &str, lookup: &dyn Fn(&str) -> Option<String>) -> Str
         let before = &rest[..dollar];
         let after = &rest[dollar + 1..];
         out.push_str(before);
+
         if after.is_empty() {
             rest = "$";
             break;
         }
+
         let (name, width) = shell_name(after);
         match (name, width) {
             ("", 0) => out.push('$'),
@@ -24,8 +26,10 @@ pub(crate) fn expand(text: &str, lookup: &dyn Fn(&str) -> Option<String>) -> Str
             ("", _) => {}
             (name, _) => out.push_str(&lookup(name).unwrap_or_default()),
         }
+
         rest = &after[width..];
     }
+
     out.push_str(rest);
     out
 }
@@ -42,15 +46,18 @@ fn shell_name(text: &str) -> (&str, usize) {
         if bytes.len() > 2 && is_special(bytes[1]) && bytes[2] == b'}' {
             return (&text[1..2], 3);
         }
+
         return match text.find('}') {
             Some(1) => ("", 2),
             Some(end) => (&text[1..end], end + 1),
             None => ("", 1),
         };
     }
+
     if is_special(bytes[0]) {
         return (&text[..1], 1);
     }
+
     let end = bytes.iter().position(|&byte| byte != b'_' && !byte.is_ascii_alphanumeric()).unwrap_or(bytes.len());
     (&text[..end], end)
 }
@@ -121,22 +128,28 @@ mod tests {
                 if s.len() > 2 && b"*#$@!?-0123456789".contains(&s[1]) && s[2] == b'}' {
                     return (&s[1..2], 3);
                 }
+
                 for i in 1..s.len() {
                     if s[i] == b'}' {
                         return if i == 1 { (b"", 2) } else { (&s[1..i], i + 1) };
                     }
                 }
+
                 return (b"", 1);
             }
+
             if b"*#$@!?-0123456789".contains(&s[0]) {
                 return (&s[..1], 1);
             }
+
             let mut i = 0;
             while i < s.len() && (s[i] == b'_' || s[i].is_ascii_alphanumeric()) {
                 i += 1;
             }
+
             (&s[..i], i)
         }
+
         let mut out = Vec::new();
         let mut i = 0;
         let mut j = 0;
@@ -150,11 +163,14 @@ mod tests {
                     let n = std::str::from_utf8(n).unwrap();
                     out.extend_from_slice(lookup(n).unwrap_or_default().as_bytes());
                 }
+
                 j += w;
                 i = j + 1;
             }
+
             j += 1;
         }
+
         out.extend_from_slice(&s[i..]);
         out
     }

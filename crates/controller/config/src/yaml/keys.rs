@@ -20,6 +20,7 @@ fn walk(node: &Node, prefix: &str, cx: &mut Context<'_>) {
         return report_misleading_characters(node, &Location { key: prefix.to_owned(), at: None }, cx);
     };
     report_duplicates(entries, prefix, cx);
+
     for (key, child) in entries {
         let path = join(prefix, key);
         let location = Location { key: join(prefix, &printable(key)), at: Some(child.at) };
@@ -69,6 +70,7 @@ fn candidates() -> Vec<&'static str> {
         all.push(key.name);
         all.extend(key.name.match_indices('.').map(|(end, _)| &key.name[..end]));
     }
+
     all.dedup();
     all
 }

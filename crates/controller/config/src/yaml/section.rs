@@ -150,11 +150,13 @@ impl<'n> Section<'n> {
                 return None;
             }
         };
+
         if item.value.is_empty() {
             // Skipping the item could silently change which CAs are trusted.
             cx.problem(&item.location, "is empty: remove the item, or set the environment variable that it names");
             return None;
         }
+
         Some(item)
     }
 
@@ -167,6 +169,7 @@ impl<'n> Section<'n> {
         let Some(Located { value, location }) = self.text(name, cx) else {
             return default;
         };
+
         // The words of Go's strconv.ParseBool and of YAML 1.1: the Go version accepts both.
         match value.to_ascii_lowercase().as_str() {
             "true" | "t" | "1" | "yes" | "y" | "on" => true,

@@ -16,6 +16,7 @@ pub(crate) fn decode(bytes: &[u8]) -> Zeroizing<String> {
         text.extend((bytes.len() % 2 == 1).then_some(NO_UTF8));
         text
     };
+
     // Without a byte order mark, an ASCII character at the start shows the byte order.
     let text = match bytes {
         [0xff, 0xfe, ..] | [1..=0xff, 0, ..] => utf16(u16::from_le_bytes),
@@ -42,6 +43,7 @@ pub(crate) fn misleading_character(text: &str) -> Option<String> {
         };
         Some((c, name, instead))
     })?;
+
     let code = if found == NO_UTF8 { String::new() } else { format!(" (U+{:04X})", u32::from(found)) };
     Some(format!("has a {name}{code}: {instead}"))
 }

@@ -49,6 +49,7 @@ pub(crate) fn parse(yaml: &str, used: &mut Budget, limit: Budget) -> Result<(Nod
         let line = offset.map(|offset| yaml[..offset].matches('\n').count() + 1);
         return Err(SyntaxError { line, what: exceeded.to_string() });
     }
+
     // Check the syntax first and ignore all values: then errors contain only the parser's fixed phrases.
     let syntax = |error| SyntaxError { line: line(&error), what: format!("is not valid YAML: {error}") };
     let mut documents = 0;
@@ -57,6 +58,7 @@ pub(crate) fn parse(yaml: &str, used: &mut Budget, limit: Budget) -> Result<(Nod
         IgnoredAny::deserialize(document).map_err(syntax)?;
         documents += 1;
     }
+
     // From here on, an error could quote a value (`!!int hunter2`), so only its line is used.
     let content = |error| SyntaxError {
         line: line(&error),
@@ -64,12 +66,15 @@ pub(crate) fn parse(yaml: &str, used: &mut Budget, limit: Budget) -> Result<(Nod
                aliases"
             .to_owned(),
     };
+
     let mut survey = Survey::new(yaml, *used, limit);
     let surveyed = survey.deserialize(first_document(yaml));
     *used = survey.used;
+
     if let Some(exceeded) = survey.exceeded {
         return Err(SyntaxError { line: surveyed.err().as_ref().and_then(line), what: exceeded.to_string() });
     }
+
     surveyed.map_err(content)?;
     let mut root = Builder { kinds: &survey.kinds, next: 0 }.deserialize(first_document(yaml)).map_err(content)?;
     merge(&mut root);
@@ -108,10 +113,12 @@ fn merge(node: &mut Node) {
             for (_, child) in entries.iter_mut() {
                 merge(child);
             }
+
             let merges: Vec<_> = entries.extract_if(.., |(key, _)| key == "<<").collect();
             if merges.is_empty() {
                 return;
             }
+
             let mut seen: HashSet<String> = entries.iter().map(|(key, _)| key.to_lowercase()).collect();
             let sources = merges.into_iter().flat_map(|(_, source)| match source.value {
                 Value::List(items) => items,
@@ -176,6 +183,7 @@ impl<'de> Visitor<'de> for &mut Builder<'_> {
         while let Some(item) = seq.next_element_seed(&mut *self)? {
             items.push(item);
         }
+
         self.take();
         items.shrink_to_fit();
         Ok(Value::List(items))
@@ -188,6 +196,7 @@ impl<'de> Visitor<'de> for &mut Builder<'_> {
             self.take();
             entries.push((key, Node { at, value: map.next_value_seed(&mut *self)?.value }));
         }
+
         self.take();
         entries.shrink_to_fit();
         Ok(Value::Map(entries))

@@ -122,10 +122,12 @@ impl CallListener {
         if request.method() == Method::POST && request.uri().path() == report::PATH {
             return self.answer_report(&request, from).await;
         }
+
         let upgrades = request.headers().get(UPGRADE).is_some_and(|protocol| protocol == PROTOCOL);
         if request.method() != Method::POST || request.uri().path() != CALL_PATH || !upgrades {
             return response(400, "close", "this port is for calls from pods".to_owned());
         }
+
         match self.admit(token(&request), from).await {
             Ok((call, caller)) => {
                 let _ = admitted.set(Admitted { call, caller, upgrade: hyper::upgrade::on(request) });
@@ -218,10 +220,12 @@ impl CallListener {
         {
             tracing::warn!(peer = %from, omitted, "refused a {what}: {error}");
         }
+
         let mut response = response(status, "close", error.to_string());
         if let Some(wait) = error.retry_after() {
             response.headers_mut().insert(RETRY_AFTER, wait.as_secs().into());
         }
+
         response
     }
 
@@ -315,6 +319,7 @@ mod tests {
             statuses
         };
         assert_eq!(statuses().await, [421; 3]);
+
         env.start();
         env.advance(1).await;
         assert_eq!(statuses().await, [401, 403, 503]);

@@ -157,15 +157,18 @@ async fn authorize(ctx: &Context, caller: &ProvenPod, from: IpAddr) -> Result<(P
     if ports.issuer.usable().now_or_never().is_none() {
         return Err(CallError::Unavailable(ports.issuer.login_problem()));
     }
+
     let reading = permit(&ctx.caller_reads).await;
     let found = ports.feed.read(&caller.pod.namespace, &caller.pod.name).await;
     drop(reading);
+
     let pod = found.map_err(|error| CallError::Unavailable(error.to_string().into()))?.ok_or(CallError::Gone)?;
     let role = call::decide(caller, from, &pod, &ports.rules.borrow(), ports.clock.now())?;
     let blocked = ctx.breakers().blocked(&role, Instant::now());
     if let Some((Announcement::VaultUnavailable(cause) | Announcement::RoleRefused(_, cause), _)) = blocked {
         return Err(CallError::Unavailable(cause));
     }
+
     Ok((pod, role))
 }
 

@@ -21,10 +21,12 @@ impl Pauses {
         let now = Instant::now();
         let caller = (pod.clone(), from);
         while self.0.pop(now).is_some() {}
+
         let start = self.0.due(&caller).unwrap_or(now);
         if start > now + PAUSE {
             return None;
         }
+
         self.0.put(caller, start + PAUSE);
         Some(start)
     }

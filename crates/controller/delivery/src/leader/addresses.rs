@@ -30,12 +30,14 @@ impl Addresses {
         if unannotated && self.unannotated.len() >= MAX_UNANNOTATED && !self.unannotated.contains_key(uid) {
             return;
         }
+
         self.remove(uid, tracked_ips);
         let ips: &[IpAddr] = if pod.host_network || pod.deleting { &[] } else { &pod.ips };
         for ip in ips {
             // Two pods with one address are rare.
             self.pods_by_ip.entry(*ip).or_insert_with(|| Vec::with_capacity(1)).push(uid.clone());
         }
+
         if unannotated {
             self.unannotated.insert(uid.clone(), (ips.into(), list));
         }
@@ -66,6 +68,7 @@ impl Addresses {
         {
             return Some(AddressTaken::Shared(ip.to_string()));
         }
+
         pod.ips.iter().any(|ip| self.reserved.contains(ip)).then_some(AddressTaken::Busy)
     }
 
@@ -95,9 +98,11 @@ mod tests {
         addresses.update(&annotated, &[], 1);
         addresses.update(&other, &[], 1);
         assert_eq!(addresses.reserve(&annotated), Err(AddressTaken::Shared("10.0.0.9".into())));
+
         addresses.remove(&other.reference.uid, &[]);
         assert_eq!(addresses.reserve(&annotated), Ok(()));
         assert_eq!(addresses.reserve(&annotated), Err(AddressTaken::Busy));
+
         addresses.release(&annotated.ips);
         assert_eq!(addresses.reserve(&annotated), Ok(()));
     }

@@ -42,6 +42,7 @@ impl CrashLoop {
             // The watch misses some starts of a fast crash loop.
             StartOutcome::Lost | StartOutcome::Open => self.crashes,
         };
+
         self.until = None;
     }
 }

@@ -144,6 +144,7 @@ impl Instance {
     pub(super) fn reopen(&mut self, pod: &Pod, ctx: &Context) -> InstanceKey {
         let previous = self.next_generation();
         self.stage = Stage::Waiting;
+
         let pod = &pod.reference;
         let generation = self.key.generation;
         tracing::warn!(%pod, pod.uid = %pod.uid, generation, "the init container accepted a push but still waits; serving it again");
@@ -192,12 +193,14 @@ impl Instance {
             (Stage::Waiting, Some(_)) => {
                 self.delay = None;
                 self.check_vault(pod, login, ctx)?;
+
                 if let Err(conflict) = addresses.reserve(pod) {
                     if let AddressTaken::Shared(ip) = conflict {
                         ctx.announce(&pod.reference, Announcement::AddressShared(ip));
                     }
                     return Err(Some(Instant::now() + ADDRESS_PAUSE));
                 }
+
                 self.claimed = true;
                 let job = Job::new(self.key.clone(), pod, self.role.clone(), self.running_for(ctx));
                 Ok(Start::Attempt(job, self.progress.take().unwrap_or_default()))
@@ -218,12 +221,15 @@ impl Instance {
     ) -> Option<Duration> {
         self.issued |= report.issued;
         self.blocked &= matches!(report.end, AttemptEnd::CircuitOpen);
+
         if !(matches!(report.end, AttemptEnd::Unreachable) && self.may_have_exited(pod)) {
             announce_failure(pod, &self.role, &progress, &report, ctx);
         }
+
         let failures = progress.attempt_failures;
         let jitter = ctx.jitter();
         let is_last = matches!(report.end, AttemptEnd::Settled | AttemptEnd::Closed);
+
         let wait = match report.end {
             AttemptEnd::Settled => {
                 self.stage = Stage::Settled(Instant::now());
@@ -247,6 +253,7 @@ impl Instance {
             }
             AttemptEnd::LedgerFull | AttemptEnd::NotLeading => Some(LEDGER_PAUSE),
         };
+
         // After the last attempt, only the wrapping tokens of unsettled attempts are needed.
         self.progress = Some(progress).filter(|progress| !is_last || !progress.tokens.is_empty());
         wait
@@ -317,14 +324,17 @@ impl Instance {
         if self.may_have_exited(pod) && must_wait() {
             return Err(Some(Instant::now() + QUIET_PAUSE));
         }
+
         let pod = &pod.reference;
         let Login::PendingSince(since) = login else {
             return self.blocked_until(pod, ctx).map_or(Ok(()), |until| Err(Some(until)));
         };
+
         self.blocked = true;
         if since.elapsed() < LOGIN_GRACE {
             return Err(Some(since + LOGIN_GRACE));
         }
+
         ctx.announce(pod, Announcement::VaultUnavailable(ctx.ports.issuer.login_problem()));
         Err(None)
     }

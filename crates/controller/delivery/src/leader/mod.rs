@@ -72,6 +72,7 @@ impl Service {
         let ctx = self.ctx.clone();
         let mut logged_in = pin!(ctx.ports.issuer.usable().fuse());
         self.pods.inherit_open_entries();
+
         let mut calls = self.calls.open(&ctx);
         let mut events = ctx.ports.feed.events();
         let mut rules = ctx.ports.rules.clone();
@@ -97,16 +98,19 @@ impl Service {
                 }
                 () = sleep_until(due.unwrap_or_else(Instant::now)), if due.is_some() => {}
             }
+
             self.backlog.take_ended().for_each(|ended| self.workers.settle(ended));
             if self.pods.should_resync() {
                 events = ctx.ports.feed.events();
             }
+
             self.start_due();
             self.route_delays();
             self.backlog.expire_calls();
             self.start_read();
             self.workers.report_load(self.backlog.queued());
         }
+
         // Calls that wait are told at once to try another replica.
         drop((events, calls, self.backlog));
         self.workers.drain().await;
@@ -133,6 +137,7 @@ impl Service {
     fn start_due(&mut self) {
         let now = Instant::now();
         self.start_calls();
+
         while let Some((waiter, task)) = self.backlog.next(now, self.workers.capacity()) {
             let Waiter::Push(uid) = waiter else {
                 self.start_calls();
@@ -175,6 +180,7 @@ impl Service {
                 Waiter::Call(uid) => self.backlog.call_delayed(&uid, limit),
             }
         }
+
         while let Some((uid, since)) = self.backlog.next_long_delay() {
             self.pods.announce_delay(&uid, since);
         }

@@ -106,12 +106,14 @@ impl Pods {
         if !self.open_in_ledger.is_empty() {
             return;
         }
+
         for (key, entry) in self.ctx.ports.ledger.open() {
             let has_owner = self.by_uid.contains_key(&key.pod) || calls.is_calling(&key.pod);
             if !has_owner && entry.unsettled().next().is_none() {
                 self.open_in_ledger.entry(key.pod.clone()).or_default().push(key);
             }
         }
+
         self.adopt_orphans(backlog);
     }
 
@@ -183,8 +185,10 @@ impl Pods {
             self.over_capacity = true;
             return;
         }
+
         // After the check above: the addresses of an annotated pod that is not tracked would never be removed.
         self.addresses.update(&pod, known.map_or(&[], |tracked| &tracked.pod().ips), self.list);
+
         if known.is_some() || annotated {
             let inherited = self.open_in_ledger.remove(&uid).unwrap_or_default();
             let tracked = self.by_uid.entry(uid).or_insert_with(|| Box::new(TrackedPod::new(pod.clone(), Vec::new())));
@@ -222,6 +226,7 @@ impl Pods {
                 oversight: None,
                 role_request: None,
             };
+
             self.by_uid.insert(uid.clone(), Box::new(TrackedPod::new(Arc::new(pod), keys)));
             self.remove(&uid, backlog);
         }
@@ -248,6 +253,7 @@ mod tests {
         for pod in [pod("a", "10.0.0.1"), Pod { role_request: None, ..pod("b", "10.0.0.2") }] {
             pods.update(Arc::new(pod), &mut Backlog::new(&env.limits));
         }
+
         assert!(pods.missing_from(0).is_empty());
         assert_eq!(pods.missing_from(1).len(), 2);
     }

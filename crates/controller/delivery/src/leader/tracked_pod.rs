@@ -92,11 +92,13 @@ impl TrackedPod {
     ) {
         self.pod = pod;
         self.list = list;
+
         // The pod is back in the watch: its instance continues.
         if std::mem::take(&mut self.removed) {
             backlog.cancel_read(&self.pod.reference.uid);
             self.resume(backlog);
         }
+
         self.past_instances.extend(inherited);
         self.reconcile(ctx, backlog);
     }
@@ -107,8 +109,10 @@ impl TrackedPod {
         if self.has_worker {
             return;
         }
+
         let uid = &self.pod.reference.uid;
         backlog.unschedule(uid);
+
         let claimed = self.instance.as_ref().filter(|instance| instance.is_claimed()).map(Instance::key);
         let mut entries = claimed.into_iter().chain(&self.past_instances).filter_map(|key| ctx.ports.ledger.read(key));
         if entries.any(|entry| entry.closed.is_none() || entry.unsettled().next().is_some()) {
@@ -125,6 +129,7 @@ impl TrackedPod {
         if self.has_worker {
             return;
         }
+
         let pod = self.pod.clone();
         let uid = &pod.reference.uid;
         let outcome_of = |key: &InstanceKey| start_outcome(Some(&pod), &pod.reference, &key.container_id);
@@ -136,6 +141,7 @@ impl TrackedPod {
             }
             backlog.unschedule(uid);
         }
+
         self.apply_rules(ctx, backlog);
         // An earlier leader may have seen a newer state of this pod than this watch: a start may not be lost, but yet
         // to appear. Read the pod to find out.
@@ -143,6 +149,7 @@ impl TrackedPod {
             StartOutcome::Lost => StartOutcome::Open,
             outcome => outcome,
         });
+
         if self
             .past_instances
             .iter()
@@ -172,6 +179,7 @@ impl TrackedPod {
         if self.has_worker || self.removed {
             return Err(None);
         }
+
         let instance = self.instance.as_mut().ok_or(None)?;
         let start = instance.start(&self.pod, task, login, addresses, ctx)?;
         self.has_worker = matches!(start, Start::Attempt(..));
@@ -188,6 +196,7 @@ impl TrackedPod {
     ) {
         self.has_worker = false;
         let Some(instance) = self.instance.as_mut().filter(|instance| instance.key() == key) else { return };
+
         if matches!(report.end, AttemptEnd::WrongPod | AttemptEnd::NotProven(ProofError::AnotherPod(_))) {
             self.denied_identity = true;
             backlog.add_read(&key.pod, Duration::ZERO);
@@ -195,6 +204,7 @@ impl TrackedPod {
         if let Some(wait) = instance.attempted(&self.pod, progress, report, ctx) {
             instance.schedule(&self.pod, wait, backlog);
         }
+
         self.catch_up(ctx, backlog);
     }
 
@@ -214,6 +224,7 @@ impl TrackedPod {
             // The end of the instance settles what the previous generation left open.
             self.past_instances.push(instance.reopen(&self.pod, ctx));
         }
+
         let wait = if answers { Duration::ZERO } else { instance.liveness_check_after() };
         instance.schedule(&self.pod, wait, backlog);
     }
@@ -231,6 +242,7 @@ impl TrackedPod {
         if self.has_worker {
             return None;
         }
+
         let watched = self.pod.clone();
         let pod = &watched.reference;
         let uid = &watched.reference.uid;
@@ -243,13 +255,16 @@ impl TrackedPod {
                 return None;
             }
         };
+
         self.read_failures = 0;
         if self.removed {
             self.settle_removed(found.as_ref(), backlog);
             return None;
         }
+
         let denied_identity = std::mem::take(&mut self.denied_identity);
         self.settle_past_instances(backlog, |key| start_outcome(found.as_ref(), pod, &key.container_id));
+
         match found.filter(|found| found.reference.uid == *uid && is_starting(found, ctx.ports.clock.now())) {
             // Otherwise the watch stays the source: it may be behind, but it never goes back.
             Some(found) => denied_identity.then(|| PodEvent::Applied(Arc::new(found))),
@@ -317,21 +332,26 @@ impl TrackedPod {
         let pod = &self.pod.reference;
         let uid = &self.pod.reference.uid;
         let role = &candidate.role;
+
         // Continue the last generation that an earlier leader left of this start. Older generations are settled when
         // the instance ends.
         let same = |key: &InstanceKey| key.container_id == candidate.container_id;
         let generation = self.past_instances.iter().filter(|key| same(key)).map(|key| key.generation).max();
         self.past_instances.retain(|key| !same(key) || Some(key.generation) != generation);
+
         let instance = self.instance.insert(Instance::new(uid, candidate, generation));
         self.past_instances.extend(instance.separate_from_old_role(ctx));
         self.refusal = None;
+
         let wait = self.crash_loop.started(ctx.crash_loop, ctx.jitter());
         instance.schedule(&self.pod, wait, backlog);
+
         // The API server accepts a pod without a service account only if it is a mirror pod.
         if self.pod.service_account.is_empty() {
             tracing::warn!(%pod, pod.uid = %uid, %role, "a mirror pod, which any node can create, asks for a secret_id");
             ctx.announce(pod, Announcement::MirrorPod);
         }
+
         if rules.is_denied(&self.pod, role) {
             tracing::warn!(%pod, pod.uid = %uid, %role, "no binding matches; enforced bindings would refuse this pod");
             ctx.ports.metrics.record_incident(Incident::NotBound, 1);
@@ -365,11 +385,14 @@ impl TrackedPod {
         if self.refusal.as_ref() == Some(&refusal) {
             return;
         }
+
         let pod = &self.pod.reference;
         tracing::warn!(%pod, pod.uid = %pod.uid, "no secret_id is delivered: {refusal}");
+
         if matches!(refusal, PodError::NotBound(..)) {
             ctx.ports.metrics.record_incident(Incident::NotBound, 1);
         }
+
         ctx.announce(pod, Announcement::PodRefused(refusal.clone()));
         self.refusal = Some(refusal);
     }
@@ -398,6 +421,7 @@ impl TrackedPod {
             let outcome = outcome_of(instance.key());
             instance.end(outcome, backlog);
         }
+
         self.settle_past_instances(backlog, outcome_of);
         if !self.is_done() {
             // It is still starting: the watch will show it again, or a later read will show its end.

@@ -78,6 +78,7 @@ impl Workers {
             Start::Attempt(job, mut progress) => {
                 let in_flight = ctx.in_flight.acquire();
                 let reserved = (job.pod.uid.clone(), job.addresses.clone());
+
                 let worker = self.tasks.spawn(async move {
                     let report = worker::attempt(&ctx, &job, &mut progress, before_push, None).await;
                     drop(in_flight);
@@ -134,6 +135,7 @@ impl Workers {
         let joined = self.tasks.join_next_with_id().await?;
         let id = joined.as_ref().map_or_else(task::JoinError::id, |(id, _)| *id);
         self.readers.remove(&id);
+
         let attempt = self.attempts.remove(&id);
         Some(match joined {
             Ok((_, report)) => report,

@@ -43,6 +43,7 @@ impl CaBundle {
         {
             return cas.clone();
         }
+
         let cas = Bytes::from_owner(wire::encode_cas(vault.ca_bundle.as_deref().map(str::as_bytes)));
         *last = Some((Arc::clone(vault), cas.clone()));
         cas
@@ -96,6 +97,7 @@ impl TlsPodConnection {
             Ok((head, Limited::new(body, max_bytes).collect().await.map_err(ExchangeError::Body)?.to_bytes()))
         };
         tokio::pin!(answer);
+
         tokio::select! {
             biased;
             ended = &mut self.driver => match (answer.await, ended) {
@@ -149,6 +151,7 @@ fn encode(request: &PushRequest, cas: Bytes) -> Body {
         vault_server_name: request.vault.server_name.clone(),
         vault_index: secret.index.clone(),
     };
+
     let [head, tail] = message.encode().map(Bytes::from_owner);
     let options = Bytes::from(if request.verify_token { wire::VERIFY_TOKEN_FIELD } else { "" });
     Full::new(head.chain(cas).chain(options).chain(tail))
@@ -158,17 +161,20 @@ fn encode(request: &PushRequest, cas: Bytes) -> Body {
 fn answer(status: u16, headers: &HeaderMap, body: &[u8], token: &str) -> Answer {
     let body = String::from_utf8_lossy(body);
     let retry_after = headers.get(header::RETRY_AFTER).and_then(|value| value.to_str().ok()?.trim().parse().ok());
+
     let shown = |line: &str, most: usize| {
         let line: String = line.chars().filter(|c| !c.is_control()).collect();
         // Replace before truncating: even a part of the token must not be shown.
         let line = if token.is_empty() { line } else { line.replace(token, "[token]") };
         line.chars().take(most).collect::<String>()
     };
+
     let cause = shown(body.lines().next().unwrap_or_default(), TEXT_CHARS);
     let text = match parse_remedy(&body) {
         Some(remedy) => Problem::new(cause, shown(remedy, TEXT_CHARS)),
         None => cause.into(),
     };
+
     let named = wire::parse_attempt(&body).map(AttemptId::from);
     let token_used = TokenFault::parse(&body) == Some(TokenFault::Used);
     let mut answer = Answer::complete(status, &text, named, token_used, retry_after.map(Duration::from_secs));
@@ -176,6 +182,7 @@ fn answer(status: u16, headers: &HeaderMap, body: &[u8], token: &str) -> Answer 
         let warning = headers.get(UNRESOLVED_HEADER).and_then(|value| value.to_str().ok());
         *unresolved = warning.map(|text| shown(text, UNRESOLVED_CHARS_MAX));
     }
+
     answer
 }
 

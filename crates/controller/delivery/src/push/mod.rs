@@ -82,14 +82,17 @@ impl TlsPodClient {
     async fn handshake(&self, peer: SocketAddr) -> std::io::Result<TlsStream<TcpStream>> {
         let stream = TcpStream::connect(peer).await?;
         stream.set_nodelay(true)?;
+
         let certificate = tls::ClientCertificate::new(self.authentication.as_ref().map(|(own, _)| own.certificate()));
         let mut tls = self.tls.clone();
         tls.client_auth_cert_resolver = certificate.clone();
+
         let connected =
             TlsConnector::from(Arc::new(tls)).connect(ServerName::IpAddress(peer.ip().into()), stream).await;
         if certificate.was_requested() && !connected.as_ref().is_ok_and(authenticates) {
             return Err(std::io::Error::other(MESH_HINT));
         }
+
         connected
     }
 
@@ -101,6 +104,7 @@ impl TlsPodClient {
         if has_proof {
             connection.proof = self.proof(&mut connection).await?;
         }
+
         Ok(Box::new(connection))
     }
 
@@ -109,6 +113,7 @@ impl TlsPodClient {
             let remedy = "set raft.secrets or raft.tls in the controller's configuration";
             return Err(DialError::Rejected(Problem::new("the controller has no certificate", remedy)));
         };
+
         match timeout(PROOF_LIMIT, connection.token()).await {
             Ok(Ok(Some(token))) => {
                 Ok(tokens.verify(&token, connection.peer()).await.map_or_else(Proof::Invalid, Proof::Valid))
@@ -141,6 +146,7 @@ impl PodClient for TlsPodClient {
                 Err(_) => causes.push(format!("{address}: no handshake within {:?}", self.limits.dial)),
             }
         }
+
         Err(DialError::Unreachable(causes.join(", ")))
     }
 }

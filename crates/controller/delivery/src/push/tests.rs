@@ -55,6 +55,7 @@ fn server(versions: &[&'static SupportedProtocolVersion], clients: Option<Certif
         roots.add(ca).unwrap();
         WebPkiClientVerifier::builder_with_provider(Arc::new(roots), provider.clone()).build().unwrap()
     });
+
     let config = rustls::ServerConfig::builder_with_provider(provider)
         .with_protocol_versions(versions)
         .unwrap()
@@ -72,6 +73,7 @@ async fn read_request(stream: &mut TlsStream<TcpStream>) -> String {
         assert_ne!(read, 0, "the sender went before its body was complete");
         seen.extend_from_slice(&chunk[..read]);
     }
+
     String::from_utf8(seen).unwrap()
 }
 
@@ -90,14 +92,18 @@ async fn exchange_of(pushed: &PushRequest, answer: impl Into<Vec<u8>>, hang: boo
         let request = read_request(&mut stream).await;
         let _ = stream.write_all(&answer).await;
         let _ = stream.flush().await;
+
         if hang {
             let mut rest = [0; 1];
             let _ = stream.read(&mut rest).await;
         }
+
         request
     });
+
     let mut pod_client = TlsPodClient::with_port(port).unwrap();
     pod_client.limits.answer = Duration::from_millis(400);
+
     let connection = pod_client.dial(&[LOCAL]).await.unwrap();
     let answer = connection.push(pushed).await;
     (answer, receiver.await.unwrap())
@@ -120,9 +126,11 @@ async fn the_push_extends_the_go_versions_push() {
     let (answer, request) = exchange("HTTP/1.1 200 OK\r\nContent-Length: 10\r\n\r\nattempt=a1", false).await;
     let (head, body) = request.split_once("\r\n\r\n").unwrap();
     assert!(head.starts_with("POST / HTTP/1.1\r\n"), "{head}");
+
     let lower = head.to_lowercase();
     assert!(lower.contains("\r\ncontent-type: application/json"), "{head}");
     assert!(lower.contains("\r\nhost: 127.0.0.1:"), "{head}");
+
     let go_fields = r#"{"token":"hvs.EXAMPLE","creationTime":"2026-11-23T13:57:34.233297Z","ttl":60,"vaultAddr":"http://vault:8200","vaultCAs":null"#;
     let added_fields = r#","attempt":"a1","podName":"web-0","podNamespace":"apps","podUID":"uid-1"}"#;
     assert_eq!(body, format!("{go_fields}{added_fields}"));
@@ -152,10 +160,13 @@ async fn the_push_has_the_configured_server_name() {
 async fn all_pushes_have_vaults_cas_and_share_their_bytes() {
     let mut pushed = request();
     Arc::make_mut(&mut pushed.vault).ca_bundle = Some("PEM".into());
+
     let (_, request) = exchange_of(&pushed, "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n", false).await;
     assert!(request.contains(r#"8200","vaultCAs":"UEVN","attempt":"a1","#), "{request}");
+
     let bundle = exchange::CaBundle::default();
     assert_eq!(bundle.encoded(&pushed.vault).as_ptr(), bundle.encoded(&pushed.vault).as_ptr());
+
     Arc::make_mut(&mut pushed.vault).ca_bundle = None;
     assert_eq!(&bundle.encoded(&pushed.vault)[..], br#","vaultCAs":null"#);
 }
@@ -185,9 +196,11 @@ async fn every_answer_has_its_meaning() {
             Answer::Unable { retry_after: Some(Duration::from_secs(7)), cause: cause("503") },
         ),
     ];
+
     for (sent, hang, expected) in complete {
         assert_eq!(exchange(sent, hang).await.0, expected);
     }
+
     let incomplete = [
         (of(""), false),
         (of(""), true),
@@ -197,6 +210,7 @@ async fn every_answer_has_its_meaning() {
         ([of("HTTP/1.1 200 OK\r\nContent-Length: 1073741824\r\n\r\n"), vec![b'x'; 1 << 20]].concat(), true),
         ([of("HTTP/1.1 200 OK\r\nX: "), vec![b'x'; 1 << 20]].concat(), true),
     ];
+
     for (sent, hang) in incomplete {
         let shown = String::from_utf8_lossy(&sent[..sent.len().min(60)]).into_owned();
         assert!(matches!(exchange(sent, hang).await.0, Answer::Unknown(_)), "{shown:?}");
@@ -215,8 +229,10 @@ fn domain_knows_the_status_codes_of_wire() {
 async fn nothing_is_sent_without_a_handshake() {
     let refused = TlsPodClient::with_port(1).unwrap();
     assert!(refused.dial(&[LOCAL]).await.is_err());
+
     let listener = TcpListener::bind((LOCAL, 0)).await.unwrap();
     let port = listener.local_addr().unwrap().port();
+
     let plain = tokio::spawn(async move {
         let (mut stream, _) = listener.accept().await.unwrap();
         stream.write_all(b"HTTP/1.1 400 Bad Request\r\n\r\n").await.unwrap();
@@ -224,8 +240,10 @@ async fn nothing_is_sent_without_a_handshake() {
         let _ = stream.read_to_end(&mut seen).await;
         seen
     });
+
     let error = TlsPodClient::with_port(port).unwrap().dial(&[LOCAL]).await.err().unwrap();
     assert!(error.to_string().contains("127.0.0.1"), "{error}");
+
     let seen = plain.await.unwrap();
     assert!(!String::from_utf8_lossy(&seen).contains("POST"));
 }
@@ -239,6 +257,7 @@ async fn peer_that_demands_a_certificate_fails_the_dial() {
         let port = listener.local_addr().unwrap().port();
         let acceptor = server(&[version], Some(ca.clone()));
         let proxy = tokio::spawn(async move { acceptor.accept(listener.accept().await.unwrap().0).await.err() });
+
         let error = TlsPodClient::with_port(port).unwrap().dial(&[LOCAL]).await.err().unwrap().to_string();
         assert!(error.contains("service mesh") && error.contains("docs/service-mesh.md"), "{version:?}: {error}");
         assert!(proxy.await.unwrap().is_some());
@@ -255,8 +274,10 @@ async fn after_a_dial_timeout_the_next_address_is_tried() {
         let _stream = acceptor().accept(stream).await.unwrap();
         std::future::pending::<()>().await;
     });
+
     let mut pod_client = TlsPodClient::with_port(port).unwrap();
     pod_client.limits.dial = Duration::from_millis(300);
+
     let before = Instant::now();
     pod_client.dial(&["127.0.0.2".parse().unwrap(), LOCAL]).await.unwrap();
     assert!(before.elapsed() >= Duration::from_millis(300));

@@ -22,8 +22,10 @@ pub(super) fn client_config() -> Result<ClientConfig, Error> {
     // As in the Go version. There is one connection to each init container, so nothing to resume.
     config.enable_sni = false;
     config.resumption = Resumption::disabled();
+
     // A server in Go ends the handshake if it knows none of the protocols.
     config.alpn_protocols = vec![wire::proof::PROTOCOL.into(), "http/1.1".into()];
+
     // Only an init container of an earlier release needs another share.
     config.kx_selector = &OneKeyShare;
     Ok(config)

@@ -89,6 +89,7 @@ impl Reports {
             reads_for_events: Semaphore::new(MAX_READS),
             changed: Notify::new(),
         });
+
         *self.0.lock() = Arc::downgrade(&session);
         session.leadership.ended.run_until_cancelled(session.run_rounds()).await;
         session.ports.metrics.reports_changed(&Summary::new(), 0);
@@ -106,11 +107,13 @@ impl Reports {
         let session = self.0.lock().upgrade().ok_or(CallError::NotLeading)?;
         let start = session.pauses.lock().start_of_next(&caller.pod.uid, from);
         sleep_until(start.ok_or_else(|| CallError::Unavailable("the pod reports too often".into()))?).await;
+
         let received = session.receive(caller, from, report, deadline).await;
         // Not for another address: a stolen token must not withdraw a report.
         if matches!(received, Err(CallError::Gone | CallError::Pod(_))) {
             session.table.lock().remove(&caller.pod.uid);
         }
+
         received
     }
 
@@ -191,6 +194,7 @@ impl Session {
             scheduler: &scheduler,
             log_limit: LogLimit::default(),
         });
+
         // Side by side, so that a request that hangs delays no other.
         let mut tasks = FuturesUnordered::new();
         loop {
@@ -199,19 +203,23 @@ impl Session {
                 let mut table = self.table.lock();
                 let mut scheduler = scheduler.lock();
                 table.expire(now);
+
                 if let Some(restarter) = &restarter {
                     for step in scheduler.start_steps(&table.requests(), now) {
                         tasks.push(restarter.run(step).map(|()| self.changed.notify_one()).boxed());
                     }
                 }
+
                 table.set_restart_states(|request| scheduler.state(request, now));
                 for (pod, what) in table.take_announcements(now) {
                     tasks.push(self.announce(pod, what).boxed());
                 }
+
                 metrics.reports_changed(&table.summary(), scheduler.in_flight(now));
                 metrics.often_restarted(scheduler.often_restarted(now));
                 table.is_empty() && scheduler.is_empty()
             };
+
             let mut pause = std::pin::pin!(self.pause(is_idle));
             loop {
                 tokio::select! {
@@ -251,6 +259,7 @@ impl Session {
             self.table.lock().refresh(&pod.uid, Some(origin));
             return;
         }
+
         let is_gone = match self.read_for_event(self.read_pod(&pod)).await {
             Ok(Ok(found)) => found.deleting || found.reference.uid != pod.uid,
             Ok(Err(error)) => error == CallError::Gone,

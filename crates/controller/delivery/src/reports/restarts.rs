@@ -47,22 +47,27 @@ impl Restarter<'_> {
         let Ports { clock, issuer, ledger, .. } = self.ports;
         let vault_error = issuer.probe().await.err();
         self.scheduler.lock().on_vault_answered(vault_error.clone(), clock.now());
+
         if let Some(cause) = vault_error {
             self.log_failure(request, &Obstacle::VaultUnavailable(cause));
             return Ok(());
         }
+
         self.read(&request.owner).await?;
+
         // After the workload, because a rollout that has just ended may have replaced the pod.
         let origin = self.workloads.origin(&request.pod).await.map_err(Obstacle::ApiServer)?;
         let current = self.table.lock().refresh(&request.pod.uid, origin);
         let Some(request) = current.filter(|current| current.owner == request.owner) else { return Ok(()) };
         let now = clock.now();
         let Some(workload) = self.scheduler.lock().due_workload(&request, now).cloned() else { return Ok(()) };
+
         // FENCING: only a leader with a valid lease may restart a workload.
         if !ledger.holds_lease(self.term) {
             self.scheduler.lock().on_failed(&request.owner, None, now);
             return Ok(());
         }
+
         match self.workloads.restart(&workload, now).await? {
             Some(restarted) => {
                 self.scheduler.lock().on_restarted(restarted, now);
@@ -70,6 +75,7 @@ impl Restarter<'_> {
             }
             None => self.scheduler.lock().on_failed(&request.owner, None, now),
         }
+
         Ok(())
     }
 
@@ -77,6 +83,7 @@ impl Restarter<'_> {
     fn announce(&self, request: &Request, status: Status) {
         let Request { pod, owner, .. } = request;
         tracing::info!(%pod, workload = %owner, "restarted a workload with outdated secrets");
+
         let left = request.expires.map(|expires| expires.since(self.ports.clock.now()));
         let workload =
             PodRef { namespace: owner.namespace.clone(), name: owner.name.clone(), uid: (*owner.uid).into() };
@@ -87,6 +94,7 @@ impl Restarter<'_> {
                 self.ports.recorder.announce(object, Announcement::RestartMayDropRequests(owner.clone()));
             }
         }
+
         self.ports.metrics.restart_tried("restarted");
     }
 

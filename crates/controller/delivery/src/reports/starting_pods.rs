@@ -92,12 +92,14 @@ fn warnings(pod: &Pod, now: Timestamp) -> Vec<Announcement> {
     if pod.deleting {
         return Vec::new();
     }
+
     let message = pod.success_message().unwrap_or_default();
     let mut warnings = Vec::from_iter(pod.oversight.clone().map(Announcement::Oversight));
     for &warning in Warning::ALL {
         let place = warning.place_in(message).map(|place| place.replace(char::is_control, " "));
         warnings.extend(place.map(|place| Announcement::FromPod(warning, place)));
     }
+
     if let Some(seconds) = wire::report::parse_expiry(message)
         && !pod.has_keep
     {
@@ -108,5 +110,6 @@ fn warnings(pod: &Pod, now: Timestamp) -> Vec<Announcement> {
             warnings.push(Announcement::SecretNotRenewed(left));
         }
     }
+
     warnings
 }

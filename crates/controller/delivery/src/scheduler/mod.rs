@@ -134,12 +134,14 @@ impl<K: Clone + Eq + Hash> Scheduler<K> {
         while self.newly_ready.front().is_some_and(|(key, place)| !self.is_ready(key, *place)) {
             self.newly_ready.pop_front();
         }
+
         if capacity == Capacity::Busy {
             return None;
         }
         if let Some(key) = self.checks.pop() {
             return self.entries.remove(&key).map(|entry| (key, entry.task));
         }
+
         if self.ready.is_empty() {
             return None;
         }
@@ -147,10 +149,12 @@ impl<K: Clone + Eq + Hash> Scheduler<K> {
             self.all_wait_for(Limit::InFlight);
             return None;
         }
+
         if self.vault.take(self.millis(now)).is_err() {
             self.all_wait_for(Limit::Vault);
             return None;
         }
+
         let key = self.ready.pop()?;
         self.entries.remove(&key).map(|entry| (key, entry.task))
     }
@@ -197,9 +201,11 @@ impl<K: Clone + Eq + Hash> Scheduler<K> {
         while let Some(key) = self.namespaces.released(millis) {
             self.ask_role(key, millis);
         }
+
         while let Some(key) = self.roles.released(millis) {
             self.make_ready(key);
         }
+
         while let Some(key) = self.timers.pop(now) {
             let Some(entry) = self.entries.get_mut(&key) else { continue };
             let namespace = &entry.task.namespace;
@@ -207,6 +213,7 @@ impl<K: Clone + Eq + Hash> Scheduler<K> {
                 entry.position = Position::Check(self.checks.push(namespace, key));
                 continue;
             }
+
             match self.namespaces.enter(namespace, namespace, &key, millis) {
                 None => self.ask_role(key, millis),
                 Some(place) => {

@@ -43,6 +43,7 @@ impl<K: Clone + Eq + Hash> Queue<K> {
         if place.0 > now {
             return None;
         }
+
         let (_, key) = self.due.pop_first()?;
         self.place.remove(&key);
         Some(key)
@@ -94,6 +95,7 @@ mod tests {
         for key in 0..100 {
             queue.put(key, start);
         }
+
         let out: Vec<i32> = std::iter::from_fn(|| queue.pop(start)).collect();
         assert_eq!(out, (0..100).collect::<Vec<_>>());
     }

@@ -40,16 +40,19 @@ impl<N: Clone + Eq + Hash + Ord, K: Clone> RateLimiters<N, K> {
             // Keeps the cost of pruning constant for each new name.
             self.prune_at = PRUNE_AT.max(2 * self.by_name.len());
         }
+
         if !self.by_name.contains_key(name) {
             let limiter = RateLimiter { bucket: Bucket::new(self.rate, now), queue: FairQueue::default(), wake: None };
             self.by_name.insert(name.clone(), limiter);
         }
+
         let limiter = self.by_name.get_mut(name)?;
         if limiter.wake.is_none() {
             let Err(wait) = limiter.bucket.take(now) else { return None };
             limiter.wake = Some(now + wait);
             self.wake_times.insert((now + wait, name.clone()));
         }
+
         Some(limiter.queue.push(namespace, key.clone()))
     }
 
@@ -60,21 +63,25 @@ impl<N: Clone + Eq + Hash + Ord, K: Clone> RateLimiters<N, K> {
             let limiter = self.by_name.get_mut(&name)?;
             limiter.wake = None;
             let released = limiter.bucket.take(now).ok().and_then(|()| limiter.queue.pop());
+
             if !limiter.queue.is_empty() {
                 let at = now + limiter.bucket.wait(now).unwrap_or(0);
                 limiter.wake = Some(at);
                 self.wake_times.insert((at, name));
             }
+
             if released.is_some() {
                 return released;
             }
         }
+
         None
     }
 
     pub(super) fn remove(&mut self, name: &N, namespace: &Arc<str>, place: EntryId) {
         let Some(limiter) = self.by_name.get_mut(name) else { return };
         limiter.queue.remove(namespace, place);
+
         if limiter.queue.is_empty()
             && let Some(at) = limiter.wake.take()
         {
@@ -86,6 +93,7 @@ impl<N: Clone + Eq + Hash + Ord, K: Clone> RateLimiters<N, K> {
         // A bucket that was dropped is full.
         let Some(limiter) = self.by_name.get_mut(name) else { return };
         limiter.bucket.refund();
+
         if let Some(at) = &mut limiter.wake {
             self.wake_times.remove(&(*at, name.clone()));
             self.wake_times.insert((0, name.clone()));

@@ -35,6 +35,7 @@ fn a_pod_is_scheduled_once_at_its_latest_time() {
     scheduler.put(uid(1), task("a", "r"), start + Duration::from_secs(9));
     assert_eq!((scheduler.next(start, Capacity::Free), scheduler.backlog(start)), (None, 0));
     assert_eq!(scheduler.next_due(start, Capacity::Free), Some(start + Duration::from_secs(9)));
+
     let later = start + Duration::from_secs(10);
     assert_eq!(scheduler.backlog(later), 1);
     assert_eq!(drain(&mut scheduler, later), 1);
@@ -50,9 +51,11 @@ fn without_capacity_no_delivery_starts() {
     assert_eq!(scheduler.next(start, Capacity::Busy), None);
     assert_eq!(scheduler.take_limited(), [], "to be busy is no limit");
     assert_eq!(scheduler.next(start, Capacity::InFlight).map(|(uid, _)| uid), Some(uid(2)), "a look is no delivery");
+
     for _ in 0..3 {
         assert_eq!(scheduler.next(start, Capacity::InFlight), None);
     }
+
     assert_eq!(scheduler.take_limited(), [(uid(1), Limit::InFlight)]);
     assert_eq!(scheduler.next_due(start, Capacity::InFlight), None, "a hand will tell when it is free");
     assert_eq!(drain(&mut scheduler, start), 1);
@@ -65,7 +68,9 @@ fn a_check_takes_no_token() {
     for n in 0..100 {
         scheduler.put(uid(n), Task { namespace: "a".into(), role: None }, start);
     }
+
     assert_eq!(drain(&mut scheduler, start), 100);
+
     scheduler.put(uid(0), task("a", "r"), start);
     assert_eq!(drain(&mut scheduler, start), 1);
 }
@@ -86,6 +91,7 @@ fn a_removed_pod_refunds_its_tokens() {
         scheduler.put(uid(1), task("a", "r"), start);
         scheduler.put(uid(2), task("a", "r"), start);
         assert_eq!(drain(&mut scheduler, start), 1, "{step}: a burst of one");
+
         scheduler.remove(&uid(2));
         scheduler.refund(&task("a", "r"));
         scheduler.put(uid(3), task("a", "r"), start);
@@ -100,8 +106,10 @@ fn a_refunded_token_is_available_at_once() {
     let mut scheduler = Scheduler::new(&limits(10, 10, 10), start);
     scheduler.put(uid(1), task("a", "r"), start);
     scheduler.put(uid(2), task("a", "r"), start);
+
     let (_, paid) = scheduler.next(start, Capacity::Free).unwrap();
     assert_eq!(scheduler.next(start, Capacity::Free), None);
+
     scheduler.refund(&paid);
     assert!(scheduler.next_due(start, Capacity::Free).is_some_and(|due| due <= start));
     assert_eq!(drain(&mut scheduler, start), 1);
@@ -116,6 +124,7 @@ fn invented_names_cannot_fill_the_memory() {
         scheduler.put(uid(n), task(&format!("n{n}"), &format!("r{n}")), at);
         assert_eq!(drain(&mut scheduler, at), 1);
     }
+
     assert!(scheduler.namespaces.len() <= PRUNE_AT && scheduler.roles.len() <= PRUNE_AT);
 }
 

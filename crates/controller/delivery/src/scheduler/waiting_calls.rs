@@ -69,6 +69,7 @@ pub(crate) struct WaitingCalls {
 impl WaitingCalls {
     pub(crate) fn enter(&mut self, TurnRequest { pod, task, reply }: TurnRequest, scheduler: &mut Scheduler<Waiter>) {
         let now = Instant::now();
+
         // The pod's annotation names another AppRole now.
         if self.places.get(&pod).is_some_and(|place| place.task != task) {
             self.give_up(&pod, scheduler);
@@ -77,14 +78,17 @@ impl WaitingCalls {
             let _ = reply.send(Err(CallError::Limited(None)));
             return;
         }
+
         let place = self.places.entry(pod.clone()).or_insert_with(|| {
             scheduler.put(Waiter::Call(pod.clone()), task.clone(), now);
             Place { task, caller: None, has_turn: false, limit: None }
         });
         place.caller = Some(reply);
+
         if place.has_turn {
             self.ready.put(pod.clone(), now);
         }
+
         self.deadlines.put(pod, now + WAIT_LIMIT);
     }
 

@@ -15,6 +15,7 @@ const IP: &str = "10.0.0.1";
 async fn each_step_waits_for_the_previous_one() {
     let env = TestEnv::with_pod([status(200)]).await;
     env.until("delivered", |w| w.announced("SecretIdDelivered") == 1).await;
+
     let ip = IP.parse().unwrap();
     let steps = vec![
         Call::Claim,
@@ -35,12 +36,15 @@ async fn each_step_waits_for_the_previous_one() {
 async fn an_old_status_costs_no_second_secret_id() {
     let env = TestEnv::with_pod([status(200)]).await;
     env.until("delivered", |w| w.pushes() == 1).await;
+
     // The container has exited, but its status says "running" for another 25 s.
     env.receiver(IP, Receiver::Silent);
+
     for _ in 0..25 {
         env.apply(&pod("web-0", IP)).await;
         env.advance(1).await;
     }
+
     env.advance(120).await;
     assert_eq!(env.wraps(), 1);
 }
@@ -55,6 +59,7 @@ async fn vault_is_not_asked_without_a_handshake() {
     assert!(env.announced("InitContainerUnreachable") >= 1);
     // One claim covers all its dials, so an unreachable pod does not fill the ledger.
     assert_eq!(env.count(|call| *call == Call::Claim), 1);
+
     env.answers(IP, [status(200)]);
     env.until("delivered", |w| w.announced("SecretIdDelivered") == 1).await;
 }
@@ -65,13 +70,16 @@ async fn late_status_of_a_restart_in_place_is_no_alarm() {
         let env = TestEnv::new();
         env.with(|state| state.not_logged_in = not_logged_in);
         env.start();
+
         let mut restarted = Pod { has_keep: true, ..pod("web-0", IP) };
         if let Some(RoleRequest { target: Target::Init { status, .. }, .. }) = &mut restarted.role_request {
             status.last = Some(Termination { id: None, exit_code: 137, at: None, message: None });
         }
+
         env.apply(&restarted).await;
         env.advance(25).await;
         assert_eq!((env.with(|state| state.announcements.len()), env.wraps()), (0, 0));
+
         env.until("announced", |w| w.announced(reason) > 0).await;
     }
 }
@@ -91,6 +99,7 @@ async fn an_abandoned_push_is_explained_and_not_counted() {
         env.until("busy", |w| w.pushes() == 1).await;
         env.with(|state| state.lease_lost = lease_lost);
         env.until("given up", |w| w.announced("SecretIdRetrying") == 1).await;
+
         let announced = env.with(|state| state.announcements.last().map(Announcement::note)).unwrap();
         assert!(announced.contains(why), "{announced}");
         assert_eq!(env.with(|state| state.pushes_counted), env.pushes());
@@ -102,11 +111,13 @@ async fn delivery_time_excludes_recording_the_outcome() {
     let env = TestEnv::new();
     let took = Duration::from_secs(2);
     env.receiver(IP, Receiver::TakesAfter(took));
+
     // The outcome is recorded seconds later.
     env.with(|state| state.outcomes_lost = 5);
     env.start();
     env.apply(&pod("web-0", IP)).await;
     env.until("delivered", |w| w.announced("SecretIdDelivered") == 1).await;
+
     let announced = env.with(|state| state.announcements.last().cloned());
     let measured = took..took + Duration::from_millis(100);
     assert!(
@@ -122,6 +133,7 @@ async fn after_a_push_no_other_address_is_tried() {
     env.answers(IP, [status(409), status(200)]);
     env.answers("fd00::1", [status(200)]);
     env.start();
+
     let mut both = pod("web-0", IP);
     both.ips.push(other);
     env.apply(&both).await;
@@ -196,6 +208,7 @@ async fn a_final_answer_ends_it_for_this_instance() {
         env.advance(600).await;
         assert_eq!(env.pushes(), 1, "{last}");
         assert_eq!(env.count(|call| *call == Call::Revoke("secret-1".into(), true)), 1);
+
         // A restart is a new instance.
         env.answers(IP, [status(200)]);
         env.apply(&with_status(pod("web-0", IP), running("containerd://web-0-1"))).await;
@@ -216,14 +229,17 @@ async fn an_unknown_attempt_is_not_revoked_before_the_exit() {
     let env = TestEnv::with_pod([broken(), broken(), status(503), status(503)]).await;
     env.until("three attempts", |w| w.pushes() >= 3).await;
     assert_eq!(env.count(|call| matches!(call, Call::Revoke(name, _) if name == "secret-1" || name == "secret-2")), 0);
+
     let failed = ContainerState::Terminated(Termination {
         id: Some("containerd://web-0-0".into()),
         exit_code: 1,
         at: None,
         message: None,
     });
+
     env.receiver(IP, Receiver::Silent);
     env.apply(&with_status(pod("web-0", IP), failed)).await;
+
     for name in ["secret-1", "secret-2"] {
         let revoked = Call::Revoke(name.into(), true);
         env.until("refused by its exit", |w| w.count(|call| *call == revoked) == 1).await;
@@ -247,6 +263,7 @@ async fn a_container_that_still_listens_is_served_again() {
     env.receiver(IP, Receiver::Silent);
     env.advance(100).await;
     assert_eq!(env.wraps(), 1);
+
     env.answers(IP, [bare_200()]);
     env.until("served again", |w| w.announced("SecretIdDelivered") == 2).await;
     assert_eq!(env.announced("SecretIdDeliveredAgain"), 1);
@@ -256,15 +273,18 @@ async fn a_container_that_still_listens_is_served_again() {
 async fn pods_of_one_name_are_each_served_once() {
     let env = TestEnv::new();
     env.start();
+
     let (one, mut two) = (pod("web-0", "10.0.0.1"), pod("web-0", "10.0.0.2"));
     two.reference.namespace = "other".into();
     two.reference.uid = "another-uid".into();
     env.answers("10.0.0.1", [status(200)]);
     env.answers("10.0.0.2", [status(200)]);
+
     for _ in 0..3 {
         env.apply(&one).await;
         env.apply(&two).await;
     }
+
     env.until("both", |w| w.announced("SecretIdDelivered") == 2).await;
     env.send(PodEvent::Synced).await;
     env.advance(10).await;

@@ -24,6 +24,7 @@ async fn an_unbound_pod_is_served_once_a_binding_matches() {
     env.until("an Event", |w| w.announced("AppRoleNotAllowed") == 1).await;
     env.advance(60).await;
     assert_eq!((env.wraps(), env.pushes()), (0, 0));
+
     env.rules.send_replace(Arc::new(Rules::Enforced(bindings("apps"))));
     env.until("a delivery", |w| w.announced("SecretIdDelivered") == 1).await;
 }
@@ -34,6 +35,7 @@ async fn a_removed_binding_stops_a_waiting_pod() {
     env.rules.send_replace(Arc::new(Rules::Enforced(bindings("apps"))));
     env.with(|state| state.not_logged_in = Some("Vault is sealed"));
     env.start();
+
     env.apply_accepting("web-0", "10.9.0.1").await;
     env.advance(60).await;
     env.rules.send_replace(Arc::new(Rules::Enforced(bindings("other"))));
@@ -59,6 +61,7 @@ async fn only_token_cidrs_ask_the_pod_to_verify_its_token() {
         let (roles, namespaces) = (vec![RolePattern::parse("*").unwrap()], vec![Pattern::new("*")]);
         let limits = SecretIdLimits { cidrs, token_cidrs, ..SecretIdLimits::default() };
         let bindings = Bindings::new(vec![Binding { roles, namespaces, limits, ..Binding::default() }]);
+
         let env = TestEnv::new();
         env.rules.send_replace(Arc::new(Rules::Enforced(bindings)));
         env.start();

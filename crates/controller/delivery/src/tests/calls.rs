@@ -83,13 +83,16 @@ fn one_in_ten_seconds() -> Rate {
 async fn the_limit_on_calls_outlasts_the_leader() {
     let env = started().await;
     assert_eq!(call(&env).await, Ok(true));
+
     env.ended.cancel();
     env.advance(10).await;
     assert_eq!(call(&env).await, Err(CallError::NotLeading));
+
     let next = env.next_leader();
     next.start();
     next.advance(10).await;
     assert!(matches!(call(&next).await, Err(CallError::TooSoon(wait)) if wait.as_secs() == 40));
+
     next.advance(40).await;
     assert_eq!((call(&next).await, next.wraps()), (Ok(true), 2));
 }
@@ -154,6 +157,7 @@ async fn a_claim_that_commits_late_is_settled() {
     let by = Proposer { term: env.term, boot: BootId(1) };
     env.propose(Command::Claim(Claim { key, attempt: "late".into(), pod, role, by, at })).await.unwrap();
     assert_eq!(env.open().len(), 1);
+
     env.advance(90).await;
     assert_eq!(env.open().len(), 0);
 }
@@ -240,6 +244,7 @@ async fn callers_that_come_back_are_served_at_the_rate() {
         }
         assert!(env.wraps() as u64 <= 1 + begun.elapsed().as_secs() / 10);
     };
+
     join_all(crowd(&env, "apps", 20).iter().map(until_served)).await;
 }
 
@@ -249,8 +254,10 @@ async fn a_call_takes_turns_with_the_pushes_of_others() {
     for pod in crowd(&env, "other", 50) {
         env.apply(&pod).await;
     }
+
     env.until("a push", |env| env.pushes() == 1).await;
     assert_eq!(call(&env).await, Err(CallError::Limited(Some(Limit::Vault))));
+
     env.advance(20).await;
     assert_eq!((call(&env).await, env.wraps()), (Ok(true), 3));
 }
@@ -259,11 +266,14 @@ async fn a_call_takes_turns_with_the_pushes_of_others() {
 async fn a_kept_turn_still_waits_for_a_free_worker() {
     let env = started_within(Limits { in_flight: 1, ..Limits::default() }).await;
     env.with(|state| state.vault_takes = Duration::from_secs(3));
+
     for pod in crowd(&env, "other", 50) {
         env.apply(&pod).await;
     }
+
     env.until("a request", |env| env.wraps() == 1).await;
     assert_eq!(call(&env).await, Err(CallError::Limited(Some(Limit::InFlight))));
+
     env.until("its turn has passed", |env| env.wraps() == 4).await;
     assert_eq!(call(&env).await, Err(CallError::Limited(None)));
     assert_eq!((call(&env).await, env.count(|call| *call == Call::Delivered)), (Ok(true), 5));
@@ -276,9 +286,11 @@ async fn a_closed_connection_does_not_cost_the_turn() {
     env.apply(&others[0]).await;
     env.advance(9).await;
     assert!(timeout(Duration::from_millis(100), call(&env)).await.is_err());
+
     for pod in &others[1..] {
         env.apply(pod).await;
     }
+
     env.advance(3).await;
     assert_eq!((call(&env).await, env.wraps()), (Ok(true), 2));
 }
@@ -305,11 +317,13 @@ async fn refused_pods_delay_only_themselves() {
     let env = started().await;
     let mut refused = crowd(&env, "other", 200);
     refused.iter_mut().for_each(|pod| pod.role_request = None);
+
     let calls_thrice = async |pod| {
         for _ in 0..3 {
             assert!(matches!(call_of(&env, pod).await, Err(CallError::Pod(_))));
         }
     };
+
     let begun = Instant::now();
     let (_, served) =
         tokio::join!(join_all(refused.iter().map(calls_thrice)), async { (call(&env).await, begun.elapsed()) });
@@ -341,9 +355,11 @@ async fn another_address_is_announced_with_its_cause() {
         let env = started().await;
         let caller = Pod { host_network, ..pod("web", IP) };
         env.with(|state| state.found.insert("web".to_owned(), caller.clone()));
+
         let refusal = admit(&env, &caller, "10.244.1.0".parse().unwrap()).await.err().unwrap();
         let notes: Vec<String> = env.with(|state| state.announcements.iter().map(Announcement::note).collect());
         assert!(refusal.to_string().contains(words) && notes[0].contains(words), "{refusal} {notes:?}");
+
         let begun = Instant::now();
         assert_eq!((call(&env).await, begun.elapsed()), (Ok(true), Duration::ZERO), "the pod itself is not paused");
     }
@@ -353,12 +369,15 @@ async fn another_address_is_announced_with_its_cause() {
 async fn the_drain_waits_for_a_call_but_not_for_its_turn() {
     let env = TestEnv::within(Limits { vault: Rate::MIN, ..Limits::default() });
     env.receiver(IP, Receiver::TakesAfter(Duration::from_secs(7)));
+
     let service = env.start();
     env.advance(1).await;
+
     let waits = async {
         env.until("a push", |env| env.pushes() == 1).await;
         call_of(&env, &crowd(&env, "apps", 1)[0]).await
     };
+
     let stops = async {
         env.advance(1).await;
         env.ended.cancel();

@@ -280,14 +280,17 @@ impl LedgerPort for TestEnv {
             Command::Outcome(_) => Call::Outcome,
             Command::Upgrade(_) => unreachable!("only Raft proposes it"),
         };
+
         if matches!(command, Command::Outcome(_))
             && self.with(|state| state.outcomes_lost.checked_sub(1).map(|left| state.outcomes_lost = left).is_some())
         {
             return Err(LedgerError("a majority does not answer".into()));
         }
+
         if !matches!(command, Command::Claim(_)) && self.with(|state| state.no_majority) {
             return Err(LedgerError("a majority does not answer".into()));
         }
+
         let term = self.term;
         let reply = self.with(|state| state.ledger.apply(&command, term));
         self.record(call);

@@ -69,10 +69,13 @@ async fn a_role_limit_delays_its_pods_without_a_claim() {
     assert_eq!((env.announced("SecretIdDelivered"), claims(&env)), (10 + 20 - 10, 20), "a burst of ten a role");
     assert_eq!(limited(&env, Limit::Role), 20 + 10);
     assert_eq!(env.announced("SecretIdDelayed"), 0, "it is early days");
+
     pass(4).await;
     assert_eq!((claims(&env), env.wraps()), (20 + 2 * 4, 20 + 2 * 4));
+
     pass(2).await;
     assert_eq!(env.announced("SecretIdDelayed"), 30 - 2 * 5, "those who have waited for five seconds");
+
     pass(15).await;
     assert_eq!((env.announced("SecretIdDelivered"), env.wraps()), (50, 50));
     assert_eq!(limited(&env, Limit::Role), 30, "each is counted once");
@@ -87,6 +90,7 @@ async fn a_namespace_limit_delays_only_that_namespace() {
     pass(0).await;
     assert_eq!(claims(&env), 10 + 5);
     assert_eq!(limited(&env, Limit::Namespace), 20);
+
     pass(20).await;
     assert_eq!(env.announced("SecretIdDelivered"), 35);
 }
@@ -102,10 +106,13 @@ async fn a_crowded_namespace_does_not_delay_another() {
         env.start();
         crowd(&env, "many", "shared", 0..4_000).await;
         pass(5).await;
+
         let before = claims(&env);
         assert!(before < 20, "{before} claims");
+
         crowd(&env, "few", "shared", 10_000..10_001).await;
         pass(2).await;
+
         let few: IpAddr = address(10_000).parse().unwrap();
         assert_eq!(
             env.count(|call| matches!(call, Call::Push(ip, _) if *ip == few)),
@@ -120,13 +127,16 @@ async fn a_crowded_namespace_does_not_delay_another() {
 async fn deliveries_in_flight_are_limited() {
     let env = TestEnv::within(Limits { in_flight: 3, ..free() });
     env.start();
+
     for n in 0..5 {
         env.receiver(&address(n), Receiver::Hangs);
         env.apply(&of("apps", "r", n)).await;
     }
+
     pass(20).await;
     assert_eq!((claims(&env), env.pushes(), env.wraps()), (3, 3, 3));
     assert_eq!((limited(&env, Limit::InFlight), env.announced("SecretIdDelayed")), (2, 2));
+
     // The first three time out after 30 s.
     pass(11).await;
     assert!(env.pushes() >= 5, "{} pushes", env.pushes());
@@ -143,10 +153,12 @@ async fn an_attempt_without_a_request_takes_no_token() {
     crowd(&env, "apps", "r", 1..2).await;
     pass(10).await;
     assert_eq!(env.announced("SecretIdDelivered"), 1);
+
     // That took the only token of 100 seconds.
     env.answers(&address(0), [status(200)]);
     pass(60).await;
     assert_eq!(env.wraps(), 1);
+
     pass(60).await;
     assert_eq!(env.wraps(), 2);
 }
@@ -159,6 +171,7 @@ async fn a_sealed_vault_uses_up_no_limit() {
     crowd(&env, "apps", "r", 0..10).await;
     pass(120).await;
     env.with(|state| state.vault_errors.clear());
+
     let before = env.wraps();
     env.until("all served", |w| w.announced("SecretIdDelivered") == 10).await;
     assert!(env.wraps() <= before + 10 + 1, "{} requests for ten pods", env.wraps() - before);
@@ -171,11 +184,14 @@ async fn a_removed_pod_frees_its_turn() {
     crowd(&env, "apps", "r", 0..4).await;
     pass(0).await;
     assert_eq!(claims(&env), 1);
+
     for n in 1..3 {
         env.send(crate::ports::PodEvent::Removed(of("apps", "r", n).into())).await;
     }
+
     pass(101).await;
     assert_eq!(claims(&env), 2);
+
     let last: IpAddr = address(3).parse().unwrap();
     assert_eq!(env.count(|call| matches!(call, Call::Push(ip, _) if *ip == last)), 1);
 }
@@ -197,6 +213,7 @@ async fn crash_loop(env: &TestEnv, times: usize) -> Vec<f64> {
     env.answers(&address(0), [status(503)]);
     env.start();
     env.apply(&of("apps", "r", 0)).await;
+
     let mut waits = Vec::new();
     for number in 1..=times {
         env.until("pushed", |w| w.pushes() >= number).await;
@@ -205,6 +222,7 @@ async fn crash_loop(env: &TestEnv, times: usize) -> Vec<f64> {
         env.until("pushed again", |w| w.pushes() > number).await;
         waits.push(begun.elapsed().as_secs_f64());
     }
+
     waits
 }
 
@@ -215,12 +233,14 @@ async fn a_crash_loop_is_counted_whatever_the_phase() {
     env.answers(&address(0), [status(503)]);
     env.start();
     env.apply(&Pod { phase: Phase::Running, ..of("apps", "r", 0) }).await;
+
     for number in 1..=6 {
         env.until("pushed", |w| w.pushes() >= number).await;
         let between = with_status(restarted(number), ContainerState::Waiting);
         env.apply(&Pod { phase: Phase::Running, ..between }).await;
         env.apply(&Pod { phase: Phase::Running, ..restarted(number) }).await;
     }
+
     env.until("all but the first restart wait", |w| limited(w, Limit::Pod) == 5).await;
 }
 
@@ -234,6 +254,7 @@ async fn a_crash_loop_backs_off_up_to_a_minute() {
     assert!(waits.iter().all(|wait| *wait <= 60.1) && waits[11] >= 29.0, "{waits:?}");
     assert_eq!(limited(&env, Limit::Pod), 11);
     assert!(env.announced("SecretIdDelayed") >= 4, "those of more than five seconds");
+
     // It delays no other pod, and a first start does not wait.
     env.apply(&restarted(13)).await;
     crowd(&env, "apps", "r", 1..2).await;
@@ -256,10 +277,12 @@ async fn an_outage_of_vault_causes_no_crash_loop_delay() {
     env.answers(&address(0), [status(200)]);
     env.start();
     env.apply(&of("apps", "r", 0)).await;
+
     for number in 1..=12 {
         pass(SHORT_TIMEOUT).await;
         env.apply(&restarted(number)).await;
     }
+
     pass(SHORT_TIMEOUT).await;
     env.with(|state| state.sealed = false);
     env.apply(&restarted(13)).await;
@@ -272,12 +295,14 @@ async fn an_outage_of_vault_causes_no_crash_loop_delay() {
 async fn starts_that_end_early_do_not_extend_the_back_off() {
     let env = TestEnv::within(free());
     crash_loop(&env, 12).await;
+
     let before = env.pushes();
     env.apply(&restarted(13)).await;
     pass(SHORT_TIMEOUT).await;
     env.apply(&restarted(14)).await;
     pass(1).await;
     assert_eq!(env.pushes(), before, "a new start does not end the wait");
+
     pass(SHORT_TIMEOUT - 1).await;
     env.apply(&restarted(15)).await;
     pass(SHORT_TIMEOUT).await;
@@ -291,10 +316,12 @@ async fn a_missed_start_does_not_end_a_crash_loop() {
     env.answers(&address(0), [status(503)]);
     env.start();
     env.apply(&of("apps", "r", 0)).await;
+
     for number in [1, 2, 3] {
         env.until("pushed", |w| w.pushes() >= number).await;
         env.apply(&restarted(number)).await;
     }
+
     env.until("pushed", |w| w.pushes() >= 4).await;
     let before = limited(&env, Limit::Pod);
     env.apply(&restarted(6)).await;

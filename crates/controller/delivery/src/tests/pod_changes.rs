@@ -32,6 +32,7 @@ async fn a_corrected_role_is_asked_for_at_once() {
     env.start();
     env.apply(&asks_for(Some("mistyped"))).await;
     env.until("refused", |w| w.announced("AppRoleRefused") == 1).await;
+
     let corrected = Instant::now();
     env.apply(&asks_for(Some("right"))).await;
     env.until("delivered", |w| w.announced("SecretIdDelivered") == 1).await;
@@ -50,6 +51,7 @@ async fn an_open_attempt_keeps_its_role() {
     env.answers(IP, [status(200)]);
     env.apply(&asks_for(Some("second"))).await;
     env.until("delivered", |w| w.announced("SecretIdDelivered") == 1).await;
+
     let roles: Vec<(u32, String)> = env.with(|state| {
         let entries = state.ledger.named("apps", "web-0");
         entries.map(|(key, entry)| (key.generation, entry.role.to_string())).collect()
@@ -63,10 +65,12 @@ async fn a_terminating_pod_is_no_longer_served() {
     env.start();
     env.apply(&pod("web-0", IP)).await;
     env.until("dialled", |w| dials(w) > 0).await;
+
     let mut going = pod("web-0", IP);
     going.deleting = true;
     env.apply(&going).await;
     env.advance(1).await;
+
     let before = dials(&env);
     env.answers(IP, [status(200)]);
     env.advance(60).await;
@@ -84,6 +88,7 @@ async fn a_refused_pod_waits_until_it_is_corrected() {
     env.answers(IP, [status(200)]);
     env.advance(60).await;
     assert_eq!(env.wraps(), 0);
+
     env.apply(&pod("web-0", IP)).await;
     env.until("delivered", |w| w.announced("SecretIdDelivered") == 1).await;
 }

@@ -59,6 +59,7 @@ async fn each_connection_needs_a_new_proof() {
         show(&env, Proof::None);
         env.advance(120).await;
         assert_eq!((env.wraps(), env.pushes()), (1, 1));
+
         show(&env, own());
         env.until("a delivery", |env| env.announced("SecretIdDelivered") == 1).await;
     }

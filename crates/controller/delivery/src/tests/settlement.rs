@@ -81,6 +81,7 @@ async fn a_recreated_pod_gets_its_own_secret_id() {
     let env = TestEnv::with_pod([status(200)]).await;
     env.until("first", |w| w.announced("SecretIdDelivered") == 1).await;
     env.send(PodEvent::Removed(pod("web-0", IP).into())).await;
+
     let mut again = pod("web-0", IP);
     again.reference.uid = "uid-again".into();
     env.apply(&again).await;
@@ -128,6 +129,7 @@ async fn a_container_that_reads_secrets_gets_one_push() {
     env.apply(&exited(pod("web-0", IP), 10)).await;
     env.advance(60).await;
     assert_eq!((env.wraps(), revoked(&env)), (1, 0));
+
     for reason in ["SecretIdDeliveredAgain", "InitContainerUnreachable", "PushRefused", "SecretIdNotDelivered"] {
         assert_eq!(env.announced(reason), 0, "{reason}");
     }
@@ -137,10 +139,12 @@ async fn a_container_that_reads_secrets_gets_one_push() {
 async fn a_crash_loop_is_delayed() {
     let env = TestEnv::with_pod([status(503)]).await;
     let before = tokio::time::Instant::now();
+
     for number in 1..=8 {
         env.until("pushed", |w| w.pushes() >= number).await;
         env.apply(&restarted(pod("web-0", IP), 1, number)).await;
     }
+
     assert!(before.elapsed().as_secs() > 30, "{:?}", before.elapsed());
 }
 
@@ -148,6 +152,7 @@ async fn a_crash_loop_is_delayed() {
 async fn a_new_leader_continues_open_deliveries() {
     let first = one_unknown().await;
     first.ended.cancel();
+
     let second = first.next_leader();
     second.answers(IP, [status(200)]);
     second.start();
@@ -155,6 +160,7 @@ async fn a_new_leader_continues_open_deliveries() {
     second.apply(&pod("web-0", IP)).await;
     second.send(PodEvent::Synced).await;
     second.until("delivered by the second", |w| w.announced("SecretIdDelivered") == 1).await;
+
     // The answer names its attempt, so the first leader's attempt was refused. Its token was lost with that leader,
     // its accessor was not.
     second.until("destroyed", |w| w.count(|call| *call == Call::Revoke("secret-1".into(), false)) == 1).await;
@@ -164,6 +170,7 @@ async fn a_new_leader_continues_open_deliveries() {
 async fn a_new_leader_reads_open_pods_not_in_its_list() {
     let first = one_unknown().await;
     first.ended.cancel();
+
     let second = first.next_leader();
     let mut up = exited(pod("web-0", IP), 0);
     up.phase = Phase::Running;
@@ -181,6 +188,7 @@ async fn a_new_leader_does_not_repeat_a_delivery() {
     first.until("delivered", |w| w.announced("SecretIdDelivered") == 1).await;
     first.ended.cancel();
     first.receiver(IP, Receiver::Silent);
+
     let second = first.next_leader();
     second.start();
     second.apply(&pod("web-0", IP)).await;
@@ -193,6 +201,7 @@ async fn a_new_leader_respects_a_final_refusal() {
     let first = TestEnv::with_pod([status(404)]).await;
     first.until("refused", |w| w.announced("PushRefused") == 1).await;
     first.ended.cancel();
+
     let second = first.next_leader();
     second.start();
     second.apply(&pod("web-0", IP)).await;
@@ -215,14 +224,17 @@ async fn a_start_not_yet_in_the_watch_is_not_lost() {
     let first = TestEnv::new();
     first.answers(IP, [broken()]);
     first.start();
+
     let newer = restarted(pod("web-0", IP), 1, 1);
     first.apply(&newer).await;
     first.until("unknown", |w| w.count(|call| *call == Call::Outcome) == 1).await;
     first.ended.cancel();
     first.receiver(IP, Receiver::Silent);
+
     let second = first.next_leader();
     second.with(|state| state.found.insert("web-0".into(), newer.clone()));
     second.start();
+
     second.send(PodEvent::Restarted).await;
     second.apply(&pod("web-0", IP)).await;
     second.send(PodEvent::Synced).await;
@@ -230,6 +242,7 @@ async fn a_start_not_yet_in_the_watch_is_not_lost() {
     second.advance(20).await;
     assert_eq!(second.count(|call| *call == Call::Incident(Incident::FateUnknown)), 0);
     assert_eq!(second.with(|state| state.ledger.open().filter(|(_, entry)| entry.closed.is_none()).count()), 2);
+
     // The watch has caught up.
     second.answers(IP, [status(200)]);
     second.apply(&newer).await;
@@ -241,6 +254,7 @@ async fn a_start_not_yet_in_the_watch_is_not_lost() {
 async fn a_start_missing_in_a_fresh_read_is_lost() {
     let first = one_unknown().await;
     first.ended.cancel();
+
     let second = first.next_leader();
     let newer = restarted(pod("web-0", IP), 1, 2);
     second.with(|state| state.found.insert("web-0".into(), newer.clone()));
@@ -253,9 +267,11 @@ async fn a_start_missing_in_a_fresh_read_is_lost() {
 #[tokio::test(start_paused = true)]
 async fn reads_for_earlier_leaders_delay_no_delivery() {
     const LEFT: usize = 300;
+
     let address = |n: usize| format!("10.1.{}.{}", n / 250, n % 250 + 1);
     let first = TestEnv::new();
     first.start();
+
     for n in 0..LEFT {
         // Half of them never answer: they are only claimed.
         if n % 2 == 0 {
@@ -263,22 +279,28 @@ async fn reads_for_earlier_leaders_delay_no_delivery() {
         }
         first.apply(&pod(&format!("left-{n}"), &address(n))).await;
     }
+
     first.until("all are begun", |w| w.count(|call| *call == Call::Claim) >= LEFT && w.pushes() >= LEFT / 2).await;
     first.advance(1).await;
     first.ended.cancel();
+
     let second = first.next_leader();
     second.answers("10.9.0.1", [status(200)]);
     second.start();
+
     let begun = tokio::time::Instant::now();
     second.send(PodEvent::Restarted).await;
     second.send(PodEvent::Synced).await;
     second.apply(&pod("web-0", "10.9.0.1")).await;
     second.until("the new one is served", |w| w.announced("SecretIdDelivered") == 1).await;
+
     let reads = |w: &TestEnv| w.count(|call| matches!(call, Call::Read(_)));
     assert!(begun.elapsed().as_millis() < 100, "{:?}", begun.elapsed());
     assert!(reads(&second) < 10, "{} reads", reads(&second));
+
     second.until("all are read", |w| reads(w) == LEFT).await;
     assert!(begun.elapsed().as_secs() >= 5, "{:?}", begun.elapsed());
+
     second.advance(1).await;
     assert!(second.with(|state| state.ledger.open().next().is_none()));
 }
@@ -291,15 +313,18 @@ async fn a_new_leader_settles_closed_entries() {
         first.until("delivered", |w| w.announced("SecretIdDelivered") == 1).await;
         first.ended.cancel();
         first.receiver(IP, Receiver::Silent);
+
         let second = first.next_leader();
         let end = exited(pod("web-0", IP), 1);
         second.with(|state| state.found.insert("web-0".into(), end.clone()));
         second.start();
         second.send(PodEvent::Restarted).await;
+
         if seen {
             second.apply(&pod("web-0", IP)).await;
             second.apply(&end).await;
         }
+
         second.send(PodEvent::Synced).await;
         second.until("the first is destroyed", |w| revoked(w) == 1).await;
         second.advance(1).await;
@@ -314,6 +339,7 @@ async fn a_new_leader_settles_earlier_generations() {
     first.until("served again", |w| w.pushes() == 3 && w.count(|call| *call == Call::Outcome) == 3).await;
     first.ended.cancel();
     first.receiver(IP, Receiver::Silent);
+
     let second = first.next_leader();
     second.start();
     second.send(PodEvent::Restarted).await;
@@ -329,6 +355,7 @@ async fn a_new_leader_settles_earlier_generations() {
 async fn a_pod_that_returns_is_served_again() {
     let env = one_unknown().await;
     env.with(|state| state.found.insert("web-0".into(), pod("web-0", IP)));
+
     // One list lacked the pod, the next one has it.
     env.send(PodEvent::Restarted).await;
     env.send(PodEvent::Synced).await;

@@ -25,9 +25,11 @@ async fn ends_after(env: &TestEnv, service: tokio::task::JoinHandle<()>) -> Dura
 async fn a_running_push_completes_and_is_recorded() {
     let env = TestEnv::new();
     env.receiver(IP, Receiver::TakesAfter(Duration::from_secs(7)));
+
     let service = env.start();
     env.apply(&pod("web-0", IP)).await;
     env.until("pushed", |w| w.pushes() == 1).await;
+
     let took = ends_after(&env, service).await;
     assert!((6..8).contains(&took.as_secs()), "{took:?}");
     assert_eq!(env.announced("SecretIdDelivered"), 1);
@@ -38,9 +40,11 @@ async fn a_running_push_completes_and_is_recorded() {
 async fn a_hanging_push_delays_shutdown_by_ten_seconds() {
     let env = TestEnv::new();
     env.receiver(IP, Receiver::Hangs);
+
     let service = env.start();
     env.apply(&pod("web-0", IP)).await;
     env.until("pushed", |w| w.pushes() == 1).await;
+
     let took = ends_after(&env, service).await;
     assert_eq!(took.as_secs(), 10, "{took:?}");
 }
@@ -49,14 +53,17 @@ async fn a_hanging_push_delays_shutdown_by_ten_seconds() {
 async fn waiting_pods_do_not_delay_shutdown() {
     let env = TestEnv::within(Limits { vault: Rate::MIN, ..Limits::default() });
     let service = env.start();
+
     for n in 1..=20 {
         let ip = format!("10.0.0.{n}");
         env.answers(&ip, [status(200)]);
         env.apply(&pod(&format!("web-{n}"), &ip)).await;
     }
+
     env.until("the first is served", |w| w.announced("SecretIdDelivered") == 1).await;
     let took = ends_after(&env, service).await;
     assert!(took.as_secs() < 1, "{took:?}");
+
     env.advance(300).await;
     assert_eq!((env.count(|call| *call == Call::Claim), env.pushes()), (1, 1));
 }

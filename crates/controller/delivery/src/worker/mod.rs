@@ -56,51 +56,63 @@ pub(crate) async fn attempt(
         Ok(attempt) => attempt,
         Err(end) => return end.into(),
     };
+
     let dialling = permit(&ctx.dials).await;
     let connected = match call {
         Some(connection) => Ok(connection),
         None => dial(ctx, job, progress, &attempt).await,
     };
+
     let mut connection = match connected {
         Ok(connection) => connection,
         Err(failed) => return failed,
     };
+
     let reached = Instant::now();
     let asking = permit(&ctx.vault_requests).await;
+
     if reached.elapsed() > CONNECTION_MAX_AGE {
         if is_call(&job.key) {
             return AttemptEnd::Unreachable.into();
         }
+
         drop(connection);
         connection = match dial(ctx, job, progress, &attempt).await {
             Ok(connection) => connection,
             Err(failed) => return failed,
         };
     }
+
     // The next dial may start only now: a connection that waits for a slow Vault costs a file descriptor and memory.
     drop(dialling);
+
     match confirm_claim(ctx, job, progress).await {
         Ok(true) => {}
         Ok(false) => return AttemptEnd::NotLeading.into(),
         Err(end) => return end.into(),
     }
+
     // FENCING: a former leader would only take capacity of Vault from the new one.
     if !ctx.leads() {
         return AttemptEnd::NotLeading.into();
     }
+
     let rules = ctx.ports.rules.borrow().clone();
     let terms = rules.terms(&job.pod.namespace, &job.service_account, &job.role, &job.addresses);
     let Some(terms) = terms else { return AttemptEnd::NotBound.into() };
     if let Err(error) = proofs::check(ctx, job, progress, connection.proof(), terms.needs_proof) {
         return AttemptEnd::NotProven(error).into();
     }
+
     progress.binding.clone_from(&terms.binding);
     let verify_token = !terms.limits.token_cidrs.is_empty();
+
     // Checked last, so that an unreachable pod never holds the probe.
     let asked = Instant::now();
     if !ctx.breakers().allow(&job.role, asked) {
         return AttemptEnd::CircuitOpen.into();
     }
+
     let wrapped = wrap(ctx, job, &attempt, terms).await;
     // Report the result before the push, which may take long.
     let error = wrapped.as_ref().err();
@@ -108,8 +120,10 @@ pub(crate) async fn attempt(
     if ctx.breakers().record_result(&job.role, asked, error, Instant::now(), random) {
         ctx.breaker_closed.notify_one();
     }
+
     drop(asking);
     drop(before_push);
+
     let secret = match wrapped {
         Ok(secret) => secret,
         Err(error) => {
@@ -119,16 +133,20 @@ pub(crate) async fn attempt(
             return AttemptReport { asked: true, ..AttemptEnd::Vault(error).into() };
         }
     };
+
     // From here on a secret_id exists, so the claim is used up.
     progress.claim = None;
+
     let request =
         PushRequest { attempt, pod: job.pod.clone(), secret, vault: ctx.ports.issuer.address(), verify_token };
     let end = deliver(ctx, job, progress, request, connection).await;
     progress.wrong_pod = matches!(end, AttemptEnd::WrongPod);
+
     match end {
         AttemptEnd::Settled => progress.attempt_failures = 0,
         _ => progress.attempt_failures += 1,
     }
+
     AttemptReport { end, asked: true, issued: true, cause: None }
 }
 
@@ -173,6 +191,7 @@ async fn deliver(
         revoke_unsent(ctx, job, request).await;
         return end;
     }
+
     match send(ctx, job, &request, issued_at, connection).await {
         Some(answer) => settle::by_answer(ctx, job, progress, request, &answer).await,
         None => {
@@ -186,11 +205,13 @@ async fn claim(ctx: &Context, job: &Job, progress: &mut Progress) -> Result<Atte
     if ctx.leadership.ended.is_cancelled() {
         return Err(AttemptEnd::NotLeading);
     }
+
     if confirm_claim(ctx, job, progress).await?
         && let Some((attempt, _)) = &progress.claim
     {
         return Ok(attempt.clone());
     }
+
     let attempt = new_attempt_id(ctx);
     let command = Command::Claim(Claim {
         key: job.key.clone(),
@@ -200,6 +221,7 @@ async fn claim(ctx: &Context, job: &Job, progress: &mut Progress) -> Result<Atte
         by: ctx.leadership.author,
         at: ctx.ports.clock.now(),
     });
+
     match ctx.ports.ledger.propose(command).await {
         Ok(Reply::Done) => {
             tracing::debug!(pod = %job.pod, pod.uid = %job.pod.uid, %attempt, "claimed");
@@ -223,6 +245,7 @@ fn already_closed(ctx: &Context, job: &Job) -> AttemptEnd {
     if !entry.is_some_and(|entry| entry.attempts.iter().any(|attempt| attempt.state == refused)) {
         return AttemptEnd::Settled;
     }
+
     // The earlier leader may have ended before it could announce this.
     let cause = "it refused an earlier leader's push".into();
     ctx.announce(&job.pod, Announcement::PushRefused(cause));
@@ -240,6 +263,7 @@ async fn confirm_claim(ctx: &Context, job: &Job, progress: &mut Progress) -> Res
         }
         *confirmed = Instant::now();
     }
+
     let entry = ctx.ports.ledger.read(&job.key);
     // A claim for the pod's previous role cannot be used.
     let usable = entry.as_ref().filter(|e| e.closed.is_none() && e.role == job.role);
@@ -262,18 +286,22 @@ async fn wrap(ctx: &Context, job: &Job, attempt: &AttemptId, terms: Terms) -> Re
         node: job.node.clone(),
         attempt: attempt.clone(),
     };
+
     let result = ctx.ports.issuer.wrap(&request).await;
     let error = result.as_ref().err();
     ctx.ports.metrics.secret_id_requested(&job.role, error);
+
     if let Some(error) = error {
         if error.may_have_issued() {
             ctx.ports.metrics.record_incident(Incident::AnswerLost, 1);
         }
+
         let pod = &job.pod;
         let uid = &job.pod.uid;
         let role = &job.role;
         tracing::debug!(%pod, pod.uid = %uid, %role, %attempt, cause = %error, "Vault issued no secret_id");
     }
+
     result
 }
 
@@ -285,6 +313,7 @@ async fn record_issued(ctx: &Context, job: &Job, attempt: &AttemptId, accessors:
         by: ctx.leadership.author,
         at: ctx.ports.clock.now(),
     });
+
     match ctx.ports.ledger.propose(command).await {
         Ok(Reply::Done) => {
             tracing::debug!(pod = %job.pod, pod.uid = %job.pod.uid, %attempt, "issued");
@@ -304,7 +333,9 @@ async fn revoke_unsent(ctx: &Context, job: &Job, request: PushRequest) {
         close: false,
         at: ctx.ports.clock.now(),
     };
+
     ctx.ports.metrics.record_incident(Incident::NeverSent, 1);
+
     // Revoke before recording: if this leader dies in between, the next one finds the attempt unsettled.
     let how = ctx.ports.issuer.revoke(&job.role, &accessors, Some(token)).await;
     ctx.ports.metrics.revoked(how);

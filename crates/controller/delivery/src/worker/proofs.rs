@@ -17,6 +17,7 @@ pub(super) fn check(
     let uid = &job.pod.uid;
     let announce = |what| ctx.announce(pod, what);
     ctx.ports.metrics.proof_checked(proof.label(pod));
+
     let Err(error) = proof.check(pod, &job.service_account, required) else {
         if let Proof::Invalid(error) = proof {
             tracing::warn!(%pod, pod.uid = %uid, "the pod is served without a proof: {}", error.problem());
@@ -24,8 +25,10 @@ pub(super) fn check(
         if job.host_network && !proof.is_valid() {
             announce(Announcement::HostNetwork);
         }
+
         return Ok(());
     };
+
     match &error {
         ProofError::NotProven(cause) => {
             tracing::warn!(%pod, pod.uid = %uid, "the pod has not proven its identity: {cause}");
@@ -42,6 +45,7 @@ pub(super) fn check(
         // Usually the address was reused, and the status is behind. The pod is read again before the next attempt.
         ProofError::AnotherPod(_) => {}
     }
+
     progress.wrong_pod = matches!(error, ProofError::AnotherPod(_));
     progress.attempt_failures += 1;
     Err(error)

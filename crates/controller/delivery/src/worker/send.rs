@@ -33,21 +33,26 @@ pub(super) async fn send(
         }
         (!may_still_be_sent(ttl.min(SEND_WITHIN), issued_at.elapsed())).then_some("the wrapping token was too old")
     };
+
     if blocked_by().is_some() {
         return None;
     }
+
     // Once a body was sent, no other address of the pod is tried.
     let peer = [connection.peer()];
     let proof = connection.proof().clone();
     loop {
         let answer = connection.push(request).await;
         ctx.ports.metrics.pushed(&job.role, &answer);
+
         // A call has only this connection.
         if !matches!(answer, Answer::Busy(_)) || is_call(&job.key) {
             return Some(answer);
         }
+
         let unknown = |cause: &str| Answer::incomplete(&format!("it was busy with another push, then {cause}"));
         sleep(BUSY_PAUSE).await;
+
         let dialling = permit(&ctx.dials).await;
         connection = match ctx.ports.pod_client.dial(&peer).await {
             Ok(connection) if *connection.proof() == proof => connection,
@@ -56,6 +61,7 @@ pub(super) async fn send(
             Err(DialError::Rejected(why)) => return Some(unknown(why.cause())),
         };
         drop(dialling);
+
         if let Some(cause) = blocked_by() {
             return Some(unknown(cause));
         }

@@ -35,10 +35,12 @@ pub(super) async fn by_answer(
     let attempt = request.attempt;
     let accessor = request.secret.accessors.wrapping;
     progress.tokens.push(UnsettledToken { attempt: attempt.clone(), token: request.secret.token });
+
     if let Some(entry) = ctx.ports.ledger.read(&job.key) {
         let settlement = settle_by_answer(&entry, &attempt, answer);
         apply(ctx, &job.key, &entry, settlement, &mut progress.tokens).await;
     }
+
     let pod = &job.pod;
     let uid = &job.pod.uid;
     let role = &job.role;
@@ -46,6 +48,7 @@ pub(super) async fn by_answer(
     let not_delivered = |cause: &Problem| {
         tracing::warn!(%pod, pod.uid = %uid, %role, %attempt, duration_ms, "not delivered: {cause}");
     };
+
     let retry = |cause: &Problem, end| {
         not_delivered(cause);
         (Announcement::Retrying(cause.clone()), end)
@@ -55,6 +58,7 @@ pub(super) async fn by_answer(
             if let Some(warning) = unresolved {
                 ctx.announce(pod, Announcement::ReferenceNotResolved(warning.clone()));
             }
+
             ctx.ports.metrics.delivered(waited);
             let binding = progress.binding.as_deref();
             tracing::info!(%pod, pod.uid = %uid, %role, %attempt, duration_ms, binding, "delivered");
@@ -93,6 +97,7 @@ pub(super) async fn by_answer(
         }
         Answer::TokenRefused { cause, .. } | Answer::Unknown(cause) => retry(cause, AttemptEnd::Retry(None)),
     };
+
     ctx.announce(pod, announcement);
     end
 }
@@ -120,12 +125,14 @@ pub(crate) async fn by_start_outcome(
         }
         _ => None,
     };
+
     let Some(settlement) = settle_by_start_outcome(&entry, term, start_outcome, named.as_ref()) else {
         return;
     };
     if entry.closed.is_some() && settlement.verdicts.is_empty() {
         return;
     }
+
     // Only the label: a termination message may contain anything.
     let pod = &entry.pod;
     let uid = &entry.pod.uid;
@@ -164,6 +171,7 @@ pub(super) async fn record(ctx: &Context, pod: &PodRef, outcome: Outcome) {
             tracing::warn!(%pod, pod.uid = %uid, %attempt, %error, "could not record an outcome");
             return;
         }
+
         failures += 1;
         tracing::debug!(%pod, pod.uid = %uid, %attempt, %error, failures, "the ledger has not committed an outcome yet");
         sleep(RECORD.wait(failures, ctx.jitter())).await;
@@ -181,14 +189,17 @@ async fn apply(
     let kept = u64::try_from(settlement.kept()).unwrap_or(u64::MAX);
     let Settlement { verdicts, close } = settlement;
     let outcome = |verdicts| Outcome { key: key.clone(), verdicts, close, at: ctx.ports.clock.now() };
+
     let (refusals, others): (Vec<_>, Vec<_>) = verdicts.into_iter().partition(|(id, _)| refused.contains(id));
     tokens.retain(|unsettled| {
         !others.iter().any(|(id, verdict)| *id == unsettled.attempt && *verdict != Verdict::Unknown)
     });
+
     // Record a success at once, however long Vault takes to revoke the rest.
     if !others.is_empty() || refusals.is_empty() {
         record(ctx, &entry.pod, outcome(others)).await;
     }
+
     for attempt in &refused {
         let token =
             tokens.iter().position(|unsettled| unsettled.attempt == *attempt).map(|at| tokens.swap_remove(at).token);
@@ -196,6 +207,7 @@ async fn apply(
         let how = ctx.ports.issuer.revoke(&entry.role, &accessors, token).await;
         ctx.ports.metrics.revoked(how);
     }
+
     if !refusals.is_empty() {
         record(ctx, &entry.pod, outcome(refusals)).await;
     }

@@ -30,6 +30,7 @@ pub fn finding(kubelets: &[Kubelet]) -> Finding {
         let cause = format!("no kubelet is older than 1.{VARIABLES_SINCE_MINOR}, which environment variables need");
         return Finding::ok(Group::Kubernetes, cause);
     }
+
     let cause = format!(
         "environment variables need a kubelet of 1.{VARIABLES_SINCE_MINOR}, and are missing or wrong on these nodes: {}",
         named(&nodes)

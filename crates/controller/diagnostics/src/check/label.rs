@@ -65,11 +65,13 @@ impl Policies {
             let cause = "the API server has no MutatingAdmissionPolicy, so the label alone does not change a pod";
             findings.push(self.missing(self.has_unchanged_pods(), cause.to_owned(), WITHOUT_API));
         }
+
         let skipped = |why: &str, namespace: &str| {
             let cause = format!("the admission policies for the label were not tried, because {why}");
             let user = "with the kubeconfig of a user who may create pods, which the controller must not";
             self.missing(false, cause, &format!("run {} {user}", check_command(namespace)))
         };
+
         match &self.dry_runs {
             DryRuns::NoNamespace => findings.push(skipped("no namespace was named", "NAMESPACE")),
             DryRuns::NotAllowed(namespace) => findings.push(skipped("this user may not create pods", namespace)),
@@ -78,6 +80,7 @@ impl Policies {
                 findings.extend(self.validation(namespace, valid, misspelt));
             }
         }
+
         findings.extend(self.of_pods());
         findings
     }
@@ -111,6 +114,7 @@ impl Policies {
                 if self.audience.is_none() || self.audience == *audience {
                     return Some(Finding::ok(Group::Kubernetes, cause));
                 }
+
                 let remedy =
                     "watch each namespace with one installation, or delete the policies of one that was removed";
                 self.missing(true, format!("{cause}, which is another installation"), remedy)
@@ -170,6 +174,7 @@ impl Policies {
             let cause = format!("these pods have the label, but {cause}: {}", named(pods));
             (!pods.is_empty()).then(|| Finding::new(Group::Kubernetes, level, cause).remedy(remedy))
         };
+
         // They may run with a reference as their password.
         let unchanged = finding(
             Level::Error,
@@ -177,6 +182,7 @@ impl Policies {
             "no admission policy has added the init container",
             "create them again once the policy works; explain pod has the details",
         );
+
         let foreign = finding(
             Level::Warning,
             &self.pods.of_another_installation,

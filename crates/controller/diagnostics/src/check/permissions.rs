@@ -30,6 +30,7 @@ impl fmt::Display for Permission {
         if let Some(name) = &self.name {
             write!(f, " {name}")?;
         }
+
         match &self.namespace {
             Some(namespace) => write!(f, " in the namespace {namespace}"),
             None => f.write_str(" in all namespaces"),
@@ -75,15 +76,18 @@ pub fn uses(watched: Option<&str>, service: Option<(&str, &str)>) -> Vec<Use> {
         needed(Purpose::Events, "events.k8s.io", "events", "create", watched),
         needed(Purpose::Events, "events.k8s.io", "events", "patch", watched),
     ];
+
     if let Some((namespace, name)) = service {
         let here = Some(namespace);
         all.push(needed(Purpose::Slices, "discovery.k8s.io", "endpointslices", "list", here));
         all.push(needed(Purpose::Slices, "discovery.k8s.io", "endpointslices", "watch", here));
+
         let mut endpoints = needed(Purpose::Endpoints, "", "endpoints", "get", here);
         endpoints.permission.name = Some(name.to_owned());
         all.push(endpoints);
         all.push(needed(Purpose::PeerPods, "", "pods", "list", here));
     }
+
     all
 }
 
@@ -144,11 +148,13 @@ pub fn findings(answers: &[(Use, bool)]) -> Vec<Finding> {
         let refused = answers.iter().filter(|(used, granted)| used.purpose == purpose && !granted);
         refused.map(|(used, _)| used.permission.to_string()).collect()
     };
+
     let asked = |purpose: Purpose| answers.iter().any(|(used, _)| used.purpose == purpose);
     let has_endpoints = missing(Purpose::Endpoints).is_empty();
     let can_write_ca = answers
         .iter()
         .all(|(used, granted)| *granted || used.purpose != Purpose::Ca || used.permission.verb == "watch");
+
     let mut findings = Vec::new();
     for (purpose, granted, without) in [
         (Purpose::Pods, "pods may be listed and watched", "the controller sees no pods, so it serves none"),
@@ -191,11 +197,13 @@ pub fn findings(answers: &[(Use, bool)]) -> Vec<Finding> {
         if !asked(purpose) {
             continue;
         }
+
         let lacks = missing(purpose);
         if lacks.is_empty() {
             findings.push(Finding::ok(Group::Kubernetes, granted));
             continue;
         }
+
         let fatal =
             matches!(purpose, Purpose::Pods | Purpose::Namespaces) || (purpose == Purpose::Slices && !has_endpoints);
         findings.push(Finding {
@@ -205,12 +213,14 @@ pub fn findings(answers: &[(Use, bool)]) -> Vec<Finding> {
             remedy: Some(remedy(purpose, answers)),
         });
     }
+
     findings
 }
 
 fn remedy(purpose: Purpose, answers: &[(Use, bool)]) -> String {
     let cluster_wide = answers.iter().any(|(used, _)| used.purpose == purpose && used.permission.namespace.is_none());
     let kind = if cluster_wide { "ClusterRole" } else { "Role" };
+
     let file = match purpose {
         Purpose::Pods | Purpose::Events | Purpose::Ca if cluster_wide => "deploy/quick-start/rbac.yaml",
         Purpose::Pods | Purpose::Events | Purpose::Ca => "deploy/one-namespace/rbac.yaml",
@@ -261,6 +271,7 @@ mod tests {
         let found = bad(&findings);
         assert!(found.len() == 3 && found.iter().all(|(level, _)| *level == Level::Warning), "{found:?}");
         assert!(found.iter().any(|(_, cause)| cause.contains("every 2 to 15 s")), "{found:?}");
+
         let none = findings_without(None, &["list pods in all"]);
         let found = bad(&none);
         assert!(
@@ -308,6 +319,7 @@ mod tests {
             permissions.iter().all(|permission| permission.ends_with("in the namespace team-a")),
             "{permissions:?}"
         );
+
         let findings = findings_without(Some("team-a"), &["list pods in the namespace team-a"]);
         assert!(findings[0].remedy.as_ref().is_some_and(|remedy| remedy.contains("deploy/one-namespace")));
     }

@@ -44,22 +44,27 @@ pub fn gather<'a>(pods: impl IntoIterator<Item = &'a Pod>, rules: &Rules) -> Req
                 left_out += 1;
                 continue;
             }
+
             requested_roles.refused.push(Finding {
                 group: Group::AppRoles,
                 level: Level::Warning,
                 cause: format!("{} gets no token: {refusal}", pod.reference),
                 remedy: Some("correct the pod or its template".to_owned()),
             });
+
             continue;
         }
+
         if let Some(role) = role_request.role.as_deref().and_then(|role| RoleName::parse(role).ok()) {
             requested_roles.roles.entry(role).or_default().push(pod.reference.to_string());
         }
     }
+
     if left_out > 0 {
         let text = format!("{left_out} more pods get no token because of their annotations");
         requested_roles.refused.push(Finding::new(Group::AppRoles, Level::Warning, text));
     }
+
     requested_roles
 }
 
@@ -88,6 +93,7 @@ mod tests {
     fn pods_are_grouped_by_role_and_invalid_ones_reported() {
         let mut stranger = pod("stranger", None);
         stranger.role_request = None;
+
         let pods = [pod("a", Some("web")), pod("b", Some("web")), pod("c", Some("../x")), pod("d", None), stranger];
         let requested_roles = gather(&pods, &Rules::Open);
         assert_eq!(requested_roles.roles.len(), 1);
@@ -105,6 +111,7 @@ mod tests {
         let requested_roles = gather(&pods, &Rules::Open);
         assert_eq!(requested_roles.refused.len(), MAX_REFUSED + 1);
         assert!(requested_roles.refused.last().unwrap().cause.starts_with("980 more pods"));
+
         let names: Vec<String> = (0..5).map(|n| format!("p{n}")).collect();
         assert_eq!(named(&names), "p0, p1, p2 and 2 more");
         assert_eq!(named(&names[..1]), "p0");

@@ -37,6 +37,7 @@ impl ComparedPods {
         let role = pod.role_request.as_ref().and_then(|request| request.role.as_deref());
         let Some(role) = role.and_then(|role| RoleName::parse(role).ok()) else { return };
         self.count += 1;
+
         let remedy = match rules.judge(&pod.reference.namespace, &pod.service_account, &role) {
             Judgement::Open | Judgement::Allowed(_) => return,
             Judgement::Denied(None) => "add a binding, or correct the pods".to_owned(),
@@ -46,6 +47,7 @@ impl ComparedPods {
                 format!("add a binding, or correct the pods: {name} ({file}) matches except for {}", field.label())
             }
         };
+
         let reference = pod.reference.clone();
         let service_account = pod.service_account.clone();
         self.unbound.push(UnboundPod { pod: reference, service_account, role, owner: owner(pod), remedy });
@@ -63,16 +65,19 @@ impl ComparedPods {
         for UnboundPod { pod, role, owner, remedy, .. } in &self.unbound {
             groups.entry((owner, role, remedy)).or_default().push(pod.to_string());
         }
+
         let left_out = groups.len().saturating_sub(MAX_FINDINGS);
         findings.extend(groups.into_iter().take(MAX_FINDINGS).map(|((owner, role, remedy), pods)| {
             let cause = format!("no binding allows {owner} to have the AppRole {role}: {}", named(&pods));
             Finding::new(Group::AppRoles, Level::Warning, cause).remedy(remedy)
         }));
+
         if left_out > 0 {
             let cause = format!("{left_out} more service accounts may not have their AppRole");
             let finding = Finding::new(Group::AppRoles, Level::Warning, cause);
             findings.push(finding.remedy("--output json lists all pods without a binding"));
         }
+
         findings
     }
 }
@@ -113,6 +118,7 @@ mod tests {
         ] {
             compared.compare(&pod(namespace, name, role), &rules());
         }
+
         let shown: Vec<String> = compared
             .findings()
             .into_iter()
@@ -145,6 +151,7 @@ mod tests {
         for number in 0..MAX_FINDINGS + 7 {
             compared.compare(&pod(&format!("team-{number}"), "web", Some("shop")), &rules());
         }
+
         let findings = compared.findings();
         assert_eq!(findings.len(), MAX_FINDINGS + 2);
         assert!(findings.last().unwrap().cause.starts_with("7 more service accounts"));

@@ -75,6 +75,7 @@ pub fn capability(required: &RequiredCapability, capabilities: &Capabilities) ->
     if has(capability) || has("root") {
         return Finding::ok(*group, granted.clone());
     }
+
     Finding {
         group: *group,
         level: *level,
@@ -110,6 +111,7 @@ pub fn role(
         cause: format!("{wanted} {cause}"),
         remedy: Some(remedy),
     };
+
     match existence {
         Existence::Missing => {
             error("does not exist".to_owned(), "create it, or correct the annotation of the pods".to_owned())
@@ -152,7 +154,9 @@ mod tests {
     fn each_health_status_has_its_level_and_remedy() {
         let levels: Vec<(u16, Level)> =
             [200, 429, 473, 472, 474, 501, 503, 530, 302].map(|code| (code, health(code).level)).into();
+
         use Level as L;
+
         assert_eq!(
             levels,
             [
@@ -167,6 +171,7 @@ mod tests {
                 (302, L::Warning)
             ]
         );
+
         for (code, word) in [(501, "initialise"), (503, "unseal"), (472, "primary"), (474, "8201"), (530, "member")] {
             let finding = health(code);
             assert!(finding.remedy.is_some_and(|remedy| remedy.contains(word)), "{code}");
@@ -187,8 +192,10 @@ mod tests {
             granted: "the token may renew itself".to_owned(),
             without: "it runs out".to_owned(),
         };
+
         assert_eq!(capability(&wanted, &capabilities_on("auth/token/renew-self", &["update"])).level, Level::Ok);
         assert_eq!(capability(&wanted, &capabilities_on("auth/token/renew-self", &["root"])).level, Level::Ok);
+
         for other in [
             capabilities_on("auth/token/renew-self", &["read", "deny"]),
             capabilities_on("other", &["update"]),

@@ -29,15 +29,18 @@ pub fn facts(known: &Facts<'_>, now: Timestamp) -> Vec<Fact> {
                     "annotations",
                     format!("AppRole {}, init container {}", shown(&role_request.role), shown(&role_request.container)),
                 );
+
                 if let Some(text) = of_binding(known.rules, pod, role_request) {
                     add("binding", text);
                 }
+
                 add("initContainer", of_container(pod, now));
             } else if pod.login.is_some() {
                 add("annotations", "the pod logs in with its service account, and needs no secret_id".to_owned());
             } else {
                 add("annotations", "none for kubernetes-vault".to_owned());
             }
+
             if let Some(label) = &known.spec.label {
                 add("label", of_label(label));
             }
@@ -48,6 +51,7 @@ pub fn facts(known: &Facts<'_>, now: Timestamp) -> Vec<Fact> {
         Found::Missing => add("pod", "there is no pod with this name".to_owned()),
         Found::Unreadable(cause) => add("pod", format!("not readable: {cause}")),
     }
+
     add("namespace", if known.watched { "watched" } else { "not watched (kubernetes.watchNamespace)" }.to_owned());
     if let Some(failure) = &known.ca_failure {
         add("caConfigMap", failure.problem.cause().to_owned());
@@ -55,20 +59,24 @@ pub fn facts(known: &Facts<'_>, now: Timestamp) -> Vec<Fact> {
     if known.ledger.is_empty() {
         add("ledger", "no entry".to_owned());
     }
+
     let skipped = known.ledger.len().saturating_sub(MAX_STARTS);
     for (key, entry) in &known.ledger[skipped..] {
         add("ledger", of_entry(key, entry, now));
     }
+
     add("replica", of_replica(&known.replica));
     if let Some(work) = &known.work {
         add("work", of_work(work));
     } else if let Replica::Follows(_) = known.replica {
         add("work", "only the leader knows the pod's turn, its retries and the last error".to_owned());
     }
+
     add("vault", known.vault.as_ref().map_or_else(|| "usable".to_owned(), |why| format!("not usable: {why}")));
     if let Some(why) = &known.watch {
         add("watch", format!("not up to date: {why}"));
     }
+
     all
 }
 
@@ -103,6 +111,7 @@ fn of_pod(pod: &Pod) -> String {
         Phase::Failed => "Failed",
         Phase::Unknown => "Unknown",
     };
+
     let mut text = format!("uid {}, {phase}", pod.reference.uid);
     if pod.deleting {
         text += ", being deleted";
@@ -110,11 +119,14 @@ fn of_pod(pod: &Pod) -> String {
     if !pod.node.is_empty() {
         text += &format!(", node {}", pod.node);
     }
+
     let ips: Vec<String> = pod.ips.iter().map(ToString::to_string).collect();
     text += &if ips.is_empty() { ", no address".to_owned() } else { format!(", address {}", ips.join(" and ")) };
+
     if pod.host_network {
         text += " (the node's address: hostNetwork)";
     }
+
     text
 }
 
@@ -125,6 +137,7 @@ fn of_container(pod: &Pod, now: Timestamp) -> String {
             _ => "the pod has no init container with this name".to_owned(),
         };
     };
+
     let mut text = match &status.state {
         ContainerState::Waiting => "waiting, or no status yet".to_owned(),
         ContainerState::Running { id, since } => {
@@ -134,9 +147,11 @@ fn of_container(pod: &Pod, now: Timestamp) -> String {
         }
         ContainerState::Terminated(end) => ended(end, now),
     };
+
     if let Some(last) = &status.last {
         text += &format!("; the previous start {}", ended(last, now));
     }
+
     text
 }
 
@@ -151,6 +166,7 @@ fn of_entry(key: &InstanceKey, entry: &Entry, now: Timestamp) -> String {
     let settled = entry.closed.map_or_else(|| "open".to_owned(), |at| format!("settled {} ago", ago(now, at)));
     let skipped = entry.attempts.len().saturating_sub(MAX_ATTEMPTS);
     let attempts: Vec<String> = entry.attempts[skipped..].iter().map(|attempt| of_attempt(attempt, now)).collect();
+
     let earlier = if skipped > 0 { format!("{skipped} earlier attempts; ") } else { String::new() };
     let attempts = if attempts.is_empty() { "no attempt".to_owned() } else { attempts.join("; ") };
     let subject = match domain::call::is_call(key) {
@@ -170,6 +186,7 @@ fn of_attempt(attempt: &Attempt, now: Timestamp) -> String {
         AttemptState::Over(Verdict::NeverSent) => "never sent",
         AttemptState::Over(Verdict::Lost | Verdict::Unknown) => "lost",
     };
+
     let when = attempt.pushed_until.map_or_else(String::new, |at| format!(", its push ended {} ago", ago(now, at)));
     format!("attempt {} {state} in term {}{when}", attempt.id, attempt.by.term.0)
 }
@@ -192,12 +209,14 @@ fn of_work(work: &Work) -> String {
         (Some(Stage::Closed), _) => "gets no further attempt".to_owned(),
         (None, _) => "cannot be served now".to_owned(),
     }];
+
     if let Some(seen) = work.seen_for {
         parts.push(format!("seen running for {}", span(seen.as_millis())));
     }
     if let Some(next) = work.next {
         parts.push(format!("its turn comes in {}", span(next.as_millis())));
     }
+
     for (count, what) in [
         (work.dial_failures, "connections in a row failed"),
         (work.attempt_failures, "attempts in a row failed"),
@@ -207,14 +226,17 @@ fn of_work(work: &Work) -> String {
             parts.push(format!("{count} {what}"));
         }
     }
+
     if let Some((why, until)) = &work.gate {
         parts.push(format!("the controller asks Vault again in {} ({})", span(until.as_millis()), why.reason()));
     }
+
     match &work.address {
         Some(AddressTaken::Shared(address)) => parts.push(format!("another live pod has the same address, {address}")),
         Some(AddressTaken::Busy) => parts.push("the controller is serving another pod at its address".to_owned()),
         None => {}
     }
+
     parts.join(", ")
 }
 

@@ -36,6 +36,7 @@ pub(super) fn cause(facts: &Facts<'_>, general: &Conclusion) -> Option<LabelCaus
         let variables = spec.unreplaced.clone();
         (!variables.is_empty()).then_some(LabelCause::ValueNotReplaced { variables, has_label })
     };
+
     match (general, label) {
         (Conclusion::NotAnnotated | Conclusion::Refused(PodError::AnnotationMissing(..)), Some(label))
             if !label.has_init_container =>
@@ -122,6 +123,7 @@ impl LabelCause {
                         "INSTALLATION={approle_mount} sh deploy/vault/add-application.sh --apply {namespace} {name}"
                     )
                 };
+
                 let remedy = match application {
                     Some(application) => format!("Create the AppRole and write its role_id: {}.", add(application)),
                     None => format!(

@@ -19,11 +19,13 @@ pub(super) fn state(facts: &Facts<'_>, pod: &Pod) -> Option<LoginState> {
     if pod.role_request.is_some() {
         return None;
     }
+
     let status = pod.login.as_deref()?;
     let end = match &status.state {
         ContainerState::Terminated(end) => Some(end),
         ContainerState::Waiting | ContainerState::Running { .. } => status.last.as_ref(),
     };
+
     Some(match end {
         Some(end) if end.exit_code != 0 => {
             LoginState::Failed(end.exit_code, text_of(facts.spec.init_message.as_deref().unwrap_or_default()))

@@ -163,21 +163,25 @@ fn first_token(facts: &Facts<'_>) -> Conclusion {
         Found::Unreadable(_) if !facts.watched => return Conclusion::NotWatched,
         Found::Unreadable(cause) => return Conclusion::Unreadable(cause.clone()),
     };
+
     // The admission policy does not change pods in other namespaces.
     if pod.role_request.is_none() && (facts.watched || facts.spec.label.is_none()) {
         return Conclusion::NotAnnotated;
     }
+
     if !facts.watched {
         return Conclusion::NotWatched;
     }
     if pod.deleting {
         return Conclusion::Deleting;
     }
+
     match pod.phase {
         Phase::Succeeded => return Conclusion::Delivered(accepted(facts.ledger)),
         Phase::Failed => return Conclusion::PodFailed(pod.phase),
         Phase::Pending | Phase::Running | Phase::Unknown => {}
     }
+
     match facts.rules.decide(pod) {
         Decision::Refuse(PodError::RestartedSidecar(_)) if runs_beside(pod) => {
             Conclusion::Delivered(accepted(facts.ledger))
@@ -227,12 +231,14 @@ fn waiting(facts: &Facts<'_>, pod: &Pod, candidate: &Candidate) -> Conclusion {
     if matches!(facts.last_event, Some(Announcement::DeliveredEarlier)) && !served_again {
         return Conclusion::DoneEarlier;
     }
+
     match &facts.replica {
         Replica::Forming(reasons) => return Conclusion::NoCluster(reasons.clone()),
         Replica::Leaderless => return Conclusion::NoLeader,
         Replica::WithoutQuorum => return Conclusion::NoQuorum,
         Replica::Leads | Replica::Follows(_) => {}
     }
+
     let closed = facts.work.as_ref().is_some_and(|work| work.stage == Some(Stage::Closed));
     if closed || (entry.is_some_and(|entry| entry.closed.is_some()) && !served_again) {
         let cause = match &facts.last_event {
@@ -241,6 +247,7 @@ fn waiting(facts: &Facts<'_>, pod: &Pod, candidate: &Candidate) -> Conclusion {
         };
         return Conclusion::RefusedForGood(cause);
     }
+
     if let Some((why, _)) = facts.work.as_ref().and_then(|work| work.gate.as_ref()) {
         match why {
             Announcement::RoleRefused(role, cause) => return Conclusion::RoleRefused(role.clone(), cause.clone()),
@@ -248,9 +255,11 @@ fn waiting(facts: &Facts<'_>, pod: &Pod, candidate: &Candidate) -> Conclusion {
             _ => {}
         }
     }
+
     if let Some(cause) = &facts.vault {
         return Conclusion::VaultUnavailable(cause.clone());
     }
+
     match (&facts.replica, &facts.work) {
         (Replica::Follows(leader), _) => {
             let state = entry.and_then(|entry| entry.attempts.last()).map(|attempt| attempt.state);
@@ -268,6 +277,7 @@ fn in_queue(facts: &Facts<'_>, pod: &Pod, work: &Work) -> Conclusion {
         Some(AddressTaken::Busy) if pod.host_network => return Conclusion::HostNetworkClash,
         Some(AddressTaken::Busy) | None => {}
     }
+
     let unreached =
         |cause| if pod.host_network { Conclusion::HostNetworkClash } else { Conclusion::Unreachable(cause) };
     match &facts.last_event {
@@ -289,12 +299,14 @@ fn in_queue(facts: &Facts<'_>, pod: &Pod, work: &Work) -> Conclusion {
         Some(Announcement::Reopened) => return Conclusion::Reopened,
         _ => {}
     }
+
     if work.dial_failures > 0 {
         return unreached(None);
     }
     if work.in_progress {
         return Conclusion::Delivering;
     }
+
     if work.attempt_failures > 0 {
         return Conclusion::Retrying(None);
     }
@@ -304,6 +316,7 @@ fn in_queue(facts: &Facts<'_>, pod: &Pod, work: &Work) -> Conclusion {
     if work.crashes > 1 {
         return Conclusion::CrashLoop(work.crashes);
     }
+
     Conclusion::Queued
 }
 

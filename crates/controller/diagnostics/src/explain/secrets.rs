@@ -128,6 +128,7 @@ impl SecretsCause {
                     "" => "Check the reference, the secret and the AppRole's policy (docs/references.md).",
                     remedy => remedy,
                 };
+
                 vec![
                     remedy.to_owned(),
                     format!("Its log has the details: {}.", logs_command(name, container)),

@@ -57,6 +57,7 @@ pub(super) fn conclude(facts: &Facts<'_>, general: &Conclusion) -> Option<Conclu
     if let Some(state) = login::state(facts, pod) {
         return Some(Conclusion::Login(state));
     }
+
     let of_label = label::cause(facts, general).map(Conclusion::Label);
     let of_secrets = || secrets::cause(facts, pod, general).map(Conclusion::Secrets);
     of_label.or_else(of_secrets).or_else(|| of_ca_and_keep(facts, pod, general))

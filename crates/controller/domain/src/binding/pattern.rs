@@ -51,6 +51,7 @@ fn matches(pattern: &str, name: &str) -> bool {
         let Some(at) = rest.find(part) else { return false };
         rest = &rest[at + part.len()..];
     }
+
     rest.ends_with(last)
 }
 
@@ -65,6 +66,7 @@ impl RolePattern {
         if text == ANNOTATION {
             return Ok(Self(text.to_owned()));
         }
+
         if text.replace(NAMESPACE, "").replace(SERVICE_ACCOUNT, "").contains(['{', '}']) {
             return Err(PatternError::Brace);
         }
@@ -74,19 +76,23 @@ impl RolePattern {
         if count(NAMESPACE) + count(SERVICE_ACCOUNT) == 0 {
             return Ok(Self(text.to_ascii_lowercase()));
         }
+
         // Names of namespaces contain neither "." nor "_", and those of service accounts no "_".
         let after = text.strip_prefix(NAMESPACE).ok_or(PatternError::NamespaceFirst)?;
         if !(after.is_empty() || after.starts_with(['.', '_'])) {
             return Err(PatternError::AfterNamespace);
         }
+
         if let Some((_, after)) = after.split_once(SERVICE_ACCOUNT)
             && !(after.is_empty() || after.starts_with('_'))
         {
             return Err(PatternError::AfterServiceAccount);
         }
+
         if text.strip_suffix('*').unwrap_or(text).contains('*') {
             return Err(PatternError::Star);
         }
+
         let lower = text.to_ascii_lowercase();
         Ok(Self(lower.replace(&SERVICE_ACCOUNT.to_ascii_lowercase(), SERVICE_ACCOUNT)))
     }

@@ -44,6 +44,7 @@ fn first_matching_binding_decides() {
         binding("all-billing", &["billing"], &["*"], &["admin"]),
         binding("late", &["*"], &["ops"], &[]),
     ]));
+
     let allowed = |name: &str| Ok(name.to_owned());
     let denied = |name: &str, field| Err(Some((name.to_owned(), field)));
     for (namespace, account, role, expected) in [
@@ -70,8 +71,10 @@ fn only_enforced_bindings_limit_secret_ids() {
         let terms = rules.terms(namespace, "web", &RoleName::parse("shop").unwrap(), &address)?;
         Some((terms.binding.as_deref().map(str::to_owned), terms.limits))
     };
+
     let none = RequestedLimits::default();
     let limits = RequestedLimits { ttl: Some(300), cidrs: vec!["10.0.0.1/32".to_owned()], ..none.clone() };
+
     let (tried, enforced) = (Rules::Tried(bindings.clone()), Rules::Enforced(bindings));
     let shop = Some("shop".to_owned());
     assert_eq!(terms(&enforced, "shop"), Some((shop.clone(), limits)));
@@ -115,6 +118,7 @@ fn patterns_that_namespaces_could_share_are_errors() {
     ] {
         assert_eq!(RolePattern::parse(pattern), Err(expected), "{pattern}");
     }
+
     for pattern in ["{namespace}", "{namespace}.*", "{namespace}_{serviceAccount}_*", "a*b*", "billing"] {
         assert!(RolePattern::parse(pattern).is_ok(), "{pattern}");
     }
@@ -147,12 +151,15 @@ fn with_shop(bindings: Vec<Binding>, tenant: &str, roles: &str) -> Rules {
 fn annotation_lists_whole_names_of_roles() {
     let rules = with_shop(vec![binding("listed", &["{annotation}"], &["*"], &[])], "a", "web, Jobs\ndb-*,");
     assert!(rules.needs_namespaces());
+
     for role in ["web", "jobs", "WEB"] {
         assert_eq!(judged(&rules, &pod("shop", "default"), role), Ok("listed".to_owned()));
     }
+
     for role in ["we", "db-1"] {
         assert_eq!(judged(&rules, &pod("shop", "default"), role), Err(Some(("listed".to_owned(), Field::Annotation))));
     }
+
     assert_eq!(RolePattern::parse("{annotation}.*"), Err(PatternError::Brace));
 }
 
@@ -163,6 +170,7 @@ fn unknown_namespace_never_reaches_a_later_binding() {
     let rules = |tenant| with_shop(vec![strict.clone(), binding("lax", &["web"], &["*"], &[])], tenant, "");
     assert_eq!(judged(&rules("bank"), &pod("shop", "default"), "web"), Ok("strict".to_owned()));
     assert_eq!(judged(&rules("other"), &pod("shop", "default"), "web"), Ok("lax".to_owned()));
+
     let unknown = Err(Some(("strict".to_owned(), Field::UnknownNamespace)));
     assert_eq!(judged(&rules("bank"), &pod("new", "default"), "web"), unknown);
 }

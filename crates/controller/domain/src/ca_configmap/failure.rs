@@ -43,6 +43,7 @@ impl WriteFailure {
             ),
             _ => (FailureKind::Other, "check the API server and its admission webhooks"),
         };
+
         let message = &message[..message.floor_char_boundary(MAX_MESSAGE_BYTES)];
         let cause = format!("the ConfigMap {namespace}/{name} cannot be written: {message}");
         Self { kind, problem: Problem::new(cause, remedy) }

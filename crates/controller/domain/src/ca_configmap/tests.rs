@@ -77,11 +77,13 @@ impl Cluster {
             self.searches += 1;
             return self.reconciler.searched(namespace, self.pods.contains(namespace));
         }
+
         self.writes += 1;
         if let Some((code, message)) = self.refusal {
             let failure = WriteFailure::new(namespace, "kv-ca", Some(code), message);
             return self.reconciler.failed(namespace, Some(failure), self.now, 0.5);
         }
+
         self.maps.insert(namespace.clone(), self.writes.to_string());
         self.reconciler.written(namespace, self.writes.to_string(), self.now);
     }
@@ -100,6 +102,7 @@ fn a_current_configmap_costs_no_request() {
         cluster.delete_pod("a");
         cluster.list();
     }
+
     assert_eq!((cluster.writes, cluster.searches), (1, 0));
 }
 
@@ -109,6 +112,7 @@ fn a_deleted_configmap_is_restored_while_a_pod_runs() {
     cluster.create_pod("runs");
     cluster.create_pod("gone");
     cluster.pass(10);
+
     cluster.run_pod("runs");
     cluster.delete_pod("gone");
     cluster.delete_map("runs");
@@ -135,8 +139,10 @@ fn every_error_backs_off_and_stops_with_the_last_pod() {
             cluster.refusal = Some(refusal);
             cluster.create_pod("a");
             cluster.pass(600);
+
             let writes = cluster.writes;
             assert!((10..20).contains(&writes), "{writes} writes after {refusal:?}");
+
             cluster.delete_pod("a");
             cluster.pass(600);
             assert!(cluster.writes == writes && cluster.searches <= 1, "{refusal:?}");
@@ -149,11 +155,14 @@ fn every_error_backs_off_and_stops_with_the_last_pod() {
 fn a_conflict_without_pods_is_not_retried() {
     let mut cluster = Cluster { refusal: Some(CONFLICT), ..Cluster::default() };
     cluster.maps.insert("a".into(), "theirs".into());
+
     for _ in 0..100 {
         cluster.list();
         cluster.pass(5);
     }
+
     assert_eq!((cluster.writes, cluster.searches), (1, 1));
+
     cluster.create_pod("a");
     assert!(cluster.notes()[0].contains("another owner"));
 }
@@ -165,8 +174,10 @@ fn waiting_pods_get_the_message_in_an_event() {
     cluster.create_pod("b");
     cluster.reconciler.pod_changed(&pod("b", ContainerState::Running { id: None, since: None }), cluster.now);
     cluster.pass(200);
+
     let notes = cluster.notes();
     assert!(notes.len() == 1 && notes[0].contains("a/kv-ca") && notes[0].contains(POLICY.1), "{notes:?}");
+
     cluster.pass(200);
     assert_eq!(cluster.notes().len(), 1, "the Event is repeated before it expires");
 }
@@ -175,10 +186,12 @@ fn waiting_pods_get_the_message_in_an_event() {
 fn a_missing_permission_concerns_only_stuck_pods() {
     let mut cluster = Cluster { refusal: Some(NO_PERMISSION), ..Cluster::default() };
     cluster.create_pod("stuck");
+
     let pulls = Pod { ips: vec![[10, 0, 0, 1].into()], ..Pod::clone(&pod("pulls", ContainerState::Waiting)) };
     cluster.reconciler.pod_changed(&Arc::new(pulls), cluster.now);
     cluster.pass(MOUNT_PATIENCE.as_secs());
     assert!(cluster.notes().is_empty());
+
     cluster.pass(60);
     assert!(matches!(&cluster.notes()[..], [note] if note.contains("stuck/") && note.contains("permission")));
 }
@@ -191,6 +204,7 @@ fn without_lists_each_new_pod_causes_a_write() {
         cluster.pass(10);
         cluster.run_pod("a");
     }
+
     cluster.pass(600);
     assert_eq!((cluster.writes, cluster.searches), (3, 0));
 }
@@ -204,10 +218,12 @@ fn a_change_during_a_write_causes_another() {
             cluster.delete_map("a");
         },
     ];
+
     for change in changes {
         let mut cluster = Cluster::listed();
         cluster.create_pod("a");
         assert_eq!(cluster.reconciler.requests(cluster.now).len(), 1);
+
         change(&mut cluster);
         cluster.reconciler.written(&"a".into(), "1".into(), cluster.now);
         cluster.pass(60);
@@ -221,6 +237,7 @@ fn a_waiting_pod_goes_before_updates() {
     cluster.maps.extend((0..100).map(|n| (n.to_string().into(), "old".into())));
     cluster.list();
     cluster.create_pod("z");
+
     let requests = cluster.reconciler.requests(cluster.now);
     assert_eq!((requests.len(), &*requests[0].0), (MAX_REQUESTS, "z"));
     assert!(cluster.reconciler.requests(cluster.now).is_empty());

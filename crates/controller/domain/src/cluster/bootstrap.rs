@@ -117,9 +117,11 @@ impl Bootstrap {
         self.promises.begin_round();
         self.absent.retain(|uid, pod| *pod == PodState::Gone || !self.asked.contains(uid));
         self.list = self.compared(listed, &self.absent);
+
         if self.list.is_none() {
             return Vec::new();
         }
+
         let known = uids(listed);
         let unlisted = self.promises.receivers().filter(|receiver| known.binary_search(&receiver.uid).is_err());
         let mut peers: Vec<Listed> = listed.iter().cloned().chain(unlisted.cloned()).collect();
@@ -142,13 +144,16 @@ impl Bootstrap {
         if remembered {
             self.asked.insert(probe.from.uid.clone());
         }
+
         let mut list = self.list.clone().filter(|_| remembered && self.node_state == NodeState::Uninitialised);
         let held = self.list.as_ref().is_some_and(|list| self.promises.held(list, &probe.from.uid));
+
         if let Some(promised) = &list
             && !self.promises.make(&probe.from, probe.boot, promised)
         {
             list = None;
         }
+
         let LocalNode { uid, node, boot, bound_to_pod } = self.me.clone();
         Answer { uid, node, boot, bound_to_pod, node_state: self.node_state, list, held, log: self.log }
     }
@@ -158,6 +163,7 @@ impl Bootstrap {
         self.promises.end(round);
         let mut reasons = Vec::new();
         self.absent = self.find_absent(round, &mut reasons);
+
         let listed = round.listed.iter().any(|listed| listed.uid == self.me.uid);
         let decision = match self.node_state {
             NodeState::Initialising => Decision::Stay,
@@ -171,9 +177,11 @@ impl Bootstrap {
                 self.decide_with_cluster(round, (cluster, epoch), &mut reasons)
             }
         };
+
         if decision == Decision::Initialise {
             self.node_state = NodeState::Initialising;
         }
+
         RoundDecision { decision, reasons }
     }
 
@@ -189,6 +197,7 @@ impl Bootstrap {
         for peer in self.others(round) {
             let Some(ProbeResult::NoAnswer(error, pod)) = round.heard.get(&peer.uid) else { continue };
             let peer = peer.clone();
+
             let error = error.clone();
             let pod = *pod;
             let asked = self.asked.contains(&peer.uid);
@@ -199,6 +208,7 @@ impl Bootstrap {
                 reasons.push(Reason::NoAnswer { peer, error, pod, asked });
             }
         }
+
         absent
     }
 
@@ -216,6 +226,7 @@ impl Bootstrap {
         if clusters.len() > 1 {
             return Decision::Conflict { clusters: clusters.into_iter().collect() };
         }
+
         match clusters.first() {
             // While a member answers, this node never initialises, even if it cannot join.
             Some(cluster) => self.join(round, *cluster, Epoch(0)).unwrap_or(Decision::Wait),
@@ -231,11 +242,13 @@ impl Bootstrap {
             reasons.push(Reason::ListChanged);
             return Decision::Wait;
         }
+
         if !round.identity
             && let Some(decision) = self.without_identity(round, &list, reasons)
         {
             return decision;
         }
+
         for peer in self.others(round).filter(|peer| list.contains(&peer.uid)) {
             if let Some(ProbeResult::Answer(answer)) = round.heard.get(&peer.uid) {
                 reasons.extend(Reason::of_answer(peer, answer, &list));
@@ -245,6 +258,7 @@ impl Bootstrap {
                 reasons.push(Reason::NoAnswer { peer: peer.clone(), error, pod, asked: false });
             }
         }
+
         for peer in self.promises.receivers().chain(&round.unlisted).filter(|peer| !list.contains(&peer.uid)) {
             // The list of an unlisted peer does not matter, but its cluster does.
             if let Some(ProbeResult::Answer(answer)) = round.heard.get(&peer.uid)
@@ -253,16 +267,20 @@ impl Bootstrap {
                 reasons.extend(Reason::of_answer(peer, answer, &list));
             }
         }
+
         reasons.extend(silent_unlisted(round));
         reasons.extend(self.promises.against(&list).cloned().map(|to| Reason::Promised { to }));
+
         if reasons.iter().any(Reason::keeps_waiting) {
             return Decision::Wait;
         }
+
         if list.first() != Some(&self.me.uid) {
             let smallest = self.others(round).find(|peer| list.first() == Some(&peer.uid));
             reasons.extend(smallest.cloned().map(|peer| Reason::LeftToSmallest { peer }));
             return Decision::Wait;
         }
+
         confirmed(round, Decision::Initialise, reasons)
     }
 
@@ -271,13 +289,16 @@ impl Bootstrap {
         if list.len() > 1 {
             return Some(Decision::NeedIdentity);
         }
+
         let is_gone =
             |peer: &Listed| matches!(round.heard.get(&peer.uid), Some(ProbeResult::NoAnswer(_, PodState::Gone)));
         let first = self.others(round).find(|peer| peer.uid < self.me.uid && !is_gone(peer))?.clone();
         self.yielded += 1;
+
         if self.yielded > MAX_YIELDS {
             return Some(Decision::NeedIdentity);
         }
+
         reasons.push(Reason::NoIdentity { first });
         Some(Decision::Wait)
     }
@@ -292,15 +313,18 @@ impl Bootstrap {
         let mut clusters = clusters_of_members(round);
         let member_answers = clusters.contains(&cluster);
         clusters.insert(cluster);
+
         if self.has_lost_all_voters(round, cluster) {
             if self.me.bound_to_pod {
                 return confirmed(round, Decision::StartOver { cluster }, reasons);
             }
             reasons.push(Reason::VoterMayReturn { cluster });
         }
+
         if clusters.len() > 1 {
             return Decision::Conflict { clusters: clusters.into_iter().collect() };
         }
+
         // A member joins again only if its cluster was re-formed without it.
         let is_member = matches!(self.node_state, NodeState::Member { .. });
         let least = if is_member { Epoch(epoch.0.saturating_add(1)) } else { epoch };
@@ -334,6 +358,7 @@ impl Bootstrap {
             let node_state = answer.node_state;
             (std::cmp::Reverse((*epoch, node_state.knows_leader(), node_state.ever_voter())), (*uid).clone())
         });
+
         let (uid, _, epoch, answer) = members.into_iter().next()?;
         let listed = self.probed(round).find(|listed| listed.uid == *uid)?;
         Some(Decision::Join { at: listed.clone(), node: answer.node, cluster, epoch })
@@ -347,6 +372,7 @@ fn confirmed(round: &Round, decision: Decision, reasons: &mut Vec<Reason>) -> De
         listed.sort();
         listed
     };
+
     match &round.second {
         None => Decision::ReadAgain,
         Some(second) if sorted(second) == sorted(&round.listed) => decision,

@@ -47,6 +47,7 @@ impl RollbackWindow {
             self.common.take_if(|(common, _)| oldest < *common);
             return None;
         }
+
         self.common.take_if(|(common, _)| oldest != *common);
         let (_, since) = *self.common.get_or_insert((oldest, now));
         (now.saturating_sub(since) >= self.length).then_some(oldest)

@@ -74,6 +74,7 @@ mod tests {
     #[test]
     fn leaving_on_sigterm_depends_on_policy_and_storage() {
         use LeaveOnTerminate::{Always, Auto, Never};
+
         for (policy, bound_to_pod, leaves) in [
             (Auto, true, true),
             (Auto, false, false),
@@ -94,6 +95,7 @@ mod tests {
             silent_for: Duration::from_secs(silent),
             leaving,
         };
+
         let voters = vec![
             voter(1, 9, 0, true),
             voter(2, 8, 5, false),

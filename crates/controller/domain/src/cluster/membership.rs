@@ -167,6 +167,7 @@ pub fn decide(situation: &Situation<'_>) -> Option<Change> {
     if s.configuration.outgoing.is_some() {
         return Some(Change::FinishJoint(s.configuration.voters.clone()));
     }
+
     // Voters come first, because a leaving one has only seconds. Addresses follow, because a node cannot be reached
     // until its new address is known.
     set_voters(s)
@@ -272,17 +273,20 @@ fn wanted_voters(s: &Situation<'_>, with_departures: bool) -> BTreeSet<NodeId> {
     let old = &s.configuration.voters;
     let mut candidates = candidates(s).into_iter();
     let mut new = old.clone();
+
     // A dead voter stays until a learner can replace it. A new node will follow, in its pod or in the next one.
     for dead in old.iter().filter(|node| s.is_proven_dead(**node) || s.is_pod_gone(**node)) {
         let Some(successor) = candidates.next() else { break };
         new.remove(dead);
         new.insert(successor);
     }
+
     if with_departures {
         let departs = |node: &NodeId| s.leaving.contains(node) || s.is_given_up(*node);
         let mut departing: Vec<NodeId> = new.iter().copied().filter(departs).collect();
         // If all leave, the leader stays, because only it can add new nodes.
         departing.sort_by_key(|node| *node == s.me);
+
         for node in departing {
             // The last voter stays until a learner has caught up.
             let successor = candidates.next();
@@ -292,6 +296,7 @@ fn wanted_voters(s: &Situation<'_>, with_departures: bool) -> BTreeSet<NodeId> {
             }
         }
     }
+
     let spare: Vec<NodeId> = candidates.collect();
     let possible = (new.len() + spare.len()).min(MAX_VOTERS);
     let odd = if possible.is_multiple_of(2) { possible.saturating_sub(1) } else { possible };
@@ -307,6 +312,7 @@ fn updated_member(s: &Situation<'_>) -> Option<Change> {
         if let Some(known) = pods.iter().find(|(pod, _)| **pod == member.pod) {
             pods = vec![*known];
         }
+
         let [(pod, shown)] = pods.as_slice() else { return None };
         let fresh = Member { address: shown.address, pod: (*pod).clone(), bound_to_pod: shown.bound_to_pod };
         (fresh != *member).then_some(Change::UpdateMember(*node, fresh))
@@ -326,6 +332,7 @@ fn new_learner(s: &Situation<'_>) -> Option<Change> {
     if s.configuration.members.len() >= MAX_MEMBERS {
         return None;
     }
+
     s.running.iter().find_map(|(pod, shown)| {
         let known = s.configuration.members.contains_key(&shown.node);
         if known || s.leaving.contains(&shown.node) || s.is_listed(pod) == Some(false) {

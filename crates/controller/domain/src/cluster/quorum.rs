@@ -135,18 +135,22 @@ pub fn decide(round: &Round<'_>) -> Verdict {
     if round.leader {
         return Verdict::Alive;
     }
+
     let mut missing = obstacles(round);
     if !missing.is_empty() {
         return Verdict::Blocked(missing);
     }
+
     let survivors = survivors(round);
     if round.configuration.is_quorum(|node| survivors.contains_key(&node)) {
         return Verdict::Alive;
     }
+
     missing.extend(unaccounted_voters(round, &survivors));
     if !missing.is_empty() {
         return Verdict::Blocked(missing);
     }
+
     most_up_to_date(round, &survivors)
 }
 
@@ -173,10 +177,12 @@ fn obstacles(round: &Round<'_>) -> Vec<Missing> {
     if !listed.iter().any(|listed| listed.uid == *round.uid) {
         return vec![Missing::NoList];
     }
+
     let mut missing = Vec::new();
     if !survivors(round).contains_key(&round.node) {
         missing.push(Missing::NotAVoter);
     }
+
     for peer in listed.iter().filter(|listed| listed.uid != *round.uid) {
         match round.heard.get(&peer.uid) {
             Some(ProbeResult::Answer(answer)) if answer.uid == peer.uid => {
@@ -192,6 +198,7 @@ fn obstacles(round: &Round<'_>) -> Vec<Missing> {
             }
         }
     }
+
     missing
 }
 
@@ -201,6 +208,7 @@ fn objection(round: &Round<'_>, peer: &Listed, answer: &Answer) -> Option<Missin
     if answer.node_state.knows_leader() {
         return Some(Missing::KnowsLeader(peer));
     }
+
     let (cluster, epoch) = answer.node_state.cluster()?;
     if cluster != round.cluster {
         return Some(Missing::OtherCluster(peer, cluster));
@@ -208,6 +216,7 @@ fn objection(round: &Round<'_>, peer: &Listed, answer: &Answer) -> Option<Missin
     if epoch > round.epoch {
         return Some(Missing::LaterEpoch(peer, epoch));
     }
+
     match answer.log {
         Some(log) if log.configuration > round.log.configuration => {
             Some(Missing::LaterConfiguration(peer, log.configuration))
@@ -237,10 +246,12 @@ fn survivors(round: &Round<'_>) -> BTreeMap<NodeId, LogId> {
     let others = answers(round).filter(same_cluster).filter_map(|answer| Some((answer.node, answer.log?.last)));
     let all = others.chain(std::iter::once((round.node, round.log.last)));
     let answering: BTreeMap<NodeId, LogId> = all.filter(|(node, _)| members.contains_key(node)).collect();
+
     let may_return = |node: &NodeId| members.get(node).is_none_or(|member| !member.bound_to_pod);
     if !voters(round).iter().any(|node| answering.contains_key(node) || may_return(node)) {
         return answering;
     }
+
     answering.into_iter().filter(|(node, _)| round.configuration.is_voter(*node)).collect()
 }
 
@@ -262,6 +273,7 @@ fn unaccounted_voters(round: &Round<'_>, survivors: &BTreeMap<NodeId, LogId>) ->
             missing.push(Missing::StorageMayExist(node, member.clone()));
         }
     }
+
     missing
 }
 

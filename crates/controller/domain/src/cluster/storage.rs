@@ -62,11 +62,13 @@ fn kind(mount: &Mount, own: Option<&str>) -> StorageKind {
         let is_layer = own.is_some() || LAYERED.contains(&mount.file_system.as_str());
         return if is_layer { StorageKind::ContainerLayer } else { StorageKind::Outlives };
     }
+
     // An emptyDir in memory. A directory of a tmpfs of the node has another root, and a tmpfs that an administrator made
     // as a volume has a name as its source.
     if mount.file_system == "tmpfs" && mount.root == "/" && mount.source == "tmpfs" {
         return StorageKind::EmptyDir;
     }
+
     match in_pod(&mount.root) {
         Some((uid, rest)) if rest.starts_with("volumes/kubernetes.io~empty-dir/") => match own {
             // A hostPath to a directory of another pod.
@@ -88,6 +90,7 @@ fn own_uid(mounts: &[Mount]) -> Option<&str> {
             own.insert(uid);
         }
     }
+
     let certain = if own.is_empty() { all } else { own };
     // With several UIDs, some mounts are directories of other pods.
     certain.first().copied().filter(|_| certain.len() == 1)
@@ -103,9 +106,11 @@ fn in_pod(path: &str) -> Option<(&str, &str)> {
                 return Some((uid, tail));
             }
         }
+
         // Keep the slash: it may begin the next `/pods/`.
         rest = &rest[rest.len() - after.len() - 1..];
     }
+
     None
 }
 
@@ -122,6 +127,7 @@ fn parse(line: &str) -> Option<Mount> {
     let mut behind = fields.skip_while(|field| *field != "-").skip(1);
     let file_system = behind.next()?;
     let source = behind.next().unwrap_or_default();
+
     Some(Mount {
         root: unescape(root),
         point: unescape(point),

@@ -47,12 +47,15 @@ fn each_status_has_its_meaning() {
     assert_eq!(answered(410, None), Answer::DoneEarlier { named: None, cause: cause(410) });
     assert_eq!(answered(421, None), Answer::WrongPod(cause(421)));
     assert_eq!(answered(422, None), Answer::TokenRefused { used: false, cause: cause(422) });
+
     for status in [408, 500, 503, 599] {
         assert_eq!(answered(status, None), Answer::Unable { retry_after: None, cause: cause(status) });
     }
+
     for status in [201, 204, 301, 302, 400, 401, 403, 404, 405, 412, 413, 418, 431, 600, 999] {
         assert_eq!(answered(status, None), Answer::Final(cause(status)));
     }
+
     assert!(matches!(Answer::incomplete(""), Answer::Unknown(_)));
 }
 
@@ -92,8 +95,10 @@ fn exit_0_accepts_a_single_unknown_attempt() {
     let exit = exited(0);
     let one = settle_by_start_outcome(&entry(&[("a", UNKNOWN)]), Term(1), &exit, None).unwrap();
     assert_eq!(one.verdicts, vec![(id("a"), Verdict::Accepted)]);
+
     let two = settle_by_start_outcome(&entry(&[("a", UNKNOWN), ("b", UNKNOWN)]), Term(1), &exit, None).unwrap();
     assert_eq!(two.kept(), 2);
+
     let named =
         settle_by_start_outcome(&entry(&[("a", UNKNOWN), ("b", UNKNOWN)]), Term(1), &exit, Some(&id("b"))).unwrap();
     assert_eq!(named.verdicts, vec![(id("a"), Verdict::Refused), (id("b"), Verdict::Accepted)]);
@@ -125,12 +130,14 @@ fn a_failed_exit_keeps_what_the_next_start_may_use() {
         let exit = StartOutcome::Exited { code: 137, message: None, at: at.map(seconds), next: next.map(seconds) };
         settle_by_start_outcome(&entry, Term(1), &exit, None).unwrap().verdicts[0].1
     };
+
     // The push ended long before the next start.
     assert_eq!(verdict(Some(100), Some(100), Some(110)), Verdict::Refused);
     assert_eq!(verdict(Some(100), Some(100), None), Verdict::Refused);
     // The clocks may differ too much to decide.
     assert_eq!(verdict(Some(100), Some(100), Some(102)), Verdict::Lost);
     assert_eq!(verdict(Some(100), Some(90), Some(91)), Verdict::Lost);
+
     // The sender crashed, so the end of the push is unknown.
     assert_eq!(verdict(None, Some(100), Some(110)), Verdict::Lost);
     assert_eq!(verdict(None, Some(100), None), Verdict::Refused);
@@ -146,6 +153,7 @@ fn a_failure_after_a_push_accepts_the_named_attempt() {
         let settled = settle_by_start_outcome(&both, Term(1), &exited(code), Some(&id("b"))).unwrap();
         assert_eq!(settled.verdicts, [(id("a"), Verdict::Refused), (id("b"), Verdict::Accepted)], "{code}");
     }
+
     // Unlike a success, a failure is followed by another start, which the other push may have reached.
     let restarted = StartOutcome::Exited { code: 10, message: None, at: None, next: Some(Timestamp(1)) };
     let settled = settle_by_start_outcome(&both, Term(1), &restarted, Some(&id("a"))).unwrap();

@@ -25,6 +25,7 @@ impl Ledger {
             Command::Outcome(outcome) => (outcome.at, false),
             Command::Upgrade(_) => return,
         };
+
         match self.rules {
             LedgerRules::V1 => {
                 self.latest = self.latest.max(at);
@@ -35,6 +36,7 @@ impl Ledger {
                 self.rules = LedgerRules::V2 { leader: Some((term, since)) };
                 self.latest = at;
                 self.redate_future_tombstones();
+
                 if at.since(since) >= NEW_LEADER_GRACE {
                     self.remove_expired();
                 }
@@ -56,9 +58,11 @@ impl Ledger {
             let newest = self.tombstones.last().filter(|(closed, _)| closed.since(self.latest) >= TOMBSTONE_AGE);
             let Some(newest) = newest.cloned() else { return };
             self.tombstones.remove_mut(&newest);
+
             if let Some(entry) = self.entries.get_mut(&newest.1) {
                 entry.closed = Some(self.latest);
             }
+
             self.tombstones.insert_mut((self.latest, newest.1));
         }
     }

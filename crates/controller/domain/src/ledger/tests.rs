@@ -62,10 +62,12 @@ fn issuing_needs_a_claim_of_the_same_term() {
     assert_eq!(ledger.apply(&claim(1, "a", 1, 1), Term(2)), Reply::Refused(Refused::Fenced));
     assert_eq!(ledger.apply(&claim(1, "a", 1, 1), Term(1)), DONE);
     assert_eq!(ledger.apply(&issued(1, "a", 1, 2), Term(2)), Reply::Refused(Refused::Fenced));
+
     let mut restarted = issued(1, "a", 1, 2);
     if let Command::Issued(issued) = &mut restarted {
         issued.by.boot = BootId(99);
     }
+
     assert_eq!(ledger.apply(&restarted, Term(1)), Reply::Refused(Refused::Fenced));
 }
 
@@ -84,6 +86,7 @@ fn a_new_leader_treats_issued_attempts_as_unknown() {
     ledger.apply(&claim(1, "a", 1, 1), Term(1));
     ledger.apply(&issued(1, "a", 1, 2), Term(1));
     assert_eq!(ledger.apply(&claim(1, "b", 2, 3), Term(2)), DONE);
+
     let entry = ledger.get(&key(1)).unwrap();
     assert_eq!(entry.attempt(&AttemptId::from("a")).unwrap().state, AttemptState::Unknown);
     assert_eq!(entry.unsettled().count(), 1);
@@ -108,10 +111,12 @@ fn only_settled_entries_expire() {
         ledger.apply(&claim(n, "a", 1, 1), Term(1));
         ledger.apply(&issued(n, "a", 1, 2), Term(1));
     }
+
     ledger.apply(&outcome(1, "a", Verdict::Accepted, true, 3), Term(1));
     let later = 3 + u64::try_from(TOMBSTONE_AGE.as_millis()).unwrap();
     ledger.apply(&claim(3, "a", 1, later - 1), Term(1));
     assert!(ledger.get(&key(1)).is_some());
+
     ledger.apply(&claim(4, "a", 1, later), Term(1));
     assert!(ledger.get(&key(1)).is_none());
     assert!(ledger.get(&key(2)).is_some());
@@ -126,6 +131,7 @@ fn a_fast_clock_does_not_shorten_later_tombstones() {
     ledger.apply(&claim(2, "a", 2, 1), Term(2));
     ledger.apply(&outcome(2, "a", Verdict::NeverSent, true, 2), Term(2));
     assert_eq!(ledger.apply(&claim(2, "b", 2, 3), Term(2)), Reply::Refused(Refused::Closed));
+
     ledger.apply(&claim(3, "a", 2, ahead + age), Term(2));
     assert!(ledger.get(&key(2)).is_none());
 }
@@ -152,8 +158,10 @@ fn format_2_expires_tombstones_after_a_fast_clock() {
     for (ahead, term) in AHEAD.into_iter().flat_map(|ahead| [(ahead, 1), (ahead, 2)]) {
         let mut ledger = Ledger::default();
         (0..20).for_each(|n| settle(&mut ledger, n, 1, ahead));
+
         let mut format_1 = ledger.clone();
         ledger.apply(&UPGRADE, Term(1));
+
         let expiry = |ledger: &mut Ledger| {
             settle(ledger, 20, 1, ahead);
             (21..23).for_each(|n| settle(ledger, n, term, 0));
@@ -178,6 +186,7 @@ fn format_2_ignores_the_clock_of_a_former_leader() {
     let mut ledger = Ledger::default();
     ledger.apply(&UPGRADE, Term(1));
     settle(&mut ledger, 1, 2, 0);
+
     let before = ledger.clone();
     ledger.apply(&claim(2, "a", 1, AHEAD[0]), Term(2));
     ledger.apply(&outcome(2, "a", Verdict::Lost, true, AHEAD[0]), Term(2));
@@ -189,6 +198,7 @@ fn upgrade_is_idempotent_and_never_goes_back() {
     let mut ledger = Ledger::default();
     ledger.apply(&UPGRADE, Term(1));
     settle(&mut ledger, 1, 1, 0);
+
     let before = ledger.clone();
     ledger.apply(&UPGRADE, Term(1));
     ledger.apply(&Command::Upgrade(Format::V1), Term(1));
@@ -203,12 +213,14 @@ fn a_tombstone_keeps_verdicts_but_no_accessors() {
         ledger.apply(&issued(1, attempt, 1, 2), Term(1));
         ledger.apply(&outcome(1, attempt, verdict, close, 3), Term(1));
     }
+
     // Attempt "a" is still unsettled, and its `secret_id` may have to be destroyed.
     let accessors = |ledger: &Ledger| {
         let entry = ledger.get(&key(1)).unwrap();
         entry.attempts.iter().map(|attempt| attempt.accessors.is_some()).collect::<Vec<_>>()
     };
     assert_eq!((accessors(&ledger), ledger.tombstones()), (vec![true, true], 0));
+
     ledger.apply(&outcome(1, "a", Verdict::Refused, false, 4), Term(1));
     assert_eq!((accessors(&ledger), ledger.tombstones()), (vec![false, false], 1));
     assert_eq!(ledger.get(&key(1)).unwrap().accepted(), Some(&AttemptId::from("b")));
@@ -219,6 +231,7 @@ fn later_commands_do_not_change_a_clone() {
     let mut ledger = Ledger::default();
     ledger.apply(&claim(1, "a", 1, 1), Term(1));
     ledger.apply(&claim(2, "a", 1, 1), Term(1));
+
     let clone = ledger.clone();
     let encoded = postcard::to_stdvec(&clone).unwrap();
     ledger.apply(&issued(1, "a", 1, 2), Term(1));
@@ -235,11 +248,14 @@ fn a_full_ledger_drops_only_settled_entries() {
         Command::Claim(claim) => Command::Claim(Claim { key: key_of(n), ..claim }),
         other => other,
     };
+
     let mut ledger = Ledger::default();
     for n in 0..MAX_ENTRIES {
         assert_eq!(ledger.apply(&claim_of(n), Term(1)), DONE);
     }
+
     assert_eq!(ledger.apply(&claim_of(MAX_ENTRIES), Term(1)), Reply::Refused(Refused::Full));
+
     let verdicts = vec![(AttemptId::from("a"), Verdict::NeverSent)];
     ledger.apply(&Command::Outcome(Outcome { key: key_of(7), verdicts, close: true, at: Timestamp(2) }), Term(1));
     assert_eq!(ledger.apply(&claim_of(MAX_ENTRIES), Term(1)), DONE);
@@ -255,6 +271,7 @@ fn unanswered_pushes_to_an_instance_are_limited() {
         ledger.apply(&issued(1, &name, 1, 1), Term(1));
         ledger.apply(&outcome(1, &name, Verdict::Unknown, false, 1), Term(1));
     }
+
     assert_eq!(ledger.apply(&claim(1, "one-more", 1, 1), Term(1)), Reply::Refused(Refused::TooManyAttempts));
 }
 
@@ -274,6 +291,7 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
         Just(Verdict::Lost),
         Just(Verdict::RefusedForGood),
     ];
+
     let step = (0u8..3, 0u8..5, 1u64..4, 1u64..4, 0u8..3, verdict, any::<bool>(), 0u64..500_000).prop_map(
         |(n, attempt, by, term, kind, verdict, close, at)| {
             let attempt = format!("a{attempt}");
@@ -325,6 +343,7 @@ fn check_entry(
         if let Some(AttemptState::Over(verdict)) = was {
             prop_assert_eq!(attempt.state, AttemptState::Over(verdict));
         }
+
         // An attempt is issued only after a claim of the same leader, in its term.
         if attempt.state == AttemptState::Issued && was != Some(AttemptState::Issued) {
             prop_assert_eq!(was, Some(AttemptState::Claimed));
@@ -333,15 +352,18 @@ fn check_entry(
             prop_assert_eq!(issued.by.term, Term(term));
             prop_assert_eq!(attempt.by, issued.by);
         }
+
         // No claim on a closed instance.
         if was.is_none() && old.is_some_and(|old| old.closed.is_some()) {
             return Err(TestCaseError::fail("claimed although closed"));
         }
     }
+
     // A leader has at most one push in progress.
     for attempt in entry.attempts.iter().filter(|a| a.state == AttemptState::Issued) {
         let same = entry.attempts.iter().filter(|a| a.state == AttemptState::Issued && a.by == attempt.by).count();
         prop_assert_eq!(same, 1);
     }
+
     Ok(())
 }

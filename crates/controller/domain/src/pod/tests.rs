@@ -43,9 +43,11 @@ fn only_final_phases_exclude_a_running_init_container() {
     let mut gone = pod(init(running("a"), None));
     gone.deleting = true;
     assert_eq!(decide(&gone), Decision::Ignore);
+
     for phase in [Phase::Pending, Phase::Running, Phase::Unknown] {
         assert!(matches!(decide(&Pod { phase, ..pod(init(running("a"), None)) }), Decision::Deliver(_)), "{phase:?}");
     }
+
     for phase in [Phase::Succeeded, Phase::Failed] {
         assert_eq!(decide(&Pod { phase, ..pod(init(running("a"), None)) }), Decision::Ignore, "{phase:?}");
     }
@@ -62,8 +64,10 @@ fn a_running_pod_starts_while_init_containers_rerun() {
     assert!(!up(init(ContainerState::Terminated(ended("b", 0)), Some(ended("a", 3)))));
     assert!(!up(init(ContainerState::Waiting, None)), "the kubelet reports no status after a success");
     assert!(!up(Target::Missing) && !up(Target::Ordinary));
+
     let going = Pod { phase: Phase::Running, deleting: true, ..pod(init(running("b"), None)) };
     assert!(!is_starting(&going, NOW));
+
     let stranger = Pod { phase: Phase::Running, role_request: None, ..pod(Target::Missing) };
     assert!(!is_starting(&stranger, NOW) && is_starting(&Pod { phase: Phase::Pending, ..stranger }, NOW));
 }
@@ -85,6 +89,7 @@ fn a_sidecar_counts_as_starting_for_a_few_minutes() {
 fn a_container_that_cannot_be_served_is_refused() {
     assert!(matches!(refusal(&pod(Target::Missing)), PodError::NoSuchContainer(_)));
     assert!(matches!(refusal(&pod(Target::Ordinary)), PodError::OrdinaryContainer(_)));
+
     let never = Target::Init {
         sidecar: false,
         never_restarts: true,
@@ -92,6 +97,7 @@ fn a_container_that_cannot_be_served_is_refused() {
         status: ContainerStatus { state: ContainerState::Terminated(ended("a", 3)), last: None },
     };
     assert_eq!(refusal(&pod(never)), PodError::WillNotRestart("install".into(), 3));
+
     let again = init(ContainerState::Terminated(ended("a", 3)), None);
     assert_eq!(decide(&pod(again)), Decision::Wait);
 }
@@ -113,10 +119,13 @@ fn one_annotation_without_the_other_is_refused() {
     let mut half = pod(init(running("a"), None));
     half.role_request.as_mut().unwrap().role = None;
     assert_eq!(refusal(&half), PodError::AnnotationMissing(ROLE_ANNOTATION, None));
+
     let misspelt = Misspelt { role: Some("pod.boostport.com/vault-aprole".into()), container: None };
     half.role_request.as_mut().unwrap().misspelt = Some(misspelt.into());
+
     let told = refusal(&half).to_string();
     assert!(told.contains("vault-approle is missing (there is pod.boostport.com/vault-aprole);"), "{told}");
+
     half.role_request.as_mut().unwrap().role = Some("web".into());
     half.role_request.as_mut().unwrap().container = None;
     assert_eq!(refusal(&half), PodError::AnnotationMissing(CONTAINER_ANNOTATION, None));
@@ -148,8 +157,10 @@ fn the_status_shows_how_a_start_ended() {
         let found = pod(init(state, last));
         start_outcome(Some(&found), &found.reference, &a)
     };
+
     let exited = |code| StartOutcome::Exited { code, message: None, at: None, next: None };
     let replaced = |code| StartOutcome::Exited { code, message: None, at: None, next: Some(Timestamp::default()) };
+
     assert_eq!(outcome_in(running("a"), None), StartOutcome::Open);
     assert_eq!(outcome_in(ContainerState::Terminated(ended("a", 0)), None), exited(0));
     assert_eq!(outcome_in(running("b"), Some(ended("a", 1))), replaced(1));
@@ -157,6 +168,7 @@ fn the_status_shows_how_a_start_ended() {
     assert_eq!(outcome_in(ContainerState::Waiting, Some(ended("a", 1))), exited(1));
     assert_eq!(outcome_in(running("b"), None), StartOutcome::Lost);
     assert_eq!(outcome_in(running("c"), Some(ended("b", 0))), StartOutcome::Lost);
+
     // A stale read may show the status from before the start.
     assert_eq!(outcome_in(ContainerState::Waiting, None), StartOutcome::Open);
 }
@@ -167,6 +179,7 @@ fn a_running_pod_shows_how_a_start_ended() {
         let found = Pod { phase, ..pod(init(state, last)) };
         start_outcome(Some(&found), &found.reference, &ContainerId::from("a"))
     };
+
     let up = |state, last| outcome_in(Phase::Running, state, last);
     assert_eq!(up(running("a"), None), StartOutcome::Open, "initialised again");
     assert_eq!(
@@ -176,6 +189,7 @@ fn a_running_pod_shows_how_a_start_ended() {
     );
     assert!(matches!(up(ContainerState::Waiting, Some(ended("a", 3))), StartOutcome::Exited { code: 3, .. }));
     assert_eq!(up(running("b"), None), StartOutcome::Lost);
+
     let nameless = |exit_code| ContainerState::Terminated(Termination { id: None, ..ended("", exit_code) });
     assert_eq!((up(nameless(0), None), up(nameless(137), None)), (StartOutcome::Passed, StartOutcome::Lost));
     assert_eq!(outcome_in(Phase::Succeeded, running("a"), None), StartOutcome::Passed);

@@ -114,6 +114,7 @@ impl Table {
     pub fn known_pod(&self, uid: &PodUid, report: &Report, now: Timestamp) -> Option<Arc<Pod>> {
         let entry = self.entries.get(uid)?;
         let is_recent = now < entry.read_at.plus(READ_AGAIN_AFTER);
+
         let knows_origin = entry.origin.as_ref().is_some_and(|(origin, _)| match &origin.owner {
             // Its restart depends on whether the pod is ready now.
             Ok(owner) => owner.kind != OwnerKind::StatefulSet && now < entry.read_at.plus(READ_OUTDATED_AGAIN_AFTER),
@@ -147,6 +148,7 @@ impl Table {
         if self.entries.len() >= MAX_PODS && !self.entries.contains_key(&uid) {
             return Err(CallError::Unavailable(format!("{MAX_PODS} other pods report already").into()));
         }
+
         let entry = self.entries.entry(uid).or_insert_with(|| Entry {
             pod: pod.clone(),
             read_at: now,
@@ -159,6 +161,7 @@ impl Table {
             restart: None,
             announced: Announced::default(),
         });
+
         if !Arc::ptr_eq(&entry.pod, &pod) {
             entry.pod = pod;
             entry.read_at = now;
@@ -166,6 +169,7 @@ impl Table {
         if let Some(origin) = origin {
             entry.origin = Some((origin, entry.origin.as_ref().map_or(now, |(_, since)| *since)));
         }
+
         entry.confirmed_until = now.plus(FORGET_AFTER);
         entry.set_report(report, now);
 
@@ -179,11 +183,14 @@ impl Table {
             self.remove(uid);
             return None;
         };
+
         let entry = self.entries.get_mut(uid)?;
         let (known, _) = entry.origin.as_mut()?;
+
         if origin.is_ready {
             entry.announced.obstacle.take_if(|obstacle| obstacle.is_unready_pod());
         }
+
         *known = origin;
         entry.request()?.ok()
     }
@@ -218,6 +225,7 @@ impl Table {
             }
             None => vec![(Bound::Unbounded, Bound::Unbounded)],
         };
+
         for range in ranges {
             for (uid, entry) in self.entries.range_mut(range) {
                 while self.events.wait(now.0).is_none()
@@ -229,6 +237,7 @@ impl Table {
                 }
             }
         }
+
         all
     }
 
@@ -242,6 +251,7 @@ impl Table {
             counts.expiring += u64::from(is_down || entry.expiry(entry.reported_at).is_some());
             counts.outdated += u64::from(entry.report.outdated);
         }
+
         summary
     }
 
@@ -295,6 +305,7 @@ impl Entry {
         if !self.asks_for_restart() || self.pod.deleting {
             return None;
         }
+
         let (origin, since) = self.origin.as_ref()?;
         Some(origin.owner.clone().map(|owner| Request {
             pod: self.pod.reference.clone(),
@@ -329,6 +340,7 @@ impl Entry {
     fn expiry(&self, now: Timestamp) -> Option<Announcement> {
         let Report { outdated, failure, .. } = self.report;
         let may_restart = outdated && failure.is_none() && self.obstacle().is_none();
+
         // A restart has half of the time. The other half is for an operator.
         let half = Duration::from_secs(self.first_time_left.unwrap_or(0).into()) / 2;
         let replaced = self.replaced_expires().filter(|at| !may_restart || at.since(now) <= half);
@@ -340,21 +352,25 @@ impl Entry {
         if self.announced.since.plus(ANNOUNCE_AGAIN_AFTER) <= now {
             self.announced = Announced { since: now, ..Announced::default() };
         }
+
         if self.report.recovered {
             self.report.recovered = false;
             self.announced.failure = None;
             self.announced.expiry = false;
             return Some(Announcement::RefreshRecovered);
         }
+
         if let Some(failure) = self.report.failure.filter(|failure| self.announced.failure != Some(*failure)) {
             self.announced.failure = Some(failure);
             let refused = self.report.refused_value().filter(|_| failure == Failure::NotWritten);
             return Some(refused.map_or(Announcement::RefreshFailed(failure), Announcement::ValueRefused));
         }
+
         if let Some(obstacle) = self.obstacle().filter(|now| self.announced.obstacle.as_ref() != Some(now)).cloned() {
             self.announced.obstacle = Some(obstacle.clone());
             return Some(Announcement::RestartBlocked(obstacle));
         }
+
         if self.report.is_rolled_back() && !self.announced.rolled_back {
             self.announced.rolled_back = true;
             return Some(Announcement::RolledBack);
@@ -363,6 +379,7 @@ impl Entry {
             self.announced.edit_refused = true;
             return Some(Announcement::EditRefused);
         }
+
         let is_new =
             |warning: &Warning| self.report.has_warning(*warning) && !self.announced.warnings.contains(warning);
         if let Some(warning) = Warning::ALL.iter().copied().find(is_new) {
@@ -371,9 +388,11 @@ impl Entry {
             let place = if is_in_key { "a key" } else { "a file" };
             return Some(Announcement::FromPod(warning, format!("{place}, which the log of keep names,")));
         }
+
         if self.announced.expiry {
             return None;
         }
+
         let expiry = self.expiry(now)?;
         self.announced.expiry = true;
         Some(expiry)

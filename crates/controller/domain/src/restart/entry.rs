@@ -107,6 +107,7 @@ impl Entry {
             start_time: self.start_time,
             ..Self::default()
         };
+
         self.restarts.first().is_some_and(|at| now < at.plus(MEMORY.max(interval)))
     }
 
@@ -124,9 +125,11 @@ impl Entry {
                 {
                     self.place_until = started.plus(PLACE_MAX);
                 }
+
                 self.follow_rollout(workload, now);
             }
         }
+
         self.workload = Some(result);
     }
 
@@ -137,6 +140,7 @@ impl Entry {
             self.place_until = now;
             return;
         }
+
         // Until then the numbers are those of the previous template.
         let new_pods = if status.is_current { status.new_pods } else { 0 };
         let old_pods = if status.is_current { status.old_pods } else { u64::MAX };
@@ -147,6 +151,7 @@ impl Entry {
             at: now,
             seen_at: now,
         };
+
         if let Some(earlier) = self.progress.as_ref().filter(|earlier| earlier.template == workload.template) {
             if new_pods <= earlier.most_new_pods && old_pods >= earlier.fewest_old_pods {
                 best.at = earlier.at;
@@ -154,6 +159,7 @@ impl Entry {
             best.most_new_pods = new_pods.max(earlier.most_new_pods);
             best.fewest_old_pods = old_pods.min(earlier.fewest_old_pods);
         }
+
         self.progress = Some(best);
     }
 
@@ -169,6 +175,7 @@ impl Entry {
             read_at: Some(now),
             ..Self::default()
         };
+
         self.place_until = now.plus(PLACE_MAX);
         self.follow_rollout(&workload, now);
         self.workload = Some(Ok(workload));
@@ -203,11 +210,14 @@ impl Entry {
         if let Some(obstacle) = &workload.obstacle {
             return RestartState::Blocked(obstacle.clone());
         }
+
         let is_older = workload.replaces(request);
         let is_stuck = self.is_stuck(workload);
+
         if workload.is_argo_rollout() && workload.restart_time > Some(now.plus(MAX_CLOCK_DIFFERENCE)) {
             return RestartState::Blocked(Obstacle::RestartScheduled);
         }
+
         // Argo Rollouts then evicts no pod, not even the one that is not ready.
         if workload.status.has_too_few_ready && !request.is_ready && request.since.plus(START_TIME) <= now {
             return RestartState::Blocked(Obstacle::UnreadyInRollout);

@@ -112,9 +112,11 @@ impl Scheduler {
             }
             entry.keep_only_restarts(self.limits.interval, now)
         });
+
         for owner in &owners {
             self.entries.entry((*owner).clone()).or_default();
         }
+
         let mut steps = self.start_restarts(requests, now);
         steps.extend(self.start_reads(&owners, now));
         steps
@@ -124,6 +126,7 @@ impl Scheduler {
         let idle = self.entries.iter().filter(|(owner, _)| !self.running.contains_key(*owner));
         let mut due: Vec<_> = idle.filter(|(_, entry)| entry.needs_read(now)).collect();
         due.sort_by_key(|(_, entry)| entry.read_at);
+
         let mut rollouts = Vec::new();
         let mut others = FairQueue::default();
         for (owner, entry) in due {
@@ -133,6 +136,7 @@ impl Scheduler {
                 others.push(&owner.namespace, owner);
             }
         }
+
         let free = MAX_READS - self.count(Running::Read);
         let next = rollouts.into_iter().chain(std::iter::from_fn(|| others.pop()));
         let next: Vec<Owner> = next.take(free).cloned().collect();
@@ -148,6 +152,7 @@ impl Scheduler {
         if due.is_empty() {
             self.vault_error = None;
         }
+
         let mut steps = Vec::new();
         for _ in 0..self.free_places(now) {
             let Some(next) = self.next_turn(&due) else { break };
@@ -158,6 +163,7 @@ impl Scheduler {
             self.last_turns.insert(next.owner.namespace.clone(), self.turns);
             steps.push(Step::Restart(next.clone()));
         }
+
         steps
     }
 

@@ -73,6 +73,7 @@ fn stuck_is_the_deadline_or_ten_minutes_and_min_ready() {
         scheduler.state(&pod, at(now + 29))
     });
     assert_eq!(states, [RestartState::TooSoon, stuck.clone()]);
+
     slow.status.is_past_deadline = true;
     assert_eq!(scheduler([slow]).state(&pod, at(0)), stuck);
 }
@@ -160,7 +161,9 @@ fn seven_restarts_in_an_hour_are_often() {
         scheduler.on_restarted(workload(&pod, Some(now), 0), at(now));
         scheduler.start_steps(&[], at(now));
     }
+
     assert_eq!([3_599, 3_600].map(|now| scheduler.often_restarted(at(now))), [1, 0]);
+
     scheduler.start_steps(&[], at(5_400));
     assert!(scheduler.is_empty());
 }
@@ -173,10 +176,12 @@ fn namespaces_take_turns_and_expiry_goes_first() {
         request("a", "soon", Some(800)),
         request("b", "b", None),
     ];
+
     let mut scheduler = scheduler([]);
     for request in &requests {
         scheduler.on_read(&request.owner, Ok(workload(request, None, 0)), at(30));
     }
+
     let mut order = Vec::new();
     while let Some(next) = next_restart(&mut scheduler, &requests, 30) {
         assert_eq!(next_restart(&mut scheduler, &requests, 30), None, "the attempt has the only place");
@@ -186,6 +191,7 @@ fn namespaces_take_turns_and_expiry_goes_first() {
         scheduler.on_read(&next.owner, Ok(workload(&next, Some(30), 0)), at(30));
         order.push(next.pod.name.to_string());
     }
+
     assert_eq!(order, ["soon", "b", "late", "static"]);
 }
 
@@ -218,6 +224,7 @@ fn large_namespace_does_not_delay_the_read_of_another() {
 fn rollout_restarts_once_for_the_pods_before_its_timestamp() {
     let mut pod = Request { created: at(100), ..request("a", "web", None) };
     pod.owner.kind = OwnerKind::Rollout;
+
     let blocked = RestartState::Blocked;
     for (restarted, old_pods, has_too_few_ready, now, state) in [
         (None, 0, false, 200, RestartState::Due),

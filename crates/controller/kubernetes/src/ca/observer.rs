@@ -56,6 +56,7 @@ impl Observer {
             Some(namespace) => Api::namespaced(client, namespace),
             None => Api::all(client),
         };
+
         let selector = format!("metadata.name={}", ca_config_map(&writer.service));
         Self { api, selector, watched: watched.clone(), sender, log_limit: LogLimit::default(), next_watch: None }
     }
@@ -76,6 +77,7 @@ impl Observer {
                 Err(AccessError::Answered { code: 403, .. }) => self.report(Observation::ListForbidden).await,
                 Err(error) => self.warn("list", &error.to_string()),
             }
+
             failures = failures.saturating_add(1);
             sleep(RETRY.wait(failures, rand::random())).await;
         }
@@ -90,6 +92,7 @@ impl Observer {
             let namespace = map.metadata.namespace.filter(|namespace| self.watched.takes(namespace))?;
             Some((namespace.into(), map.metadata.resource_version?))
         });
+
         self.report(Observation::Listed(versions.collect())).await;
         Ok(list.metadata.resource_version.unwrap_or_default())
     }
@@ -98,6 +101,7 @@ impl Observer {
         if self.next_watch.is_some_and(|at| Instant::now() < at) {
             return;
         }
+
         let was_forbidden = self.next_watch.take().is_some();
         match self.watch_until_interrupted(version).await {
             Err(AccessError::Answered { code: 403, .. }) => {

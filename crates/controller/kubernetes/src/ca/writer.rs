@@ -45,6 +45,7 @@ impl CaData {
     pub fn manifest(&self, service: &str) -> String {
         let name = ca_config_map(service);
         let cas = self.cas.trim_end().replace('\n', "\n    ");
+
         // Quoted, because a block would add a line break, and so conflict with what the leader writes.
         let vault = json!(self.vault.to_string());
         format!(
@@ -96,11 +97,13 @@ impl CaWriter {
         let mut labels = json!(self.labels);
         labels["app.kubernetes.io/name"] = json!("kubernetes-vault-ca");
         labels["app.kubernetes.io/instance"] = json!(self.service_namespace);
+
         // Argo CD takes an object with the instance label of an Application for its own, and prunes it.
         let annotations = json!({
             "argocd.argoproj.io/compare-options": "IgnoreExtraneous",
             "argocd.argoproj.io/sync-options": "Prune=false",
         });
+
         json!({
             "apiVersion": "v1", "kind": "ConfigMap",
             "metadata": {"name": name, "labels": labels, "annotations": annotations},

@@ -51,6 +51,7 @@ pub async fn past_events(client: &kube::Client, pod: &PodName) -> Result<Vec<Pas
         kube::Error::Api(status) => PastEventsError::Refused(status.message),
         error => PastEventsError::Connection(Box::new(error)),
     })?;
+
     let mut past: Vec<PastEvent> = listed.items.into_iter().filter_map(|event| past_event(event, pod)).collect();
     past.sort_by_key(|event| event.last);
     Ok(past)
@@ -64,6 +65,7 @@ fn past_event(event: Event, pod: &PodName) -> Option<PastEvent> {
         && regarding.namespace.as_deref() == Some(pod.namespace());
     let series = event.series;
     let last = series.as_ref().map(|series| series.last_observed_time.0).or(event.event_time.map(|time| time.0));
+
     is_match.then(|| PastEvent {
         uid: regarding.uid.unwrap_or_default(),
         reason: event.reason.unwrap_or_default(),
@@ -97,11 +99,13 @@ mod tests {
             event("web", "kubelet", "Pulled", "2026-01-01T00:00:01.000000Z", &Value::Null),
             event("web-2", "kubernetes-vault", "LedgerFull", "2026-01-01T00:00:01.000000Z", &Value::Null),
         ];
+
         let list = json!({"kind": "EventList", "apiVersion": "events.k8s.io/v1", "metadata": {}, "items": items});
         let api = FakeApi::new([], Answer::Json(200, list));
         let past = past_events(&api.client(), &"team-a/web".parse().unwrap()).await.unwrap();
         let found: Vec<(&str, u64)> = past.iter().map(|event| (event.reason.as_str(), event.count)).collect();
         assert_eq!(found, [("SecretIdRetrying", 1), ("VaultUnavailable", 7)]);
+
         let asked = &api.requests()[0];
         assert_eq!(asked.path, "/apis/events.k8s.io/v1/namespaces/team-a/events");
         assert!(asked.query.contains("regarding.name%3Dweb"), "{}", asked.query);

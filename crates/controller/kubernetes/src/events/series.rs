@@ -78,11 +78,13 @@ impl SeriesTable {
             series.add(what, suffix, now);
             return series.is_due(now).then(|| series.write(now));
         }
+
         if self.series.len() >= MAX_SERIES
             && let Some(oldest) = self.order.pop_front()
         {
             self.series.remove(&oldest);
         }
+
         let series = Series {
             pod: pod.clone(),
             suffix,
@@ -94,6 +96,7 @@ impl SeriesTable {
             last_write: now,
             last_announced: now,
         };
+
         let name = series.name();
         self.order.push_back(key.clone());
         self.series.insert(key, series);
@@ -106,6 +109,7 @@ impl SeriesTable {
         let due = self.series.values_mut().filter(|series| series.is_due(now));
         let writes = due.map(|series| series.write(now)).collect();
         self.series.retain(|_, series| now.duration_since(series.last_announced) < SERIES_TIMEOUT);
+
         let series = &self.series;
         self.order.retain(|key| series.contains_key(key));
         writes
@@ -137,8 +141,10 @@ impl Series {
     fn write(&mut self, now: Instant) -> EventWrite {
         self.last_write = now;
         self.interval = (self.interval * 2).min(LAST_INTERVAL);
+
         let pod = self.pod.clone();
         let unwritten = std::mem::take(&mut self.unwritten);
+
         // An Event's note cannot be changed, so a different text needs a new Event.
         if let Some(pending) = self.pending.take() {
             let PendingAnnouncement { what, suffix, announced_at } = *pending;
@@ -147,6 +153,7 @@ impl Series {
             self.written = 1;
             return EventWrite::Create { pod, name: self.name(), what, announced_at };
         }
+
         self.written = self.written.saturating_add(unwritten);
         EventWrite::Update { pod, name: self.name(), count: self.written, announced_at: self.last_announced }
     }
@@ -185,9 +192,11 @@ mod tests {
             writes.extend(table.add(&pod, sealed(), second));
             tokio::time::advance(Duration::from_secs(1)).await;
         }
+
         assert!(matches!(&writes[0], EventWrite::Create { name, .. } if name == "p.0000000000000000"), "{writes:?}");
         assert!(writes[1..].iter().all(|write| matches!(write, EventWrite::Update { .. })), "{writes:?}");
         assert!((7..12).contains(&writes.len()), "{writes:?}");
+
         let Some(EventWrite::Update { count, .. }) = writes.last() else { panic!() };
         assert!(*count > 2_400, "all that were held back are counted: {count}");
     }
@@ -198,6 +207,7 @@ mod tests {
         table.add(&pod, sealed(), 1);
         assert_eq!(table.add(&pod, sealed(), 2), None);
         assert_eq!(table.due(), []);
+
         let announced_at = Instant::now();
         tokio::time::advance(FIRST_INTERVAL).await;
         assert_eq!(
@@ -214,6 +224,7 @@ mod tests {
         for (number, attempt) in ["a", "b", "c"].into_iter().enumerate() {
             assert_eq!(table.add(&pod, used(attempt), number as u64).is_some(), attempt == "a");
         }
+
         let announced_at = Instant::now();
         tokio::time::advance(FIRST_INTERVAL).await;
         assert_eq!(
@@ -231,6 +242,7 @@ mod tests {
         assert!(matches!(table.add(&pod, Announcement::LedgerFull, 2), Some(EventWrite::Create { .. })));
         assert!(matches!(table.add(&mk_pod("q"), sealed(), 3), Some(EventWrite::Create { .. })));
         assert_eq!(table.add(&pod, other(), 4), None, "words that change each time must not get round the interval");
+
         tokio::time::advance(FIRST_INTERVAL).await;
         assert!(matches!(table.add(&pod, other(), 5), Some(EventWrite::Create { .. })));
     }
@@ -241,7 +253,9 @@ mod tests {
         for n in 0..MAX_SERIES + 10 {
             table.add(&mk_pod(&n.to_string()), sealed(), 0);
         }
+
         assert_eq!((table.series.len(), table.order.len()), (MAX_SERIES, MAX_SERIES));
+
         tokio::time::advance(SERIES_TIMEOUT).await;
         table.due();
         assert_eq!((table.series.len(), table.order.len()), (0, 0));

@@ -56,9 +56,11 @@ async fn an_announcement_becomes_an_event_on_its_pod() {
     let api = FakeApi::new([], accepts());
     let (recorder, _stop) = start(&api);
     recorder.announce(&mk_pod("team-a", "web-0"), sealed());
+
     let asked = after(&api, Duration::from_secs(1)).await;
     assert_eq!((asked.len(), &*asked[0].method), (1, "POST"));
     assert_eq!(asked[0].path, "/apis/events.k8s.io/v1/namespaces/team-a/events");
+
     let event = &asked[0].body;
     assert_eq!(event["regarding"]["uid"], "web-0");
     assert_eq!(event["regarding"]["kind"], "Pod");
@@ -87,10 +89,12 @@ async fn a_repeated_cause_counts_one_event_up() {
         recorder.announce(&mk_pod("team-a", "web-0"), sealed());
         sleep(Duration::from_secs(5)).await;
     }
+
     let asked = after(&api, Duration::from_secs(600)).await;
     let kinds: Vec<_> = asked.iter().map(|asked| asked.method.as_str()).collect();
     assert_eq!(kinds, ["POST", "PATCH", "PATCH", "PATCH"], "{asked:?}");
     assert_eq!(asked.last().unwrap().body["series"]["count"], 60, "the last held back ones are not lost");
+
     let name = asked[0].body["metadata"]["name"].as_str().unwrap();
     assert!(asked[1..].iter().all(|asked| asked.path.ends_with(name)));
 }
@@ -102,6 +106,7 @@ async fn an_event_has_the_time_of_its_announcement() {
     recorder.announce(&mk_pod("team-a", "web-0"), sealed());
     sleep(Duration::from_secs(10)).await;
     recorder.announce(&mk_pod("team-a", "web-0"), sealed());
+
     let asked = after(&api, Duration::from_secs(600)).await;
     assert_eq!(asked.len(), 2);
     assert_eq!(asked[1].body["series"]["lastObservedTime"], "2026-08-01T10:00:10.000000Z");
@@ -116,6 +121,7 @@ async fn each_stolen_token_is_announced() {
         recorder.announce(&mk_pod("team-a", "web-0"), used);
         sleep(Duration::from_secs(1)).await;
     }
+
     let asked = after(&api, Duration::from_secs(600)).await;
     let notes: Vec<&str> = asked.iter().map(|asked| asked.body["note"].as_str().unwrap()).collect();
     assert!(notes.len() == 2 && notes[0].contains("first") && notes[1].contains("second"), "{notes:?}");
@@ -128,12 +134,15 @@ async fn a_forbidden_namespace_is_retried_within_seconds() {
     let (recorder, _stop) = start(&api);
     recorder.announce(&mk_pod("team-a", "p"), sealed());
     sleep(FORBIDDEN_RETRY_DELAY + Duration::from_millis(100)).await;
+
     for n in 0..100 {
         recorder.announce(&mk_pod("team-a", &n.to_string()), sealed());
     }
+
     recorder.announce(&mk_pod("team-b", "q"), sealed());
     assert_eq!(after(&api, Duration::from_secs(1)).await.len(), 3);
     assert_eq!(recorder.counters().dropped(), 100);
+
     sleep(Duration::from_secs(1)).await;
     recorder.announce(&mk_pod("team-a", "p"), sealed());
     assert_eq!(after(&api, Duration::from_secs(1)).await.len(), 4);
@@ -147,6 +156,7 @@ async fn a_lasting_403_is_retried_less_and_less_often() {
         recorder.announce(&mk_pod("team-a", &n.to_string()), sealed());
         sleep(Duration::from_secs(1)).await;
     }
+
     assert!((14..30).contains(&api.requests().len()), "{} requests in ten minutes", api.requests().len());
 }
 
@@ -179,6 +189,7 @@ async fn a_failed_event_is_retried_once_and_then_dropped() {
     recorder.announce(&mk_pod("team-a", "p"), sealed());
     sleep(Duration::from_secs(30)).await;
     assert_eq!(recorder.counters().failed(), 1);
+
     recorder.announce(&mk_pod("team-a", "p"), sealed());
     let asked = after(&api, Duration::from_secs(1)).await;
     assert_eq!((asked.len(), &*asked[2].method), (3, "POST"));
@@ -193,6 +204,7 @@ async fn an_event_with_a_lost_answer_is_written_once() {
     recorder.announce(&mk_pod("team-a", "web-0"), sealed());
     assert_eq!(after(&api, Duration::from_secs(65)).await.len(), 2);
     assert_eq!((recorder.counters().written(), recorder.counters().failed()), (1, 0));
+
     recorder.announce(&mk_pod("team-a", "web-0"), sealed());
     let asked = after(&api, Duration::from_secs(1)).await;
     assert_eq!((asked.len(), &*asked[2].method), (3, "PATCH"));
@@ -207,6 +219,7 @@ async fn a_deleted_event_is_created_again() {
         recorder.announce(&mk_pod("team-a", "p"), sealed());
         sleep(Duration::from_secs(61)).await;
     }
+
     let kinds: Vec<_> = api.requests().iter().map(|asked| asked.method.clone()).collect();
     assert_eq!(kinds, ["POST", "PATCH", "POST"]);
 }
@@ -216,10 +229,13 @@ async fn a_full_queue_drops_events_but_keeps_warnings() {
     let api = FakeApi::new([], Answer::Never);
     let (recorder, _stop) = start(&api);
     let begun = Instant::now();
+
     for n in 0..2 * QUEUE {
         recorder.announce(&mk_pod("team-a", &n.to_string()), delivered());
     }
+
     assert_eq!(recorder.queue.capacity(), RESERVED_FOR_WARNINGS);
+
     recorder.announce(&mk_pod("team-a", "bad"), sealed());
     assert_eq!(recorder.queue.capacity(), RESERVED_FOR_WARNINGS - 1);
     assert_eq!(begun.elapsed(), Duration::ZERO);
@@ -233,6 +249,7 @@ async fn queued_events_are_written_at_shutdown() {
     for n in 0..150 {
         recorder.announce(&mk_pod("team-a", &n.to_string()), delivered());
     }
+
     let (stop, begun) = (CancellationToken::new(), Instant::now());
     stop.cancel();
     writer.run(stop).await;
@@ -247,8 +264,10 @@ async fn shutdown_ends_the_rate_limit() {
     for n in 0..1_000 {
         recorder.announce(&mk_pod("team-a", &n.to_string()), delivered());
     }
+
     let before = after(&api, Duration::from_secs(1)).await.len();
     assert!((60..100).contains(&before), "{before} in the first second");
+
     stop.cancel();
     assert_eq!(after(&api, Duration::from_millis(1)).await.len(), 1_000);
 }
@@ -261,6 +280,7 @@ async fn a_hanging_write_does_not_delay_shutdown() {
     let writer = tokio::spawn(writer.run(stop.clone()));
     recorder.announce(&mk_pod("team-a", "p"), sealed());
     sleep(Duration::from_secs(1)).await;
+
     let begun = Instant::now();
     stop.cancel();
     writer.await.unwrap();

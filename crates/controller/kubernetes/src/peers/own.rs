@@ -44,12 +44,14 @@ impl PeerDirectory {
         if known.namespace.as_deref().is_some_and(|namespace| *namespace != *self.namespace) {
             return Ok(None);
         }
+
         let peers = self.list().await?;
         if let Some(name) = known.name.as_deref() {
             // Needs no permission for pods.
             if let Some(peer) = peers.iter().find(|peer| *peer.pod == *name && !peer.terminating) {
                 return Ok(Some(peer.uid.clone()));
             }
+
             match self.pod_named(name).await {
                 Ok(Some(pod)) => return Ok(pod.metadata.uid.map(|uid| PodUid::from(uid.as_str()))),
                 Ok(None) => {}
@@ -57,6 +59,7 @@ impl PeerDirectory {
                 Err(error) => return Err(error),
             }
         }
+
         let mut local = peers.into_iter().filter(|peer| peer.addresses.iter().any(|ip| is_local(*ip)));
         // Two pods in the network of one node share its address, so that proves nothing.
         Ok(local.next().filter(|_| local.next().is_none()).map(|peer| peer.uid))

@@ -35,6 +35,7 @@ impl PeerCollector {
         let Some(target) = target.filter(|target| target.kind.as_deref().is_none_or(|kind| kind == "Pod")) else {
             return;
         };
+
         let given = |text: &Option<String>| text.clone().filter(|text| !text.is_empty());
         let (Some(uid), Some(name)) = (given(&target.uid), given(&target.name)) else { return };
         let peer = self.0.entry(uid).or_insert_with_key(|uid| Peer {
@@ -43,8 +44,10 @@ impl PeerCollector {
             addresses: Vec::new(),
             terminating: false,
         });
+
         // Slices of the type FQDN have names.
         peer.addresses.extend(addresses.iter().filter_map(|text| text.parse::<IpAddr>().ok()));
+
         // A pod never stops terminating: a source that says so is behind.
         peer.terminating |= terminating;
     }
@@ -75,6 +78,7 @@ pub(super) fn from_endpoints(endpoints: &Endpoints) -> Vec<Peer> {
             collected.add(address.target_ref.as_ref(), std::slice::from_ref(&address.ip), false);
         }
     }
+
     collected.finish()
 }
 

@@ -28,6 +28,7 @@ impl PeerDirectory {
             let state = self.pod_state(&peer.pod, &peer.uid).await?;
             Ok::<_, PeersError>((peer.uid.clone(), state))
         });
+
         // Collected first: with `buffered` alone, `peers` would have to live longer.
         let reads: Vec<_> = reads.collect();
         stream::iter(reads).buffer_unordered(READS).try_collect().await
@@ -72,12 +73,14 @@ pub(super) fn state(pod: &Pod) -> PodState {
     if matches!(phase, "Failed" | "Succeeded") {
         return PodState::NotRunning;
     }
+
     let all = status.container_statuses.as_deref().unwrap_or_default();
     let named: Vec<&ContainerStatus> = all.iter().filter(|status| status.name == CONTAINER).collect();
     let statuses = if named.is_empty() { all.iter().collect() } else { named };
     if statuses.iter().any(|status| status.state.as_ref().is_some_and(|state| state.running.is_some())) {
         return PodState::Running;
     }
+
     match phase {
         "Unknown" => PodState::Unknown,
         // No container was started yet.

@@ -30,6 +30,7 @@ impl PeerDirectory {
         if list.metadata.continue_.is_some_and(|more| !more.is_empty()) {
             return Err(failed(what(), format!("there are more than {MAX_PODS}")));
         }
+
         Ok(of_one_owner(&list.items, own))
     }
 }
@@ -60,6 +61,7 @@ pub(super) fn peer(pod: &Pod) -> Option<Peer> {
     let mut addresses: Vec<IpAddr> = all.filter_map(|ip| ip.parse().ok()).collect();
     addresses.sort_unstable();
     addresses.dedup();
+
     Some(Peer {
         uid: PodUid::from(pod.metadata.uid.as_deref()?),
         pod: pod.metadata.name.as_deref()?.into(),

@@ -80,6 +80,7 @@ async fn replicas_of_one_owner_are_found_without_a_service() {
         pod("bare", &Value::Null),
         pod("naked", &Value::Null),
     ];
+
     let api = FakeApi::new([], pods(&all));
     let of = async |own: &str| directory(&api).siblings(&PodUid::from(own)).await.unwrap();
     assert_eq!(names(&of("uid-kv-a-1").await), ["kv-a-1", "kv-b-1"], "a Deployment that is being updated");
@@ -102,6 +103,7 @@ async fn a_pod_in_several_slices_is_one_peer() {
         Answer::Never,
     );
     let peers = directory(&api).list().await.unwrap();
+
     let peer = |name: &str, last: u8, terminating| Peer {
         uid: PodUid::from(format!("uid-{name}").as_str()),
         pod: name.into(),
@@ -109,6 +111,7 @@ async fn a_pod_in_several_slices_is_one_peer() {
         terminating,
     };
     assert_eq!(peers, [peer("a", 1, false), peer("b", 2, true)]);
+
     let asked = &api.requests()[0];
     assert_eq!(asked.path, "/apis/discovery.k8s.io/v1/namespaces/kv/endpointslices");
     assert!(asked.query.contains("labelSelector=kubernetes.io%2Fservice-name%3Dkv"), "{asked:?}");
@@ -134,11 +137,14 @@ async fn endpoints_are_read_while_slices_are_forbidden() {
     let api = FakeApi::new(script, slices(&[]));
     let directory = directory(&api);
     assert_eq!(names(&directory.list().await.unwrap()), ["a", "b"]);
+
     tokio::time::advance(FORBIDDEN_AFTER).await;
     assert_eq!(names(&directory.list().await.unwrap()), ["a", "b"]);
     assert_eq!(names(&directory.list().await.unwrap()), ["a"]);
+
     let paths: Vec<String> = api.requests().into_iter().map(|asked| asked.path).collect();
     assert_eq!(paths[3..], ["/api/v1/namespaces/kv/endpoints/kv", "/api/v1/namespaces/kv/endpoints/kv"]);
+
     // The permission may have been granted.
     tokio::time::advance(FORBIDDEN_FOR).await;
     directory.list().await.unwrap();
@@ -155,6 +161,7 @@ async fn slices_are_read_again_after_a_short_403() {
     let directory = directory(&api);
     assert_eq!(names(&directory.list().await.unwrap()), ["a"]);
     assert_eq!(names(&directory.list().await.unwrap()), ["a"]);
+
     tokio::time::advance(FORBIDDEN_AFTER).await;
     assert_eq!(names(&directory.list().await.unwrap()), ["c"]);
     assert_eq!(names(&directory.list().await.unwrap()), ["a"]);
@@ -169,10 +176,12 @@ async fn a_list_is_complete_or_an_error() {
     let script = [Answer::Json(200, more), down, forbidden("endpointslices"), Answer::Json(200, cut)];
     let api = FakeApi::new(script, Answer::Never);
     let directory = directory(&api);
+
     let text = |error: PeersError| error.to_string();
     assert!(text(directory.list().await.unwrap_err()).contains("more than 50"));
     assert!(text(directory.list().await.unwrap_err()).contains("etcd is down"));
     assert!(text(directory.list().await.unwrap_err()).contains("truncated"));
+
     let asked = Instant::now();
     assert!(text(directory.list().await.unwrap_err()).contains("no answer within 10 s"));
     assert_eq!(asked.elapsed(), Duration::from_secs(10));
@@ -215,8 +224,10 @@ async fn each_change_of_the_slices_is_reported() {
     let directory = PeerDirectory::new(api.client(), "kv", "kv");
     let watcher = PeerWatcher::new(directory.clone());
     let mut changed = directory.changed();
+
     tokio::spawn(watcher.run(CancellationToken::new()));
     assert!(changes(&mut changed, SHORTLY).await);
+
     tokio::time::sleep(SHORTLY).await;
     changed.mark_unchanged();
     assert_eq!(*changed.borrow(), 3, "the first list and two changes");
@@ -235,13 +246,16 @@ async fn urgent_endpoints_are_polled_faster() {
     let watcher = PeerWatcher::new(directory.clone());
     let mut changed = directory.changed();
     let polls = || api.requests().len() - 2;
+
     tokio::spawn(watcher.run(CancellationToken::new()));
     tokio::time::sleep(Duration::from_secs(59)).await;
     assert_eq!(polls(), 4, "each 15 s");
+
     directory.urgent(true);
     tokio::time::sleep(Duration::from_secs(20)).await;
     assert!((13..=15).contains(&polls()), "each 2 s, the first at once: {}", polls());
     assert_eq!(*changed.borrow_and_update(), 1, "the first list is a change, the same again is none");
+
     directory.urgent(false);
     let before = polls();
     tokio::time::sleep(Duration::from_secs(60)).await;
@@ -310,6 +324,7 @@ async fn without_permission_no_peer_is_absent() {
         "IPv4",
         &[endpoint("a", "10.0.0.1", &serving(true)), endpoint("b", "10.0.0.2", &serving(true))],
     )]);
+
     let down = Answer::Json(500, status(500, "InternalError", "etcd"));
     let api = FakeApi::new([list, forbidden("pods"), forbidden("pods"), down], Answer::Never);
     let directory = directory(&api);
@@ -332,6 +347,7 @@ async fn the_own_pod_is_found_by_uid_name_or_address() {
             &[endpoint("a", "10.0.0.1", &serving(true)), endpoint("b", "10.0.0.2", &serving(true))],
         )])
     };
+
     let api = FakeApi::new(
         [list(), list(), pods(&[pod("c", &Value::Null)]), list(), forbidden("pods"), list(), pods(&[]), list()],
         Answer::Never,
@@ -339,6 +355,7 @@ async fn the_own_pod_is_found_by_uid_name_or_address() {
     let directory = directory(&api);
     let nowhere = |_: IpAddr| false;
     let second = |ip: IpAddr| ip == "10.0.0.2".parse::<IpAddr>().unwrap();
+
     let uid = |uid: &str| Some(PodUid::from(uid));
     assert_eq!(directory.own_pod_with(&own(Some("known"), None), nowhere).await.unwrap(), uid("known"));
     assert_eq!(directory.own_pod_with(&own(None, Some("a")), nowhere).await.unwrap(), uid("uid-a"));
@@ -347,6 +364,7 @@ async fn the_own_pod_is_found_by_uid_name_or_address() {
     assert_eq!(directory.own_pod_with(&own(None, Some("node-1")), second).await.unwrap(), uid("uid-b"));
     assert_eq!(directory.own_pod_with(&own(None, Some("laptop")), nowhere).await.unwrap(), None);
     assert_eq!(directory.own_pod_with(&own(None, None), |_| true).await.unwrap(), None, "two addresses match");
+
     let elsewhere = OwnPod { namespace: Some("other".into()), ..own(None, Some("a")) };
     assert_eq!(directory.own_pod_with(&elsewhere, nowhere).await.unwrap(), None);
 }

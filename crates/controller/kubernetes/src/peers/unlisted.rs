@@ -56,6 +56,7 @@ impl PeerDirectory {
             };
             states.insert(uid.clone(), state);
         }
+
         Ok(states)
     }
 
@@ -70,6 +71,7 @@ impl PeerDirectory {
             let found = self.pod_named(&pod.name).await?;
             peers.extend(found.as_ref().and_then(peer).filter(|peer| peer.uid == *uid));
         }
+
         Ok(peers)
     }
 
@@ -91,6 +93,7 @@ impl PeerDirectory {
                 self.warn_of_pods(&error);
             }
         }
+
         Ok(None)
     }
 

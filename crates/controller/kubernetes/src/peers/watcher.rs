@@ -79,9 +79,11 @@ impl PeerWatcher {
         let mut urgent = self.directory.shared.urgent.subscribe();
         let listed = self.directory.read().await?;
         self.update(listed.peers);
+
         let Some(version) = listed.version else {
             let pause = if *urgent.borrow_and_update() { POLL_URGENT } else { POLL_IDLE };
             let asked = Instant::now();
+
             // A poll can become urgent during a long pause, but never more often than every 2 s.
             let becomes_urgent = async {
                 // The sender lives as long as the directory, so this cannot fail.
@@ -90,8 +92,10 @@ impl PeerWatcher {
             if pause == POLL_URGENT || timeout(pause, becomes_urgent).await.is_ok() {
                 sleep_until(asked + POLL_URGENT).await;
             }
+
             return Ok(());
         };
+
         let begun = Instant::now();
         match self.watch(&version).await {
             _ if begun.elapsed() >= STABLE_AFTER => Ok(()),
@@ -118,6 +122,7 @@ impl PeerWatcher {
         let what = || format!("the EndpointSlices of {}", self.directory.service);
         let events = self.directory.ask(what, api.watch(&params, version)).await?;
         let mut events = pin!(events);
+
         let silence = Duration::from_secs(WATCH_TIMEOUT.into()) + END_GRACE;
         loop {
             match timeout(silence, events.next()).await {

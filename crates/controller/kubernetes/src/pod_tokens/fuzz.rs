@@ -16,6 +16,7 @@ fn claims() {
         let (proven, reference) = (claims.pod()?, serde_json::from_slice::<Value>(json).ok()?);
         let bound = &reference["kubernetes.io"];
         assert_eq!(proven.pod.uid.to_string(), bound["pod"]["uid"].as_str()?);
+
         let (namespace, account) = (bound["namespace"].as_str()?, bound["serviceaccount"]["name"].as_str()?);
         assert_eq!(claims.user(), format!("system:serviceaccount:{namespace}:{account}"));
         Some(())

@@ -53,6 +53,7 @@ impl Keys {
                 Algorithm::ES256 | Algorithm::ES384 => DecodingKey::from_ec_components(&key.x, &key.y),
                 _ => return None,
             };
+
             let mut validation = Validation::new(algorithm);
             // Otherwise a token without one of these passes.
             validation.set_required_spec_claims(&["exp", "nbf", "aud", "iss"]);
@@ -62,6 +63,7 @@ impl Keys {
             validation.leeway = LEEWAY_SECS;
             Some((key.kid, (public.ok()?, validation)))
         };
+
         let by_id = set.keys.into_iter().filter_map(usable).collect();
         Self { by_id, audience }
     }

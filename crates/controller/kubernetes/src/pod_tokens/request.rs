@@ -28,6 +28,7 @@ pub(super) async fn send<T: DeserializeOwned>(
     if !head.status.is_success() {
         return Err(RequestError::Status(head.status));
     }
+
     let body = Limited::new(body, MAX_BYTES).collect().await.map_err(|error| failed(&*error))?;
     serde_json::from_slice(&body.to_bytes()).map_err(|error| failed(&error))
 }

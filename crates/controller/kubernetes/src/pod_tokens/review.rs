@@ -95,10 +95,12 @@ impl Reviews {
         if status.authenticated != Some(true) {
             return Err(TokenError::Rejected(reason(status.error, token)));
         }
+
         // An authenticator that ignores audiences leaves ours out.
         if !status.audiences.iter().flatten().any(|audience| **audience == *self.audience) {
             return Err(TokenError::Audience(self.audience.clone()));
         }
+
         // The API server also accepts tokens of other issuers, such as an OIDC provider, whose claims may say anything.
         let user = status.user.unwrap_or_default();
         let has =
@@ -114,6 +116,7 @@ impl Reviews {
         if !self.allows(from) {
             return Err(format!("too many tokens from {from} need a TokenReview").into());
         }
+
         let spec = Spec { token, audiences: [&self.audience] };
         let body = serde_json::to_vec(&Review { api_version: "authentication.k8s.io/v1", kind: "TokenReview", spec });
         let body = Bytes::from_owner(Zeroizing::new(body.expect("strings can be serialised")));
@@ -122,6 +125,7 @@ impl Reviews {
             let post = http::Request::post(PATH).header(CONTENT_TYPE, "application/json");
             request::send(&self.client, post, body.into()).await
         };
+
         match timeout(REVIEW_LIMIT, review).await {
             Ok(Ok(Reviewed { status })) => Ok(status),
             Ok(Err(RequestError::Status(StatusCode::FORBIDDEN))) => {
@@ -142,6 +146,7 @@ impl Reviews {
         if buckets.len() >= MAX_ADDRESSES {
             buckets.retain(|_, bucket| !bucket.is_full(now));
         }
+
         let has_room = buckets.len() < MAX_ADDRESSES || buckets.contains_key(&from);
         has_room && buckets.entry(from).or_insert_with(|| Bucket::new(RATE, now)).take(now).is_ok()
     }

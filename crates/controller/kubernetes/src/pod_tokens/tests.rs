@@ -26,6 +26,7 @@ fn key_and_token(change: impl FnOnce(&mut Value, &mut Value)) -> (Answer, String
     let keys =
         [json!({"kid": "b", "alg": "ES512"}), json!({"kid": "a", "alg": "ES384", "x": base64(x), "y": base64(y)})];
     let mut header = json!({"alg": "ES384", "kid": "a"});
+
     let mut claims = json!({
         "iss": "i", "aud": ["kv"], "nbf": 1, "exp": u32::MAX,
         "kubernetes.io": {
@@ -33,6 +34,7 @@ fn key_and_token(change: impl FnOnce(&mut Value, &mut Value)) -> (Answer, String
         },
     });
     change(&mut header, &mut claims);
+
     let signed = format!("{}.{}", base64(header.to_string()), base64(claims.to_string()));
     let signature = base64(key.sign(&random, signed.as_bytes()).unwrap());
     (Answer::Json(200, json!({"issuer": "i", "keys": keys})), format!("{signed}.{signature}"))
@@ -69,6 +71,7 @@ async fn damaged_tokens_fail_and_cause_one_fetch() {
     let (api, tokens) = verifier(keys, review(|status| *status = json!({})));
     assert_eq!(tokens.verify(token.as_bytes(), POD).await.unwrap().pod.to_string(), "shop/web");
     assert!(reviews(&api).is_empty());
+
     let mut random = StdRng::seed_from_u64(1);
     for _ in 0..200 {
         let mut damaged = token.clone().into_bytes();
@@ -77,6 +80,7 @@ async fn damaged_tokens_fail_and_cause_one_fetch() {
         damaged[at] ^= random.random_range(1..=u8::MAX);
         assert!(tokens.verify(&damaged, POD).await.is_err());
     }
+
     assert_eq!(api.requests().len() - reviews(&api).len(), 2);
 }
 
@@ -167,7 +171,9 @@ async fn a_missing_permission_is_tried_again_later() {
     for from in [POD, OTHER] {
         assert!(tokens.verify(token.as_bytes(), from).await.is_err());
     }
+
     assert_eq!(reviews(&api).len(), 1);
+
     sleep(Duration::from_secs(10)).await;
     assert!(tokens.verify(token.as_bytes(), POD).await.is_ok());
 }
@@ -179,6 +185,7 @@ async fn one_address_cannot_use_up_the_reviews() {
     for _ in 0..100 {
         let _ = tokens.verify(token.as_bytes(), OTHER).await;
     }
+
     assert_eq!(reviews(&api).len(), 20);
     assert!(matches!(tokens.verify(token.as_bytes(), OTHER).await, Err(TokenError::Unverifiable(_))));
     assert!(tokens.verify(token.as_bytes(), POD).await.is_ok());
@@ -206,6 +213,7 @@ async fn trying_a_token_tells_how_it_was_verified() {
         try_token(verifier(keys, reviews).0.client(), token.as_bytes()).await
     };
     assert_eq!(tried("a", Answer::Never).await, Ok(VerifiedBy::PublishedKeys));
+
     let reviewed = tried("c", review(|status| status["audiences"] = json!(["api"]))).await;
     assert!(matches!(reviewed, Ok(VerifiedBy::TokenReview(why)) if why.cause().contains("key id")));
     assert!(tried("c", Answer::Json(403, json!({}))).await.unwrap_err().to_string().contains("--token-review"));

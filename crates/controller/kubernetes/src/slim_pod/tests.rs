@@ -153,13 +153,16 @@ fn either_annotation_is_a_role_request() {
     let mut pod = mk_pod(&Value::Null);
     pod["metadata"]["annotations"] = json!({"other": "x"});
     assert_eq!(read(pod.clone()).role_request, None);
+
     pod["metadata"]["annotations"] = Value::Null;
     assert_eq!(read(pod.clone()).role_request, None);
+
     pod["metadata"]["annotations"] = json!({"pod.boostport.com/vault-approl": "web"});
     assert_eq!(
         read(pod.clone()).role_request.unwrap().misspelt.unwrap().role.as_deref(),
         Some("pod.boostport.com/vault-approl")
     );
+
     pod["metadata"]["annotations"] = json!({ROLE_ANNOTATION: "web"});
     assert_eq!(read(pod).role_request.unwrap().target, Target::Missing);
 }
@@ -181,9 +184,11 @@ fn the_init_container_is_found_by_name() {
         pod["metadata"]["annotations"][CONTAINER_ANNOTATION] = json!(name);
         assert_eq!(read(pod.clone()).role_request.unwrap().target, expected);
     }
+
     pod["metadata"]["annotations"][CONTAINER_ANNOTATION] = json!("install");
     pod["spec"]["initContainers"][1]["restartPolicy"] = json!("Always");
     pod["spec"]["restartPolicy"] = json!("Never");
+
     let target = read(pod).role_request.unwrap().target;
     assert!(matches!(target, Target::Init { sidecar: true, never_restarts: false, .. }), "{target:?}");
 }
@@ -199,6 +204,7 @@ fn a_containers_restart_policy_precedes_the_pods() {
         pod["spec"]["initContainers"][1]["restartPolicyRules"] = rules;
         matches!(read(pod).role_request.unwrap().target, Target::Init { never_restarts: true, .. })
     };
+
     let rule = |operator: &str| json!([{"action": "Restart", "exitCodes": {"operator": operator, "values": [3, 42]}}]);
     assert!(never_restarts("Never", Value::Null, Value::Null, 3));
     assert!(!never_restarts("Always", Value::Null, Value::Null, 3));
@@ -216,10 +222,12 @@ fn a_restarted_earlier_container_means_waiting() {
     let mut pod = mk_pod(&status_of("10.0.0.1", &done));
     pod["status"]["phase"] = json!("Running");
     assert!(matches!(init_status(&read(pod.clone())).0.state, ContainerState::Terminated(_)));
+
     pod["status"]["initContainerStatuses"][0]["state"] = json!({"running": {}});
     let again = read(pod.clone());
     let status = init_status(&again).0;
     assert!(status.state == ContainerState::Waiting && status.last.as_ref().is_some_and(|end| end.exit_code == 0));
+
     // An earlier sidecar restarts alone.
     pod["spec"]["initContainers"][0]["restartPolicy"] = json!("Always");
     assert!(matches!(init_status(&read(pod)).0.state, ContainerState::Terminated(_)));
@@ -238,10 +246,13 @@ fn only_a_missing_identity_is_an_error() {
     let bare = json!({"metadata": {"namespace": "n", "name": "p", "uid": "u"}, "spec": null, "status": null});
     let pod = read(bare);
     assert_eq!((pod.phase, pod.deleting, &*pod.node), (Phase::Pending, false, ""));
+
     let mut odd = mk_pod(&json!({"phase": "Sleeping", "initContainerStatuses": null, "podIPs": null}));
     odd["metadata"]["deletionTimestamp"] = json!("2026-08-01T10:00:00Z");
+
     let pod = read(odd);
     assert_eq!((pod.phase, pod.deleting), (Phase::Unknown, true));
+
     for missing in ["namespace", "name", "uid"] {
         let mut pod = mk_pod(&Value::Null);
         pod["metadata"][missing] = json!("");

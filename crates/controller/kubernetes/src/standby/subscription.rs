@@ -35,6 +35,7 @@ impl Subscription {
             if let Some(event) = self.replay.pop_front() {
                 return event;
             }
+
             match self.shared.next(self.id) {
                 NextEvents::One(event) => return event,
                 NextEvents::All(replay) => self.replay = replay,

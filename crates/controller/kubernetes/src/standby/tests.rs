@@ -80,10 +80,12 @@ async fn hear(events: &mut BoxStream<'static, PodEvent>) -> Vec<String> {
             PodEvent::Removed(pod) => format!("left {}", pod.reference.name),
             PodEvent::Synced => "synced".to_owned(),
         };
+
         seen.sort();
         heard.append(&mut seen);
         heard.push(text);
     }
+
     seen.sort();
     heard.append(&mut seen);
     heard
@@ -94,8 +96,10 @@ async fn a_leader_gets_a_replay_and_then_live_events() {
     let standby = Standby::start(MAX_PODS);
     standby.lists(&["a", "b"]).await;
     standby.says([PodEvent::Removed(pod("b").into()), PodEvent::Applied(pod("c").into())]).await;
+
     let mut events = standby.feed.events();
     assert_eq!(hear(&mut events).await, ["restarted", "seen a", "seen c", "synced"]);
+
     standby.says([PodEvent::Applied(pod("d").into()), PodEvent::Removed(pod("a").into())]).await;
     assert_eq!(hear(&mut events).await, ["seen d", "left a"]);
 }
@@ -104,13 +108,16 @@ async fn a_leader_gets_a_replay_and_then_live_events() {
 async fn a_leader_hears_only_of_pods_that_it_may_know() {
     let standby = Standby::start(2);
     standby.lists(&["a"]).await;
+
     let mut events = standby.feed.events();
     hear(&mut events).await;
+
     let removed = |name| PodEvent::Removed(pod(name).into());
     let without_address = || PodEvent::Applied(Pod { ips: Vec::new(), ..stranger("b") }.into());
     standby.says([removed("a"), removed("a"), removed("runs"), without_address()]).await;
     standby.says([PodEvent::Applied(stranger("b").into()), without_address()]).await;
     assert_eq!(hear(&mut events).await, ["left a", "seen b", "left b"]);
+
     // The last one does not fit into the cache.
     standby.says(["c", "d", "e"].map(|name| PodEvent::Applied(stranger(name).into()))).await;
     standby.says([removed("e")]).await;
@@ -121,11 +128,13 @@ async fn a_leader_hears_only_of_pods_that_it_may_know() {
 async fn each_leadership_gets_a_full_replay() {
     let standby = Standby::start(MAX_PODS);
     standby.lists(&["a"]).await;
+
     for _ in 0..3 {
         let mut events = standby.feed.events();
         assert_eq!(hear(&mut events).await, ["restarted", "seen a", "synced"]);
         assert_eq!(standby.feed.shared.cache.lock().subscribers.len(), 1);
     }
+
     assert!(standby.feed.shared.cache.lock().subscribers.is_empty(), "ended subscriptions are removed");
 }
 
@@ -134,10 +143,13 @@ async fn an_incomplete_list_is_never_synced() {
     let standby = Standby::start(MAX_PODS);
     let mut first = standby.feed.events();
     assert!(hear(&mut first).await.is_empty(), "nothing is known yet");
+
     standby.says([PodEvent::Restarted, PodEvent::Applied(pod("a").into())]).await;
     assert_eq!(hear(&mut first).await, ["restarted", "seen a"]);
+
     let mut second = standby.feed.events();
     assert_eq!(hear(&mut second).await, ["restarted", "seen a"]);
+
     standby.says([PodEvent::Applied(pod("b").into()), PodEvent::Synced]).await;
     assert_eq!(hear(&mut second).await, ["seen b", "synced"].map(String::from));
 }
@@ -147,12 +159,15 @@ async fn a_new_list_corrects_the_replay() {
     let standby = Standby::start(MAX_PODS);
     standby.lists(&["goes", "stays"]).await;
     standby.says([PodEvent::Restarted, PodEvent::Applied(pod("new").into())]).await;
+
     let mut events = standby.feed.events();
     let expected =
         ["restarted", "seen goes", "seen new", "seen stays", "synced", "restarted", "seen new"].map(String::from);
     assert_eq!(hear(&mut events).await, expected);
+
     standby.says([PodEvent::Applied(pod("stays").into()), PodEvent::Synced]).await;
     assert_eq!(hear(&mut events).await, ["seen stays", "synced"]);
+
     let mut next = standby.feed.events();
     assert_eq!(hear(&mut next).await, ["restarted", "seen new", "seen stays", "synced"]);
 }
@@ -161,12 +176,15 @@ async fn a_new_list_corrects_the_replay() {
 async fn a_slow_leader_gets_a_new_replay() {
     let standby = Standby::start(MAX_PODS);
     standby.lists(&["a"]).await;
+
     let mut events = standby.feed.events();
     assert_eq!(hear(&mut events).await.len(), 3);
+
     // The leader reads nothing while more events arrive than fit into its queue.
     standby.says((0..=MAX_QUEUED).map(|_| PodEvent::Applied(pod("b").into()))).await;
     standby.says([PodEvent::Removed(pod("a").into())]).await;
     assert_eq!(hear(&mut events).await, ["restarted", "seen b", "synced"]);
+
     standby.says([PodEvent::Applied(pod("c").into())]).await;
     assert_eq!(hear(&mut events).await, ["seen c"]);
 }
@@ -176,12 +194,15 @@ async fn only_starting_pods_are_cached() {
     let standby = Standby::start(MAX_PODS);
     let mut nowhere = stranger("nowhere");
     nowhere.ips.clear();
+
     let on_node = Pod { host_network: true, ..stranger("on-node") };
     let going = Pod { deleting: true, ..stranger("going") };
     standby.lists(&["a"]).await;
     standby.says([nowhere, on_node, going, stranger("here")].map(|pod| PodEvent::Applied(pod.into()))).await;
+
     let mut events = standby.feed.events();
     assert_eq!(hear(&mut events).await, ["restarted", "seen a", "seen here", "synced"]);
+
     standby.says([PodEvent::Applied(Pod { deleting: true, ..stranger("here") }.into())]).await;
     standby.says([PodEvent::Removed(pod("a").into())]).await;
     assert!(standby.feed.shared.cache.lock().pods.is_empty());
@@ -195,11 +216,13 @@ async fn a_running_sidecar_is_removed_after_a_while() {
     if let Some(RoleRequest { target: Target::Init { sidecar, .. }, .. }) = &mut beside.role_request {
         *sidecar = true;
     }
+
     standby.lists(&["a"]).await;
     let mut events = standby.feed.events();
     hear(&mut events).await;
     standby.says([PodEvent::Applied(beside.into())]).await;
     assert_eq!(hear(&mut events).await, ["seen beside"]);
+
     sleep(SIDECAR_WAITS + SIDECAR_SWEEP_INTERVAL).await;
     assert_eq!(hear(&mut events).await, ["left beside"]);
     assert_eq!(standby.feed.shared.cache.lock().pods.len(), 1);
@@ -211,9 +234,11 @@ async fn pods_that_did_not_fit_are_listed_again() {
     standby.lists(&["a", "b", "c", "d"]).await;
     standby.says((0..9).map(|n| PodEvent::Applied(stranger(&format!("other-{n}")).into()))).await;
     assert_eq!(standby.feed.shared.cache.lock().pods.len(), 4, "other pods crowd out no annotated pod");
+
     let mut events = standby.feed.events();
     let heard = hear(&mut events).await;
     assert!(!heard.contains(&"synced".to_owned()), "{heard:?}");
+
     // The watch was restarted, and its list is passed on.
     let relist = &standby.watches[1];
     for event in
@@ -221,6 +246,7 @@ async fn pods_that_did_not_fit_are_listed_again() {
     {
         relist.send(event).await.unwrap();
     }
+
     assert_eq!(hear(&mut events).await, ["restarted", "seen c", "seen d", "synced"]);
 }
 
@@ -232,6 +258,7 @@ fn waits_since(name: &str, since: Option<Timestamp>, sidecar: bool) -> Pod {
         *is_one = sidecar;
         status.state = ContainerState::Running { id: Some(name.into()), since };
     }
+
     waiting
 }
 
@@ -240,18 +267,24 @@ fn waits_since(name: &str, since: Option<Timestamp>, sidecar: bool) -> Pod {
 async fn waiting_pods_are_counted_without_a_leader() {
     let standby = Standby::start(MAX_PODS);
     assert_eq!(standby.feed.waiting_counts(), WaitingCounts::default());
+
     let mut spoilt = pod("spoilt");
     spoilt.role_request.as_mut().unwrap().role = None;
+
     let mut not_yet = pod("not-yet");
     not_yet.ips.clear();
+
     let [late, early, unknown] = [("late", Some(9_000)), ("early", Some(4_000)), ("unknown", None)]
         .map(|(name, since)| waits_since(name, since.map(Timestamp), false));
     let sidecar = waits_since("sidecar", Some(Timestamp(1_000)), true);
     standby.says([PodEvent::Restarted]).await;
+
     let all = [late, early, unknown, sidecar, spoilt, not_yet, stranger("stranger")];
     standby.says(all.map(|pod| PodEvent::Applied(pod.into()))).await;
+
     let counts = |waiting, oldest| WaitingCounts { waiting, oldest: Some(Timestamp(oldest)), refused: 1 };
     assert_eq!(standby.feed.waiting_counts(), counts(3, 4_000), "also while the list is not complete");
+
     standby.says([PodEvent::Synced, PodEvent::Removed(pod("early").into())]).await;
     assert_eq!(standby.feed.waiting_counts(), counts(2, 9_000));
 }
@@ -268,6 +301,7 @@ async fn ten_thousand_waiting_pods_are_counted_fast() {
         PodEvent::Applied(pod.into())
     });
     standby.says(pods).await;
+
     let counts = (0..10).map(|_| {
         let start = std::time::Instant::now();
         assert_eq!(standby.feed.waiting_counts().waiting, 10_000);
@@ -292,6 +326,7 @@ async fn health_does_not_depend_on_a_leader() {
         tokio::sync::watch::Sender::default().subscribe(),
     );
     tokio::spawn(watch.run(CancellationToken::new()));
+
     sleep(Duration::from_secs(1)).await;
     assert!(feed.health().fresh());
     assert_eq!(feed.shared.cache.lock().pods.len(), 1);

@@ -98,8 +98,10 @@ impl FakeApi {
                 query: head.uri.query().unwrap_or_default().to_owned(),
                 body: serde_json::from_slice(&body).unwrap_or_default(),
             });
+
             self.script.lock().pop_front().unwrap_or_else(|| self.afterwards.clone())
         };
+
         match answer {
             Answer::Never => pending().await,
             Answer::Json(code, value) => Response::builder().status(code).body(Body::from(value.to_string())).unwrap(),
@@ -112,6 +114,7 @@ impl FakeApi {
                     let rest = lines.split_off(end + 1);
                     self.script.lock().push_front(Answer::Lines(rest, std::mem::replace(&mut then, StreamEnd::Hang)));
                 }
+
                 let lines = stream::iter(lines.into_iter().map(|line| Ok(line + "\n")));
                 let end = stream::once(async move {
                     match then {
@@ -124,6 +127,7 @@ impl FakeApi {
                         StreamEnd::Hang => pending().await,
                     }
                 });
+
                 let end = end.filter_map(|end: Option<Result<String, _>>| async move { end });
                 Response::new(Body::from_stream(lines.chain(end)))
             }

@@ -54,11 +54,13 @@ impl Feed {
                     return Ok(ControlFlow::Break(()));
                 }
             }
+
             more = page.more;
             if more.is_none() {
                 return Ok(ControlFlow::Continue(()));
             }
         }
+
         Err(WatchError::Invalid(format!("the list of pods has not ended after {MAX_PAGES} pages")))
     }
 }

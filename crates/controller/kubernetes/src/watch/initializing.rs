@@ -49,9 +49,11 @@ impl PodApi {
                     _ => return Ok(None),
                 };
             }
+
             if nodes.len() > MAX_NODES {
                 return Ok(None);
             }
+
             more = table.metadata.more();
             if more.is_none() {
                 return Ok(Some(nodes));

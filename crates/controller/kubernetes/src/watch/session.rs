@@ -178,6 +178,7 @@ impl Session {
                     self.complete(version);
                     return Ok(());
                 };
+
                 let page = self.api.page(selector, more.clone()).await?;
                 *more = page.more;
                 selectors.pop_if(|_| more.is_none());
@@ -198,6 +199,7 @@ impl Session {
                 } else {
                     WATCH_TIMEOUT + END_GRACE
                 };
+
                 match timeout(idle_timeout, events.next()).await {
                     Ok(event) => self.handle(event?),
                     Err(_) if !std::mem::take(&mut self.version_doubted) => return Err(WatchError::Silent),
@@ -206,6 +208,7 @@ impl Session {
                 }
             }
         }
+
         Ok(())
     }
 
@@ -218,17 +221,21 @@ impl Session {
     async fn page(&mut self, more: Option<String>) -> Result<(), WatchError> {
         let first = more.is_none();
         let page = self.api.page(STARTING, more).await?;
+
         if first {
             self.begin();
         }
+
         for decoded in page.decoded {
             self.report(decoded, Change::Listed);
         }
+
         self.state = match (page.more, page.version) {
             (Some(more), _) => State::Paging { more },
             (None, Some(version)) => State::Listed { version },
             (None, None) => return Err(WatchError::Invalid("a list without metadata.resourceVersion".into())),
         };
+
         Ok(())
     }
 
@@ -264,6 +271,7 @@ impl Session {
             }
             WatchEvent::Bookmark { version, initial_end } => (version, initial_end),
         };
+
         match std::mem::replace(&mut self.state, State::Unlisted) {
             State::Watching { version, events, since, .. } => {
                 self.bad_version_errors = 0;
@@ -279,6 +287,7 @@ impl Session {
             }
             other => self.state = other,
         }
+
         if matches!(self.state, State::Watching { .. }) {
             self.mark_recovered();
         }
@@ -303,6 +312,7 @@ impl Session {
         if self.undecodable.len() >= MAX_UNDECODABLE {
             self.undecodable.clear();
         }
+
         let Undecodable { uid, pod, why } = pod;
         if self.undecodable.insert(uid)
             && let Some(omitted) = self.log.admit("undecodable")
@@ -314,6 +324,7 @@ impl Session {
     /// Decides where to continue after `error`. Returns how long to wait before.
     fn recover(&mut self, error: &WatchError) -> Duration {
         self.health.disconnected();
+
         let mut stable = false;
         let mut had_events = false;
         let mut full_length = false;
@@ -331,9 +342,11 @@ impl Session {
             State::Unlisted | State::Paging { .. } => State::Unlisted,
             kept @ (State::Disconnected { .. } | State::Listed { .. } | State::ListingRunning { .. }) => kept,
         };
+
         // A watch may have ended early because etcd was restored from a backup. The server then waits until it
         // reaches the watch's version, and a new watch may be silent for hours.
         self.version_doubted |= !full_length;
+
         if stable {
             self.failures = 0;
             self.relists = 0;
@@ -342,15 +355,18 @@ impl Session {
             tracing::debug!("the watch of pods ended as usual; resuming it");
             return Duration::ZERO;
         }
+
         if let WatchError::NoStreaming(why) = error {
             tracing::info!(cause = %why, "the API server has no streaming lists; pods are listed, then watched");
             self.streaming = false;
             return Duration::ZERO;
         }
+
         if self.streaming && self.broken_streaming >= STREAMING_TRIES {
             tracing::info!("streaming lists of the API server do not complete; pods are listed, then watched");
             self.streaming = false;
         }
+
         self.failures = self.failures.saturating_add(1);
         let random = rand::random();
         let wait = if self.drops_bad_version(error) {
@@ -361,6 +377,7 @@ impl Session {
         } else {
             RETRY.wait(self.failures, random)
         };
+
         let wait = wait.max(error.retry_after().unwrap_or_default());
         self.report_failure(error, wait);
         wait
@@ -369,18 +386,21 @@ impl Session {
     fn drops_bad_version(&mut self, error: &WatchError) -> bool {
         self.bad_version_errors =
             if error.may_be_bad_version() { self.bad_version_errors + 1 } else { self.bad_version_errors };
+
         let bad = matches!(error, WatchError::Expired(_) | WatchError::ServerBehind)
             || self.bad_version_errors >= BAD_VERSION_TRIES;
         if bad {
             self.state = State::Unlisted;
             self.bad_version_errors = 0;
         }
+
         bad
     }
 
     fn report_failure(&mut self, error: &WatchError, wait: Duration) {
         self.failing = true;
         self.health.failed(&error.to_string());
+
         if let Some(omitted) = self.log.admit(error.log_key()) {
             tracing::warn!(
                 omitted,

@@ -53,15 +53,18 @@ async fn a_streaming_list_is_consistent_and_filtered() {
         bookmark("9", false),
         line("DELETED", &pod("team-a", "one", "10")),
     ];
+
     let api = FakeApi::new([Answer::Lines(lines, StreamEnd::Hang)], hang());
     let feed = feed(&api);
     assert_eq!(hear(&feed, Duration::from_secs(1)).await, ["restarted", "seen one", "synced", "seen one", "left one"]);
     assert!(feed.health().fresh());
+
     let asked = api.requests();
     assert_eq!(asked[0].path, "/api/v1/pods");
     assert!(asked[0].query.contains("fieldSelector=status.phase%21%3DRunning"), "{asked:?}");
     assert!(asked[0].query.contains("sendInitialEvents=true"), "{asked:?}");
     assert!(asked[0].query.ends_with("resourceVersion="), "an unset version is a consistent read: {asked:?}");
+
     let watched = "fieldSelector=status.phase%21%3DSucceeded%2Cstatus.phase%21%3DFailed";
     assert!(asked[1].query.contains(watched) && asked[1].query.ends_with("resourceVersion=7"), "{asked:?}");
 }
@@ -97,6 +100,7 @@ async fn only_nodes_with_unready_pods_are_listed() {
     let listed = |pods: &[serde_json::Value]| Answer::Json(200, page("9", "", pods));
     let of_node = |node| format!("fieldSelector=spec.nodeName%3D{node}%2Cstatus.phase%3DRunning&");
     let all = || vec!["fieldSelector=status.phase%3DRunning&".to_owned()];
+
     let nodes: Vec<String> = (0..17).map(|n| format!("n{n}")).collect();
     let crowd: Vec<_> = nodes.iter().map(|node| ("0/1", node.as_str())).collect();
     let broken_off = Answer::Lines(vec![r#"{"rows": ["#.into()], StreamEnd::Break);
@@ -117,8 +121,10 @@ async fn only_nodes_with_unready_pods_are_listed() {
         let api =
             FakeApi::new([Answer::Lines(vec![bookmark("7", true)], StreamEnd::Hang)].into_iter().chain(pods), hang());
         api.set_tables(tables);
+
         let heard = hear(&feed(&api), Duration::from_secs(1)).await;
         assert_eq!(heard, [vec!["restarted"], vec!["seen again"; selectors.len()], vec!["synced"]].concat());
+
         let asked = api.requests();
         assert!(selectors.iter().zip(&asked[1..]).all(|(selector, asked)| asked.query.contains(selector)), "{asked:?}");
         assert!(asked[selectors.len() + 1].query.ends_with("resourceVersion=7"), "{asked:?}");
@@ -133,6 +139,7 @@ async fn a_restored_server_is_listed_again() {
     let api = FakeApi::new([synced_at("900"), hang(), newest("6"), restored], hang());
     let heard = hear(&feed(&api), Duration::from_secs(60)).await;
     assert_eq!(heard, ["restarted", "synced", "restarted", "seen one", "synced"]);
+
     // A healthy server is checked every five minutes, not after each break.
     let cut = || Answer::Lines(Vec::new(), StreamEnd::CloseAfter(Duration::from_secs(60)));
     let api = FakeApi::new([synced_at("7"), cut(), newest("7"), cut(), cut(), cut(), idle(), newest("8")], idle());
@@ -154,6 +161,7 @@ async fn an_idle_watch_resumes_at_the_newest_bookmark() {
     let api = FakeApi::new([Answer::Lines(marked, StreamEnd::CloseAfter(Duration::from_secs(290)))], idle());
     let feed = feed(&api);
     assert_eq!(hear(&feed, A_DAY).await, ["restarted", "synced"]);
+
     let asked = api.requests();
     assert!(asked.iter().all(|asked| !asked.is_list()));
     assert_eq!(asked.len(), 24 * 3600 / 290 + 2);
@@ -166,6 +174,7 @@ async fn watches_that_end_at_once_cause_no_busy_loop() {
     let api = FakeApi::new([synced_at("3")], Answer::Lines(Vec::new(), StreamEnd::Close));
     let feed = feed(&api);
     hear(&feed, Duration::from_secs(600)).await;
+
     let asked = api.requests();
     assert!((80..200).contains(&asked.len()), "{} requests in ten minutes", asked.len());
     assert!(asked.iter().all(|asked| !asked.is_list()), "the place is good: no list");
@@ -179,9 +188,11 @@ async fn broken_watches_delay_events_by_at_most_a_second() {
     let feed = feed(&api);
     let mut events = feed.events();
     let begun = Instant::now();
+
     for _ in 0..100 {
         events.next().await;
     }
+
     let asked = api.requests();
     assert!(begun.elapsed() > Duration::from_secs(40), "no busy loop: {:?}", begun.elapsed());
     assert!(asked.windows(2).all(|pair| pair[1].at - pair[0].at <= Duration::from_secs(1)));
@@ -218,6 +229,7 @@ async fn a_lost_connection_resumes_at_its_version() {
     let api = FakeApi::new([Answer::Lines(first, StreamEnd::Break), Answer::Lines(second, StreamEnd::Hang)], hang());
     let feed = feed(&api);
     assert_eq!(hear(&feed, Duration::from_secs(60)).await, ["restarted", "synced", "seen one", "seen one"]);
+
     let asked = api.requests();
     assert!(asked[2].query.ends_with("resourceVersion=4"), "{asked:?}");
 }
@@ -235,6 +247,7 @@ async fn an_undecodable_pod_does_not_stop_the_watch() {
         line("ADDED", &pod("team-a", "good", "7")),
         line("DELETED", &bad),
     ];
+
     let api = FakeApi::new([Answer::Lines(lines, StreamEnd::Close)], hang());
     let feed = feed(&api);
     assert_eq!(hear(&feed, Duration::from_secs(60)).await, ["restarted", "synced", "seen good"]);
@@ -256,6 +269,7 @@ async fn without_streaming_lists_pages_are_listed() {
     let feed = feed(&api);
     let heard = hear(&feed, Duration::from_secs(60)).await;
     assert_eq!(heard, ["restarted", "seen one", "seen two", "synced", "seen two"]);
+
     let asked = api.requests();
     assert_eq!(asked.len(), 4);
     assert!(asked[2].query.contains("continue=more"));
@@ -268,6 +282,7 @@ async fn without_streaming_lists_pages_are_listed() {
 async fn a_too_large_page_is_requested_in_parts() {
     let mut huge = pod("team-a", "huge", "1");
     huge["spec"]["containers"][0]["env"] = json!([{"name": "X", "value": "x".repeat(33 << 20)}]);
+
     let api = FakeApi::new(
         [
             Answer::Json(422, status(422, "Invalid", "sendInitialEvents: Forbidden: the WatchList feature gate")),
@@ -278,6 +293,7 @@ async fn a_too_large_page_is_requested_in_parts() {
     );
     let feed = feed(&api);
     assert_eq!(hear(&feed, Duration::from_secs(60)).await, ["restarted", "seen one", "synced"]);
+
     let asked = api.requests();
     assert!(asked[1].query.contains("limit=200") && asked[2].query.contains("limit=25"), "{asked:?}");
     assert!(!asked[2].query.contains("continue="), "a pod was left out");
@@ -294,6 +310,7 @@ async fn an_incomplete_streaming_list_times_out() {
     );
     let feed = feed(&api);
     let begun = Instant::now();
+
     let mut events = feed.events();
     while !matches!(events.next().await, Some(PodEvent::Synced)) {}
     assert!(begun.elapsed() <= Duration::from_secs(21), "{:?}", begun.elapsed());
@@ -336,11 +353,13 @@ async fn a_dead_watch_is_replaced_soon_after_its_timeout() {
 async fn a_pod_is_read_with_a_consistent_list() {
     let mut running = pod("team-a", "one", "4");
     running["status"]["phase"] = json!("Running");
+
     let api = FakeApi::new([Answer::Json(200, page("9", "", &[running]))], Answer::Json(200, page("9", "", &[])));
     let feed = feed(&api);
     let read = feed.read("team-a", "one").await.unwrap().unwrap();
     assert_eq!(read.phase, domain::pod::Phase::Running);
     assert_eq!(feed.read("team-a", "one").await.unwrap(), None);
+
     let asked = &api.requests()[0];
     assert_eq!(asked.path, "/api/v1/namespaces/team-a/pods");
     assert!(asked.query.contains("fieldSelector=metadata.name%3Done") && !asked.query.contains("resourceVersion"));
@@ -363,6 +382,7 @@ async fn the_first_list_after_an_outage_does_not_wait() {
     let script = [vec![synced_at("3")], (0..9).map(|_| down()).collect(), vec![gone, synced_at("9")]].concat();
     let api = FakeApi::new(script, hang());
     hear(&feed(&api), Duration::from_secs(60)).await;
+
     let asked = api.requests();
     assert!(asked[12].query.contains("sendInitialEvents"), "{asked:?}");
     assert!(asked[12].at - asked[11].at <= Duration::from_millis(250));

@@ -65,11 +65,13 @@ impl Feed {
                     DecodedPod::Undecodable(pod) => rest.undecodable.push(pod.pod),
                 }
             }
+
             more = page.more;
             if more.is_none() {
                 return Ok(rest);
             }
         }
+
         Ok(Rest { truncated: true, ..rest })
     }
 }
@@ -86,6 +88,7 @@ mod tests {
     async fn waiting_pods_are_found_on_every_page() {
         let mut stranger = pod("team-a", "stranger", "1");
         stranger["metadata"]["annotations"] = serde_json::Value::Null;
+
         let first = page("5", "next", &[pod("team-a", "one", "1"), pod("other", "two", "2"), stranger]);
         let last = page("5", "", &[pod("team-b", "three", "3")]);
         let api = FakeApi::new([Answer::Json(200, first)], Answer::Json(200, last));
@@ -94,6 +97,7 @@ mod tests {
         let names: Vec<String> = waiting.pods.iter().map(|pod| pod.reference.to_string()).collect();
         assert_eq!(names, ["team-a/one", "team-b/three"]);
         assert!(!waiting.rest.truncated);
+
         let asked = api.requests();
         assert!(asked.len() == 2 && asked.iter().all(|asked| asked.query.contains("status.phase%21%3DRunning")));
         assert!(asked[1].query.contains("continue=next"));
@@ -103,6 +107,7 @@ mod tests {
     async fn all_pods_are_read_whatever_their_phase() {
         let mut running = pod("team-a", "running", "1");
         running["status"]["phase"] = "Running".into();
+
         let pages = [Answer::Json(200, page("5", "next", &[running]))];
         let api = FakeApi::new(pages, Answer::Json(200, page("5", "", &[pod("team-a", "waits", "2")])));
         let mut names = Vec::new();

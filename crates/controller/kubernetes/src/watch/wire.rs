@@ -108,6 +108,7 @@ impl PodApi {
         loop {
             let mut params = ListParams::default().fields(selector).limit(pods);
             params.continue_token = more.clone();
+
             let request = list(&self.request, &params).map_err(|error| WatchError::Connection(with_causes(&error)))?;
             match self.fetch(request).await {
                 Ok(page) => return decode_page(&page),
@@ -151,6 +152,7 @@ impl PodApi {
             bookmarks: true,
             ..WatchParams::default()
         };
+
         // For a streaming list, an empty version requests the newest state instead of a cached one.
         let request = self.request.watch(&params, version.unwrap_or_default());
         let body = self.send(request.map_err(|error| WatchError::Connection(with_causes(&error)))?).await?;
@@ -166,6 +168,7 @@ impl PodApi {
         if head.status.is_success() {
             return Ok(body);
         }
+
         let seconds = head.headers.get(http::header::RETRY_AFTER).and_then(|value| value.to_str().ok()?.parse().ok());
         let body = timeout(ANSWER_LIMIT, Limited::new(body, ERROR_BYTES).collect()).await;
         let body = body.ok().and_then(Result::ok).map(http_body_util::Collected::to_bytes).unwrap_or_default();
@@ -198,10 +201,12 @@ impl WatchStream {
                 self.scanned = end + 1;
                 return line;
             }
+
             self.make_room();
             if self.buffer.len() > LINE_BYTES {
                 return Err(WatchError::Invalid(format!("a line of more than {LINE_BYTES} bytes")));
             }
+
             match self.body.frame().await {
                 // An incomplete line is sent again in the next watch.
                 None => return Err(WatchError::Ended),
@@ -300,6 +305,7 @@ fn decode_page(bytes: &[u8]) -> Result<Page, WatchError> {
         more: metadata.more(),
         version: metadata.resource_version.filter(|version| !version.is_empty()),
     };
+
     match serde_json::from_slice::<WirePage<SlimPod>>(bytes) {
         Ok(wire) => Ok(page(wire.metadata, wire.items.into_iter().flatten().map(decode_pod).collect())),
         // One pod is invalid, or the whole page: decode pod by pod.
@@ -319,6 +325,7 @@ fn decode_event(line: &[u8]) -> Result<WatchEvent, WatchError> {
         let version = pod.take_version();
         (decode_pod(pod), version)
     };
+
     match serde_json::from_slice(line) {
         Ok(WireEvent::Added(slim) | WireEvent::Modified(slim)) => {
             let (decoded, version) = pod(slim);

@@ -53,6 +53,7 @@ pub(super) fn owner(namespace: &str, metadata: &Value, kinds: &[OwnerKind]) -> R
     let written_kind = text(&reference["kind"]).unwrap_or_default();
     let kind = kinds.iter().find(|kind| reference["apiVersion"] == kind.api_version() && kind.as_str() == written_kind);
     let kind = *kind.ok_or_else(|| Obstacle::UnknownOwner(written_kind.into()))?;
+
     // The name becomes part of a URL.
     let name = text(&reference["name"]).filter(|name| is_name(name)).ok_or(Obstacle::OwnerGone)?;
     let uid = text(&reference["uid"]).ok_or(Obstacle::OwnerGone)?;
@@ -63,8 +64,10 @@ pub(super) fn workload(reference: &Owner, object: &Value) -> Workload {
     let spec = &object["spec"];
     let is_argo = reference.kind == OwnerKind::Rollout;
     let restarted_at = if is_argo { text(&spec["restartAt"]) } else { restarted_at(&spec["template"]["metadata"]) };
+
     let mut template = DefaultHasher::new();
     spec[if is_argo { "restartAt" } else { "template" }].hash(&mut template);
+
     let describe = |owner: &Value| Some(format!("{} {}", text(&owner["kind"])?, text(&owner["name"])?).into());
     Workload {
         reference: reference.clone(),
@@ -88,6 +91,7 @@ pub(super) fn old_pods_selector(daemon_set: &Value) -> Option<String> {
     for (name, value) in daemon_set["spec"]["selector"]["matchLabels"].as_object().into_iter().flatten() {
         selector += &format!(",{name}={}", value.as_str()?);
     }
+
     Some(selector)
 }
 
@@ -111,6 +115,7 @@ fn status(kind: OwnerKind, object: &Value) -> Status {
     let count =
         |of_daemon_set: &str, of_others: &str| number(&status[if is_daemon_set { of_daemon_set } else { of_others }]);
     let new_pods = count("updatedNumberScheduled", "updatedReplicas");
+
     // Only a Deployment has it, and only with a deadline.
     let progress = condition(object, "Progressing").filter(|_| kind == OwnerKind::Deployment);
     let has_completed = if kind == OwnerKind::StatefulSet {
@@ -119,6 +124,7 @@ fn status(kind: OwnerKind, object: &Value) -> Status {
         let is_first = object["metadata"]["annotations"]["deployment.kubernetes.io/revision"] == "1";
         is_first || progress.is_none_or(|progress| progress["reason"] == "NewReplicaSetAvailable")
     };
+
     Status {
         is_current: number(&status["observedGeneration"]) >= number(&object["metadata"]["generation"]),
         wanted: number(if is_daemon_set { &status["desiredNumberScheduled"] } else { &object["spec"]["replicas"] }),

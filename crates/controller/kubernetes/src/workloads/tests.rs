@@ -24,6 +24,7 @@ fn forged_owner_never_becomes_a_path() {
     assert_eq!(obstacle(json!({})), Obstacle::NoOwner);
     assert_eq!(obstacle(owned_by("batch/v1", "Job", "a")), Obstacle::UnknownOwner("Job".into()));
     assert_eq!(obstacle(owned_by("other/v1", "StatefulSet", "a")), Obstacle::UnknownOwner("StatefulSet".into()));
+
     for name in ["", "..", "../../other/deployments/a", "a?b", "a%2Fb", "a/scale"] {
         assert_eq!(obstacle(owned_by("apps/v1", "DaemonSet", name)), Obstacle::OwnerGone, "{name}");
     }
@@ -48,6 +49,7 @@ fn only_a_ready_pod_has_a_start_time() {
 fn spec_can_forbid_a_restart() {
     let obstacle = |object: Value| decode::workload(&owner("StatefulSet"), &object).obstacle;
     assert_eq!(obstacle(json!({})), Some(Obstacle::NotRequested));
+
     for (spec, expected) in [
         (json!({"updateStrategy": {"rollingUpdate": {"partition": 0}}}), None),
         (json!({"updateStrategy": {"rollingUpdate": {"partition": 1}}}), Some(Obstacle::Partition)),
@@ -75,10 +77,12 @@ async fn old_pod_on_a_dead_node_does_not_prolong_a_rollout() {
     let status = json!({"observedGeneration": 2, "currentNumberScheduled": 3, "updatedNumberScheduled": 2, "numberAvailable": 2});
     let mut daemon_set = workload(json!({}), &status);
     daemon_set["metadata"]["annotations"] = json!({"deprecated.daemonset.template.generation": "2"});
+
     for (ready, owner_uid, is_rolling_out) in [("True", "uid", true), ("False", "uid", false), ("True", "other", false)]
     {
         let mut metadata = owned_by("apps/v1", "DaemonSet", "web");
         metadata["ownerReferences"][0]["uid"] = json!(owner_uid);
+
         let old = json!({"metadata": metadata, "status": {"conditions": [{"type": "Ready", "status": ready}]}});
         let api = FakeApi::new(
             [Answer::Json(200, daemon_set.clone())],
@@ -130,8 +134,10 @@ async fn pod_leads_to_its_deployment_until_it_is_deleted() {
     ] {
         let mut metadata = owned_by("apps/v1", "ReplicaSet", "web-1");
         metadata["deletionTimestamp"] = json!(deleted);
+
         let mut replica_set = owned_by("apps/v1", "Deployment", "web");
         replica_set["uid"] = json!(uid);
+
         let pods = Answer::Json(200, json!({"metadata": {}, "items": [{"metadata": metadata}]}));
         let api = FakeApi::new([pods], Answer::Json(200, json!({"metadata": replica_set})));
         let origin = KubeWorkloads::new(api.client(), RestartLimits::default()).origin(&pod).await.unwrap();

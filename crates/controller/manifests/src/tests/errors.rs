@@ -5,6 +5,7 @@ use super::*;
 #[test]
 fn invalid_flags_are_rejected_with_a_remedy() {
     use Profile::{ExternalCa, GoVersion, Monitoring, OneNamespace, Production, QuickStart, Replicated, SampleApp};
+
     let image = |text: &str| Flags { images: vec![text.to_owned()], ..flags(Production) };
     let watch = |profile, text: &str| Flags { watch_namespace: given(text), ..flags(profile) };
     let addr = |profile, text: &str| Flags { vault_addr: given(text), ..flags(profile) };
@@ -66,15 +67,18 @@ fn only_generated_files_are_overwritten() {
     let flags = Flags { output_dir: Some(directory.path().to_owned()), ..Flags::default() };
     let Ok(Output::Files(files)) = generate(&flags) else { panic!("nothing was written") };
     assert_eq!(generate(&flags).unwrap(), Output::Files(files));
+
     let edited = directory.path().join("quick-start/configmap.yaml");
     let before = std::fs::read_to_string(&edited).unwrap();
     // An edited file is overwritten, unless its first line is gone.
     std::fs::write(&edited, before.clone() + "# mine\n").unwrap();
     generate(&flags).unwrap();
     assert_eq!(std::fs::read_to_string(&edited).unwrap(), before);
+
     let without_header = before.split_once('\n').unwrap().1;
     std::fs::write(&edited, without_header).unwrap();
     std::fs::remove_file(directory.path().join("base/rbac.yaml")).unwrap();
+
     let error = refused(&flags);
     assert!(error.contains("quick-start/configmap.yaml") && error.contains("Nothing was written"), "{error}");
     assert_eq!(std::fs::read_to_string(&edited).unwrap(), without_header);
@@ -99,9 +103,11 @@ fn one_profile_writes_only_itself_and_the_base() {
         ..flags(Profile::Production)
     };
     let Ok(Output::Files(files)) = generate(&flags) else { panic!("nothing was written") };
+
     let is_expected =
         |path: &PathBuf| ["base", "production"].iter().any(|name| path.starts_with(directory.path().join(name)));
     assert!(files.iter().all(is_expected), "{files:?}");
+
     let base = std::fs::read_to_string(directory.path().join("base/rbac.yaml")).unwrap();
     assert!(base.contains("namespace: vault") && !base.contains("namespace: kubernetes-vault"));
 }

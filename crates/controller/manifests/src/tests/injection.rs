@@ -16,6 +16,7 @@ fn flags_choose_the_policies() {
     for (_, profile) in Profile::ALL.into_iter().filter(|(_, profile)| profile.has_base()) {
         assert_eq!(policies(&flags(profile)), [""; 0]);
         assert_eq!(policies(&Flags { validation: true, ..flags(profile) }), validating);
+
         for (name, injection_api_version) in [("v1", None), ("v1beta1", Some(ApiVersion::V1Beta1))] {
             let found = policies(&Flags { injection: true, injection_api_version, ..flags(profile) });
             assert_eq!(found[..2], ["", "Binding"].map(|end| format!("{name} MutatingAdmissionPolicy{end}")));
@@ -46,6 +47,7 @@ fn settings_become_string_literals() {
         images: vec![format!("init=i@{DIGEST}")],
         ..flags(Profile::Production)
     }));
+
     let variables = object(&objects, "MutatingAdmissionPolicy").unwrap()["spec"]["variables"].as_sequence().unwrap();
     let setting =
         |name: &str| variables.iter().find(|variable| variable["name"] == name).unwrap()["expression"].clone();

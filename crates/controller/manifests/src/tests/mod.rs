@@ -59,6 +59,7 @@ fn the_controller_accepts_every_configuration() {
     for file in ["ca.crt", "vault-ca.crt", "metrics.crt", "metrics.key", "peer.crt", "peer.key"] {
         std::fs::write(directory.path().join(file), "").unwrap();
     }
+
     let tls = format!("{}/", directory.path().display());
     let environment = |name: &str| match name {
         "VAULT_ADDR" => given("https://vault.example:8200"),
@@ -66,6 +67,7 @@ fn the_controller_accepts_every_configuration() {
         "KUBERNETES_NAMESPACE" | "POD_NAMESPACE" => given("default"),
         _ => None,
     };
+
     for (_, profile) in Profile::ALL.into_iter().filter(|(_, profile)| profile.has_controller()) {
         let objects = objects(&text(&flags(profile)));
         let map = object(&objects, "ConfigMap").unwrap();
@@ -84,21 +86,26 @@ fn bindings_are_mounted_and_can_be_used() {
         let objects = objects(&text(&Flags { bindings: true, ..flags(profile) }));
         let maps: Vec<&Value> = objects.iter().filter(|object| object["kind"] == "ConfigMap").collect();
         let [configuration, bindings] = maps[..] else { panic!("{profile:?}: {maps:?}") };
+
         let kind = if profile.has_one_replica() { "Deployment" } else { "StatefulSet" };
         let pod = &object(&objects, kind).unwrap()["spec"]["template"]["spec"];
         let named =
             |list: &Value| list.as_sequence().unwrap().iter().find(|item| item["name"] == "bindings").cloned().unwrap();
         assert_eq!(named(&pod["volumes"])["configMap"]["name"], bindings["metadata"]["name"], "{profile:?}");
+
         let file = configuration["data"]["kubernetes-vault.yml"].as_str().unwrap();
         let file: Value = serde_yaml::from_str(file).unwrap();
         assert_eq!(file["bindings"]["path"], named(&pod["containers"][0]["volumeMounts"])["mountPath"], "{profile:?}");
         assert_eq!(file["bindings"]["enforce"], false, "{profile:?}");
+
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("teams.yaml");
         std::fs::write(&path, bindings["data"]["teams.yaml"].as_str().unwrap()).unwrap();
+
         let rules = config::BindingFiles { path, enforce: true }.load().unwrap();
         assert!(rules.is_enforced(), "{profile:?}");
     }
+
     assert!(refused(&Flags { bindings: true, ..flags(Profile::SampleApp) }).contains("--bindings has no effect"));
 }
 
@@ -125,6 +132,7 @@ fn quick_start_has_its_own_config_map() {
         let objects = objects(&text(&flags(profile)));
         object(&objects, "ConfigMap").unwrap()["metadata"]["name"].clone()
     };
+
     for profile in [Profile::Replicated, Profile::Production, Profile::ExternalCa] {
         assert_eq!(name(profile), "kubernetes-vault");
         assert_ne!(name(profile), name(Profile::QuickStart));
@@ -148,6 +156,7 @@ fn no_profile_may_read_a_secret_or_change_a_pod() {
                     rule[key].as_sequence().unwrap().iter().map(|word| word.as_str().unwrap()).collect()
                 };
                 assert!(!list("resources").contains(&"secrets"), "{profile:?}");
+
                 let reads = ["get", "list", "watch"];
                 let writes = list("verbs").into_iter().any(|verb| !reads.contains(&verb));
                 let is_own_ca = list("resources") == ["configmaps"] && list("resourceNames") == ["kubernetes-vault-ca"];
@@ -162,12 +171,14 @@ fn one_namespace_needs_no_cluster_role() {
     for profile in [Profile::QuickStart, Profile::Replicated, Profile::Production, Profile::ExternalCa] {
         let plain = objects(&text(&Flags { watch_namespace: given("Team-A"), ..flags(profile) }));
         assert!(object(&plain, "ClusterRole").is_none() && object(&plain, "ClusterRoleBinding").is_none());
+
         let binding = plain
             .iter()
             .find(|object| object["kind"] == "RoleBinding" && object["metadata"]["name"] == "kubernetes-vault");
         let binding = binding.unwrap();
         assert_eq!(binding["metadata"]["namespace"], "team-a");
         assert_eq!(binding["subjects"][0]["namespace"], "kubernetes-vault");
+
         let matching = objects(&text(&Flags { watch_namespace: given("~^a$"), ..flags(profile) }));
         assert!(object(&matching, "ClusterRole").is_some());
     }
@@ -182,8 +193,10 @@ fn installations_do_not_share_cluster_roles() {
         assert_eq!(binding["roleRef"]["name"], role["metadata"]["name"]);
         [role, binding].map(|object| object["metadata"]["name"].as_str().unwrap().to_owned())
     };
+
     assert_eq!(names("a"), ["kubernetes-vault-a"; 2]);
     assert_eq!(names("b"), ["kubernetes-vault-b"; 2]);
+
     // Users of the Go version find their objects under the same name.
     let old = objects(&text(&flags(Profile::GoVersion)));
     assert_eq!(object(&old, "ClusterRole").unwrap()["metadata"]["name"], "kubernetes-vault");
@@ -197,6 +210,7 @@ fn existing_namespaces_are_not_changed() {
         assert!(object(&objects, "Namespace").is_none());
         assert!(object(&objects, "ClusterRole").is_none());
     }
+
     let objects = objects(&text(&Flags { namespace: given("vault"), ..flags(Profile::Production) }));
     assert_eq!(object(&objects, "Namespace").unwrap()["metadata"]["name"], "vault");
 }
@@ -205,6 +219,7 @@ fn existing_namespaces_are_not_changed() {
 fn init_container_memory_fits_all_connections() {
     // The limit in init/src/login/approle/connections.rs.
     const CONNECTIONS: usize = 32;
+
     for (_, mode) in Mode::ALL {
         let objects = objects(&text(&Flags { mode: Some(mode), ..flags(Profile::SampleApp) }));
         let init = &object(&objects, "Deployment").unwrap()["spec"]["template"]["spec"]["initContainers"][0];
@@ -228,6 +243,7 @@ fn flags_set_the_expected_fields() {
         prometheus_namespace: given("prom"),
         ..flags(Profile::Production)
     };
+
     let text = text(&all);
     let objects = objects(&text);
     let set = object(&objects, "StatefulSet").unwrap();
@@ -239,8 +255,10 @@ fn flags_set_the_expected_fields() {
     assert_eq!(pod["volumes"][2]["secret"]["secretName"], "t");
     assert!(text.contains("addr: https://v.example\n") && text.contains("watchNamespace: \"~^x-\"\n"));
     assert!(text.contains("kubernetes.io/metadata.name: prom\n"));
+
     let namespaces: Vec<&Value> = objects.iter().filter_map(|object| object["metadata"].get("namespace")).collect();
     assert!(namespaces.len() > 5 && namespaces.iter().all(|namespace| **namespace == "vault"));
+
     let sample = Flags {
         mode: Some(Mode::WrappedSecretId),
         vault_addr: given("https://v.example"),

@@ -70,15 +70,18 @@ fn objects_with(text: &str) -> Vec<Value> {
                 token_review: true,
                 ..Settings::defaults(profile, Mode::Token, images)
             };
+
             let files = output::one_profile(&settings).unwrap();
             // The dashboard and the alerts are long, and the same for all values.
             let files = files.iter().filter(|file| !file.path.contains("dashboard") && !file.path.contains("rule"));
             all.extend(files.flat_map(|file| objects(&file.text)));
         }
     }
+
     for file in all.iter_mut().filter_map(|object| object.get_mut("data")?.get_mut("kubernetes-vault.yml")) {
         *file = serde_yaml::from_str(file.as_str().unwrap()).unwrap();
     }
+
     all
 }
 

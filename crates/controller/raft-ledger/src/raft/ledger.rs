@@ -62,6 +62,7 @@ impl LedgerPort for RaftLedger {
                 false => running.propose(command).await.map_err(|error| with_causes(&error)),
             }
         };
+
         match timeout(PROPOSE_LIMIT, proposed).await {
             Ok(result) => result.map_err(LedgerError),
             Err(_) => Err(LedgerError("a majority of the replicas does not answer in time".into())),

@@ -32,6 +32,7 @@ mod tests {
         for n in 0..MAX_LABELS {
             assert_eq!(labels.of(address(n)), address(n).to_string());
         }
+
         assert_eq!(labels.of(address(MAX_LABELS)), OTHER);
         assert_eq!(labels.of(address(0)), "10.0.0.0");
     }

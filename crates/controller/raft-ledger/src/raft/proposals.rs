@@ -75,6 +75,7 @@ impl Proposals {
             Some(waiting) => waiting.push(Proposal { command, answer }),
             None => return Err(ProposeError::Stopped),
         }
+
         self.wake.notify_one();
         answered.await.unwrap_or(Err(ProposeError::Stopped))
     }
@@ -89,6 +90,7 @@ impl Proposals {
             };
             let (burst, since) = (group.len() >= BURST, Instant::now());
             under_way.push(commit(group));
+
             let in_time = timeout(COMMIT_LIMIT, async { while under_way.next().await.is_some() {} }).await.is_ok();
             if burst && in_time {
                 let _ = timeout(since.elapsed() * GATHER_TIMES, self.wait_for_full_group()).await;
@@ -129,6 +131,7 @@ pub(super) async fn commit(raft: &Raft<TypeConfig, Machine>, group: Vec<Proposal
         Ok(committed) => committed,
         Err(error) => return answers.into_iter().for_each(|answer| send(answer, Err(error.clone()))),
     };
+
     for answer in answers {
         let Some(result) = committed.next().await else { return };
         let result = match result {
@@ -176,6 +179,7 @@ mod tests {
             tokio::time::sleep(COMMITS_IN).await;
             group.into_iter().for_each(|proposal| send(proposal.answer, Ok(Reply::Done)));
         });
+
         tokio::select! {
             never = committing => match never {},
             done = work => done,
@@ -204,6 +208,7 @@ mod tests {
                 proposals.propose(command(n)).await
             }
         };
+
         let burst = join_all((0..10).map(|n| one(if n < 5 { 0 } else { n })));
         let answers = with_raft(&proposals, &groups, burst).await;
         assert!(answers.iter().all(|answer| *answer == Ok(Reply::Done)));
@@ -232,15 +237,18 @@ mod tests {
                 drop(group);
             }
         });
+
         let later = async {
             tokio::time::sleep(Duration::from_millis(1)).await;
             proposals.propose(command(1)).await
         };
+
         tokio::select! {
             never = committing => match never {},
             _ = async { tokio::join!(proposals.propose(command(0)), later) } => {}
             () = tokio::time::sleep(2 * COMMIT_LIMIT) => {}
         }
+
         assert_eq!(*groups.borrow(), [(Duration::ZERO, 1), (COMMIT_LIMIT, 1)]);
     }
 
@@ -249,8 +257,10 @@ mod tests {
         let (proposals, groups) = (Proposals::new(), Groups::default());
         let gave_up = timeout(Duration::from_millis(1), proposals.propose(command(0)));
         assert!(gave_up.await.is_err(), "no task commits it");
+
         with_raft(&proposals, &groups, proposals.propose(command(1))).await.unwrap();
         assert_eq!(*groups.borrow(), [(Duration::ZERO, 1)]);
+
         let (waits, ()) = tokio::join!(proposals.propose(command(2)), async { proposals.close() });
         assert_eq!(waits, Err(ProposeError::Stopped));
         assert_eq!(proposals.propose(command(3)).await, Err(ProposeError::Stopped));

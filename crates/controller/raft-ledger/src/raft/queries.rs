@@ -73,9 +73,11 @@ impl Queries {
         if text.len() > MAX_QUERY_BYTES {
             return Err("the query is too long");
         }
+
         let inbox = self.inbox.lock().clone().ok_or("it is starting")?;
         let (answer, answered) = oneshot::channel();
         inbox.try_send(Query { text, answer }).map_err(|_| "it has too many queries, or is stopping")?;
+
         let answer = answered.await.map_err(|_| "it does not know the query, or timed out")?;
         if answer.len() > MAX_ANSWER_BYTES { Err("its answer is too long") } else { Ok(answer) }
     }
@@ -86,15 +88,18 @@ impl Queries {
         if self.closed.lock().is_some_and(|(by, at)| by == leadership && at.elapsed() < CLOSED_PAUSE) {
             return Err(QueryError::Closed);
         }
+
         let links = &running.links;
         let address = Address { cluster: links.cluster, epoch: links.epoch, source: links.node, target };
         let request = Request::Member(address, MemberRequest::Query(text));
         let mut link = Link::new(links.network.clone(), SocketAddr::new(ip, links.port));
+
         let lost = async {
             while running.leader().is_some_and(|(leader, _)| leader == target) {
                 sleep(LEADER_POLL).await;
             }
         };
+
         let response = tokio::select! {
             response = link.call(&request, limit) => response,
             () = lost => return Err(QueryError::LeaderChanges),

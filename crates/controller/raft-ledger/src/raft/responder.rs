@@ -148,6 +148,7 @@ impl Responder {
         if !running.is_leader() {
             return MemberResponse::NotLeader(running.leader());
         }
+
         match request {
             MemberRequest::Present(member) => {
                 running.add_presented(source, member, format);
@@ -275,11 +276,13 @@ impl Running {
     pub(super) fn add_presented(&self, node: NodeId, member: Member, format: Format) {
         // Update the address at once: the majority that commits it may need this node.
         self.links.addresses.set_current(node, member.address);
+
         let mut presented = self.presented.lock();
         if presented.len() >= MAX_PRESENTED && !presented.contains_key(&node) {
             let oldest = presented.iter().min_by_key(|(_, presented)| presented.at).map(|(node, _)| *node);
             oldest.map(|node| presented.remove(&node));
         }
+
         presented.insert(node, RunningNode { member, at: Instant::now(), intent: Intent::Stays, format: Some(format) });
         drop(presented);
         self.wake.notify_one();
@@ -293,6 +296,7 @@ impl Running {
         if let Some(member) = member {
             presented.entry(node).or_insert(RunningNode { member, at, intent: Intent::Stays, format: None });
         }
+
         let known = presented.get_mut(&node)?;
         let before = known.intent;
         (known.at, known.intent) = (at, before.max(intent));

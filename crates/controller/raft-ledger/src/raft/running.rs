@@ -165,6 +165,7 @@ impl Running {
         if metrics.state != ServerState::Leader || metrics.current_term != term.0 || self.has_handed_over(term) {
             return false;
         }
+
         self.is_only_voter(&metrics)
             || metrics.last_quorum_acked.is_some_and(|acked| acked.into_inner().elapsed() < self.lease)
     }
@@ -182,6 +183,7 @@ impl Running {
         let leader = metrics.current_leader?;
         let membership = metrics.membership_config.membership();
         let member = membership.get_node(&leader)?;
+
         let is_recent = |since: Duration| since < self.lease * SILENT_LEASES;
         let leads = if leader == self.identity.node {
             self.is_only_voter(&metrics)
@@ -258,6 +260,7 @@ impl Running {
             last: from_log_id(last),
             configuration: from_log_id(configuration),
         });
+
         let committed = metrics.committed_membership_config.membership().get_node(&node).is_some();
         let standing = match (self.marked.load(Ordering::Relaxed), committed) {
             (false, _) => NodeState::Initialising,
@@ -284,6 +287,7 @@ impl Running {
         let metrics = self.metrics();
         let Some(matched) = &metrics.replication else { return BTreeMap::new() };
         let last = metrics.last_log_index.unwrap_or(0);
+
         // No member has been silent for longer than this node leads. A member that never answered is not alive.
         let never = self.leading_for(metrics.current_term).max(self.alive_within);
         let progress = |(node, matched): (&NodeId, &Option<LogId>)| {

@@ -157,6 +157,7 @@ impl Handle {
         let (answer, found) = oneshot::channel();
         // Otherwise the request would wait, and run when the operator no longer expects it.
         self.ledger.running().ok_or(RecoverError::NoCluster)?;
+
         let asked = async {
             let request = RecoverRequest { act, lost: lost.iter().copied().collect(), answer };
             self.recoveries.send(request).await.map_err(|_| RecoverError::NoCluster)?;
@@ -174,6 +175,7 @@ impl Service {
         let responder = Responder::new(ledger.clone(), closed, myself(&options), standing);
         let (leaderships, led) = mpsc::channel(LEADERSHIPS);
         let (asked, recoveries) = mpsc::channel(1);
+
         let (forming_sender, forming) = watch::channel(FormingStatus::default());
         let handle = Handle { ledger: ledger.clone(), responder: responder.clone(), recoveries: asked, forming };
         let network = options.network.clone().unwrap_or_else(|| Arc::new(NoNetwork));
@@ -187,6 +189,7 @@ impl Service {
             closed_connections,
             forming: forming_sender,
         };
+
         (service, handle, led)
     }
 
@@ -203,10 +206,12 @@ impl Service {
         let _stops_serving = serving.clone().drop_guard();
         let server = Server::new(self.network.clone(), self.responder.clone(), self.responder.counts.clone(), serving);
         let _serving = AbortOnDropHandle::new(tokio::spawn(server.run(acceptor)));
+
         // The cluster was initialised, but not written to the marker: no node can have joined it, so nothing is lost.
         if self.options.marker.cluster.is_none() && self.options.store.last(Family::Log)?.is_some() {
             self.start_over().await?;
         }
+
         loop {
             let (running, member) = match self.options.marker.cluster {
                 Some((cluster, epoch)) => (self.start(cluster, epoch, true).await?, None),
@@ -216,12 +221,15 @@ impl Service {
                 },
             };
             self.ledger.set(Some(running.clone()));
+
             let end = tokio::select! {
                 () = stop.cancelled() => None,
                 end = self.take_part(running.clone(), member) => Some(end),
             };
+
             self.ledger.set(None);
             running.stop().await;
+
             match end.transpose()? {
                 None => return Ok(()),
                 Some(ExitReason::StartOver) => self.start_over().await?,
@@ -235,10 +243,12 @@ impl Service {
         let Options { directory, store, boot, timings, grace, uid, claimant, .. } = &self.options;
         let (directory, timings, grace) = (directory.clone(), *timings, *grace);
         directory.urgent(false);
+
         let mut tasks = JoinSet::new();
         tasks.spawn(leader::run(running.clone(), *boot, self.leaderships.clone()));
         tasks.spawn(reconcile::run(running.clone(), directory.clone(), grace, self.options.rollback_window));
         tasks.spawn(open_links::run(running.clone()));
+
         let membership = MembershipTask {
             running: running.clone(),
             rounds: self.rounds(),
@@ -248,11 +258,13 @@ impl Service {
             myself,
             missing: PeriodicLog::default(),
         };
+
         let early_elections = async {
             while let Some(leader) = self.closed_connections.recv().await {
                 early_election::replace_leader(running.clone(), leader, timings).await;
             }
         };
+
         tokio::select! {
             // The store's failure comes first: it also stops Raft, and its message says what to do.
             biased;
@@ -301,9 +313,11 @@ impl Service {
     async fn reform(&mut self, running: &Running, pending: Option<PendingRecovery>) -> Result<(), Error> {
         let known = running.configuration().members.remove(&running.identity.node);
         let Some(member) = known else { return Ok(()) };
+
         if pending.as_ref().is_some_and(|pending| pending.answer.is_closed()) {
             return Ok(());
         }
+
         let formed =
             reform::with_single_voter(&self.options.store, running.identity, member).await.map_err(Error::Storage);
         if let Some(PendingRecovery { answer, recovery }) = pending {
@@ -311,6 +325,7 @@ impl Service {
             let _ = answer
                 .send(formed.as_ref().map(|_| recovery).map_err(|error| RecoverError::Storage(with_causes(error))));
         }
+
         self.options.marker = formed?;
         Ok(())
     }

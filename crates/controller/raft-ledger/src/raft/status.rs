@@ -95,6 +95,7 @@ impl Running {
                 let matched = matched.as_ref().map_or(0, LogId::index);
                 last.unwrap_or(0).saturating_sub(matched)
             });
+
             MemberStatus {
                 node: *node,
                 member: member.clone(),
@@ -104,6 +105,7 @@ impl Running {
                 silent_for: acknowledged(&metrics, *node),
             }
         });
+
         let (entries, tombstones) = self.ledger.read(|applied| (applied.ledger.len(), applied.ledger.tombstones()));
         NodeStatus {
             node: self.identity.node,

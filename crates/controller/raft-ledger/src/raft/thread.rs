@@ -20,12 +20,14 @@ impl RaftThread {
     {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         let task = runtime.spawn(work);
+
         let (runs, dropped) = oneshot::channel();
         std::thread::Builder::new().name("raft".to_owned()).spawn(move || {
             // Returns an error when the sender is dropped, which is the signal to stop.
             let _ = runtime.block_on(dropped);
             runtime.shutdown_background();
         })?;
+
         Ok((Self { _runs: runs }, task))
     }
 }

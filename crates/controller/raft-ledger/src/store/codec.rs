@@ -79,14 +79,17 @@ pub fn decode_start<'a, T: DeserializeOwned>(
     let short = || DecodeError::Short { location: location(), length: bytes.len() };
     let (body, checksum) = bytes.split_last_chunk::<CHECKSUM_BYTES>().ok_or_else(short)?;
     let (format, value) = body.split_first().ok_or_else(short)?;
+
     let (stored, computed) = (u32::from_le_bytes(*checksum), crc32fast::hash(body));
     if stored != computed {
         return Err(DecodeError::Damaged { location: location(), stored, computed });
     }
+
     // Zero was never written, so it is as unknown as a newer version.
     if !Format(*format).is_known() {
         return Err(DecodeError::Newer { location: location(), found: *format });
     }
+
     postcard::take_from_bytes(value).map_err(|cause| DecodeError::Content { location: location(), cause })
 }
 

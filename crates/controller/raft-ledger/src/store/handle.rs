@@ -85,17 +85,20 @@ impl Store {
             }
             return written;
         };
+
         let queue = threads.lock().as_ref().map(|(queue, _)| queue.clone());
         let (readable, answer) = oneshot::channel();
         let unsent = match queue {
             Some(queue) => queue.send(Job { batch, readable, durable }).await.err().map(|unsent| unsent.0.durable),
             None => Some(durable),
         };
+
         if let Some(durable) = unsent {
             let error = core.dropped_error();
             durable.into_iter().for_each(|durable| durable(Err(error.clone())));
             return Err(error);
         }
+
         answer.await.unwrap_or_else(|_| Err(core.dropped_error()))
     }
 
@@ -132,6 +135,7 @@ impl Store {
                     // They have no work left, so this does not block.
                     threads.join();
                 }
+
                 // Another clone may already be closing the store.
                 self.0.core.closed().await;
             }

@@ -84,6 +84,7 @@ mod tests {
         assert!(log_through(5).contains(&log(5)) && log_through(5).contains(&log(0)));
         assert!(!log_through(5).contains(&log(6)) && log_through(u64::MAX).contains(&log(u64::MAX)));
         assert!(log_range(2..4).contains(&log(3)) && !log_range(2..4).contains(&log(4)));
+
         for piece in [0, 1, u32::MAX] {
             assert!(snapshots_before(8).contains(&snapshot_piece(7, piece)));
             assert!(!snapshots_before(8).contains(&snapshot_piece(8, piece)));

@@ -88,6 +88,7 @@ fn read(store: &Store) -> Result<Option<Marker>, MarkerError> {
         }
         _ => {}
     }
+
     codec::decode(Family::Meta, keys::MARKER, &bytes).map(Some).map_err(MarkerError::Damaged)
 }
 
@@ -102,6 +103,7 @@ pub async fn claim(store: &Store, claimant: Claimant) -> Result<Marker, MarkerEr
         return save(store, Batch::default(), new_marker(claimant)).await;
     };
     check(&found, &claimant)?;
+
     let marker =
         Marker { pod: claimant.pod.or(found.pod.clone()), bound_to_pod: claimant.bound_to_pod, ..found.clone() };
     if marker == found { Ok(found) } else { save(store, Batch::default(), marker).await }
@@ -127,6 +129,7 @@ pub fn raise_format(store: &Store, batch: &mut Batch, format: Format) -> Result<
     if !format.is_known() {
         return Err(MarkerError::NewerCluster(format));
     }
+
     let stored = read(store)?.ok_or(MarkerError::Unmarked)?;
     let raised = Marker { format: stored.format.max(format.0.into()), ..stored };
     batch.put(Family::Meta, keys::MARKER, codec::encode(&raised)?);
@@ -146,6 +149,7 @@ fn check(found: &Marker, claimant: &Claimant) -> Result<(), MarkerError> {
     if found.owner != claimant.owner {
         return Err(MarkerError::OtherCluster { stored: found.owner.clone(), own: claimant.owner.clone() });
     }
+
     match (&found.pod, &claimant.pod) {
         // If either side is bound to a pod, the storage is a copy, and the original may still be in use.
         (Some(stored), Some(own)) if stored != own && (found.bound_to_pod || claimant.bound_to_pod) => {
@@ -189,6 +193,7 @@ mod tests {
         let store = Store::inline(engine.clone());
         claim(&store, pod("a", bound_to_pod)).await.unwrap();
         join(&store, CLUSTER.0, CLUSTER.1).await.unwrap();
+
         let mut batch = Batch::default();
         store.commit(batch.put(Family::Log, keys::log(1), "x").clone()).await.unwrap();
         (engine, store)
@@ -243,12 +248,15 @@ mod tests {
         let (engine, store) = used(false).await;
         let newer = Marker { format: 3, ..read(&store).unwrap().unwrap() };
         save(&store, Batch::default(), newer).await.unwrap();
+
         let line = rejection(&engine, &store, pod("a", false)).await;
         assert!(line.contains("has the format 3 and this version knows 2 at most: run the newer version"), "{line}");
+
         // Other fields.
         let mut batch = Batch::default();
         batch.put(Family::Meta, keys::MARKER, codec::encode(&(3_u32, "new")).unwrap());
         store.commit(batch).await.unwrap();
+
         let line = rejection(&engine, &store, pod("a", false)).await;
         assert!(line.contains("has the format 3"), "{line}");
     }
@@ -257,8 +265,10 @@ mod tests {
     async fn damaged_or_missing_marker_is_rejected() {
         let (engine, store) = used(false).await;
         engine.damage(Family::Meta, keys::MARKER, |bytes| bytes[2] ^= 1);
+
         let error = read(&store).unwrap_err();
         assert!(util::causes::with_causes(&error).contains("record `marker` of meta is damaged"), "{error}");
+
         rejection(&engine, &store, pod("a", false)).await;
         let mut batch = Batch::default();
         store.commit(batch.delete(Family::Meta, keys::MARKER).clone()).await.unwrap();

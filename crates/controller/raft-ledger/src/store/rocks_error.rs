@@ -53,6 +53,7 @@ impl RocksError {
         if let Some(context) = context.filter(|_| kind == RocksErrorKind::Damaged) {
             message = format!("{message}; {context}");
         }
+
         Self { kind, message: message.split_whitespace().collect::<Vec<_>>().join(" ") }
     }
 }

@@ -62,6 +62,7 @@ impl MemEngine {
         for batch in unsynced.into_iter().take(kept) {
             apply(&mut disk.durable, batch);
         }
+
         disk.readable = disk.durable.clone();
         disk.boots += 1;
         kept
@@ -115,6 +116,7 @@ impl MemEngine {
                 found = true;
             }
         }
+
         found
     }
 
@@ -153,6 +155,7 @@ impl Engine for MemEngine {
         if std::mem::take(&mut disk.fail_write) {
             return Err(failure("a write", MemFailure::Injected));
         }
+
         disk.writes += 1;
         disk.unsynced.push(batch.clone());
         apply(&mut disk.readable, batch);
@@ -165,10 +168,12 @@ impl Engine for MemEngine {
         if std::mem::take(&mut disk.fail_sync) {
             return Err(failure("a sync", MemFailure::Injected));
         }
+
         disk.syncs += 1;
         for batch in disk.unsynced.drain(..) {
             apply(&mut disk.durable, batch);
         }
+
         Ok(())
     }
 
@@ -213,11 +218,14 @@ mod tests {
         for index in 1..=3 {
             engine.write(put(index)).unwrap();
         }
+
         engine.sync().unwrap();
         engine.write(put(4)).unwrap();
+
         let mut purge = Batch::default();
         engine.write(purge.delete_range(Family::Log, keys::log_through(2)).clone()).unwrap();
         assert_eq!((indexes(&engine), engine.unsynced()), (vec![3, 4], 2));
+
         engine.crash();
         assert_eq!(indexes(&engine.reopen()), [1, 2, 3]);
     }
@@ -249,9 +257,11 @@ mod tests {
         let old = MemEngine::new();
         let clone = old.clone();
         old.crash();
+
         for handle in [&old, &clone] {
             assert!(handle.write(put(1)).is_err() && handle.sync().is_err() && handle.last(Family::Log).is_err());
         }
+
         old.reopen().write(put(1)).unwrap();
     }
 

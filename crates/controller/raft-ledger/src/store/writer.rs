@@ -95,6 +95,7 @@ impl Core {
             first = Arc::clone(failure.get_or_insert_with(|| Arc::clone(&first)));
             is_first
         });
+
         StoreError::Poisoned(first)
     }
 
@@ -172,6 +173,7 @@ fn write_all(core: &Core, mut jobs: mpsc::Receiver<Job>, written: &SyncSender<On
     while let Some(job) = jobs.blocking_recv() {
         // The caller may have stopped waiting.
         let _ = job.readable.send(core.write(job.batch));
+
         // A failed write is also reported by the sync thread, so that callbacks run in the order of the calls.
         if let Some(Err(unsent)) = job.durable.map(|durable| written.send(durable)) {
             // The sync thread has panicked.
@@ -187,6 +189,7 @@ fn sync_all(core: &Core, waiting: &Receiver<OnDurable>) {
         let group: Vec<OnDurable> = std::iter::once(first).chain(waiting.try_iter().take(UNSYNCED)).collect();
         let start = Instant::now();
         let outcome = core.sync();
+
         if let took @ SLOW_SYNC_MS.. = start.elapsed().as_millis()
             && let Some(omitted) = log_limit.admit(())
         {
@@ -195,6 +198,7 @@ fn sync_all(core: &Core, waiting: &Receiver<OnDurable>) {
                 "the disk of raftDir is slow: a sync took {took} ms, and each delivery waits for two on a majority of the replicas; use faster storage"
             );
         }
+
         group.into_iter().for_each(|durable| durable(outcome.clone()));
     }
 }

@@ -30,6 +30,7 @@ async fn another_secret_or_scope_is_rejected() {
         ),
         derived(TOKEN, &Scope { service: "kubernetes-vaul".to_owned(), cluster: "t".to_owned(), ..scope() }),
     ];
+
     for (index, other) in others.iter().enumerate() {
         for (client, server) in [(&local, other), (other, &local)] {
             let (called, served) = connect_both(client, server).await;
@@ -56,12 +57,14 @@ async fn secret_rotation_keeps_replicas_connected() {
     let identity = |first: &str, second: Option<&str>| {
         ClusterIdentity::derive(&scope(), &secret(first), second.map(secret).as_ref()).unwrap()
     };
+
     let steps =
         [identity("old", None), identity("old", Some("new")), identity("new", Some("old")), identity("new", None)];
     for (before, after) in steps.iter().zip(&steps[1..]) {
         assert_connect(before, after).await;
         assert_connect(after, after).await;
     }
+
     // The old secret is no longer trusted in the end.
     let (called, _) = connect_both(&steps[0], &steps[3]).await;
     assert_eq!(called, Err(PeerTlsError::AnotherCa));
@@ -75,12 +78,14 @@ fn the_derivation_does_not_change() {
     // What DER puts before an Ed25519 key in a SubjectPublicKeyInfo.
     let mut spki = b"\x30\x2a\x30\x05\x06\x03\x2b\x65\x70\x03\x21\x00".to_vec();
     spki.extend_from_slice(ca.public_key());
+
     let fingerprint = digest::digest(&digest::SHA256, &spki);
     let hex = fingerprint.as_ref().iter().fold(String::new(), |mut hex, byte| {
         write!(hex, "{byte:02x}").unwrap();
         hex
     });
     assert_eq!(hex, "fe09a620031610c75ad62b0ae1289ed182d937a02a512ead1fcddb86f31fe1e8");
+
     // The certificate has the same key.
     let certificate = ca.certificate().unwrap();
     assert!(certificate.windows(spki.len()).any(|window| window == spki));
@@ -123,6 +128,7 @@ fn debug_output_holds_no_secret() {
         ClusterIdentity::server_name()
     );
     assert!(!text.contains("canary"), "{text}");
+
     for failure in [PeerTlsError::AnotherCa, PeerTlsError::Closed, PeerTlsError::NotTls] {
         assert!(!format!("{failure} {failure:?}").contains("canary"));
     }

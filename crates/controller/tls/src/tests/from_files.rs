@@ -30,6 +30,7 @@ impl Pki {
         let mut params = CertificateParams::default();
         params.distinguished_name.push(DnType::CommonName, "the company's CA");
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+
         let ca = CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap();
         let dir = tempfile::tempdir().unwrap();
         fs::write(dir.path().join("ca.pem"), ca.pem()).unwrap();
@@ -57,10 +58,13 @@ impl Pki {
                 if name.contains("://") { SanType::URI(text) } else { SanType::DnsName(text) }
             })
             .collect();
+
         params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
         change(&mut params);
+
         let certificate = params.signed_by(&key, &self.ca).unwrap();
         self.issued.set(self.issued.get() + 1);
+
         let stem = self.issued.get();
         PeerFiles {
             cert: self.write(&format!("{stem}.pem"), &certificate.pem()),
@@ -93,6 +97,7 @@ async fn each_accepted_name_is_a_peer() {
     ] {
         assert_connect(&uri, &load(&pki.issue(names, |_| {}))).await;
     }
+
     // No extended key usage allows every usage.
     assert_connect(&uri, &load(&pki.issue(&[DNS_NAME], |params| params.extended_key_usages.clear()))).await;
 }
@@ -118,10 +123,12 @@ async fn certificate_of_another_service_is_rejected() {
             connect_accepting(accepting_client(Some((read.chain, read.key)), &[&TLS13]), &local).await;
         assert_eq!(served, Err(PeerTlsError::AnotherName), "{name}");
         assert_eq!(called, Err(PeerTlsError::NotAccepted("it does not name the peer's service".to_owned())));
+
         // The client rejects it.
         let (called, served) = connect_to_accepting_server(&local, &paths).await;
         assert_eq!(called, Err(PeerTlsError::AnotherName), "{name}");
         assert_eq!(served, Err(PeerTlsError::NotAccepted("it does not name the peer's service".to_owned())));
+
         // It is also rejected when it is loaded.
         let message = load_error(&paths);
         assert!(
@@ -145,6 +152,7 @@ async fn connect_to_accepting_server(client: &ClusterIdentity, paths: &PeerFiles
         .with_single_cert(read.chain, read.key)
         .unwrap();
     config.alpn_protocols = Channel::Raft.alpn();
+
     let (near, far) = duplex(PIPE_BYTES);
     let acceptor = tokio_rustls::TlsAcceptor::from(Arc::new(config));
     let (called, served) = tokio::join!(call(client.connect(Channel::Raft, near)), async {
@@ -162,8 +170,10 @@ async fn another_ca_is_rejected() {
     let (called, served) = connect_both(&local, &remote).await;
     assert_eq!(called, Err(PeerTlsError::AnotherCa));
     assert_eq!(served, Err(PeerTlsError::NotAccepted("it is from another CA".to_owned())));
+
     let (called, _) = connect_both(&derived(TOKEN, &scope()), &local).await;
     assert_eq!(called, Err(PeerTlsError::AnotherCa));
+
     // While a CA is replaced, the file holds both.
     let both = pki.write("both.pem", &(pki.ca.pem() + &other.ca.pem()));
     let old = load(&PeerFiles { ca: both.clone(), ..pki.issue(&[DNS_NAME], |_| {}) });
@@ -178,6 +188,7 @@ fn errors_name_the_file() {
     let (cert, key, ca) = ("raft.tls.certFile", "raft.tls.certKey", "raft.tls.caCert");
     let empty = pki.write("empty.pem", "");
     let broken = pki.write("broken.pem", "-----BEGIN CERTIFICATE-----\ncanary!\n-----END CERTIFICATE-----\n");
+
     let pkcs8 = "-----BEGIN ENCRYPTED PRIVATE KEY-----\nMIGkcanary\n-----END ENCRYPTED PRIVATE KEY-----\n";
     let old = "-----BEGIN RSA PRIVATE KEY-----\nProc-Type: 4,ENCRYPTED\nDEK-Info: x\n\ncanary\n-----END RSA PRIVATE KEY-----\n";
     let (pkcs8, old) = (pki.write("pkcs8.key", pkcs8), pki.write("old.key", old));
@@ -185,6 +196,7 @@ fn errors_name_the_file() {
     let dir = pki.dir.path().to_owned();
     let large = pki.write("large.pem", &"x".repeat(1024 * 1024 + 1));
     let other_ca = pki.write("other-ca.pem", &Pki::new().ca.pem());
+
     let expired = |params: &mut CertificateParams| params.not_after = date_time_ymd(2020, 1, 1);
     let future = |params: &mut CertificateParams| params.not_before = date_time_ymd(2030, 1, 1);
     let one_role = |params: &mut CertificateParams| params.extended_key_usages.truncate(1);
@@ -215,6 +227,7 @@ fn errors_name_the_file() {
             "raft.tls.certKey" => &paths.key,
             _ => &paths.ca,
         };
+
         let message = load_error(&paths);
         assert!(message.contains(key) && message.contains(&path.display().to_string()), "{message}");
         assert!(message.contains(expected), "{expected}: {message}");

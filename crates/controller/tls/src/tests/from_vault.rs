@@ -44,8 +44,10 @@ async fn dns_name_alone_is_not_a_peer() {
     let (called, served) = connect_both(&remote, &local).await;
     assert_eq!(served, Err(PeerTlsError::AnotherName));
     assert_eq!(called, Err(PeerTlsError::NotAccepted("it does not name the peer's service".to_owned())));
+
     let (called, _) = connect_both(&local, &remote).await;
     assert_eq!(called, Err(PeerTlsError::AnotherName));
+
     let message = load_error(&mk_issued(&pki, &[DNS_NAME]));
     assert!(message.contains(URI) && message.contains("allowed_uri_sans"), "{message}");
 }
@@ -55,18 +57,21 @@ async fn dns_name_alone_is_not_a_peer() {
 async fn ca_rotation_keeps_replicas_connected() {
     let (old, new) = (Pki::new(), Pki::new());
     let behind = load(&mk_issued(&old, &[URI]).with_cas(&new.ca.pem(), NOW));
+
     let ahead = {
         let renewed = mk_issued(&new, &[URI]);
         let former = mk_issued(&old, &[URI]).with_cas(&new.ca.pem(), NOW);
         load(&IssuedPeer { former: former.former, ..renewed })
     };
     assert_connect(&behind, &ahead).await;
+
     let later = Timestamp(NOW.0 + u64::try_from(PEER_TTL.as_millis()).unwrap());
     let renewed = mk_issued(&new, &[URI]);
     let former = mk_issued(&old, &[URI]).with_cas(&new.ca.pem(), NOW).former;
     let ahead = ClusterIdentity::from_vault(&scope(), &IssuedPeer { former, ..renewed }, later).ok().unwrap();
     let (called, served) = connect_both(&behind, &ahead).await;
     assert!(called.is_err() && served.is_err(), "a former CA expires");
+
     let other = load(&mk_issued(&new, &[URI]));
     let (called, served) = connect_both(&behind, &other).await;
     assert!(called.is_err() && served.is_err(), "a new replica never trusts the former CA");

@@ -29,6 +29,7 @@ async fn memberlist(answer: &'static [u8]) -> SocketAddr {
             }
         }
     });
+
     address
 }
 
@@ -60,7 +61,9 @@ async fn other_answers_are_not_the_go_version() {
     for answer in others {
         assert!(!speaks_go_version(memberlist(answer).await).await, "{answer:?}");
     }
+
     assert!(!speaks_go_version(memberlist(&[0x02; 4096]).await).await);
+
     let address = TcpListener::bind("127.0.0.1:0").await.unwrap().local_addr().unwrap();
     assert!(!speaks_go_version(address).await);
 }
@@ -74,6 +77,7 @@ async fn this_version_is_not_the_go_version() {
         let (stream, _) = listener.accept().await.unwrap();
         identity.accept(Channel::Gossip, stream).await
     });
+
     assert!(!is_go);
     assert_eq!(accepted.err().map(|error| explain(&error)), Some(PeerTlsError::NotTls));
 }

@@ -16,6 +16,7 @@ async fn connected(
     let (mut near, mut far) = (near.unwrap(), far.unwrap());
     near.write_all(b"ping").await.unwrap();
     near.flush().await.unwrap();
+
     let mut received = [0; 4];
     far.read_exact(&mut received).await.unwrap();
     (near, far)
@@ -28,8 +29,10 @@ async fn renewal_keeps_connections_open() {
     let (mut near, mut far) = connected(&remote, &local).await;
     let clone = local.clone();
     assert_eq!(local.replace(&load(&pki.issue(&[DNS_NAME], |_| {}))), 0);
+
     far.write_all(b"pong").await.unwrap();
     far.flush().await.unwrap();
+
     let mut received = [0; 4];
     near.read_exact(&mut received).await.unwrap();
     // A clone has the new certificate, too.
@@ -43,6 +46,7 @@ async fn removing_a_ca_disconnects_its_peers() {
     let paths = staying.issue(&[DNS_NAME], |_| {});
     let local = load(&PeerFiles { ca: both.clone(), ..paths.clone() });
     let staying_peer = load(&staying.issue(&[DNS_NAME], |_| {}));
+
     let other = load(&PeerFiles { ca: both, ..leaving.issue(&[DNS_NAME], |_| {}) });
     let (mut near, mut far) = connected(&staying_peer, &local).await;
     let (_out, mut out_far) = connected(&other, &local).await;
@@ -50,12 +54,16 @@ async fn removing_a_ca_disconnects_its_peers() {
     let waiting = tokio::spawn(async move { out_far.read_u8().await });
     tokio::task::yield_now().await;
     assert_eq!(local.replace(&load(&paths)), 1);
+
     let error = waiting.await.unwrap().unwrap_err();
     assert_eq!(error.kind(), io::ErrorKind::ConnectionAborted, "{error}");
+
     far.write_all(b"pong").await.unwrap();
     far.flush().await.unwrap();
+
     let mut received = [0; 4];
     near.read_exact(&mut received).await.unwrap();
+
     let (_, served) = connect_both(&other, &local).await;
     assert_eq!(served, Err(PeerTlsError::AnotherCa));
 }
@@ -68,17 +76,21 @@ async fn removing_a_ca_stops_handshakes_in_progress() {
     let paths = staying.issue(&[DNS_NAME], |_| {});
     let local = load(&PeerFiles { ca: both.clone(), ..paths.clone() });
     let other = load(&PeerFiles { ca: both, ..leaving.issue(&[DNS_NAME], |_| {}) });
+
     // Too small for a whole handshake message, so the ends take turns.
     let (near, far) = duplex(64);
     let accepting = tokio::spawn({
         let local = local.clone();
         async move { local.accept(Channel::Raft, far).await.map(drop) }
     });
+
     // The server waits for the client's first message.
     tokio::task::yield_now().await;
     local.replace(&load(&paths));
+
     let connecting = tokio::spawn(async move { other.connect(Channel::Raft, near).await.map(drop) });
     let error = accepting.await.unwrap().unwrap_err();
     assert_eq!(explain(&error), PeerTlsError::AnotherCa);
+
     let _ = connecting.await.unwrap();
 }

@@ -33,6 +33,7 @@ async fn scrape(server: &Arc<rustls::ServerConfig>, client: ClientConfig) -> &'s
         let mut stream = connector.connect(NAME.try_into().unwrap(), near).await?;
         stream.read_u8().await
     };
+
     let (_, served) = tokio::join!(client, async {
         let mut stream = acceptor.accept(far).await?;
         stream.write_all(b"x").await?;
@@ -70,12 +71,15 @@ async fn with_cas_scrapers_need_a_certificate() {
     assert_eq!(scrape(&config, anonymous(&TLS13)).await, "no_certificate");
     assert_eq!(scrape(&config, anonymous(&TLS12)).await, "no_certificate");
     assert_eq!(scrape(&config, scraper(&other, |_| {})).await, "bad_certificate");
+
     let expired = |params: &mut CertificateParams| params.not_after = date_time_ymd(2020, 1, 1);
     assert_eq!(scrape(&config, scraper(&local, expired)).await, "bad_certificate");
+
     let server_only = |params: &mut CertificateParams| {
         params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
     };
     assert_eq!(scrape(&config, scraper(&local, server_only)).await, "bad_certificate");
+
     let without = scraper_config(&server_certificate(&local), Some(&cas(&other))).unwrap();
     assert_eq!(scrape(&without, scraper(&local, |_| {})).await, "bad_certificate");
 }
@@ -90,6 +94,7 @@ fn unusable_files_are_rejected_with_path_and_reason() {
     let future = |params: &mut CertificateParams| params.not_before = date_time_ymd(2030, 1, 1);
     let client_only =
         |params: &mut CertificateParams| params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
+
     let encrypted = "-----BEGIN ENCRYPTED PRIVATE KEY-----\nMIGkcanary\n-----END ENCRYPTED PRIVATE KEY-----\n";
     let half = std::fs::read_to_string(good().cert).unwrap();
     let (cert, key) = ("prometheus.tls.certFile", "prometheus.tls.certKey");
@@ -109,6 +114,7 @@ fn unusable_files_are_rejected_with_path_and_reason() {
         assert!(message.contains(named_key) && message.contains(expected), "{expected}: {message}");
         assert!(!message.contains("canary"), "{message}");
     }
+
     let bundle = ConfiguredFile::new("prometheus.tls.caCert", &pki.write("empty-bundle.pem", "\n"));
     assert!(ScraperCas::from_file(&bundle).err().unwrap().to_string().contains("no PEM certificate"));
 }
@@ -121,9 +127,11 @@ fn certificate_without_usages_is_accepted() {
         params.extended_key_usages.clear();
         params.not_after = until;
     });
+
     let (cert, key) = named(&paths);
     let validity = ServerCertificate::from_files(&cert, &key, NOW).unwrap_or_else(|error| panic!("{error}")).validity;
     assert_eq!(validity.not_after, until.unix_timestamp());
+
     let pem = std::fs::read_to_string(&paths.cert).unwrap();
     assert_eq!(validity_in(&pem), Some(validity));
     assert_eq!(validity_in("nothing"), None);
@@ -136,6 +144,7 @@ fn certificates_from_vault_need_a_chain_and_a_key() {
     let read = |path: &std::path::Path| std::fs::read_to_string(path).unwrap();
     let key = SecretString::from(read(&paths.key));
     assert!(ServerCertificate::from_vault(&read(&paths.cert), &[pki.ca.pem()], &key, NOW).is_ok());
+
     let other = SecretString::from(KeyPair::generate().unwrap().serialize_pem());
     for (certificate, chain, key) in [
         (read(&paths.cert), String::new(), &key),

@@ -42,9 +42,11 @@ async fn replicas_agree_on_the_newest_common_format() {
         let (mut client, mut server) = ((*own.client(Channel::Raft)).clone(), (*own.server(Channel::Raft)).clone());
         client.alpn_protocols = known.iter().map(|number| format!("kv-raft/{number}").into()).collect();
         server.alpn_protocols.clone_from(&client.alpn_protocols);
+
         let (near, far) = duplex(PIPE_BYTES);
         let peer = TlsConnector::from(Arc::new(client)).connect(ClusterIdentity::server_name(), near);
         assert_eq!(tokio::join!(own.accept(Channel::Raft, far), peer).0.unwrap().format, format);
+
         let (near, far) = duplex(PIPE_BYTES);
         let peer = tokio_rustls::TlsAcceptor::from(Arc::new(server)).accept(far);
         assert_eq!(tokio::join!(own.connect(Channel::Raft, near), peer).0.unwrap().format, format);
@@ -57,10 +59,13 @@ async fn missing_alpn_protocol_is_rejected() {
     let leaf = crate::derived_ca::DerivedCa::new(&secret(TOKEN), &scope()).unwrap().issue(&scope()).unwrap();
     let mut client = accepting_client(Some((vec![leaf.certificate], leaf.key)), &[&TLS13]);
     client.alpn_protocols.clear();
+
     let (_, served) = connect_accepting(client, &identity()).await;
     assert_eq!(served, Err(PeerTlsError::AnotherProtocol));
+
     let mut server = (*identity().server(Channel::Raft)).clone();
     server.alpn_protocols.clear();
+
     let (near, far) = duplex(PIPE_BYTES);
     let client = identity();
     let acceptor = tokio_rustls::TlsAcceptor::from(Arc::new(server));
@@ -70,6 +75,7 @@ async fn missing_alpn_protocol_is_rejected() {
         let _ = acceptor.accept(far).await?.read_to_end(&mut received).await;
         io::Result::Ok(received)
     });
+
     assert_eq!(explain(&called.unwrap_err()), PeerTlsError::AnotherProtocol);
     assert_eq!(served.unwrap(), b"");
 }
@@ -84,16 +90,20 @@ async fn other_protocols_than_tls_are_rejected() {
         // Application data before any handshake.
         b"\x17\x03\x03\x00\x04ping",
     ];
+
     for bytes in garbage {
         let (mut near, far) = duplex(PIPE_BYTES);
         near.write_all(bytes).await.unwrap();
+
         let server = identity();
         let failure = explain(&serve(&server, far).await.unwrap_err());
         assert_eq!(failure, PeerTlsError::NotTls, "{bytes:?}");
         assert!(failure.may_be_go_version() && !failure.concerns_identity());
+
         // The same bytes from a server.
         let (near, mut far) = duplex(PIPE_BYTES);
         far.write_all(bytes).await.unwrap();
+
         let client = identity();
         let failure = explain(&call(client.connect(Channel::Raft, near)).await.unwrap_err());
         assert_eq!(failure, PeerTlsError::NotTls, "{bytes:?}");
@@ -105,13 +115,16 @@ async fn other_protocols_than_tls_are_rejected() {
 async fn closed_connection_may_be_the_go_version() {
     let (near, far) = duplex(PIPE_BYTES);
     drop(far);
+
     let client = identity();
     let failure = explain(&call(client.connect(Channel::Raft, near)).await.unwrap_err());
     assert_eq!(failure, PeerTlsError::Closed);
     assert!(failure.may_be_go_version() && !failure.concerns_identity());
+
     let (near, far) = duplex(PIPE_BYTES);
     drop(near);
     assert_eq!(explain(&serve(&identity(), far).await.unwrap_err()), PeerTlsError::Closed);
+
     let late = io::Error::new(io::ErrorKind::TimedOut, "deadline has elapsed");
     assert_eq!(explain(&late), PeerTlsError::TimedOut);
 }
@@ -121,6 +134,7 @@ async fn closed_connection_may_be_the_go_version() {
 async fn replayed_connection_is_rejected() {
     let (client, server) = (identity(), identity());
     let (near, mut left) = duplex(PIPE_BYTES);
+
     let (mut right, far) = duplex(PIPE_BYTES);
     let mut recorded = Vec::new();
     let (called, served, _) = tokio::join!(call(client.connect(Channel::Raft, near)), serve(&server, far), async {
@@ -145,8 +159,10 @@ async fn replayed_connection_is_rejected() {
         }
     });
     assert_eq!((called.unwrap(), served.unwrap()), (b"pong".to_vec(), b"ping".to_vec()));
+
     let (mut replayer, far) = duplex(PIPE_BYTES);
     replayer.write_all(&recorded).await.unwrap();
+
     let replayed = serve(&server, far).await.unwrap_err();
     assert!(matches!(explain(&replayed), PeerTlsError::Other(_)), "{replayed:?}");
 }
@@ -164,6 +180,7 @@ async fn sessions_are_not_resumed() {
         // The client hello names no server.
         assert_eq!(served.session().server_name(), None);
     }
+
     let (client, server) = (client.client(Channel::Raft), server.server(Channel::Raft));
     assert_eq!((server.send_tls13_tickets, server.max_early_data_size, client.enable_early_data), (0, 0, false));
 }

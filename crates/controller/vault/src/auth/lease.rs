@@ -53,6 +53,7 @@ impl Lease {
         if ttl + ROUNDING < self.longest_ttl {
             self.max = Some(now - self.issued + ttl);
         }
+
         self.granted = now;
         self.ttl = ttl;
         self.longest_ttl = self.longest_ttl.max(ttl);
@@ -97,10 +98,12 @@ impl Lease {
                 _ => (renewal, Step::Renew),
             };
         }
+
         if can_replace {
             // Its TTL is its whole lifetime, so the last third begins here.
             return (self.granted + (self.ttl * 2 / 3).max(MIN_INTERVAL), Step::Replace);
         }
+
         (self.granted + self.interval(), Step::Wait)
     }
 }
@@ -145,13 +148,16 @@ mod tests {
         let mut lease = Lease::new(now, secs(600), Some(secs(1800)), true);
         lease.renewed(now + secs(800), secs(600), true);
         assert_eq!(lease.next(true), (now + secs(1100), Step::Renew));
+
         lease.renewed(now + secs(1100), secs(600), true);
         assert_eq!(lease.next(true), (now + secs(1200), Step::Replace));
         assert_eq!(lease.next(false).1, Step::Renew, "a token that cannot be replaced is renewed as long as possible");
+
         // Learned from a shortened grant: the max TTL of the mount or the role.
         let mut lease = Lease::new(now, secs(600), None, true);
         lease.renewed(now + secs(2700), secs(600), true);
         assert!(!lease.is_capped());
+
         lease.renewed(now + secs(3000), secs(300), true);
         assert!(lease.is_capped());
         assert_eq!(lease.next(true), (now + secs(3000), Step::Replace));

@@ -89,6 +89,7 @@ pub(crate) async fn get_verified_token(client: &Client, login: &Login) -> Result
         }
         _ => {}
     }
+
     verified
 }
 
@@ -112,6 +113,7 @@ pub(crate) fn read_token_file(path: &Path) -> Result<Token, VaultError> {
     if text.trim().is_empty() {
         return Err(error("it is empty"));
     }
+
     Token::parse(text.trim())
         .ok_or_else(|| error("it contains characters that are not valid in a token, such as a line break"))
 }
@@ -133,6 +135,7 @@ async fn log_in(client: &Client, mount: &str, role: &str, token_path: &Path) -> 
         let path = token_path.display();
         SetupError::Retryable(VaultError::NotLoggedIn(format!("vault.kubernetesAuth.tokenPath {path}: {cause}").into()))
     })?;
+
     let path = ApiPath::default().then("auth").then(mount).then("login");
     let request = Request::post(path, &KubernetesLogin { role, jwt: jwt.trim() });
     let request = Request { secret: Token::parse(jwt.trim()), ..request };
@@ -183,6 +186,7 @@ pub(crate) async fn verify(
         false => SetupError::Retryable(error),
     })?;
     let mut errors = token_checks::token(&info, login.requirements());
+
     let needs_role = login.requirements() == Requirements::Static { token_role: true };
     if needs_role && !info.role.is_empty() && !errors.contains(&TokenError::Root) {
         errors.extend(token_role(client, &token, &info.role).await?);
@@ -190,6 +194,7 @@ pub(crate) async fn verify(
     if !errors.is_empty() {
         return Err(FatalError::Token { origin, errors }.into());
     }
+
     Ok(VerifiedToken { token, lease: lease(&info), is_own: unverified.is_own, uses_left: info.num_uses })
 }
 
@@ -210,21 +215,25 @@ async fn look_up(
         tokio::time::sleep(LAG_WAIT).await;
         found = client.send(&first).await;
     }
+
     let mut token = unverified.token.clone();
     for above in client.namespaces_above() {
         if !matches!(found, Err(VaultError::Forbidden(_))) {
             break;
         }
+
         let there = token.clone().in_namespace(&above);
         if let Ok(response) = client.send(&Request::get(path()).about(&there)).await {
             token = there;
             found = Ok(response);
         }
     }
+
     let info = found?.read::<Data<TokenInfo>>()?.data;
     if let Some(home) = &info.namespace_path {
         token = token.in_namespace(home);
     }
+
     Ok((token, info))
 }
 

@@ -21,9 +21,11 @@ impl Token {
         if text.is_empty() {
             return None;
         }
+
         let bytes = Bytes::from_owner(Zeroizing::new(text.as_bytes().to_vec()));
         let mut header = HeaderValue::from_maybe_shared(bytes).ok()?;
         header.set_sensitive(true);
+
         // Headers may carry bytes above 127, but Vault's tokens have none: the file is the wrong one.
         header.to_str().is_ok().then_some(Self { value: header, home: None })
     }

@@ -87,6 +87,7 @@ pub(crate) fn token(info: &TokenInfo, requirements: Requirements) -> Vec<TokenEr
     if info.policies.iter().chain(&info.identity_policies).any(|policy| policy == "root") {
         return vec![TokenError::Root];
     }
+
     if let Requirements::Static { token_role } = requirements {
         if !info.renewable {
             errors.push(TokenError::NotRenewable);
@@ -97,14 +98,17 @@ pub(crate) fn token(info: &TokenInfo, requirements: Requirements) -> Vec<TokenEr
         if token_role && info.role.is_empty() {
             errors.push(TokenError::NoTokenRole);
         }
+
         // A token that is replaced works despite a use limit, with an interruption each time; the login logs a warning.
         if info.num_uses != 0 {
             errors.push(TokenError::FewUses(info.num_uses));
         }
     }
+
     if info.ttl == 0 {
         errors.push(TokenError::NoTtl);
     }
+
     errors
 }
 
@@ -113,12 +117,14 @@ pub(crate) fn role(name: &str, role: &TokenRole) -> Vec<TokenError> {
     if !role.renewable {
         errors.push(TokenError::RoleNotRenewable(name.to_owned()));
     }
+
     if role.explicit_max_ttl > 0 || role.token_explicit_max_ttl > 0 {
         errors.push(TokenError::RoleExplicitMaxTtl(name.to_owned()));
     }
     if role.period == 0 && role.token_period == 0 {
         errors.push(TokenError::RoleNotPeriodic(name.to_owned()));
     }
+
     errors
 }
 
@@ -147,6 +153,7 @@ mod tests {
     #[test]
     fn go_version_cases_are_rejected() {
         use TokenError as F;
+
         let root = TokenInfo { policies: vec!["root".into()], role: String::new(), ttl: 0, ..mk_info() };
         let no_role = TokenInfo { role: String::new(), ..mk_info() };
         assert_eq!(token(&mk_info(), FULL), []);
@@ -154,6 +161,7 @@ mod tests {
         assert_eq!(token(&root, Requirements::Replaced), [F::Root]);
         assert_eq!(token(&no_role, FULL), [F::NoTokenRole], "token without a token role");
         assert_eq!(token(&no_role, SKIP), [], "same, skipTokenRoleNameValidation: true");
+
         let bad = TokenRole { explicit_max_ttl: 60, period: 0, ..mk_role() };
         let both = [F::RoleExplicitMaxTtl("r".into()), F::RoleNotPeriodic("r".into())];
         assert_eq!(role("r", &bad), both, "token role not periodic, explicit_max_ttl");
@@ -162,11 +170,13 @@ mod tests {
     #[test]
     fn each_check_depends_on_the_kind_of_token() {
         use TokenError as F;
+
         let with = |change: fn(&mut TokenInfo)| {
             let mut info = mk_info();
             change(&mut info);
             (token(&info, FULL), token(&info, Requirements::Replaced))
         };
+
         assert_eq!(with(|i| i.renewable = false), (vec![F::NotRenewable], vec![]));
         assert_eq!(with(|i| i.creation_ttl = 0), (vec![F::NoCreationTtl], vec![]));
         assert_eq!(with(|i| i.ttl = 0), (vec![F::NoTtl], vec![F::NoTtl]));
@@ -175,6 +185,7 @@ mod tests {
         assert_eq!(role("r", &mk_role()), []);
         assert_eq!(role("r", &TokenRole { period: 0, token_period: 10, ..mk_role() }), []);
         assert_eq!(role("r", &TokenRole { renewable: false, ..mk_role() }), [F::RoleNotRenewable("r".into())]);
+
         let token_max = TokenRole { token_explicit_max_ttl: 1, ..mk_role() };
         assert_eq!(role("r", &token_max), [F::RoleExplicitMaxTtl("r".into())]);
     }

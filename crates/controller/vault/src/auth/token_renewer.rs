@@ -78,6 +78,7 @@ impl<'a> TokenRenewer<'a> {
             last_clocks: (now, SystemClock.now()),
             to_revoke: Vec::new(),
         };
+
         renewer.adopt(token);
         renewer
     }
@@ -95,6 +96,7 @@ impl<'a> TokenRenewer<'a> {
                 },
             }
         }
+
         self.shut_down().await;
     }
 
@@ -106,16 +108,19 @@ impl<'a> TokenRenewer<'a> {
         if matches!(self.login, Login::File(_)) {
             wake = wake.min(self.file_due);
         }
+
         self.to_revoke.iter().map(|(at, _)| *at).fold(wake, Instant::min)
     }
 
     async fn work(&mut self) {
         let now = Instant::now();
         self.catch_up_after_sleep(now);
+
         // The CAs that verify Vault may have changed.
         if let Some(client) = self.session.client() {
             self.client = client;
         }
+
         if self.next.0 <= now {
             match self.next.1 {
                 Step::Renew => self.renew().await,
@@ -123,6 +128,7 @@ impl<'a> TokenRenewer<'a> {
                 Step::Wait => {}
             }
         }
+
         if self.file_due <= now {
             self.file_due = now + FILE_POLL_INTERVAL;
             self.check_token_file().await;
@@ -131,6 +137,7 @@ impl<'a> TokenRenewer<'a> {
             self.probe_due = now + PROBE_WHILE_UNAVAILABLE.wait(1, rand::random());
             self.probe().await;
         }
+
         // Remove a token only after its revocation: this future may be dropped at any await.
         while let Some(index) = self.to_revoke.iter().position(|(at, _)| *at <= now) {
             login::revoke(&self.client, &self.to_revoke[index].1).await;
@@ -157,6 +164,7 @@ impl<'a> TokenRenewer<'a> {
         {
             self.to_revoke.push((Instant::now() + REVOKE_DELAY, old.token));
         }
+
         self.series = None;
         self.schedule_next();
     }
@@ -164,6 +172,7 @@ impl<'a> TokenRenewer<'a> {
     fn schedule_next(&mut self) {
         let Some(current) = &self.current else { return };
         self.next = current.lease.next(self.login.can_log_in_again());
+
         if self.next.1 == Step::Replace {
             let spread = current.lease.ttl().mul_f64(JITTER * rand::random::<f64>());
             // Earlier, never later: the remaining time is for retries, and an alert watches it.
@@ -174,6 +183,7 @@ impl<'a> TokenRenewer<'a> {
     async fn renew(&mut self) {
         let Some(current) = &mut self.current else { return };
         let series = *self.series.get_or_insert_with(|| Series { began: Instant::now(), failures: 0 });
+
         let error = match login::renew(&self.client, &current.token).await {
             Ok((ttl, renewable)) => {
                 current.lease.renewed(Instant::now(), ttl, renewable);
@@ -187,6 +197,7 @@ impl<'a> TokenRenewer<'a> {
                         self.login.origin()
                     );
                 }
+
                 self.session.meter.renewal(false);
                 self.session.token_renewed(&current.lease);
                 self.series = None;
@@ -196,6 +207,7 @@ impl<'a> TokenRenewer<'a> {
             Err(error) => error,
         };
         self.session.record_outcome(Err(&error));
+
         let is_final = match &error {
             VaultError::Forbidden(_) => {
                 let token = current.token.clone();
@@ -216,6 +228,7 @@ impl<'a> TokenRenewer<'a> {
     fn renewal_failed(&mut self, mut series: Series, error: &VaultError, is_final: bool) {
         let Some(current) = &mut self.current else { return };
         series.failures += 1;
+
         let now = Instant::now();
         let again = now + RETRY.wait(series.failures, rand::random());
         if !is_final && again < series.began + retry_limit(current.lease.interval()) {
@@ -223,11 +236,14 @@ impl<'a> TokenRenewer<'a> {
             self.next = (again, Step::Renew);
             return;
         }
+
         self.session.meter.renewal(true);
         self.series = None;
+
         if let Some(omitted) = self.session.log_limit.admit("renewal failed") {
             tracing::warn!(cause = %error, omitted, left_seconds = current.lease.left(now).as_secs(), "the controller's Vault token was not renewed");
         }
+
         if is_final && self.login.can_log_in_again() {
             current.lease.cannot_be_renewed();
             self.next = (now, Step::Replace);
@@ -243,11 +259,14 @@ impl<'a> TokenRenewer<'a> {
             Ok(new) => return self.adopt(new),
             Err(error) => error.into_vault_error(),
         };
+
         series.failures += 1;
         self.series = Some(series);
+
         if let Some(omitted) = self.session.log_limit.admit("login failed") {
             tracing::warn!(cause = %error, omitted, "no new Vault token; trying again");
         }
+
         let wait = match self.login {
             // Only an operator can fix it.
             Login::Token { .. } => lease::pause_after_failure(Duration::ZERO),
@@ -263,8 +282,10 @@ impl<'a> TokenRenewer<'a> {
         if self.current.as_ref().is_none_or(|current| self.session.is_current(&current.token)) {
             return;
         }
+
         self.current = None;
         self.series = None;
+
         // Replicas whose tokens became invalid together must not log in at the same moment.
         self.next = (Instant::now() + backoff::VAULT.wait(1, rand::random()), Step::Replace);
     }
@@ -283,6 +304,7 @@ impl<'a> TokenRenewer<'a> {
             },
             Err(error) => error,
         };
+
         if let Some(omitted) = self.session.log_limit.admit("token file") {
             tracing::warn!(cause = %error, omitted, "the token in vault.tokenFile cannot be used; the previous one stays in use");
         }
@@ -293,6 +315,7 @@ impl<'a> TokenRenewer<'a> {
         let is_due = self.session.is_unavailable() || self.last_probe.elapsed() >= PROBE_INTERVAL_WHILE_USABLE;
         let Some(current) = self.current.as_ref().filter(|_| is_due) else { return };
         self.last_probe = Instant::now();
+
         let token = current.token.clone();
         match lookup_self(&self.client, &token).await {
             Err(VaultError::Forbidden(_)) => {
@@ -312,6 +335,7 @@ impl<'a> TokenRenewer<'a> {
         {
             self.to_revoke.push((Instant::now(), current.token));
         }
+
         let all = self.to_revoke.iter().map(|(_, token)| login::revoke(&self.client, token));
         // Tokens that are not revoked by then expire.
         let _ = tokio::time::timeout(SHUTDOWN_TIMEOUT, futures::future::join_all(all)).await;

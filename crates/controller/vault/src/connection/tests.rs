@@ -30,6 +30,7 @@ fn served_by(ca: &Ca, clients: Option<&Ca>) -> Arc<ServerConfig> {
     let key = KeyPair::generate().unwrap();
     let leaf = CertificateParams::new(vec!["127.0.0.1".to_owned()]).unwrap().signed_by(&key, ca).unwrap();
     let key = PrivateKeyDer::try_from(key.serialize_der()).unwrap();
+
     let provider = Arc::new(tls::crypto::provider());
     let builder =
         ServerConfig::builder_with_provider(Arc::clone(&provider)).with_safe_default_protocol_versions().unwrap();
@@ -41,6 +42,7 @@ fn served_by(ca: &Ca, clients: Option<&Ca>) -> Arc<ServerConfig> {
             builder.with_client_cert_verifier(verifier)
         }
     };
+
     Arc::new(builder.with_single_cert(vec![leaf.der().clone()], key).unwrap())
 }
 
@@ -70,6 +72,7 @@ impl Relay {
     async fn to(fake: &FakeVault) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url = format!("https://{}", listener.local_addr().unwrap());
+
         let (target, chosen) = watch::channel(authority(&fake.url));
         tokio::spawn(async move {
             while let Ok((mut near, _)) = listener.accept().await {
@@ -84,6 +87,7 @@ impl Relay {
                 });
             }
         });
+
         Self { url, target }
     }
 
@@ -182,10 +186,12 @@ async fn both_roots_are_trusted_during_a_rotation() {
     let rig = Rig::new(&relay.url, pki(Vec::new()));
     rig.connect().await;
     assert!(matches!(rig.reload().await, Reload::Unchanged));
+
     *named.lock() = new.pem();
     assert!(matches!(rig.reload().await, Reload::BothTrusted));
     assert_eq!((rig.trusted_cas(), *rig.metrics.ca_changes.lock()), (2, 1));
     assert!(matches!(rig.reload().await, Reload::BothTrusted), "it is still needed");
+
     relay.now(&after);
     assert!(matches!(rig.reload_during_overlap().await, Reload::Unchanged), "another node may show the old one");
     assert_eq!(rig.trusted_cas(), 2);
@@ -200,6 +206,7 @@ async fn unverified_cas_are_trusted_only_at_startup() {
     let (vault_ca, other_ca) = (mk_ca(), mk_ca());
     let genuine = vault(&vault_ca, &Arc::new(Mutex::new(vault_ca.pem()))).await;
     let impostor = vault(&other_ca, &Arc::new(Mutex::new(other_ca.pem()))).await;
+
     let relay = Relay::to(&genuine).await;
     let rig = Rig::new(&relay.url, pki(Vec::new()));
     rig.connect().await;
@@ -218,6 +225,7 @@ async fn changed_ca_that_is_not_pinned_is_rejected() {
     let rig = Rig::new(&fake.url, pki(vec![pin]));
     rig.connect().await;
     *named.lock() = new.pem();
+
     let Reload::Rejected(cause) = rig.reload().await else { panic!("it was taken") };
     assert!(cause.contains("vault.tls.caFingerprint"), "{cause}");
     assert_eq!((rig.trusted_cas(), *rig.metrics.ca_changes.lock()), (1, 0));
@@ -231,6 +239,7 @@ async fn init_containers_receive_only_pinned_cas() {
     let added = other_ca.pem().replace("CERTIFICATE", "X509 CERTIFICATE");
     let named = Arc::new(Mutex::new(format!("{added}{}{added}", vault_ca.pem())));
     let fake = vault(&vault_ca, &named).await;
+
     let pin = Fingerprint::parse(&ca::fingerprints(&vault_ca.pem())).unwrap();
     let rig = Rig::new(&fake.url, pki(vec![pin]));
     rig.connect().await;
@@ -242,17 +251,21 @@ async fn new_ca_file_is_used_once_it_verifies_vault() {
     let (old, new) = (mk_ca(), mk_ca());
     let named = Arc::new(Mutex::new(String::new()));
     let (before, after) = (vault(&old, &named).await, vault(&new, &named).await);
+
     let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(file.path(), old.pem()).unwrap();
+
     let relay = Relay::to(&before).await;
     let rig = Rig::new(&relay.url, super::Ca::File(file.path().to_owned()));
     rig.connect().await;
+
     for (content, says) in [(new.pem(), "vault.tls.caCert"), (String::new(), "no PEM certificate")] {
         std::fs::write(file.path(), content).unwrap();
         let Reload::Rejected(cause) = rig.reload().await else { panic!("it was taken") };
         assert!(cause.contains(says), "{cause}");
         assert_eq!(rig.session.address().ca_bundle.as_deref(), Some(&*old.pem()));
     }
+
     std::fs::write(file.path(), new.pem()).unwrap();
     relay.now(&after);
     assert!(matches!(rig.reload().await, Reload::Replaced));
@@ -267,8 +280,10 @@ async fn new_ca_file_waits_for_an_unavailable_vault() {
     let named = Arc::new(Mutex::new(String::new()));
     let (before, after) = (vault(&old, &named).await, vault(&new, &named).await);
     let away = FakeVault::serve(Some(served_by(&old, None)), |_| Reply::Resets).await;
+
     let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(file.path(), old.pem()).unwrap();
+
     let relay = Relay::to(&before).await;
     let rig = Rig::new(&relay.url, super::Ca::File(file.path().to_owned()));
     rig.connect().await;
@@ -278,6 +293,7 @@ async fn new_ca_file_waits_for_an_unavailable_vault() {
         relay.now(&away);
         connector.reload_if_due(&mut state).await;
         assert!(rig.reloads().is_empty(), "it would be an alert");
+
         relay.now(&after);
         connector.reload_if_due(&mut state).await;
         assert_eq!(rig.reloads(), [false]);
@@ -299,9 +315,11 @@ async fn new_client_certificate_waits_for_a_sealed_vault() {
         named.lock().clear();
         connector.reload_if_due(&mut state).await;
         assert!(rig.reloads().is_empty(), "a sealed Vault is no failure of the files");
+
         *named.lock() = ca.pem();
         connector.reload_if_due(&mut state).await;
         assert_eq!(rig.reloads(), [false]);
+
         connector.reload_if_due(&mut state).await;
         assert_eq!(rig.reloads(), [false], "it is in use");
     })
@@ -313,12 +331,14 @@ async fn new_client_certificate_replaces_a_rejected_one() {
     let (ca, old, new) = (mk_ca(), mk_ca(), mk_ca());
     let named = Arc::new(Mutex::new(ca.pem()));
     let before = strict_vault(&ca, &named, Some(&old)).await;
+
     let after = strict_vault(&ca, &named, Some(&new)).await;
     let relay = Relay::to(&before).await;
     let rig = Rig::new(&relay.url, pki(Vec::new())).showing(&old);
     rig.connect().await;
     relay.now(&after);
     assert!(matches!(rig.reload_own_certificate().await, Reload::NoResponse));
+
     rig.renew(&new);
     assert!(matches!(rig.reload_own_certificate().await, Reload::Replaced));
     assert!(matches!(rig.reload().await, Reload::Unchanged));
@@ -334,9 +354,11 @@ async fn client_certificate_is_renewed_during_a_rotation() {
     rig.connect().await;
     *named.lock() = new.pem();
     assert!(matches!(rig.reload().await, Reload::BothTrusted));
+
     let used = rig.session.client().unwrap();
     assert!(matches!(rig.reload().await, Reload::BothTrusted));
     assert!(Arc::ptr_eq(&used, &rig.session.client().unwrap()), "nothing is new");
+
     rig.renew(&old);
     assert!(matches!(rig.reload_own_certificate().await, Reload::BothTrusted));
     assert!(!Arc::ptr_eq(&used, &rig.session.client().unwrap()), "the new one is not shown");
@@ -353,10 +375,13 @@ async fn client_certificate_is_renewed_during_the_overlap() {
     rig.connect().await;
     *named.lock() = new.pem();
     assert!(matches!(rig.reload().await, Reload::BothTrusted));
+
     relay.now(&after);
     assert!(matches!(rig.reload_during_overlap().await, Reload::Unchanged));
+
     let used = rig.session.client().unwrap();
     rig.renew(&old);
+
     let outcome = rig.with(async |connector| connector.reload(true, false).await).await;
     assert!(matches!(outcome, Reload::BothTrusted));
     assert!(!Arc::ptr_eq(&used, &rig.session.client().unwrap()), "the new one is not shown");
@@ -368,6 +393,7 @@ async fn failure_ends_when_the_old_ca_returns() {
     let (old, new) = (mk_ca(), mk_ca());
     let named = Arc::new(Mutex::new(old.pem()));
     let fake = vault(&old, &named).await;
+
     let pin = Fingerprint::parse(&ca::fingerprints(&old.pem())).unwrap();
     let rig = Rig::new(&fake.url, pki(vec![pin]));
     rig.connect().await;

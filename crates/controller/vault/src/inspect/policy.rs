@@ -35,12 +35,14 @@ impl Inspector<'_> {
         let mut roles: BTreeSet<RoleName> = requested.cloned().collect();
         roles.extend(self.roles_in_rules().await.into_iter().take(MAX_ROLES));
         roles.extend(RoleName::parse(ANY));
+
         let of = |role| [role_path(self.mount(), role), role_path(self.mount(), role).then("policies")];
         let paths: Vec<String> = roles.iter().flat_map(of).map(|path| path.plain().to_owned()).collect();
         let granted = match capabilities(self.client, self.token, &paths).await {
             Ok(granted) => granted,
             Err(error) => return Some(check::vault::error(&error)),
         };
+
         // A root token has a finding of its own.
         let changes = |one: &String| ["create", "update", "patch", "delete"].contains(&one.as_str());
         let changeable = granted.iter().filter(|(_, all)| all.iter().any(changes));
@@ -50,6 +52,7 @@ impl Inspector<'_> {
                 "the policy lets the controller change AppRoles, so its token can get any policy: it may write {}",
                 named(&changeable)
             );
+
             let remedy = format!(
                 "grant only auth/{}/role/NAME/secret-id and .../secret-id-accessor/destroy; for many AppRoles, use + as \
                  NAME and limit them with bindings",

@@ -44,6 +44,7 @@ impl Inspector<'_> {
                 Err(error) => Existence::Failed(error),
             };
         }
+
         let rules = self.policy_rules(role);
         let finding = check::vault::role(role, &named(pods), may_ask, &existence, (&path, &rules));
         match mount_advice(self.mount()) {
@@ -68,6 +69,7 @@ impl Inspector<'_> {
     async fn existence(&self, role: &RoleName, granted: &Capabilities) -> Existence {
         let path = role_path(self.mount(), role);
         let destroy = destroy_path(self.mount(), role);
+
         if grants(granted, path.plain(), "read") {
             return match self.client.exchange(&Request::get(path).with_token(self.token)).await {
                 Ok(response) if response.is_success() => Existence::Exists,
@@ -76,9 +78,11 @@ impl Inspector<'_> {
                 Err(error) => Existence::Failed(error),
             };
         }
+
         if !grants(granted, destroy.plain(), "update") {
             return Existence::Unknown;
         }
+
         // The accessor does not exist, so nothing is destroyed. Vault looks for the role first, and its error says
         // which of the two is missing.
         let request = Request::post(destroy, &Destroy { secret_id_accessor: NO_ACCESSOR }).with_token(self.token);
@@ -117,12 +121,14 @@ impl Inspector<'_> {
             |role: &RoleName| may_issue(role) && !grants(granted, destroy_path(self.mount(), role).plain(), "update");
         let roles_without_destroy: Vec<String> =
             roles.iter().filter(|(role, _)| may_not_destroy(role)).map(|(role, _)| role.to_string()).collect();
+
         if !roles.iter().any(|(role, _)| may_issue(role)) {
             return None;
         }
         if roles_without_destroy.is_empty() {
             return Some(Finding::ok(Group::AppRoles, "unused secret_ids may be destroyed"));
         }
+
         Some(Finding {
             group: Group::AppRoles,
             level: Level::Warning,

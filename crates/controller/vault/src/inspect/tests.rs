@@ -62,6 +62,7 @@ async fn old_vault_that_ignores_limits_is_a_warning() {
         _ => healthy(seen, ALL),
     })
     .await;
+
     for limited in [true, false] {
         let requested = RequestedRoles { limited, ..requested_roles(&["known"]) };
         let found = bad(&inspect(&mk_options(&fake.url), &requested, &[], &[]).await);
@@ -75,11 +76,13 @@ async fn healthy_vault_has_no_bad_findings() {
     let fake = FakeVault::start(|seen| healthy(seen, ALL)).await;
     let found = run_inspection(&fake, &["known"]).await;
     assert_eq!(bad(&found), []);
+
     for words in
         ["unsealed and active", "passes the startup checks", "renew itself", "prometheus.tls", "AppRole \"known\""]
     {
         assert!(found.iter().any(|one| one.cause.contains(words)), "{words}: {found:?}");
     }
+
     let made = |seen: &ReceivedRequest| {
         seen.path.ends_with("renew-self") || (seen.path.contains("/issue/") && seen.body != r#"{"format":"none"}"#)
     };
@@ -118,6 +121,7 @@ async fn token_with_a_use_limit_is_found() {
         _ => healthy(seen, ALL),
     })
     .await;
+
     let found = bad(&run_inspection(&fake, &[]).await);
     assert!(matches!(&found[..], [(Level::Error, text)] if text.contains("only 9 times more")), "{found:?}");
 }
@@ -137,6 +141,7 @@ async fn token_is_checked_in_its_own_namespace() {
         _ => healthy(seen, ALL),
     })
     .await;
+
     let options = Options {
         namespace: Some("org/team".to_owned()),
         login: Login::Token { token: CANARY.into(), skip_token_role: false },
@@ -154,6 +159,7 @@ async fn missing_and_forbidden_roles_are_found() {
         matches!(&found[..], [(Level::Error, text)] if text.contains("\"unknown\" (team-a/unknown) does not exist")),
         "{found:?}"
     );
+
     let fake = FakeVault::start(|seen| healthy(seen, &["renew-self", "destroy", "issue/server"])).await;
     let found = bad(&run_inspection(&fake, &["known"]).await);
     let rule = "path \"auth/approle/role/known/secret-id\"";
@@ -169,6 +175,7 @@ async fn printed_rules_are_those_of_the_shipped_policy() {
         let lines = text.lines().filter(|line| !line.trim_start().starts_with('#'));
         lines.flat_map(str::split_whitespace).collect::<String>()
     };
+
     let shipped = squeezed(include_str!("../../../../../deploy/vault/kubernetes-vault.hcl"));
     let fake = FakeVault::start(|seen| healthy(seen, &["renew-self"])).await;
     for (ttl, max) in [("60", "5m"), ("5m", "5m"), ("301s", "301s"), ("1d", "1d")] {
@@ -187,6 +194,7 @@ async fn missing_capabilities_are_found() {
     assert!(has(Level::Error, "\"update\" on auth/token/renew-self"), "{found:?}");
     assert!(has(Level::Error, "\"update\" on pki/issue/server"), "{found:?}");
     assert!(has(Level::Warning, "may not be destroyed"), "{found:?}");
+
     // The policy allows no other request about the role.
     let asked = fake.seen().into_iter().filter(|seen| seen.path.contains("/role/"));
     assert!(asked.into_iter().all(|seen| seen.body == r#"{"metadata":"{"}"#), "{:?}", fake.paths());
@@ -203,11 +211,13 @@ async fn missing_and_empty_pki_mounts_are_found() {
         _ => healthy(seen, ALL),
     })
     .await;
+
     let mounts = [("a.backend", "pki"), ("b.backend", "empty"), ("c.backends", "missing")];
     let mounts = mounts.map(|(key, mount)| (key, mount.to_owned()));
     let found = inspect(&mk_options(&fake.url), &requested_roles(&[]), &[], &mounts).await;
     let has_ca = |one: &Finding| one.level == Level::Ok && one.cause == "the PKI mount \"pki\" has a CA";
     assert!(found.iter().any(has_ca), "{found:?}");
+
     let bad = bad(&found);
     let mentions = |words: [&str; 2]| bad.iter().any(|(_, text)| words.iter().all(|word| text.contains(word)));
     assert!(bad.len() == 2 && bad.iter().all(|(level, _)| *level == Level::Error), "{bad:?}");
@@ -234,6 +244,7 @@ async fn sealed_new_and_standby_vaults_differ() {
         assert!(matches!(&found[..], [(Level::Error, text)] if text.contains(words)), "{status}: {found:?}");
         assert_eq!(fake.paths(), ["/v1/sys/health"], "no token is sent to a Vault that does not serve");
     }
+
     let standby = FakeVault::start(|seen| match seen.path.as_str() {
         "/v1/sys/health" => Reply::new(429, r#"{"standby":true}"#),
         _ => healthy(seen, ALL),
@@ -263,6 +274,7 @@ async fn all_errors_of_a_token_are_found() {
     let found = bad(&run_inspection(&stiff, &[]).await);
     assert_eq!(found.len(), 2, "{found:?}");
     assert!(found[0].1.contains("not renewable -> create it from a token role"), "{found:?}");
+
     let unknown = FakeVault::start(|seen| match seen.path.as_str() {
         "/v1/auth/token/lookup-self" => errors(403, "bad token"),
         _ => healthy(seen, ALL),
@@ -279,6 +291,7 @@ async fn unreachable_address_is_found() {
         matches!(&bad(&found)[..], [(Level::Error, text)] if text.contains("check that Vault listens")),
         "{found:?}"
     );
+
     let found = inspect(&mk_options("ftp://x"), &requested_roles(&[]), &[], &[]).await;
     assert!(matches!(&bad(&found)[..], [(Level::Error, text)] if text.contains("vault.addr")), "{found:?}");
 }
@@ -287,10 +300,12 @@ async fn unreachable_address_is_found() {
 async fn token_of_the_login_is_revoked() {
     let jwt = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(jwt.path(), "a.b.c").unwrap();
+
     let options = |url: &str| Options {
         login: Login::Kubernetes { mount: "kubernetes".into(), role: "kv".into(), token_path: jwt.path().to_owned() },
         ..mk_options(url)
     };
+
     for lookup_says in [200, 403] {
         let fake = FakeVault::start(move |seen| match seen.path.as_str() {
             "/v1/auth/kubernetes/login" => granted("hvs.from-login", 60),
@@ -299,6 +314,7 @@ async fn token_of_the_login_is_revoked() {
         })
         .await;
         inspect(&options(&fake.url), &requested_roles(&[]), &[], &[]).await;
+
         let last = fake.seen().pop().unwrap();
         assert_eq!((last.path.as_str(), last.token()), ("/v1/auth/token/revoke-self", Some("hvs.from-login")));
     }
@@ -309,6 +325,7 @@ async fn token_of_the_login_is_revoked() {
 async fn token_from_a_cache_is_not_revoked() {
     let jwt = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(jwt.path(), "a.b.c").unwrap();
+
     for cache in ["HIT", "MISS"] {
         let fake = FakeVault::start(move |seen| match (seen.path.as_str(), granted("hvs.in-use", 60)) {
             ("/v1/auth/kubernetes/login", Reply::Body(status, body)) => {
@@ -317,6 +334,7 @@ async fn token_from_a_cache_is_not_revoked() {
             _ => healthy(seen, ALL),
         })
         .await;
+
         let options = Options {
             login: Login::Kubernetes { mount: "kubernetes".into(), role: "kv".into(), token_path: jwt.path().into() },
             ..mk_options(&fake.url)
@@ -332,6 +350,7 @@ async fn health_request_has_no_namespace_and_no_token() {
     let fake = FakeVault::start(|seen| healthy(seen, ALL)).await;
     let options = Options { namespace: Some("team".to_owned()), ..mk_options(&fake.url) };
     inspect(&options, &requested_roles(&[]), &[], &[]).await;
+
     let seen = fake.seen();
     assert_eq!((seen[0].path.as_str(), seen[0].token()), ("/v1/sys/health", None));
     assert!(seen[0].header("x-vault-namespace").is_none());

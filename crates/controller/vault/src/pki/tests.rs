@@ -79,9 +79,11 @@ async fn refusal_names_the_missing_capability() {
 async fn request_omits_empty_fields() {
     let rig = rig(|seen| (seen.path == ISSUE).then(|| issued(3600))).await;
     renew_until(&rig, 1, |_| Ok(())).await;
+
     let seen = rig.fake.seen().into_iter().find(|seen| seen.path == ISSUE).unwrap();
     assert_eq!(seen.body, r#"{"common_name":"kubernetes-vault","ip_sans":"10.0.0.1"}"#);
     assert!(seen.token().is_some());
+
     rig.until(|rig| *rig.metrics.certificates.lock() == [false]).await;
     assert_eq!(rig.fake.count(ISSUE), 1, "the next one is due in half an hour");
 }
@@ -107,6 +109,7 @@ async fn retries_count_as_one_request() {
         })
     })
     .await;
+
     renew_until(&rig, 1, |_| Ok(())).await;
     rig.until(|rig| *rig.metrics.certificates.lock() == [false]).await;
     assert_eq!(rig.fake.count(ISSUE), 3);
@@ -143,6 +146,7 @@ async fn refusal_is_reported_at_once() {
             () = keep => unreachable!("it runs forever"),
             () = rig.until(|rig| *rig.metrics.certificates.lock() == [true]) => {}
         }
+
         assert_eq!(rig.fake.count(ISSUE), 1, "the next try is a minute later");
     }
 }
@@ -165,6 +169,7 @@ async fn failed_request_is_counted_and_repeated() {
         () = keep => unreachable!("it runs forever"),
         () = rig.until(|rig| *rig.metrics.certificates.lock() == [true]) => {}
     }
+
     assert!((2..10).contains(&rig.fake.count(ISSUE)), "tried again, and not without a pause");
 }
 
@@ -173,6 +178,7 @@ async fn renewal_can_be_requested_early() {
     let rig = rig(|seen| (seen.path == ISSUE).then(|| issued(3600))).await;
     let renew_now = Notify::new();
     renew_now.notify_one();
+
     let taken = AtomicUsize::new(0);
     let keep = rig.handle.run_certificate_renewal(
         mk_request(),
@@ -207,6 +213,7 @@ async fn changed_cas_are_passed_on() {
     let body = pem.clone();
     let rig = rig(move |seen| seen.path.ends_with("/ca/pem").then(|| Reply::new(200, &body))).await;
     let bundles = Mutex::new(Vec::new());
+
     let mounts = ["one".to_owned(), "two".to_owned()];
     let follow = rig.handle.run_ca_polling(
         KEY,
@@ -221,6 +228,7 @@ async fn changed_cas_are_passed_on() {
         () = follow => unreachable!("it runs forever"),
         () = rig.until(|_| !bundles.lock().is_empty()) => {}
     }
+
     assert_eq!(*bundles.lock(), [format!("{pem}{pem}")]);
 }
 
@@ -228,6 +236,7 @@ async fn changed_cas_are_passed_on() {
 async fn refused_cas_are_reported_once_and_polled_again() {
     let rig = rig(|_| None).await;
     let refusals = Mutex::new(Vec::new());
+
     let mounts = ["gone".to_owned()];
     let failed = |refused| refusals.lock().push(refused);
     let follow = rig.handle.run_ca_polling(KEY, &mounts, |_| unreachable!("there is none"), failed);
@@ -235,6 +244,7 @@ async fn refused_cas_are_reported_once_and_polled_again() {
         () = follow => unreachable!("it runs forever"),
         () = rig.until(|rig| rig.fake.count("/v1/gone/ca/pem") >= 2) => {}
     }
+
     assert_eq!(*refusals.lock(), [true]);
 }
 
@@ -258,6 +268,7 @@ async fn sealed_vault_is_no_refusal_of_cas() {
 async fn renewal_follows_the_wall_clock_after_a_sleep() {
     let rig = rig(|seen| (seen.path == ISSUE).then(|| issued(3600))).await;
     let slept = AtomicU64::new(0);
+
     let taken = AtomicUsize::new(0);
     let never = Notify::new();
     let now = || NOW + slept.load(Ordering::Relaxed);
@@ -265,10 +276,12 @@ async fn renewal_follows_the_wall_clock_after_a_sleep() {
         taken.fetch_add(1, Ordering::Relaxed);
         Ok(())
     });
+
     let wake_up = async {
         slept.store(72 * 3600, Ordering::Relaxed);
         rig.until(|_| taken.load(Ordering::Relaxed) == 1).await;
     };
+
     // The renewal must plan its wait before the sleep.
     tokio::select! {
         biased;

@@ -58,8 +58,10 @@ pub(crate) async fn capabilities(client: &Client, token: &Token, paths: &[String
         if let ([only], Some(granted)) = (paths, response.data.get("capabilities")) {
             all.insert(only.clone(), granted.clone());
         }
+
         all.extend(response.data.into_iter().filter(|(path, _)| paths.contains(path)));
     }
+
     Ok(all)
 }
 

@@ -37,6 +37,7 @@ impl<K: Eq + Hash + Clone, V: Clone> ExpiringCache<K, V> {
                 entries.remove(&oldest);
             }
         }
+
         entries.insert(key, (Instant::now(), value));
     }
 
@@ -56,9 +57,11 @@ mod tests {
             tokio::time::advance(Duration::from_millis(1)).await;
             cache.insert(key, key);
         }
+
         assert_eq!(cache.entries.lock().len(), MAX_ENTRIES);
         assert_eq!(cache.get(&0), None);
         assert_eq!(cache.get(&(3 * MAX_ENTRIES - 1)), Some(3 * MAX_ENTRIES - 1));
+
         tokio::time::advance(Duration::from_secs(10)).await;
         assert_eq!(cache.get(&(3 * MAX_ENTRIES - 1)), None);
     }

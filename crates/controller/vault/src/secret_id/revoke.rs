@@ -64,11 +64,13 @@ async fn destroy_or_unwrap(
     {
         return Revocation::Destroyed;
     }
+
     if let Some(token) = token.and_then(|token| Token::parse(token.expose_secret()))
         && unwrap_and_drop(&client, &token).await
     {
         return Revocation::Unwrapped;
     }
+
     Revocation::LeftToExpire
 }
 
@@ -78,6 +80,7 @@ pub(crate) async fn destroy_if_allowed(shared: &Shared, client: &Client, role: &
     if !may_destroy(shared, client, role, &path).await {
         return false;
     }
+
     for failures in 1..=TRIES {
         let Ok((_, token)) = shared.session.ready() else { return false };
         let request = Request::post(path.clone(), &Destroy { secret_id_accessor: accessor }).with_token(&token);
@@ -95,10 +98,12 @@ pub(crate) async fn destroy_if_allowed(shared: &Shared, client: &Client, role: &
             }
             Destruction::Failed => {}
         }
+
         if failures < TRIES {
             tokio::time::sleep(RETRY.wait(failures, rand::random())).await;
         }
     }
+
     false
 }
 
@@ -129,6 +134,7 @@ async fn may_destroy(shared: &Shared, client: &Client, role: &RoleName, path: &A
     if let Some(known) = shared.may_destroy.get(role) {
         return known;
     }
+
     let Ok((_, token)) = shared.session.ready() else { return false };
     let allowed = match capabilities(client, &token, &[path.plain().to_owned()]).await {
         Ok(granted) => grants(&granted, path.plain(), "update"),
@@ -139,6 +145,7 @@ async fn may_destroy(shared: &Shared, client: &Client, role: &RoleName, path: &A
         Err(_) => return true,
     };
     shared.may_destroy.insert(role.clone(), allowed);
+
     if !allowed && let Some(omitted) = shared.session.log_limit.admit("may not destroy") {
         tracing::warn!(
             omitted,
@@ -147,6 +154,7 @@ async fn may_destroy(shared: &Shared, client: &Client, role: &RoleName, path: &A
              it still holds, and the others expire"
         );
     }
+
     allowed
 }
 
@@ -160,10 +168,12 @@ async fn unwrap_and_drop(client: &Client, token: &Token) -> bool {
             Ok(response) if matches!(response.status, 400 | 403 | 404) => return false,
             Ok(_) | Err(_) => {}
         }
+
         if failures < TRIES {
             tokio::time::sleep(RETRY.wait(failures, rand::random())).await;
         }
     }
+
     false
 }
 

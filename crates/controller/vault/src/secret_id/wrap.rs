@@ -63,6 +63,7 @@ pub(crate) async fn wrap(shared: &Shared, request: &SecretIdRequest) -> Result<W
         }
         other => other,
     };
+
     shared.session.record_outcome(outcome.as_ref().map(|_| ()));
     outcome
 }
@@ -79,11 +80,13 @@ async fn forbidden(
     if let Some(advice) = mount_advice(&shared.mount) {
         return Problem::new(problem.cause(), advice);
     }
+
     let path = secret_id_path(&shared.mount, &request.role).plain().to_owned();
     let granted = capabilities(client, token, std::slice::from_ref(&path)).await;
     if !granted.is_ok_and(|granted| grants(&granted, &path, "update")) {
         return problem;
     }
+
     let ttl = shared.wrapping_ttl.to_str().unwrap_or_default();
     let mut remedy =
         format!("vault.wrappingTTL is {ttl}: it must be within min_wrapping_ttl and max_wrapping_ttl of that path");
@@ -91,6 +94,7 @@ async fn forbidden(
         remedy += ", whose allowed_parameters, if set, must include ttl, num_uses, cidr_list and token_bound_cidrs: \
                    the pod's binding limits its secret_ids";
     }
+
     Problem::new(format!("{}, although the policy grants \"update\" on {path}", problem.cause()), remedy)
 }
 
@@ -108,17 +112,20 @@ async fn request_secret_id(
     if refuses_metadata {
         return read(shared, client, &path, request, client.exchange(&without_metadata()).await?).await;
     }
+
     let with_metadata = secret_id_call(&path, token, ttl, &Body::new(limits, metadata(request, shared.pod_metadata)));
     let response = client.exchange(&with_metadata).await?;
     if response.status != 403 {
         return read(shared, client, &path, request, response).await;
     }
+
     // A policy may forbid parameters, so try again without metadata.
     let refused = classify(&response);
     let response = client.exchange(&without_metadata()).await?;
     if response.status == 403 {
         return Err(refused);
     }
+
     if response.is_success() {
         shared.without_metadata.insert(request.role.clone(), ());
         if let Some(omitted) = shared.session.log_limit.admit("metadata refused") {
@@ -130,6 +137,7 @@ async fn request_secret_id(
             );
         }
     }
+
     read(shared, client, &path, request, response).await
 }
 
@@ -144,6 +152,7 @@ fn metadata(request: &SecretIdRequest, of_the_pod: bool) -> Option<String> {
     let binding = request.terms.binding.as_deref().unwrap_or_default();
     let common =
         [("podNamespace", &*request.pod.namespace), ("serviceAccount", &request.service_account), ("binding", binding)];
+
     let own = [
         ("pod", &*request.pod.name),
         ("podUID", request.pod.uid.as_str()),
@@ -166,6 +175,7 @@ async fn read(
     if !response.is_success() {
         return Err(describe_rejection(classify(&response), &shared.mount, &request.terms.limits));
     }
+
     let index = response.index.clone();
     let body: WrapResponse = response.read()?;
     let Some(info) = body.wrap_info else {
@@ -176,19 +186,23 @@ async fn read(
             tracing::warn!(%pod, pod.uid = %pod.uid, %role, %attempt, destroyed,
                 "Vault answered with a secret_id that is not wrapped");
         }
+
         return Err(VaultError::WrongAnswer(Problem::new(
             "the secret_id is not wrapped",
             "check that vault.wrappingTTL is not 0, and that no proxy drops the X-Vault-Wrap-TTL header",
         )));
     };
     check_wrapping(&info, path, shared.namespace.as_deref())?;
+
     let creation_time = info.creation_time.parse();
     let creation_time = creation_time
         .map_err(|_| VaultError::WrongAnswer("the wrapping token's creation_time is not an RFC 3339 time".into()))?;
+
     let secret_id: Option<Arc<str>> = info.wrapped_accessor.filter(|accessor| !accessor.is_empty()).map(Into::into);
     if let Some(accessor) = &secret_id {
         shared.recent_secret_ids.insert(Arc::clone(accessor), ());
     }
+
     Ok(WrappedSecretId {
         token: info.token,
         creation_time,
@@ -209,9 +223,11 @@ fn check_wrapping(info: &WrapInfo, path: &ApiPath, namespace: Option<&str>) -> R
         let text = format!("the wrapping token was created at {made_at:?}, not at {expected:?}");
         return Err(VaultError::WrongAnswer(text.into()));
     }
+
     if info.ttl == 0 {
         return Err(VaultError::WrongAnswer("the wrapping token has no TTL".into()));
     }
+
     Ok(())
 }
 

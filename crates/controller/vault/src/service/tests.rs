@@ -73,16 +73,21 @@ async fn tokens_that_fail_the_checks_are_refused() {
     let good = || Reply::new(200, r#"{"data":{"renewable":true,"period":60,"explicit_max_ttl":0}}"#);
     let root = about(|data| data["policies"] = serde_json::json!(["root"]));
     assert_eq!(token_errors(fatal_of(root, good()).await), [TokenError::Root]);
+
     let no_role = about(|data| data["role"] = serde_json::json!(null));
     assert_eq!(token_errors(fatal_of(no_role, good()).await), [TokenError::NoTokenRole]);
+
     let stiff = about(|data| data["renewable"] = serde_json::json!(false));
     assert_eq!(token_errors(fatal_of(stiff, good()).await), [TokenError::NotRenewable]);
+
     let role = Reply::new(200, r#"{"data":{"renewable":true,"period":0,"explicit_max_ttl":60}}"#);
     let name = || "kubernetes-vault".to_owned();
     let both = [TokenError::RoleExplicitMaxTtl(name()), TokenError::RoleNotPeriodic(name())];
     assert_eq!(token_errors(fatal_of(about(|_| ()), role).await), both);
+
     let denied = token_errors(fatal_of(about(|_| ()), errors(403, "permission denied")).await);
     assert!(matches!(&denied[..], [TokenError::RoleUnreadable { .. }]), "{denied:?}");
+
     let unknown = fatal_of(errors(403, "bad token"), good()).await;
     assert!(matches!(unknown, FatalError::TokenRefused { .. }), "{unknown}");
 }
@@ -143,9 +148,11 @@ async fn configured_token_is_trimmed() {
     .await
     .usable()
     .await;
+
     assert!(rig.fake.seen().iter().all(|seen| seen.token() == Some(CANARY)));
     assert_eq!(*rig.handle.state().borrow(), State::Usable);
     assert_eq!(*rig.metrics.ttls.lock(), [Some((3600, 3600))]);
+
     rig.cancel.cancel();
     rig.run.await.unwrap().unwrap();
     assert_eq!(rig.fake.count("/v1/auth/token/revoke-self"), 0, "the controller did not create it");
@@ -166,6 +173,7 @@ async fn temporary_errors_delay_the_start() {
     .usable()
     .await;
     assert_eq!(rig.fake.count(LOOKUP), 6);
+
     let states = rig.metrics.states.lock().clone();
     // The client repeats some of the requests at once on another connection, which changes no state.
     let [_, delays @ .., State::Usable] = &states[..] else { panic!("{states:?}") };
@@ -182,6 +190,7 @@ async fn configuration_errors_are_reported_without_vault() {
             .map(|e| e.to_string())
     };
     assert_eq!(refused(|_| ()), None);
+
     for (start, change) in [
         ("vault.addr", (|o| o.address = "vault:8200".into()) as fn(&mut Options)),
         ("vault.addr", |o| o.address = "ftp://vault".into()),
@@ -207,6 +216,7 @@ async fn init_containers_receive_the_server_name() {
             Service::with_proxies(options, Arc::new(RecordedMetrics::default()), Proxies::default()).unwrap();
         handle.address().server_name.clone()
     };
+
     assert_eq!(pushed_name(Some("vault.internal")).as_deref(), Some("vault.internal"));
     assert_eq!(pushed_name(None), None);
 }
@@ -218,11 +228,14 @@ async fn missing_token_file_is_waited_for() {
     let file = path.clone();
     let rig = Rig::with(|url| Options { login: Login::File(file), ..mk_options(url) }, |_| None).await;
     rig.until(|rig| rig.metrics.states.lock().len() > 1).await;
+
     let cause = rig.handle.wrap(&crate::test_support::fake_vault::mk_request("web")).await.err().unwrap().to_string();
     assert!(cause.contains("vault.tokenFile"), "{cause}");
+
     std::fs::write(&path, "hvs.a\nb\n").unwrap();
     rig.until(|rig| format!("{:?}", rig.metrics.states.lock().last()).contains("such as a line break")).await;
     std::fs::write(&path, format!("{CANARY}\n")).unwrap();
+
     let rig = rig.usable().await;
     assert!(rig.fake.seen().iter().all(|seen| seen.token() == Some(CANARY)));
 }
@@ -237,12 +250,15 @@ async fn token_of_a_login_is_revoked_at_shutdown() {
     .await
     .usable()
     .await;
+
     let seen = rig.fake.seen();
     assert_eq!((seen[0].path.as_str(), seen[0].token()), (LOGIN, None));
     assert_eq!(seen[0].body, r#"{"role":"kv","jwt":"eyJ.jwt"}"#);
     assert_eq!(seen[1].token(), Some("hvs.from-login"));
+
     rig.cancel.cancel();
     rig.run.await.unwrap().unwrap();
+
     let last = rig.fake.seen().pop().unwrap();
     assert_eq!((last.path.as_str(), last.token()), ("/v1/auth/token/revoke-self", Some("hvs.from-login")));
     assert!(futures::FutureExt::now_or_never(rig.handle.usable()).is_none());
@@ -256,6 +272,7 @@ async fn refused_login_ends_the_start() {
     };
     let fatal = Rig::with(mk_kubernetes(jwt.path().into()), refused).await.fatal().await;
     assert!(matches!(&fatal, FatalError::Login { cause, .. } if cause == "400: invalid role name"), "{fatal}");
+
     let rig = Rig::with(mk_kubernetes(jwt.path().into()), |seen| match seen.path.as_str() {
         LOGIN => Some(granted("hvs.root", 3600)),
         LOOKUP => Some(about(|data| data["policies"] = serde_json::json!(["root"]))),
@@ -311,6 +328,7 @@ async fn ca_of_a_pki_mount_is_fetched_and_pinned() {
         .with_no_client_auth()
         .with_single_cert(chain, rustls::pki_types::PrivateKeyDer::try_from(key.serialize_der()).unwrap())
         .unwrap();
+
     // Like Vault, without a line break at the end.
     let pem = certificate.pem().trim_end().to_owned();
     let body = pem.clone();
@@ -321,12 +339,14 @@ async fn ca_of_a_pki_mount_is_fetched_and_pinned() {
         _ => errors(403, "permission denied"),
     })
     .await;
+
     let start = async |mounts: &[&str], fingerprints: Vec<Fingerprint>| {
         let mounts = mounts.iter().map(ToString::to_string).collect();
         let tls = Tls { ca: Ca::Pki { mounts, fingerprints }, ..Tls::default() };
         let options = Options { tls, ..mk_options(&fake.url) };
         let (service, handle) =
             Service::with_proxies(options, Arc::new(RecordedMetrics::default()), Proxies::default()).unwrap();
+
         let cancel = CancellationToken::new();
         let run = tokio::spawn(service.run(cancel.clone()));
         tokio::select! {
@@ -334,9 +354,11 @@ async fn ca_of_a_pki_mount_is_fetched_and_pinned() {
             ended = run => Err(ended.unwrap().unwrap_err().to_string()),
         }
     };
+
     let address = start(&["root-ca", "root-ca"], Vec::new()).await.unwrap();
     assert_eq!(address.ca_bundle.as_deref(), Some(&*format!("{pem}\n{pem}")));
     assert_eq!(address.address, fake.url);
+
     let other = Fingerprint::parse(&"00".repeat(32)).unwrap();
     let refused = start(&["root-ca"], vec![other]).await.err().unwrap();
     let found = refused.split("SHA-256 ").nth(1).unwrap().split(',').next().unwrap();
@@ -345,6 +367,7 @@ async fn ca_of_a_pki_mount_is_fetched_and_pinned() {
         start(&["empty"], Vec::new()).await.err().unwrap().contains("no CA certificate, or only one without its key")
     );
     assert!(start(&["nosuch"], Vec::new()).await.err().unwrap().contains("permission denied"));
+
     let fetches: Vec<_> = fake.seen().into_iter().filter(|seen| seen.path.ends_with("/ca/pem")).collect();
     assert!(fetches.iter().all(|seen| seen.token().is_none()), "an unverified connection gets no token");
 }

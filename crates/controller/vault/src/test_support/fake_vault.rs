@@ -79,6 +79,7 @@ impl FakeVault {
         let scheme = if tls.is_some() { "https" } else { "http" };
         let url = format!("{scheme}://{}", listener.local_addr().unwrap());
         let seen = Arc::new(Mutex::new(Vec::new()));
+
         let script = Arc::new(script);
         let acceptor = tls.map(TlsAcceptor::from);
         let all = Arc::clone(&seen);
@@ -98,6 +99,7 @@ impl FakeVault {
                 });
             }
         });
+
         Self { url, seen }
     }
 
@@ -143,10 +145,12 @@ async fn serve_connection(
                 return;
             }
         };
+
         let mut head = format!("HTTP/1.1 {status} X\r\ncontent-length: {}\r\n", body.len());
         for (name, value) in headers {
             write!(head, "{name}: {value}\r\n").unwrap();
         }
+
         let response = format!("{head}\r\n{body}");
         if stream.write_all(response.as_bytes()).await.is_err() {
             return;
@@ -161,13 +165,16 @@ async fn read_request(stream: &mut BufReader<impl AsyncRead + Unpin>, connection
         if stream.read_line(&mut line).await.ok()? == 0 {
             return None;
         }
+
         match line.trim_end() {
             "" => break,
             line => lines.push(line.to_owned()),
         }
     }
+
     let mut first = lines.first()?.split(' ');
     let path = first.nth(1)?.to_owned();
+
     let headers: Vec<(String, String)> = lines[1..]
         .iter()
         .filter_map(|line| line.split_once(": "))
@@ -285,6 +292,7 @@ impl Rig {
             })
         })
         .await;
+
         let metrics = Arc::new(RecordedMetrics::default());
         let meter: Arc<dyn Meter> = Arc::clone(&metrics) as _;
         let (service, handle) = Service::with_proxies(options(&fake.url), meter, Proxies::default()).unwrap();

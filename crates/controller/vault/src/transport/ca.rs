@@ -31,6 +31,7 @@ pub(crate) async fn load(
     if url.scheme() != "https" {
         return Ok(None);
     }
+
     match &options.tls.ca {
         Ca::Public => Ok(None),
         Ca::File(path) => {
@@ -49,6 +50,7 @@ pub(crate) async fn load(
                     Err(_) => {}
                 }
             }
+
             let tls = client_config(&Trust::AnyServer, &options.tls)?;
             let client = Client::new(url, options.namespace.as_deref(), Some(tls), proxies)?;
             of_mounts(&client, CA_BACKENDS, mounts, fingerprints).await.map(Some)
@@ -92,6 +94,7 @@ pub(crate) fn union(one: &str, other: &str) -> Result<String, FatalError> {
             append(&mut bundle, block);
         }
     }
+
     Ok(bundle)
 }
 
@@ -109,6 +112,7 @@ async fn fetch(client: &Client, key: &'static str, mount: &str, allowed: &[Finge
         true => SetupError::Fatal(refused(message(&error))),
         false => SetupError::Retryable(error),
     })?;
+
     let text =
         std::str::from_utf8(&response.body).map_err(|_| refused("the response is not valid UTF-8".to_owned()))?;
     let mut pem = String::new();
@@ -119,6 +123,7 @@ async fn fetch(client: &Client, key: &'static str, mount: &str, allowed: &[Finge
         // that are compared below.
         certificate_blocks(text).for_each(|block| append(&mut pem, block));
     }
+
     // Vault answers 204 for a mount without a CA, and for one whose default issuer was imported without its key.
     let found = certificates(key, &pem)
         .map_err(|_| refused("it has no CA certificate, or only one without its key".to_owned()))?;
@@ -128,6 +133,7 @@ async fn fetch(client: &Client, key: &'static str, mount: &str, allowed: &[Finge
             return Err(FatalError::Fingerprint { mount: mount.to_owned(), found: is.to_string() }.into());
         }
     }
+
     Ok(pem)
 }
 

@@ -67,11 +67,13 @@ impl Client {
     ) -> Result<Self, FatalError> {
         let namespace = namespace.map(HeaderValue::from_str).transpose();
         let namespace = namespace.map_err(|_| FatalError::Header { key: "vault.namespace" })?;
+
         // reqwest needs a TLS configuration even for plain http, and would otherwise choose its own.
         let tls = match tls {
             Some(tls) => tls,
             None => super::tls::client_config(&super::tls::Trust::Public, &Tls::default())?,
         };
+
         let connections = Connections::new(tls, proxies.for_url(address)?);
         let connections = connections.map_err(|cause| FatalError::Client(with_causes(&cause.without_url())))?;
         let address_text = address.as_str().trim_end_matches('/').to_owned();
@@ -99,6 +101,7 @@ impl Client {
             left = left.rsplit_once('/').map_or("", |(parent, _)| parent);
             above.push(left.to_owned());
         }
+
         above
     }
 
@@ -124,10 +127,12 @@ impl Client {
                 None => break result.map_err(|failure| failure.error)?,
             }
         };
+
         if response.status == 400 && self.address.starts_with("http://") && wire::words::asks_for_https(&response.body)
         {
             return Err(VaultError::Unreachable(expects_tls(&self.address)));
         }
+
         Ok(response)
     }
 
@@ -144,6 +149,7 @@ impl Client {
             ResponseOrRedirect::Response(response) => return Ok(response),
             ResponseOrRedirect::Redirect(_, to) => to,
         };
+
         match self.send_to_one_node(request, to, hellos, deadline).await? {
             ResponseOrRedirect::Response(response) => Ok(response),
             ResponseOrRedirect::Redirect(_, to) => {
@@ -170,6 +176,7 @@ impl Client {
                 result = Err(if is_standby { VaultError::Standby } else { VaultError::Redirected(host(to)) }.into());
             }
         }
+
         let has_worked = matches!(&result, Ok(ResponseOrRedirect::Response(response)) if keeps_connection(response));
         self.connections.release(connection, has_worked);
         result
@@ -228,6 +235,7 @@ impl Client {
         builder = builder.timeout(deadline.saturating_duration_since(Instant::now()));
         // Vault Agent and Vault Proxy can be configured to reject requests without it.
         builder = builder.header(X_VAULT_REQUEST, HeaderValue::from_static("true"));
+
         if let Some(token) = &request.token {
             builder = builder.header(X_VAULT_TOKEN, token.header());
         }
@@ -237,25 +245,30 @@ impl Client {
         if let Some(index) = &request.index {
             builder = builder.header(X_VAULT_INDEX, index);
         }
+
         match (&request.namespace, &self.namespace) {
             (Some(namespace), _) if namespace.is_empty() => {}
             (Some(namespace), _) => builder = builder.header(X_VAULT_NAMESPACE, namespace),
             (None, Some(namespace)) => builder = builder.header(X_VAULT_NAMESPACE, namespace.clone()),
             (None, None) => {}
         }
+
         if let Some(body) = &request.body {
             builder = builder.header(CONTENT_TYPE, HeaderValue::from_static("application/json")).body(body.clone());
         }
+
         let response = builder.send().await.map_err(|error| Failure {
             connect_error: error.is_connect().then(|| causes(&error)),
             error: self.request_error(error),
         })?;
+
         let status = response.status().as_u16();
         if let Some(location) = response.headers().get(LOCATION).filter(|_| matches!(status, 301..=303 | 307 | 308)) {
             let to = location.to_str().ok().and_then(|location| url.join(location).ok());
             let to = to.ok_or_else(|| VaultError::Redirected("an unknown address".to_owned()))?;
             return Ok(ResponseOrRedirect::Redirect(status, to));
         }
+
         let text = |name: HeaderName| response.headers().get(name)?.to_str().ok().map(str::to_owned);
         let index = text(X_VAULT_INDEX);
         let from_cache = text(X_CACHE).is_some();
@@ -275,6 +288,7 @@ impl Client {
             }
             body.extend_from_slice(&chunk);
         }
+
         Ok(body)
     }
 
@@ -321,6 +335,7 @@ fn base(address: &Url) -> Result<Url, FatalError> {
         .map_err(|()| FatalError::Address("it is not a valid base URL".to_owned()))?
         .pop_if_empty()
         .extend(["v1", ""]);
+
     Ok(base)
 }
 

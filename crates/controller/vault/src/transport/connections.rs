@@ -50,6 +50,7 @@ impl Connections {
         if let Some(connection) = self.take_idle(hello) {
             return Ok(connection);
         }
+
         let resolver = Resolver::new(Arc::clone(&self.failed));
         let mut builder = reqwest::Client::builder()
             // Some firewalls refuse a request without one.
@@ -68,6 +69,7 @@ impl Connections {
         if let Some(proxy) = &self.proxy {
             builder = builder.proxy(proxy.clone());
         }
+
         Ok(Connection { http: builder.build()?, hello, resolver, last_worked: None })
     }
 
@@ -88,6 +90,7 @@ impl Connections {
         if !has_worked {
             connection.resolver.on_failure();
         }
+
         let mut idle = self.idle.lock();
         if has_worked && idle.len() < MAX_IDLE_CONNECTIONS {
             idle.push(Connection { last_worked: Some(Instant::now()), ..connection });

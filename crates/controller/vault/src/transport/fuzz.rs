@@ -32,6 +32,7 @@ fn success_body() {
         r#"{"wrap_info":{"token":"SECRET","ttl":60,"creation_time":"2026-01-01T00:00:00Z","creation_path":"auth/a"}}"#,
         r#"{"data":{"id":"SECRET","policies":["default"],"identity_policies":null,"ttl":5,"period":"SECRET"}}"#,
     ];
+
     fuzzing::bytes(&seeds, |body| {
         let response = response(200, body);
         let errors = [

@@ -53,6 +53,7 @@ mod tests {
     fn only_refusals_end_the_start() {
         assert!(is_refusal(&VaultError::Forbidden("".into())));
         assert!(is_refusal(&VaultError::Rejected { status: 400, cause: "".into() }));
+
         for temporary in [
             VaultError::Sealed,
             VaultError::Standby,

@@ -14,10 +14,12 @@ pub(crate) fn no_response(address: &str, error: &reqwest::Error, causes: &str, i
     if let Some(problem) = find(error).next().and_then(|error| tls_problem(address, error, causes, issuers)) {
         return problem;
     }
+
     // A TLS server answers a request in plain text with an alert, which is not HTTP.
     if address.starts_with("http://") && find(error).any(hyper::Error::is_parse) {
         return expects_tls(address);
     }
+
     let has_kind = |kind: ErrorKind| find(error).any(|error: &io::Error| error.kind() == kind);
     let remedy = if error.is_dns() {
         "correct the host in vault.addr, or the DNS configuration"
@@ -40,6 +42,7 @@ fn find<T: Error + 'static>(error: &reqwest::Error) -> impl Iterator<Item = &T> 
             None => (*error).source(),
         }
     }
+
     std::iter::successors(error.source(), cause).filter_map(<dyn Error>::downcast_ref)
 }
 
@@ -133,6 +136,7 @@ mod tests {
         ] {
             let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
             let address = format!("{scheme}://{}", listener.local_addr().unwrap());
+
             let serve = async {
                 let (mut stream, _) = listener.accept().await.unwrap();
                 stream.read_u8().await.unwrap();
@@ -143,8 +147,10 @@ mod tests {
             let (problem, _open) = tokio::join!(problem(&address), serve);
             assert!(problem.remedy().unwrap().contains(remedy) && problem.cause().contains(&address), "{problem}");
         }
+
         let closed = TcpSocket::new_v4().unwrap();
         closed.bind("127.0.0.1:0".parse().unwrap()).unwrap();
+
         let problem = problem(&format!("https://{}", closed.local_addr().unwrap())).await;
         assert!(problem.remedy().unwrap().contains("listen"), "{problem}");
     }
@@ -162,6 +168,7 @@ mod tests {
         ] {
             assert!(problem(error).remedy().unwrap().contains(remedy), "{remedy}");
         }
+
         assert!(problem(Certificate::BadSignature).cause().ends_with("was not issued by the CA \"root\""));
     }
 }

@@ -33,12 +33,15 @@ impl Proxies {
             _ => ("HTTP_PROXY", &self.http),
         };
         let Some(address) = address else { return Ok(None) };
+
         let host = target.host_str().unwrap_or_default().trim_start_matches('[').trim_end_matches(']');
         if self.none_for.covers(host, target.port_or_known_default().unwrap_or_default()) {
             return Ok(None);
         }
+
         // Go reads `proxy:3128` as `http://proxy:3128`.
         let address = if address.contains("://") { address.clone() } else { format!("http://{address}") };
+
         // An @ after the host means that the password contains a character that ends the host; its beginning would be
         // read as the port.
         let is_whole = |url: &Url| !url[url::Position::AfterPort..].contains('@');
@@ -67,6 +70,7 @@ mod tests {
             let error = proxies.for_url(&target).err().unwrap().to_string();
             assert!(error.contains("HTTPS_PROXY") && !error.contains("hunter") && !error.contains("12"), "{error}");
         }
+
         let unused = Proxies { http: Some("socks5://proxy".into()), https: None, none_for: NoProxy::default() };
         assert!(unused.for_url(&target).unwrap().is_none(), "what no request needs is not read");
     }
@@ -79,6 +83,7 @@ mod tests {
         for target in ["https://vault.inside.test", "https://vault.test:8200", "https://[fd00::1]:8200"] {
             assert!(!is_proxied(target), "{target}");
         }
+
         for target in ["https://inside.test", "https://vault.test", "https://[fe80::1]:8200"] {
             assert!(is_proxied(target), "{target}");
         }

@@ -56,6 +56,7 @@ impl Response {
         let flat = joined.replace("1 error occurred:", "");
         let line = flat.split(|c: char| c.is_whitespace() || c.is_control()).filter(|word| !word.is_empty());
         let line = line.collect::<Vec<_>>().join(" ");
+
         let line = line.strip_prefix("* ").unwrap_or(&line);
         let line = self.asked_with.as_ref().map_or_else(|| line.to_owned(), |token| token.redact(line));
         let line = line
@@ -92,6 +93,7 @@ impl Response {
         if self.is_html() {
             return Err(VaultError::Unavailable { status: self.status, retry_after: None, words: None });
         }
+
         serde_json::from_slice(&self.body).map_err(|cause| {
             let what = if cause.is_eof() { "is truncated" } else { "does not match Vault's API" };
             let text = format!("its body {what} (line {}, column {})", cause.line(), cause.column());
@@ -222,14 +224,17 @@ mod tests {
     fn vault_errors_become_one_line_without_tokens() {
         let nested = mk_response(403, r#"{"errors":["1 error occurred:\n\t* permission denied\n\n"]}"#);
         assert_eq!(nested.errors().unwrap(), "permission denied");
+
         let echo = mk_response(400, r#"{"errors":["bad token hvs.canary","\u001b[31mred"]}"#);
         assert_eq!(echo.errors().unwrap(), "bad token [token]; [31mred");
+
         for foreign in
             ["hvs.CAESIP77sUE9RJibh5Q", "s.zcRGGjMGDpYdaYbhRdrEcoxC.yAfmm1", "jwt=eyJhbGciOiJSUzI1NiIsImtpZCI6Ikx"]
         {
             let echo = mk_response(500, &format!(r#"{{"errors":["bad {foreign}; refused"]}}"#));
             assert_eq!(echo.errors().unwrap(), "bad [token] refused");
         }
+
         let long = mk_response(400, &format!(r#"{{"errors":["{}"]}}"#, "x".repeat(5000)));
         assert_eq!(long.errors().unwrap().len(), MAX_WORDS);
         assert_eq!(mk_response(404, "<html>").errors(), None);
@@ -264,8 +269,11 @@ mod tests {
         let wrapped = |token| format!(r#"{{"wrap_info":{{"token":"{token}","ttl":60,"creation_time":"x"}}}}"#);
         assert!(mk_response(200, &wrapped("x")).read::<WrapResponse>().is_ok());
         assert!(mk_response(200, &wrapped("")).read::<WrapResponse>().is_err());
+
         let certificate = |key| format!(r#"{{"data":{{"certificate":"x","private_key":"{key}","expiration":1}}}}"#);
+
         type Issued = Data<crate::pki::IssuedCertificate>;
+
         assert!(mk_response(200, &certificate("x")).read::<Issued>().is_ok());
         assert!(mk_response(200, &certificate("")).read::<Issued>().is_err());
     }

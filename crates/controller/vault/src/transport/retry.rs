@@ -45,6 +45,7 @@ pub(super) fn keeps_connection(response: &Response) -> bool {
     if response.is_success() {
         return !response.is_html();
     }
+
     matches!(
         classify(response),
         VaultError::Forbidden(_) | VaultError::Rejected { .. } | VaultError::RateLimited { .. }

@@ -57,6 +57,7 @@ pub(crate) fn config_for(url: &Url, bundle: Option<&str>, tls: &Tls) -> Result<O
             Trust::Bundle { key, pem }
         }
     };
+
     client_config(&trust, tls).map(Some)
 }
 
@@ -122,6 +123,7 @@ fn verifier(
     let name = name.map(|name| ServerName::try_from(name.to_owned())).transpose().map_err(|_| {
         FatalError::Certificate { key: "vault.tls.serverName", why: "it is not a valid TLS server name".to_owned() }
     })?;
+
     let provider = Arc::clone(provider);
     let verifier = match trust {
         Trust::AnyServer => return Ok(Arc::new(AnyCertificate(provider))),

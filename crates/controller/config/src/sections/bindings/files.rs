@@ -30,6 +30,7 @@ pub(super) fn read(path: &Path) -> Result<BindingContents, String> {
         }
         contents.push((file.file_name().unwrap_or(file.as_os_str()).display().to_string(), content));
     }
+
     Ok(BindingContents(contents))
 }
 
@@ -38,6 +39,7 @@ fn yaml_files(path: &Path) -> io::Result<Vec<PathBuf>> {
     if !fs::metadata(path)?.is_dir() {
         return Ok(vec![path.to_owned()]);
     }
+
     let mut files = Vec::new();
     for entry in fs::read_dir(path)? {
         let name = entry?.file_name();
@@ -48,6 +50,7 @@ fn yaml_files(path: &Path) -> io::Result<Vec<PathBuf>> {
             return Err(io::Error::other(format!("more than {MAX_FILES} files: put several bindings into one")));
         }
     }
+
     files.sort();
     Ok(files)
 }

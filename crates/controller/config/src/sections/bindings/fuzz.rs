@@ -17,11 +17,13 @@ fn bindings() {
         let contents = BindingContents(vec![("a.yaml".to_owned(), file.into())]);
         files.parse(&contents, &WrappingTtl::default()).map(|(rules, warnings)| (rules.count(), warnings))
     };
+
     fuzzing::bytes(&SEEDS, |file| {
         let within_limits = |BindingsError(problems): &BindingsError| {
             assert!((1..=MAX_PROBLEMS).contains(&problems.len()));
             assert!(problems.iter().all(|problem| problem.len() < 2 * MAX_MESSAGE_BYTES));
         };
+
         let parsed = parse(file.to_vec()).inspect_err(within_limits).ok()?;
         let with_mark = format!("\u{feff}{}", text::decode(file).trim_start_matches('\u{feff}'));
         let utf16 = with_mark.encode_utf16().flat_map(u16::to_le_bytes).collect();

@@ -25,12 +25,14 @@ impl Reader {
             return limits;
         };
         self.duplicates(file, entries, "secretID.");
+
         for (key, child) in entries {
             let name = format!("secretID.{key}");
             let text = match &child.value {
                 Value::Text(text) => text.as_str(),
                 _ => "",
             };
+
             match key.as_str() {
                 "ttl" => {
                     limits.ttl = read_ttl(text);
@@ -50,9 +52,11 @@ impl Reader {
                 ),
             }
         }
+
         if entries.is_empty() {
             self.warn(file, binding, "has an empty secretID, which limits nothing: add a limit, or remove the key");
         }
+
         if let Some(ttl) = limits.ttl.filter(|ttl| Duration::from_secs((*ttl).into()) < self.wrapping_ttl.duration()) {
             let what = format!(
                 "has a secretID.ttl of {ttl}s, shorter than vault.wrappingTTL ({}), so a secret_id can expire before it \
@@ -61,6 +65,7 @@ impl Reader {
             );
             self.warn(file, binding, &what);
         }
+
         limits
     }
 

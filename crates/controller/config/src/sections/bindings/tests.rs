@@ -84,6 +84,7 @@ fn each_error_names_its_line() {
         let problem = problem(yaml);
         assert!(problem.contains(expected), "{yaml}\n{problem}\n{expected}");
     }
+
     let twice = read(&[("a.yaml", GOOD.as_bytes()), ("b.yaml", GOOD.as_bytes())]).unwrap_err();
     assert!(twice.contains("b.yaml:2") && twice.contains("which a.yaml already uses"), "{twice}");
 }
@@ -104,6 +105,7 @@ fn limits_that_cannot_work_get_a_warning() {
         let files = BindingFiles { path: file.path().to_owned(), enforce: true };
         files.load_with_warnings(&WrappingTtl::parse("2m").unwrap()).unwrap().1
     };
+
     for (limits, expected) in [
         ("{ttl: 119s}", "the binding \"teams\" has a secretID.ttl of 119s, shorter than vault.wrappingTTL (2m)"),
         ("{}", "the binding \"teams\" has an empty secretID"),
@@ -111,6 +113,7 @@ fn limits_that_cannot_work_get_a_warning() {
         let warnings = warnings(limits);
         assert!(matches!(&warnings[..], [warning] if warning.contains(expected)), "{warnings:?}");
     }
+
     assert!(warnings("{ttl: 120s}").is_empty() && warnings("{numUses: 1}").is_empty());
 }
 

@@ -40,6 +40,7 @@ fn misread_alias(yaml: &str) -> Option<usize> {
     // For each name: the offset of its latest definition, unless that is its first.
     let mut anchors: HashMap<&str, Option<usize>> = HashMap::new();
     let mut last_anchor = 0;
+
     let mut first_used = None::<usize>;
     let mut is_comment = false;
     for (offset, c) in yaml.char_indices() {
@@ -60,6 +61,7 @@ fn misread_alias(yaml: &str) -> Option<usize> {
             _ => {}
         }
     }
+
     first_used.filter(|definition| *definition < last_anchor)
 }
 
@@ -120,6 +122,7 @@ fn deeper_than(yaml: &str, limit: usize) -> Option<usize> {
         if matches!(c, '[' | '{') {
             readings.push((Place::BetweenTokens, 0));
         }
+
         for (place, depth) in readings.drain(..) {
             let place = place.after(previous, c);
             let depth = match (place, c) {
@@ -127,6 +130,7 @@ fn deeper_than(yaml: &str, limit: usize) -> Option<usize> {
                 (Place::BetweenTokens, ']' | '}') => depth - 1,
                 _ => depth,
             };
+
             match next.iter_mut().find(|(other, _)| *other == place) {
                 _ if depth > limit => return Some(offset),
                 Some((_, deepest)) => *deepest = depth.max(*deepest),
@@ -134,9 +138,11 @@ fn deeper_than(yaml: &str, limit: usize) -> Option<usize> {
                 None => {}
             }
         }
+
         std::mem::swap(&mut readings, &mut next);
         previous = c;
     }
+
     None
 }
 

@@ -53,9 +53,11 @@ impl Survey {
         } else {
             (self.used.bytes > self.limit.bytes).then_some(Exceeded::Bytes(self.limit.bytes))
         };
+
         if self.exceeded.is_some() || self.stop_at == Some(self.kinds.len()) {
             return Err(E::custom("stopped"));
         }
+
         self.kinds.push(kind);
         Ok(())
     }

@@ -49,6 +49,7 @@ impl PodClient for TestEnv {
                 }));
             }
         }
+
         Err(DialError::Unreachable("connection refused".into()))
     }
 }
@@ -80,17 +81,21 @@ impl PodConnection for FakeConnection {
         let token = request.secret.token.expose_secret().to_owned();
         self.env.with(|state| state.verify_token = Some(request.verify_token));
         self.env.record(Call::Push(self.address, token));
+
         if self.made.elapsed() >= HANGS_UP {
             return broken();
         }
+
         let panics = self.env.with(|state| matches!(state.receivers.get(&self.address), Some(Receiver::Panics)));
         assert!(!panics, "a worker's bug");
+
         if let Some(Receiver::TakesAfter(while_it_works)) =
             self.env.with(|state| state.receivers.get(&self.address).cloned())
         {
             tokio::time::sleep(while_it_works).await;
             return status(200);
         }
+
         let receiver = self.env.with(|state| match state.receivers.get_mut(&self.address) {
             Some(Receiver::Answers(answers)) if answers.len() > 1 => answers.pop_front(),
             Some(Receiver::Answers(answers)) => answers.front().cloned(),

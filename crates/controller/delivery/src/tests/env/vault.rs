@@ -38,17 +38,21 @@ impl SecretIssuer for TestEnv {
         if !takes.is_zero() {
             tokio::time::sleep(takes).await;
         }
+
         let number = self.with(|state| {
             if state.sealed {
                 return Err(VaultError::Sealed);
             }
+
             let error = &state.vault_errors;
             if let Some(error) = error.get(request.role.as_str()).or_else(|| error.get(&*request.pod.name)) {
                 return Err(error.clone());
             }
+
             state.wraps += 1;
             Ok(state.wraps)
         })?;
+
         Ok(WrappedSecretId {
             token: SecretString::from(format!("token-{number}")),
             creation_time: jiff::Timestamp::UNIX_EPOCH,

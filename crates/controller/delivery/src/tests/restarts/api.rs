@@ -50,6 +50,7 @@ fn workload(reference: &Owner, application: &Application) -> Workload {
     let template = application.workload.template;
     let mut hasher = DefaultHasher::new();
     template.hash(&mut hasher);
+
     Workload {
         reference: reference.clone(),
         version: hasher.finish().to_string().into(),
@@ -99,6 +100,7 @@ impl Workloads for Api {
     async fn restart(&self, read: &Workload, now: Timestamp) -> Result<Option<Workload>, Obstacle> {
         let index = read.reference.name.parse().unwrap();
         self.with(index, |application| application.count_patch(now));
+
         match self.with(index, |application| application.spec.fault) {
             Some(Fault::Refuses) => return Err(Obstacle::ApiServer("a policy refuses it".into())),
             Some(Fault::Hangs) => {
@@ -107,6 +109,7 @@ impl Workloads for Api {
             }
             _ => {}
         }
+
         self.with(index, |application| {
             if workload(&read.reference, application).version != read.version {
                 return Ok(None);

@@ -90,10 +90,12 @@ impl Application {
             was_undone: false,
             is_undisturbed: true,
         };
+
         for _ in 0..=spec.replicas {
             this.workload.reconcile(Timestamp(0));
             this.start_pods(Timestamp(u64::MAX));
         }
+
         this
     }
 
@@ -140,6 +142,7 @@ impl Application {
         if self.spec.fault == Some(Fault::Reverts) && template.restarted_at.is_some() {
             self.workload.set_template(Template { restarted_at: None, ..template }, now);
         }
+
         self.start_pods(now);
         self.workload.reconcile(now);
         self.check_warnings(now);
@@ -187,10 +190,12 @@ impl Application {
         if status.old_pods > 0 && now < self.workload.progressed.plus(STUCK_AFTER) && !self.has_failed_new_pod(now) {
             self.violate("Progress", "a restart interrupts a rollout", now);
         }
+
         let template = self.workload.template;
         if template.is_broken && template.restarted_at <= self.workload.previous.and_then(|one| one.restarted_at) {
             self.violate("FailedRelease", "a restart adds a revision to a failed release", now);
         }
+
         self.restarts_left = self.restarts_left.saturating_sub(1);
         self.restarts.push(now);
         self.due_since = None;
@@ -211,6 +216,7 @@ impl Application {
         if what.is_warning() && self.workload.pods.iter().all(|other| other.number != pod) {
             self.violate("GonePod", what.reason(), now);
         }
+
         let has_progress = now < self.workload.progressed.plus(STUCK_AFTER / 2) && self.spec.fault.is_none();
         // The old pods of a stuck rollout get their Event in the round that repeats it.
         let was_just_repeated = self.restarts.last().is_some_and(|at| now < at.plus(Duration::from_secs(1)));
@@ -221,6 +227,7 @@ impl Application {
         {
             self.violate("FalseAlarm", "a rollout that makes progress counts as stuck", now);
         }
+
         self.events.entry(pod).or_default().push(what);
     }
 
@@ -241,6 +248,7 @@ impl Application {
         let is_due =
             is_possible && self.obstacle.is_none() && status.old_pods == 0 && self.reporting_pods().next().is_some();
         self.due_since = is_due.then(|| self.due_since.unwrap_or(now));
+
         if self.due_since.is_some_and(|since| since.plus(DELAY_MAX) < now) {
             self.violate("Delay", "a restart waits without a reason", now);
         }

@@ -49,6 +49,7 @@ async fn fifty_replicas_cause_one_restart_and_no_loop() {
     rig.run_for(900).await;
     rig.ensure(1, 0);
     assert_eq!(rig.env.announced("WorkloadRestarted"), 2, "one Event on the pod, and one on the workload");
+
     let reads = *rig.api.reads.lock();
     rig.run_for(900).await;
     assert_eq!(*rig.api.reads.lock(), reads, "healthy pods cost requests");
@@ -59,6 +60,7 @@ async fn failed_release_gets_no_revision() {
     let rig = Rig::with(THREE).await;
     rig.api.with(0, |application| application.release(true, rig.env.now()));
     rig.run_for(10).await;
+
     rig.change_secret(false);
     rig.run_for(700).await;
     rig.ensure(0, 4);
@@ -137,13 +139,16 @@ async fn slow_start_is_not_interrupted() {
 async fn unready_stateful_set_is_told_at_once() {
     let rig = Rig::changed(Spec { kind: Kind::OrderedReady, fault: Some(Fault::Unready), ..THREE }).await;
     rig.run_for(20).await;
+
     for remedy in ["delete the pod", "liveness probe", "restart-containers"] {
         rig.ensure_blocked(remedy);
     }
+
     for _ in 0..2 {
         rig.api.with(0, |application| application.workload.delete_oldest_pod(rig.env.now()));
         rig.run_for(60).await;
     }
+
     rig.ensure(1, 0);
 }
 
@@ -179,10 +184,12 @@ async fn pod_that_is_gone_causes_nothing() {
 async fn new_leaders_repeat_no_restart() {
     let mut rig = Rig::with(THREE).await;
     rig.change_secret(true);
+
     for _ in 0..3 {
         rig.run_for(100).await;
         rig.replace_leader().await;
     }
+
     rig.run_for(650).await;
     rig.ensure(1, 3);
     rig.ensure_blocked("no progress");
@@ -207,6 +214,7 @@ async fn each_workload_learns_that_vault_is_down() {
     rig.env.with(|state| state.sealed = true);
     rig.run_for(60).await;
     assert_eq!((rig.restarts("shop").len(), rig.env.announced("RestartBlocked")), (0, 15));
+
     rig.env.with(|state| state.sealed = false);
     rig.run_for(60).await;
     rig.ensure(15, 0);
@@ -239,6 +247,7 @@ async fn refused_workloads_hold_up_no_other() {
     rig.run_for(300).await;
     assert_eq!((rig.restarts("shop").len(), rig.env.announced("RestartBlocked")), (1, 30));
     assert!(rig.restarts("shop")[0] < 35);
+
     let before = rig.api.with(0, |application| application.patches.len());
     rig.run_for(1_200).await;
     // Each has a dry run before it.
@@ -251,8 +260,10 @@ async fn five_hundred_workloads_restart_ten_at_a_time() {
     let rig = Rig::new(std::iter::repeat_n(("shop", quick), 500).chain([("bank", quick); 5])).await;
     rig.change_secret(false);
     rig.run_for(1_100).await;
+
     let bank = rig.restarts("bank");
     assert!(bank.len() == 5 && bank[4] < 50, "the small namespace waits: {bank:?}");
+
     let mut all = [rig.restarts("shop"), bank].concat();
     all.sort_unstable();
     assert_eq!(all.len(), 505);

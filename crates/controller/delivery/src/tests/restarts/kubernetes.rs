@@ -76,6 +76,7 @@ impl Workload {
         if self.pods.is_empty() {
             return;
         }
+
         let deleted = self.pods.remove(0);
         // Its ReplicaSet replaces it, also if that is an old one.
         if self.kind == Kind::Deployment {
@@ -115,6 +116,7 @@ impl Workload {
         if new_pods > self.replicas {
             return self.delete_last(|this, pod| !this.is_old(pod), now);
         }
+
         let new_unready = self.count(|pod| !self.is_old(pod) && !is_ready(pod));
         if self.pods.len() <= self.replicas + new_unready {
             return false;
@@ -122,6 +124,7 @@ impl Workload {
         if self.delete_last(|this, pod| this.is_old(pod) && !is_ready(pod), now) {
             return true;
         }
+
         self.count(is_ready) > self.replicas && self.delete_last(Self::is_old, now)
     }
 
@@ -135,12 +138,14 @@ impl Workload {
                 return false;
             }
         }
+
         if self.delete_last(|this, pod| pod.ordinal >= this.replicas, now) {
             return true;
         }
         if self.delete_last(|this, pod| this.is_old(pod) && !is_ready(pod), now) {
             return true;
         }
+
         let highest = self.pods.iter().filter(|pod| self.is_old(pod)).map(|pod| pod.ordinal).max();
         self.pods.iter().all(is_ready) && self.delete_last(|_, pod| Some(pod.ordinal) == highest, now)
     }
@@ -192,6 +197,7 @@ fn model_gives_the_rows_of_the_real_controllers() {
             [_, "delete"] => workload.delete_oldest_pod(now),
             _ => panic!("{row}"),
         }
+
         workload.reconcile(now);
         let status = workload.status();
         let rollout = if status.is_rolling_out(workload.kind == Kind::OrderedReady) { "under way" } else { "none" };

@@ -87,6 +87,7 @@ impl Rig {
                 all.push((api::pod(namespace, index, pod.number), report));
             }
         }
+
         all
     }
 

@@ -13,10 +13,12 @@ use domain::restart::Obstacle;
 async fn forged_owner_and_other_address_restart_nothing() {
     let rig = Rig::changed(Spec { replicas: 2, ..Spec::HEALTHY }).await;
     let (own, report) = rig.due_reports().remove(0);
+
     // It names the Deployment of another namespace.
     let forger = api::pod("bank", 0, 1);
     rig.reports.receive(&token_of(&forger), forger.ips[0], report, deadline()).await.unwrap();
     assert!(rig.reports.receive(&token_of(&own), "10.9.9.9".parse().unwrap(), report, deadline()).await.is_err());
+
     rig.env.advance(60).await;
     assert_eq!((rig.restarts("shop").len(), rig.env.announced("RestartBlocked")), (0, 1));
 }
@@ -30,6 +32,7 @@ async fn flood_of_reports_is_refused() {
         futures::future::join_all((0..1_000).map(|_| rig.reports.receive(&token, pod.ips[0], report, deadline())))
             .await;
     assert!(answers.iter().filter(|answer| answer.is_ok()).count() < 50);
+
     rig.env.advance(5).await;
     assert_eq!(rig.restarts("shop").len(), 1);
 }
@@ -40,6 +43,7 @@ async fn answer_says_whether_a_restart_is_under_way() {
         let rig = Rig::changed(Spec::HEALTHY).await;
         rig.api.with(0, |application| application.obstacle = obstacle);
         rig.run_for(10).await;
+
         let (pod, report) = rig.due_reports().remove(0);
         assert_eq!(
             rig.reports.receive(&token_of(&pod), pod.ips[0], report, deadline()).await.map(|answer| answer.keeps_files),
@@ -53,12 +57,14 @@ async fn expiring_secret_without_keep_gets_one_warning() {
     let env = TestEnv::new();
     let ports = env.ports();
     tokio::spawn(async move { crate::reports::warn_starting_pods(&ports, false).await });
+
     let message = Some(format!("attempt=a\n{}", wire::report::expiry_line(3_600)).into());
     let state = ContainerState::Terminated(Termination { id: None, exit_code: 0, at: None, message });
     let done = |name| with_status(pod(name, "10.0.0.1"), state.clone());
     for pod in [done("a"), done("a"), Pod { has_keep: true, ..done("b") }, pod("c", "10.0.0.3")] {
         env.apply(&pod).await;
     }
+
     env.advance(1).await;
     assert_eq!(env.announced("SecretNotRenewed"), 1);
 }
@@ -69,6 +75,7 @@ async fn event_for_a_missing_label_can_be_turned_off() {
         let env = TestEnv::new();
         let ports = env.ports();
         tokio::spawn(async move { crate::reports::warn_starting_pods(&ports, is_ignored).await });
+
         let oversight = Some(domain::pod::Oversight::ReferenceWithoutLabel("app".into()));
         env.apply(&Pod { oversight, ..pod("a", "10.0.0.1") }).await;
         env.advance(1).await;
@@ -81,15 +88,18 @@ async fn each_warning_of_a_starting_pod_comes_once() {
     let env = TestEnv::new();
     let ports = env.ports();
     tokio::spawn(async move { crate::reports::warn_starting_pods(&ports, false).await });
+
     let message =
         Some("attempt=a\nno-key=secret/a, key k, line 1\nnot-encoded=secret/a, key k, line 2\npath-conflict=a".into());
     let state = ContainerState::Terminated(Termination { id: None, exit_code: 0, at: None, message });
+
     let starting =
         Pod { oversight: Some(domain::pod::Oversight::ReferenceInArguments("app".into())), ..pod("a", "10.0.0.1") };
     let done = with_status(starting.clone(), state);
     for pod in [&starting, &done, &done] {
         env.apply(pod).await;
     }
+
     env.advance(1).await;
     assert_eq!(
         ["ReferenceNotResolved", "SecretNotEncoded", "SecretsPathConflict"].map(|reason| env.announced(reason)),
@@ -133,6 +143,7 @@ async fn only_a_ready_pod_keeps_its_old_files() {
         rig.reports.receive(&token_of(&pod), pod.ips[0], report, deadline()).await.map(|answer| answer.keeps_files),
         Ok(true)
     );
+
     rig.env.advance(60).await;
     rig.api.with(0, |application| application.workload.pods[0].state = PodState::Unready);
     assert_eq!(

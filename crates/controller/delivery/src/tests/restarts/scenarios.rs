@@ -39,6 +39,7 @@ fn scenario() -> impl Strategy<Value = Scenario> {
     let spec = (kind, 1..=3_usize, prop::sample::select(vec![10, 40, 250]), prop::option::of(fault))
         .prop_map(|(kind, replicas, start_seconds, fault)| Spec { kind, replicas, start_seconds, fault });
     let neighbour = prop::sample::select(vec![Fault::Refuses, Fault::Hangs]);
+
     let event = prop_oneof![
         5 => prop::bool::weighted(0.2).prop_map(|is_wrong| Event::Change { is_wrong }),
         3 => any::<bool>().prop_map(|is_broken| Event::Release { is_broken }),
@@ -47,6 +48,7 @@ fn scenario() -> impl Strategy<Value = Scenario> {
         1 => (0..=3_usize).prop_map(Event::Scale),
         1 => Just(Event::NewLeader),
     ];
+
     let pause = prop_oneof![1..4_u64, 1..70_u64];
     let neighbours = prop_oneof![9 => Just(Vec::new()), 1 => prop::collection::vec(neighbour, 3..14)];
     (spec, neighbours, prop::collection::vec((event, pause), 1..6)).prop_map(|(spec, neighbours, events)| Scenario {
@@ -70,12 +72,15 @@ async fn run(scenario: Scenario) -> Option<String> {
             Event::Scale(replicas) => rig.api.with(own, |application| application.workload.replicas = replicas),
             Event::NewLeader => rig.replace_leader().await,
         }
+
         rig.api.with(own, |application| {
             application.is_undisturbed &= !matches!(event, Event::Undo | Event::DeletePod | Event::Scale(_));
             application.workload.reconcile(now);
         });
+
         rig.run_for(steps * STEP).await;
     }
+
     rig.run_for(QUIET_SECONDS).await;
     rig.each(|application| application.check_end(rig.env.now()));
     rig.violation()
@@ -90,6 +95,7 @@ fn restarts_have_all_properties() {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
         runtime.block_on(run(scenario)).map_or(Ok(()), |violation| Err(TestCaseError::fail(violation)))
     });
+
     if let Err(error) = result {
         panic!("{error}");
     }

@@ -43,12 +43,16 @@ fn each_policy_has_a_finding() {
 fn an_installation_without_the_label_gets_no_warning() {
     let none = tried(unchanged(), unchanged());
     finds(&none, &[(Ok, "no mutating policy"), (Ok, "no validating policy")]);
+
     let quota = || DryRun::Failed("exceeded quota".to_owned());
     finds(&tried(quota(), quota()), &[(Ok, "exceeded quota")]);
+
     let foreign = || DryRun::Refused { policy: "other-kv-validation".to_owned(), message: String::new() };
     finds(&tried(foreign(), foreign()), &[(Ok, "other-kv-validation of another installation")]);
+
     let component = Policies { lacks_api: true, ..tried(refused(), refused()) };
     finds(&component, &[(Ok, "has no MutatingAdmissionPolicy"), (Ok, "home-kv-validation")]);
+
     let in_pod = Policies { dry_runs: DryRuns::NotAllowed("shop".to_owned()), ..none.clone() };
     finds(&in_pod, &[(Ok, "check --injection -n shop")]);
     finds(&Policies { dry_runs: DryRuns::NoNamespace, ..none }, &[(Ok, "check --injection -n NAMESPACE")]);

@@ -8,8 +8,10 @@ fn a_cluster_without_a_leader_is_explained() {
     let forming = replica(Replica::Forming(vec!["peer a does not answer; waiting".to_owned(), "b".to_owned()]));
     says(&forming, &["no cluster yet", "peer a does not answer; waiting."]);
     assert_eq!(forming.advice(&name()).len(), 2, "the other reason, and a reference to the docs");
+
     says(&replica(Replica::Leaderless), &["has no leader"]);
     says(&replica(Replica::WithoutQuorum), &["lost its quorum"]);
+
     // Without a leader, no replica asks Vault, so a sealed Vault is not the cause.
     let both = with(|case| (case.replica, case.vault) = (Replica::Leaderless, Some("Vault is sealed".into())));
     assert_eq!(both, Conclusion::NoLeader);
@@ -27,13 +29,16 @@ fn an_error_of_vault_is_explained() {
             says(&conclusion, &["Vault is unavailable", word]);
         }
     }
+
     let gate = |why: Announcement| with(|case| case.work.as_mut().unwrap().gate = Some((why, Duration::from_secs(3))));
     let words = gate(Announcement::VaultUnavailable("Vault answers 500: a; b".into()));
     says(&words, &["Vault answers 500: a; b."]);
     assert_eq!(words.advice(&name()).len(), 1, "Vault's message contains no advice");
+
     let sealed = gate(Announcement::VaultUnavailable(Problem::new("Vault is sealed", "unseal it")));
     says(&sealed, &["Vault is sealed."]);
     assert_eq!(sealed.advice(&name())[0], "Unseal it.", "the remedy comes first");
+
     for (cause, word) in [
         ("the AppRole does not exist; create it", "does not exist"),
         ("Vault denies permission (403); the policy needs more", "denies permission"),
@@ -52,6 +57,7 @@ fn a_follower_refers_to_the_leader() {
         case.ledger = vec![entry(AttemptState::Unknown, false)];
     });
     says(&follower, &["the leader, pod kv-1", "no complete answer came"]);
+
     let advice = follower.advice(&name());
     assert!(advice[0].contains("kubernetes-vault explain pod team-a/web in pod kv-1"), "{advice:?}");
     assert_eq!(follower.delivery_status(), DeliveryStatus::Unknown);

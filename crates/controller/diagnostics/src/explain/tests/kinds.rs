@@ -54,8 +54,10 @@ fn each_kind_is_on_its_page() {
         Conclusion::NotSeen(None),
         Conclusion::AskTheLeader(text(), None),
     ];
+
     let kinds: std::collections::BTreeSet<&str> = all.iter().map(Conclusion::kind).collect();
     assert_eq!(kinds.len(), all.len());
+
     let pages = concat!(
         include_str!("../../../../../../docs/troubleshooting.md"),
         include_str!("../../../../../../docs/debug-an-application.md")

@@ -19,15 +19,18 @@ fn unchanged(change: impl FnOnce(&mut Case)) -> Conclusion {
 fn a_labelled_pod_that_was_not_changed_is_explained() {
     let plain = unchanged(|_| ());
     assert_eq!((plain.kind(), plain.delivery_status()), ("notInjected", DeliveryStatus::Stuck));
+
     let advice = plain.advice(&name()).join(" ");
     for words in ["older than the policy", "check --injection -n team-a", "injection.enabled=true"] {
         assert!(advice.contains(words), "{advice}");
     }
+
     let long_name = with(|case| {
         case.pod.as_mut().unwrap().role_request.as_mut().unwrap().container = None;
         case.spec.label = label(false);
     });
     assert_eq!(long_name, plain);
+
     let invalid = unchanged(|case| case.spec.label.as_mut().unwrap().error = Some("vault-cpu is\ninvalid".to_owned()));
     says(&invalid, &["found an error"]);
     assert!(invalid.advice(&name())[0].ends_with("cpu is invalid."));
@@ -41,10 +44,12 @@ fn a_value_that_was_not_replaced_is_named() {
     let forgotten = unchanged(|case| (case.spec.label, case.spec.unreplaced) = (None, variables.clone()));
     says(&forgotten, &["vault: reference", "db/PASSWORD"]);
     assert!(forgotten.advice(&name())[0].contains("the label pod.boostport.com/vault-approle"));
+
     let mut served = Case { pod: Some(pod(ContainerState::Terminated(ended(0)), None)), ..case() };
     served.spec.unreplaced = variables;
     assert_eq!(served.concludes(), Conclusion::Delivered(None), "another tool may replace it");
     assert!(facts(&served.facts(), Timestamp(0)).iter().any(|fact| fact.text == "not replaced in db/PASSWORD"));
+
     served.spec.label = label(true);
     assert_eq!(served.concludes().kind(), "valueNotReplaced");
 }
@@ -59,6 +64,7 @@ fn a_missing_role_id_names_the_script() {
     };
     let conclusion = missing("team-a.web");
     assert_eq!((conclusion.kind(), conclusion.delivery_status()), ("roleIdMissing", DeliveryStatus::Stuck));
+
     says(&conclusion, &["ConfigMap ids", "key team-a.web"]);
     assert!(
         conclusion.advice(&name())[0]

@@ -42,6 +42,7 @@ fn entry(state: AttemptState, closed: bool) -> (InstanceKey, Entry) {
         container_id: "containerd://a".into(),
         generation: 0,
     };
+
     let attempt = Attempt {
         id: AttemptId::from("0a"),
         by: Proposer { term: Term(7), boot: BootId(1) },
@@ -49,6 +50,7 @@ fn entry(state: AttemptState, closed: bool) -> (InstanceKey, Entry) {
         accessors: None,
         pushed_until: None,
     };
+
     let entry = Entry {
         pod: PodRef { namespace: "team-a".into(), name: "web".into(), uid: PodUid::from("uid-1") },
         role: RoleName::parse("web").unwrap(),

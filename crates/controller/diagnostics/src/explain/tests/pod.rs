@@ -6,12 +6,14 @@ use super::*;
 fn a_missing_pod_is_explained() {
     let conclusion = with(|case| (case.pod, case.work) = (None, None));
     assert_eq!(conclusion, Conclusion::NotFound);
+
     says(&conclusion, &["There is no pod"]);
     let deleted = with(|case| {
         (case.pod, case.work) = (None, None);
         case.ledger = vec![entry(ACCEPTED, true)];
     });
     says(&deleted, &["was deleted", "attempt 0a was accepted"]);
+
     let lost = with(|case| {
         case.pod = None;
         case.ledger = vec![entry(AttemptState::Over(Verdict::Lost), true)];
@@ -41,6 +43,7 @@ fn missing_or_wrong_annotations_are_explained() {
     says(&role_request(|role_request| role_request.role = Some("../x".into())), &["not a valid AppRole name"]);
     says(&role_request(|role_request| role_request.target = Target::Missing), &["no init container of that name"]);
     says(&role_request(|role_request| role_request.target = Target::Ordinary), &["a regular container"]);
+
     let never = role_request(|role_request| {
         let status = ContainerStatus { state: ContainerState::Terminated(ended(1)), last: None };
         role_request.target = Target::Init { sidecar: false, never_restarts: true, restarts: 0, status };
@@ -63,17 +66,21 @@ fn a_pod_after_its_init_container_is_explained() {
             (case.ledger, case.work) = (ledger, None);
         })
     };
+
     for phase in [Phase::Running, Phase::Succeeded] {
         let known = served(phase, vec![entry(ACCEPTED, true)]);
         assert_eq!(
             (known.clone(), known.delivery_status()),
             (Conclusion::Delivered(Some("0a".into())), DeliveryStatus::Served)
         );
+
         says(&known, &["has its token", "attempt 0a"]);
         says(&served(phase, vec![]), &["has succeeded", "10 minutes"]);
     }
+
     says(&served(Phase::Failed, vec![]), &["failed"]);
     says(&served(Phase::Unknown, vec![]), &["node does not report"]);
+
     let done = with(|case| {
         case.pod = Some(pod(ContainerState::Terminated(ended(0)), None));
         case.ledger = vec![entry(ACCEPTED, true)];
@@ -85,6 +92,7 @@ fn a_pod_after_its_init_container_is_explained() {
 fn a_stopped_init_container_is_explained() {
     let state = |state, last| with(|case| case.pod = Some(pod(state, last)));
     assert_eq!(state(ContainerState::Waiting, None), Conclusion::InitWaiting);
+
     says(&state(ContainerState::Waiting, None), &["has not been started"]);
     for (code, words) in [
         (2, "environment variables"),
@@ -99,8 +107,10 @@ fn a_stopped_init_container_is_explained() {
         assert_eq!(state(ContainerState::Waiting, Some(ended(code))), conclusion, "the same before its next start");
         assert!(!conclusion.advice(&name()).is_empty());
     }
+
     says(&state(ContainerState::Terminated(ended(99)), None), &["exit code 99"]);
     says(&of(|pod| pod.ips.clear()), &["no pod IP"]);
+
     let nameless = ContainerState::Running { id: None, since: None };
     says(&state(nameless, None), &["no containerID"]);
 }

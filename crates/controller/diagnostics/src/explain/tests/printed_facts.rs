@@ -13,6 +13,7 @@ fn facts_contain_no_accessors() {
     known.attempts[0].accessors =
         Some(domain::ledger::Accessors { wrapping: "accessor-canary".into(), secret_id: None });
     case.ledger = vec![(key, known)];
+
     let printed = facts(&case.facts(), Timestamp(10_000));
     let text = |name: &str| printed.iter().find(|fact| fact.name == name).map(|fact| fact.text.as_str());
     assert_eq!(text("pod"), Some("uid uid-1, Pending, node node-1, address 10.0.0.1"));
@@ -35,6 +36,7 @@ fn many_starts_and_attempts_are_shortened() {
         (key, one)
     };
     case.ledger = (0..40).map(many).collect();
+
     let printed = facts(&case.facts(), Timestamp(10_000));
     let ledger: Vec<&Fact> = printed.iter().filter(|fact| fact.name == "ledger").collect();
     assert_eq!(ledger.len(), 5);

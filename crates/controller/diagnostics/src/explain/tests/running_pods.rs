@@ -14,6 +14,7 @@ fn a_rerun_init_container_is_explained_like_a_first_run() {
         Conclusion::InitWaiting,
         "an earlier init container runs again"
     );
+
     let wrong = with(|case| {
         let mut pod = Pod { phase: Phase::Running, ..pod(ContainerState::Waiting, None) };
         pod.role_request.as_mut().unwrap().target = Target::Missing;
@@ -34,6 +35,7 @@ fn a_running_sidecar_counts_as_served() {
             (case.pod, case.ledger, case.work) = (Some(pod), ledger, None);
         })
     };
+
     assert_eq!(beside(0, vec![entry(ACCEPTED, true)]), Conclusion::Delivered(Some("0a".into())));
     assert_eq!(beside(1, vec![]), Conclusion::Delivered(None));
     assert_eq!(beside(0, vec![entry(AttemptState::Claimed, false)]).delivery_status(), DeliveryStatus::Stuck);
@@ -48,9 +50,11 @@ fn keep_that_cannot_work_is_named() {
     };
     assert_eq!(explained(Phase::Running, false, true), Conclusion::Delivered(None));
     assert_eq!(explained(Phase::Succeeded, true, false), Conclusion::Delivered(None));
+
     let limited = explained(Phase::Running, false, false);
     says(&limited, &["accepts no calls"]);
     assert_eq!((limited.kind(), limited.delivery_status()), ("delivered", DeliveryStatus::Served));
+
     let failing = explained(Phase::Running, true, true);
     assert_eq!(failing.delivery_status(), DeliveryStatus::Stuck);
     assert_eq!(failing.advice(&name()), ["Its log says why: kubectl -n team-a logs web -c k."]);

@@ -16,10 +16,12 @@ fn after(end: Termination) -> Conclusion {
 fn a_failed_secret_has_its_cause_and_remedy() {
     let failed = after(failure(10, DENIED));
     assert_eq!((failed.kind(), failed.delivery_status()), ("secretFailed", DeliveryStatus::Stuck));
+
     says(&failed, &["got its token", "exited with 10: Vault denies secret/a#b."]);
     let advice = failed.advice(&name());
     assert_eq!(advice[0], "Add a rule for secret/data/a.");
     assert!(advice[1].contains("kubectl -n team-a logs web -c install"), "{advice:?}");
+
     let whole = with(|case| {
         case.pod = Some(pod(ContainerState::Terminated(failure(10, &DENIED[..20])), None));
         case.spec.init_message = Some(DENIED.to_owned());
@@ -31,8 +33,10 @@ fn a_failed_secret_has_its_cause_and_remedy() {
 fn a_failed_secret_is_named_until_the_next_delivery() {
     let (end, failed) = (failure(10, DENIED), after(failure(10, DENIED)));
     assert_eq!(of(|found| *found = pod(ContainerState::Waiting, Some(end.clone()))), failed);
+
     let terminated = ContainerState::Terminated(end.clone());
     assert_eq!(of(|found| *found = Pod { phase: Phase::Failed, ..pod(terminated, None) }), failed);
+
     let again = |work| with(|case| (case.pod, case.work) = (Some(pod(running(), Some(end.clone()))), Some(work)));
     assert_eq!(again(Work { crashes: 2, ..work() }), failed);
     assert_eq!(again(Work { limit: Some(Limit::Pod), ..work() }), failed);
@@ -73,6 +77,7 @@ fn a_running_init_container_reads_its_secrets() {
     };
     let accepted = reading(ACCEPTED, Work { stage: Some(Stage::Settled), ..work() });
     assert_eq!((accepted.kind(), accepted.delivery_status()), ("readingSecrets", DeliveryStatus::OnItsWay));
+
     says(&accepted, &["attempt 0a", "is reading its secrets"]);
     let silent = || Work { dial_failures: 3, ..work() };
     says(&reading(AttemptState::Unknown, silent()), &["probably has its token"]);
@@ -87,6 +92,7 @@ fn a_missing_variable_names_its_container() {
         case.spec.config_error = Some(ConfigError::FileKeyRef { container, message });
     });
     assert_eq!((waiting.kind(), waiting.delivery_status()), ("variableMissing", DeliveryStatus::Stuck));
+
     says(&waiting, &["container db", "couldn't parse env file"]);
     assert!(waiting.advice(&name())[1].contains("db.env"));
 }

@@ -44,9 +44,11 @@ impl Promises {
             promise.to = to.clone();
             return true;
         }
+
         if self.node_state.len() >= MAX_PROMISES {
             return false;
         }
+
         self.node_state.push(Promise { to: to.clone(), boot, list: list.to_vec(), round });
         true
     }

@@ -61,6 +61,7 @@ fn run(node: &mut Bootstrap, mut round: Round, second: &[u8]) -> RoundDecision {
     if first.decision != Decision::ReadAgain {
         return first;
     }
+
     round.second = Some(list(second));
     node.decide(&round)
 }
@@ -84,6 +85,7 @@ fn an_unlisted_node_waits_and_probes_no_peer() {
     let mut one = node(1, NEW);
     assert!(one.begin(&list(&[2])).is_empty());
     assert_eq!(one.probe(&list(&[2])), None);
+
     let result = run(&mut one, round(&[2], &[(2, member_answer(2, 7))]), &[2]);
     assert_eq!((result.decision, result.reasons), (Decision::Wait, vec![Reason::NotListed]));
     assert_eq!(one.begin(&list(&[1, 2])), list(&[2]));
@@ -155,6 +157,7 @@ fn only_peers_reported_not_running_count_as_absent() {
             );
         }
     }
+
     for pod in [PodState::NotRunning, PodState::Gone] {
         let mut one = node(1, NEW);
         let changed = run(&mut one, round(&[1, 2], &[(2, no_answer(pod))]), &[1, 2]);
@@ -169,11 +172,13 @@ fn only_peers_reported_not_running_count_as_absent() {
 fn a_peer_that_has_probed_is_absent_once_its_pod_is_gone() {
     let mut one = node(1, NEW);
     one.answer(&probe(2));
+
     for _ in 0..3 {
         let result = run(&mut one, round(&[1, 2], &[(2, no_answer(PodState::NotRunning))]), &[1, 2]);
         assert_eq!(result.decision, Decision::Wait);
         assert!(lines(&result).contains("but it has contacted this node"), "{}", lines(&result));
     }
+
     run(&mut one, round(&[1, 2], &[(2, no_answer(PodState::Gone))]), &[1, 2]);
     let result = run(&mut one, round(&[1, 2], &[(2, no_answer(PodState::Gone))]), &[1, 2]);
     assert_eq!(result.decision, Decision::Initialise);
@@ -187,6 +192,7 @@ fn a_probe_of_an_absent_peer_stops_the_round() {
     one.begin(&absent.listed);
     assert_eq!(one.decide(&absent).decision, Decision::ReadAgain);
     assert_eq!(one.answer(&probe(2)).list, Some(vec![uid(1)]));
+
     let second = Round { second: Some(list(&[1, 2])), ..absent };
     assert_eq!(one.decide(&second).decision, Decision::Wait);
 }
@@ -222,8 +228,10 @@ fn a_node_that_remembers_a_cluster_rejoins_it() {
 fn a_member_follows_its_cluster_into_a_later_epoch() {
     let mut one = node(1, member(7, true, true));
     assert_eq!(run(&mut one, round(&[1, 2], &[(2, member_answer(2, 8))]), &[]).decision, Decision::Stay);
+
     let mut one = node(1, member(7, true, false));
     assert_eq!(run(&mut one, round(&[1, 2], &[(2, member_answer(2, 7))]), &[]).decision, Decision::Stay);
+
     let later = NodeState::Member { cluster: ClusterId(7), epoch: Epoch(1), ever_voter: true, leader: true };
     let result = run(&mut one, round(&[1, 2], &[(2, answer(2, later, &[]))]), &[]);
     assert!(matches!(result.decision, Decision::Join { epoch: Epoch(1), .. }), "{result:?}");
@@ -238,6 +246,7 @@ fn a_learner_of_a_lost_cluster_starts_over() {
             let result = run(&mut node(1, mine), round(&[1, 2], &[(2, answer(2, peer_state, &[]))]), &[1, 2]);
             assert_eq!(result.decision, over, "{peer_state:?}");
         }
+
         for heard in [
             answer(2, remembers(7, true), &[]),
             answer(2, member(7, true, false), &[]),
@@ -247,8 +256,10 @@ fn a_learner_of_a_lost_cluster_starts_over() {
             let result = run(&mut node(1, mine), round(&[1, 2], &[(2, heard.clone())]), &[1, 2]);
             assert_ne!(result.decision, over, "{heard:?}");
         }
+
         assert_eq!(run(&mut node(1, mine), round(&[1, 2], &[(2, answer(2, NEW, &[]))]), &[1]).decision, Decision::Wait);
     }
+
     for mine in [remembers(7, true), member(7, true, false)] {
         assert_ne!(run(&mut node(1, mine), round(&[1, 2], &[(2, answer(2, NEW, &[]))]), &[1, 2]).decision, over);
     }
@@ -305,13 +316,17 @@ fn only_a_second_replica_needs_an_identity() {
     };
     let alone = run(&mut node(1, NEW), no_identity(&[1], PodState::Gone), &[1]);
     assert_eq!(alone.decision, Decision::Initialise);
+
     let joining = run(&mut node(1, NEW), no_identity(&[1, 2], PodState::Running), &[1, 2]);
     assert_eq!(joining.decision, Decision::NeedIdentity);
     assert!(lines(&joining).contains("raft.secrets"), "{}", lines(&joining));
+
     let mut after_the_other = node(1, NEW);
     run(&mut after_the_other, no_identity(&[1, 2], PodState::Gone), &[1, 2]);
+
     let result = run(&mut after_the_other, no_identity(&[1, 2], PodState::Gone), &[1, 2]);
     assert_eq!(result.decision, Decision::Initialise);
+
     let inside = run(&mut node(1, member(7, true, true)), no_identity(&[1, 2], PodState::Running), &[]);
     assert_eq!(inside.decision, Decision::Stay);
     assert!(lines(&inside).contains("raft.secrets"), "a member continues, and logs the cause");
@@ -326,6 +341,7 @@ fn without_an_identity_only_the_smallest_initialises() {
         let heard: Vec<_> = others.map(|n| (n, ProbeResult::NoAnswer(ProbeError::NoIdentity, pod))).collect();
         Round { identity: false, ..round(&all, &heard) }
     };
+
     for me in all {
         let mut node = node(me, NEW);
         let mut decisions = Vec::new();
@@ -337,9 +353,11 @@ fn without_an_identity_only_the_smallest_initialises() {
             assert_eq!(says_what_to_do, me != 1 && (1..=MAX_YIELDS as usize).contains(&decisions.len()));
             decisions.push(result.decision);
         }
+
         assert_eq!(decisions.contains(&Decision::Initialise), me == 1, "{me}: {decisions:?}");
         assert_eq!(decisions.last() == Some(&Decision::NeedIdentity), me != 1, "{me}: {decisions:?}");
     }
+
     // The replaced pod may exist for a moment longer.
     let mut new = node(3, NEW);
     run(&mut new, alone(3, PodState::NotRunning), &all);
@@ -373,8 +391,10 @@ fn a_node_can_fail_on_identity_alone() {
     let other = |error| (2, ProbeResult::NoAnswer(error, PodState::Running));
     let result = run(&mut node(1, NEW), round(&[1, 2], &[other(ProbeError::OtherSecret)]), &[1, 2]);
     assert!(result.fails_on_identity_alone());
+
     let expired = round(&[1, 2], &[other(ProbeError::CertificateExpired)]);
     assert!(run(&mut node(1, NEW), expired, &[1, 2]).fails_on_identity_alone());
+
     let heard = [other(ProbeError::OtherSecret), (3, ProbeResult::NoAnswer(ProbeError::TimedOut, PodState::Running))];
     assert!(!run(&mut node(1, NEW), round(&[1, 2, 3], &heard), &[]).fails_on_identity_alone());
 }
@@ -383,10 +403,12 @@ fn a_node_can_fail_on_identity_alone() {
 fn further_peers_get_no_list_and_no_promise() {
     let mut one = node(1, NEW);
     one.begin(&list(&[1]));
+
     for n in 0..MAX_ASKED {
         let mut asks = probe(2);
         asks.from.uid = PodUid::from(format!("{n}").as_str());
         assert!(one.answer(&asks).list.is_some());
     }
+
     assert_eq!(one.answer(&probe(2)).list, None);
 }

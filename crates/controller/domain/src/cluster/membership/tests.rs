@@ -16,6 +16,7 @@ fn cluster(n: u64) -> Cluster {
         cluster.member(at, at);
         cluster.configuration.voters.insert(NodeId(at));
     }
+
     cluster
 }
 
@@ -24,8 +25,10 @@ fn a_new_node_becomes_a_learner_then_a_voter() {
     let mut c = cluster(2);
     c.pod(3, 3);
     assert!(matches!(c.decide(), Some(AddLearner(NodeId(3), _))));
+
     c.step();
     assert_eq!(c.decide(), None, "not caught up yet");
+
     c.catch_up(3);
     assert_eq!(c.decide(), Some(SetVoters(set(&[1, 2, 3]))));
 }
@@ -50,6 +53,7 @@ fn one_joint_change_grows_one_voter_to_three() {
     c.step();
     c.catch_up(2);
     assert_eq!(c.decide(), None, "two voters would stop whenever one stops");
+
     c.catch_up(3);
     assert_eq!(c.decide(), Some(SetVoters(set(&[1, 2, 3]))));
 }
@@ -82,12 +86,16 @@ fn a_voter_that_lost_its_storage_is_swapped_at_once() {
     let mut c = cluster(3);
     c.lose_storage(3, 33);
     assert!(matches!(c.decide(), Some(AddLearner(NodeId(33), _))));
+
     c.step();
     assert_eq!(c.decide(), None, "its successor has not caught up");
+
     c.catch_up(33);
     assert_eq!(c.decide(), Some(SetVoters(set(&[1, 2, 33]))));
+
     c.step();
     assert_eq!(c.decide(), Some(RemoveLearner(NodeId(3))));
+
     c.step();
     assert_eq!(c.decide(), None);
 }
@@ -98,8 +106,10 @@ fn the_node_in_the_same_pod_replaces_a_dead_voter_first() {
     c.pod(4, 4);
     c.settle();
     assert_eq!(c.configuration.voters, set(&[1, 2, 3]));
+
     c.lose_storage(3, 33);
     assert_eq!(c.decide(), Some(SetVoters(set(&[1, 2, 4]))), "a replica in reserve");
+
     c.member(33, 3);
     c.catch_up(33);
     assert_eq!(c.decide(), Some(SetVoters(set(&[1, 2, 33]))));
@@ -111,12 +121,14 @@ fn a_swap_keeps_the_number_even_of_two_voters() {
     c.leave(3);
     c.settle();
     assert_eq!(c.configuration.voters, set(&[1, 2]), "live voters are not demoted to reach an odd number");
+
     let mut leaving = c.clone();
     leaving.member(4, 4);
     leaving.pod(4, 4);
     leaving.catch_up(4);
     leaving.leave(2);
     assert_eq!(leaving.decide(), Some(SetVoters(set(&[1, 4]))));
+
     // With two voters, no change can be committed without 2.
     c.lose_storage(2, 22);
     c.member(22, 2);
@@ -170,8 +182,10 @@ fn a_learner_replaces_a_voter_whose_pod_is_gone_at_once() {
     c.pod(4, 4);
     c.step();
     assert_eq!(c.decide(), None, "its successor has not caught up");
+
     c.catch_up(4);
     assert_eq!(c.decide(), Some(SetVoters(set(&[1, 2, 4]))));
+
     for still_there in [
         |c: &mut Cluster| c.set_silent(3, Duration::ZERO),
         |c: &mut Cluster| c.listed = None,
@@ -197,6 +211,7 @@ fn an_unlisted_member_stays_for_the_grace_period() {
     c.delete_pod(5);
     c.gone.clear();
     assert_eq!(c.decide(), None);
+
     c.set_silent(3, GRACE);
     assert_eq!(c.decide(), Some(SetVoters(set(&[1, 2, 4]))));
 }
@@ -207,12 +222,15 @@ fn a_failed_or_empty_read_removes_no_member() {
         let mut c = cluster(3);
         c.pod(4, 4);
         c.settle();
+
         for n in [3, 4] {
             c.delete_pod(n);
         }
+
         for n in [3, 4] {
             c.set_silent(n, GRACE * 10);
         }
+
         c.listed = listed;
         assert_eq!(c.decide(), None);
     }
@@ -244,8 +262,10 @@ fn a_leaving_voter_is_replaced_and_removed() {
     c.settle();
     c.leave(3);
     assert_eq!(c.decide(), Some(SetVoters(set(&[1, 2, 4]))));
+
     c.step();
     assert_eq!(c.decide(), Some(RemoveLearner(NodeId(3))), "the next leader would promote it");
+
     c.step();
     assert_eq!(c.decide(), None, "it does not join again while it stops");
 }
@@ -284,8 +304,10 @@ fn a_learner_is_removed_with_its_pod_and_storage() {
     c.settle();
     c.delete_pod(2);
     assert_eq!(c.decide(), Some(RemoveLearner(NodeId(2))));
+
     c.persistent(2);
     assert_eq!(c.decide(), None);
+
     c.set_silent(2, GRACE);
     assert_eq!(c.decide(), Some(RemoveLearner(NodeId(2))));
 }
@@ -307,11 +329,13 @@ fn three_replicas_survive_an_update_of_a_stateful_set() {
         c.leave(old);
         c.settle();
         assert!(!c.configuration.is_voter(NodeId(old)));
+
         c.delete_pod(old);
         c.pod(new, new);
         c.settle();
         assert_eq!(c.configuration.voters.len(), 3, "after {old}");
     }
+
     assert_eq!(c.configuration.voters, set(&[4, 5, 6]));
     assert_eq!(c.configuration.members.len(), 3);
 }
@@ -326,10 +350,12 @@ fn three_replicas_survive_an_update_of_a_deployment() {
         c.hand_over_from(old);
         c.leave(old);
         assert!(matches!(c.decide(), Some(SetVoters(voters)) if voters.len() == 3), "a swap");
+
         c.settle();
         c.delete_pod(old);
         c.settle();
     }
+
     assert_eq!(c.configuration.voters, set(&[4, 5, 6]));
     assert_eq!(c.configuration.members.len(), 3);
 }
@@ -351,15 +377,19 @@ fn replicas_scale_from_three_to_one_and_back() {
     c.leave(2);
     c.leave(3);
     assert_eq!(c.decide(), Some(SetVoters(set(&[1]))));
+
     c.settle();
     for n in [2, 3] {
         c.delete_pod(n);
     }
+
     c.settle();
     assert_eq!((c.configuration.voters.clone(), c.configuration.members.len()), (set(&[1]), 1));
+
     for n in [4, 5] {
         c.pod(n, n);
     }
+
     c.settle();
     assert_eq!(c.configuration.voters, set(&[1, 4, 5]));
 }

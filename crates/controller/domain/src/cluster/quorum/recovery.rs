@@ -65,6 +65,7 @@ pub fn recover(round: &Round<'_>) -> Recovery {
     let survivors = survivors(round);
     let mut missing = obstacles(round);
     missing.extend(unaccounted_voters(round, &survivors));
+
     let outcome = check_recover(round, &survivors, &missing).and_then(|()| match most_up_to_date(round, &survivors) {
         Verdict::Follow { node, last } => Err(RecoverError::GreaterLog { node, last }),
         _ => Ok(next(round.epoch)),
@@ -83,6 +84,7 @@ fn answering_peers(round: &Round<'_>) -> Vec<AnsweringPeer> {
         };
         Some(AnsweringPeer { peer: peer.clone(), node, epoch, last })
     });
+
     let mut found: Vec<AnsweringPeer> = found.collect();
     found.sort_by_key(|one| std::cmp::Reverse((one.last, one.node)));
     found
@@ -96,6 +98,7 @@ fn check_recover(
     if round.leader {
         return Err(RecoverError::Leader);
     }
+
     for obstacle in missing {
         match obstacle {
             Missing::KnowsLeader(_) => return Err(RecoverError::Leader),
@@ -113,6 +116,7 @@ fn check_recover(
             _ => {}
         }
     }
+
     let able = |node: NodeId| survivors.contains_key(&node) || is_reported_running(round, node);
     if round.configuration.is_quorum(able) {
         let named: Vec<String> = voters(round).into_iter().filter(|node| able(*node)).map(|n| n.to_string()).collect();
@@ -121,6 +125,7 @@ fn check_recover(
             named.join(", ")
         )));
     }
+
     // The peers that answer know no leader, so only the other voters can be a quorum with a leader.
     let may_run = |node: NodeId| is_reported_running(round, node) || is_unknown(round, node);
     if round.configuration.is_quorum(|node| !survivors.contains_key(&node) && may_run(node)) {
@@ -128,6 +133,7 @@ fn check_recover(
         let named: Vec<String> = unknown.map(|node| format!("--lost {node}")).collect();
         return Err(RecoverError::CutOff(named.join(" ")));
     }
+
     Ok(())
 }
 
@@ -150,9 +156,11 @@ fn is_unknown(round: &Round<'_>, node: NodeId) -> bool {
 fn pod_without_answer(round: &Round<'_>, node: NodeId) -> Option<PodState> {
     let members = &round.configuration.members;
     let member = members.get(&node)?;
+
     if node == round.node || answers(round).any(|answer| answer.node == node) {
         return None;
     }
+
     match (round.heard.get(&member.pod), round.unlisted_pod(member)) {
         (Some(ProbeResult::Answer(_)), _) => return None,
         (_, Some(PodState::Gone)) if !member.bound_to_pod => {}
@@ -160,6 +168,7 @@ fn pod_without_answer(round: &Round<'_>, node: NodeId) -> Option<PodState> {
         (Some(ProbeResult::NoAnswer(_, pod)), None) => return Some(*pod),
         (None, None) => return Some(PodState::Unknown),
     }
+
     // Its storage may have moved to a later pod, which a node that is cut off cannot know.
     let later_pods = round.heard.iter().filter(|(uid, _)| members.values().all(|member| member.pod != **uid));
     let without_answer = later_pods.filter_map(|(_, heard)| match heard {

@@ -83,6 +83,7 @@ impl LostQuorum {
         let unlisted = gone.chain(self.unlisted.clone()).collect();
         let me = &self.pods[&pod];
         let Some((cluster, epoch)) = me.node_state.cluster() else { panic!("{pod} is no survivor") };
+
         ask(&Round {
             node: NodeId(me.node),
             uid: &uid(pod),
@@ -143,6 +144,7 @@ fn an_unlisted_voter_is_not_gone() {
     assert!(hidden(PodState::Running).missing(1).contains("(UID pod-2) exists and its container is running"));
     assert!(hidden(PodState::NotRunning).missing(1).contains("correct the pod's labels"));
     assert!(hidden(PodState::Unknown).missing(1).contains("grant list on pods"));
+
     let unread = hidden(PodState::Gone).with(1, |round| decide(&Round { unlisted: &BTreeMap::new(), ..round.clone() }));
     assert!(matches!(unread, Verdict::Blocked(_)), "{unread:?}");
     assert!(hidden(PodState::Unknown).with(1, has_unlisted_voter));
@@ -155,8 +157,10 @@ fn recover_respects_unlisted_voters() {
     let outcome = |cluster: &LostQuorum| cluster.with(1, recover).outcome;
     assert!(matches!(outcome(&hidden(PodState::Running)), Err(RecoverError::QuorumPossible(_))));
     assert_eq!(outcome(&hidden(PodState::NotRunning)), Ok(Epoch(1)));
+
     let mut unknown = hidden(PodState::Unknown);
     assert!(matches!(outcome(&unknown), Err(RecoverError::CutOff(_))));
+
     unknown.lost = [2, 3].map(NodeId).into();
     assert_eq!(outcome(&unknown), Ok(Epoch(1)));
 }
@@ -165,10 +169,13 @@ fn recover_respects_unlisted_voters() {
 fn the_most_up_to_date_survivor_reforms() {
     let by_term = LostQuorum::of(5).survivor(1, log(3, 5, 1)).survivor(2, log(2, 9, 1));
     assert_eq!(by_term.decide(1), REFORM);
+
     let last = log(3, 5, 1).last;
     assert_eq!(by_term.decide(2), Verdict::Follow { node: NodeId(1), last });
+
     let by_index = LostQuorum::of(5).survivor(1, log(3, 5, 1)).survivor(2, log(3, 9, 1));
     assert_eq!(by_index.decide(2), REFORM);
+
     let tie = LostQuorum::of(5).survivor(1, log(3, 5, 1)).survivor(2, log(3, 5, 1));
     assert_eq!(tie.decide(2), REFORM);
     assert_eq!(tie.decide(1), Verdict::Follow { node: NodeId(2), last });
@@ -218,6 +225,7 @@ fn a_peer_with_newer_state_blocks() {
     assert!(with(node_state(0, true), log(2, 9, 1)).contains("knows a leader"));
     assert!(with(node_state(0, false), log(2, 9, 2)).contains("later configuration"));
     assert!(with(node_state(1, false), log(2, 9, 1)).contains("later epoch"));
+
     let other = NodeState::Member { cluster: ClusterId(8), epoch: Epoch(0), ever_voter: true, leader: false };
     assert!(with(other, log(2, 9, 1)).contains("another cluster"));
 }
@@ -243,6 +251,7 @@ fn a_cut_off_node_respects_a_quorum_in_later_pods() {
             .without_answer(12, state)
             .without_answer(13, state)
     };
+
     let outcome = |cluster: LostQuorum| cluster.with(1, recover).outcome;
     assert!(matches!(outcome(later(PodState::Running)), Err(RecoverError::QuorumPossible(_))));
     assert!(matches!(outcome(later(PodState::Unknown)), Err(RecoverError::CutOff(_))));
@@ -254,6 +263,7 @@ fn only_a_listed_voter_reforms() {
     let mut learner = LostQuorum::of(3).survivor(1, log(2, 9, 1)).survivor(9, log(2, 9, 1));
     learner.pods.remove(&1);
     assert!(learner.missing(9).contains("not a voter"));
+
     let base = LostQuorum::of(3).survivor(1, log(2, 9, 1));
     let none = |listed: Option<&[Listed]>| base.with(1, |round| decide(&Round { listed, ..round.clone() }));
     for list in [None, Some([].as_slice()), Some([listed(2)].as_slice())] {
@@ -273,16 +283,19 @@ fn recover_reforms_despite_missing_proofs() {
     let cluster = LostQuorum::of(3).survivor(1, log(2, 9, 1)).persistent(2).persistent(3);
     let recovery = cluster.with(1, recover);
     assert_eq!(recovery.outcome, Ok(Epoch(1)));
+
     let last = Some(log(2, 9, 1).last);
     let survivor = AnsweringPeer { peer: listed(1), node: NodeId(1), epoch: Some(Epoch(0)), last };
     assert_eq!((recovery.node, recovery.answers), (NodeId(1), vec![survivor]));
     assert_eq!(recovery.missing.len(), 2);
+
     let unreadable = LostQuorum::of(3)
         .survivor(1, log(2, 9, 1))
         .without_answer(2, PodState::Unknown)
         .without_answer(3, PodState::NotRunning);
     let recovery = unreadable.with(1, recover);
     assert_eq!(recovery.outcome, Ok(Epoch(1)));
+
     let unaccounted = |missing: &&Missing| matches!(missing, Missing::Unaccounted(..));
     assert_eq!(
         recovery.missing.iter().filter(unaccounted).count(),
@@ -296,14 +309,18 @@ fn recover_refuses_while_a_quorum_could_answer() {
     let refused = |cluster: &LostQuorum, pod| cluster.with(pod, recover).outcome.unwrap_err();
     let answers = LostQuorum::of(3).survivor(1, log(2, 9, 1)).survivor(2, log(2, 9, 1));
     assert!(matches!(refused(&answers, 2), RecoverError::QuorumPossible(_)));
+
     let runs = LostQuorum::of(3).survivor(1, log(2, 9, 1)).without_answer(2, PodState::Running);
     let refusal = refused(&runs, 1);
     assert!(matches!(refusal, RecoverError::QuorumPossible(_)) && refusal.to_string().contains("delete their pods"));
+
     let mut leader = LostQuorum::of(3).survivor(1, log(2, 9, 1)).newcomer(5, 5);
     leader.pods.get_mut(&5).unwrap().node_state = node_state(0, true);
     assert_eq!(refused(&leader, 1), RecoverError::Leader);
+
     let greater = LostQuorum::of(5).survivor(1, log(2, 9, 1)).survivor(2, log(2, 10, 1));
     assert!(matches!(refused(&greater, 1), RecoverError::GreaterLog { node: NodeId(2), .. }));
+
     let later = LostQuorum::of(5).survivor(1, log(2, 9, 1)).survivor(2, log(2, 10, 2));
     assert!(matches!(refused(&later, 1), RecoverError::Outdated(_)));
 }
@@ -317,18 +334,23 @@ fn a_node_that_may_be_cut_off_needs_the_lost_voters() {
         .without_answer(3, PodState::Unknown);
     let refusal = cluster.with(1, recover).outcome.unwrap_err();
     assert!(matches!(refusal, RecoverError::CutOff(_)), "{refusal:?}");
+
     let named = "recover --yes --lost 0000000000000002 --lost 0000000000000003";
     assert!(refusal.to_string().ends_with(named), "{refusal}");
+
     cluster.lost = [2, 3].map(NodeId).into();
     assert_eq!(cluster.with(1, recover).outcome, Ok(Epoch(1)));
     assert!(matches!(cluster.decide(1), Verdict::Blocked(_)), "never without an operator");
+
     // The API server's answer counts more than the operator's.
     cluster = cluster.without_answer(2, PodState::Running);
     assert!(matches!(cluster.with(1, recover).outcome, Err(RecoverError::QuorumPossible(_))));
+
     let mut two_of_five = LostQuorum::of(5).survivor(1, log(2, 9, 1)).survivor(2, log(2, 9, 1));
     for n in 3..=5 {
         two_of_five = two_of_five.without_answer(n, PodState::Unknown);
     }
+
     assert!(matches!(two_of_five.with(2, recover).outcome, Err(RecoverError::CutOff(_))));
 }
 
@@ -338,6 +360,7 @@ fn recover_waits_for_the_log_of_a_starting_voter() {
     let starting = cluster.pods.get_mut(&2).unwrap();
     starting.node_state = NodeState::Remembers { cluster: CLUSTER, epoch: Epoch(0), ever_voter: true };
     starting.log = None;
+
     let refusal = cluster.with(1, recover).outcome.unwrap_err();
     let says = "peer vault-2 (10.0.0.2) does not report its last log entry";
     assert!(matches!(refusal, RecoverError::Outdated(_)) && refusal.to_string().contains(says), "{refusal}");
@@ -372,6 +395,7 @@ fn only_a_leader_of_a_later_epoch_counts() {
     };
     assert!(led(7, 2, true));
     assert!(!led(7, 2, false) && !led(7, 1, true) && !led(7, 0, true) && !led(8, 2, true));
+
     let silent = ProbeResult::NoAnswer(ProbeError::TimedOut, PodState::Running);
     assert!(!has_leader_in_later_epoch(CLUSTER, Epoch(1), &[(uid(1), silent)].into()));
 }

@@ -45,6 +45,7 @@ fn an_empty_dir_is_recognised() {
             format!("1560 1543 254:1 {root} /var/lib/kubernetes-vault rw,relatime shared:7 - ext4 /dev/vda1 rw\n");
         assert_eq!(kind_of(&in_pod_with(&line)), StorageKind::EmptyDir, "{root}");
     }
+
     let memory = "1560 1543 0:221 / /var/lib/kubernetes-vault rw,relatime - tmpfs tmpfs rw,size=2048k\n";
     assert_eq!(kind_of(&in_pod_with(memory)), StorageKind::EmptyDir);
 }
@@ -56,6 +57,7 @@ fn other_volumes_outlive_the_pod() {
         "1560 1543 8:1 /var/lib/kubelet/pods/{UID}/volumes/kubernetes.io~csi/pvc-1/mount /var/lib/kubernetes-vault rw - ext4 /dev/sda1 rw"
     );
     let local = "1560 1543 8:1 /mnt/disks/ssd1 /var/lib/kubernetes-vault rw,relatime - ext4 /dev/sda1 rw";
+
     let local_plugin = format!(
         "1560 1543 8:1 /var/lib/kubelet/pods/{UID}/volumes/kubernetes.io~local-volume/pv-1 /var/lib/kubernetes-vault rw - ext4 /dev/sda1 rw"
     );
@@ -63,6 +65,7 @@ fn other_volumes_outlive_the_pod() {
     let host_path = "1560 1543 8:1 /var/lib/kubernetes-vault-node /var/lib/kubernetes-vault rw - xfs /dev/sda1 rw";
     let host_path_in_memory = "1560 1543 0:25 /kv /var/lib/kubernetes-vault rw - tmpfs tmpfs rw";
     let nfs = "1560 1543 0:77 / /var/lib/kubernetes-vault rw - nfs4 10.0.0.1:/export rw";
+
     let of_another_pod = format!(
         "1560 1543 8:1 /var/lib/kubelet/pods/{OTHER}/volumes/kubernetes.io~empty-dir/x /var/lib/kubernetes-vault rw - ext4 /dev/sda1 rw"
     );
@@ -77,12 +80,15 @@ fn other_volumes_outlive_the_pod() {
 fn the_innermost_mount_decides() {
     let beside = "1560 1543 8:32 / /var/lib/kubernetes-vault-backup rw - ext4 /dev/sdc rw\n";
     assert_eq!(kind_of(&in_pod_with(beside)), StorageKind::ContainerLayer);
+
     let above = "1560 1543 8:32 / /var/lib rw - ext4 /dev/sdc rw\n";
     assert_eq!(kind_of(&in_pod_with(above)), StorageKind::Outlives);
+
     let hidden = format!(
         "{above}1561 1560 8:1 /var/lib/kubelet/pods/{UID}/volumes/kubernetes.io~empty-dir/raft /var/lib/kubernetes-vault rw - ext4 /dev/sda1 rw\n"
     );
     assert_eq!(kind_of(&in_pod_with(&hidden)), StorageKind::EmptyDir);
+
     let on_top = format!("{hidden}1562 1561 8:48 / /var/lib/kubernetes-vault rw - ext4 /dev/sdd rw\n");
     assert_eq!(kind_of(&in_pod_with(&on_top)), StorageKind::Outlives);
 }

@@ -34,8 +34,10 @@ fn failure_and_recovery_are_announced_once() {
         record(table, "web", "failure=refused&expires-in=9").unwrap();
         assert_eq!(reasons(table, 1), expected);
     }
+
     record(table, "web", "recovered").unwrap();
     assert_eq!(reasons(table, 2), ["SecretRefreshRecovered"]);
+
     table.expire(Timestamp(2_000));
     assert!(table.is_empty());
 }

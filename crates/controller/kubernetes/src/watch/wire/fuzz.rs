@@ -19,6 +19,7 @@ fn watch_lines() {
             assert_eq!(format!("{event:?}"), format!("{:?}", decode_event(line)));
             accepted = accepted.or(event.ok().map(drop));
         }
+
         assert!(matches!(stream.next().now_or_never(), Some(Err(WatchError::Ended))));
         accepted
     });
@@ -32,11 +33,13 @@ fn list_page() {
         let reference: Value = serde_json::from_str(text).ok()?;
         let items = reference["items"].as_array()?;
         assert_eq!(decoded.len(), items.len());
+
         for (decoded, item) in decoded.iter().zip(items) {
             if let (DecodedPod::Pod(pod), Some(uid)) = (decoded, item["metadata"]["uid"].as_str()) {
                 assert_eq!(pod.reference.uid.to_string(), uid);
             }
         }
+
         Some(())
     });
 }

@@ -15,6 +15,7 @@ async fn frames_are_split_into_lines() {
     for _ in 0..3 {
         assert!(matches!(lines.next().await.unwrap(), WatchEvent::Bookmark { version: Some(v), .. } if v == "7"));
     }
+
     assert!(matches!(lines.next().await, Err(WatchError::Ended)));
 }
 
@@ -32,6 +33,7 @@ async fn the_buffer_shrinks_after_a_huge_line() {
     let mut lines = lines(&[&huge, &mark], StreamEnd::Close).await;
     lines.next().await.unwrap();
     assert!(lines.buffer.capacity() >= 1 << 20);
+
     lines.next().await.unwrap();
     assert!(lines.buffer.capacity() <= 2 * KEPT_BYTES, "{}", lines.buffer.capacity());
 }

@@ -64,6 +64,7 @@ impl Inbound {
                 () = self.stop.cancelled() => return,
                 accepted = self.peer_listener.accept(&mut *acceptor) => accepted,
             };
+
             let inbound = self.clone();
             tokio::spawn(async move {
                 tokio::select! {
@@ -83,6 +84,7 @@ impl Inbound {
             Err(AdmissionError::AnotherSecret) => return,
             Err(refused) => return self.counts.refuse(from, &refused),
         };
+
         let result = tokio::select! {
             result = self.receive_packets(&mut connection) => result,
             () = slot.evicted() => {
@@ -90,6 +92,7 @@ impl Inbound {
                 return;
             }
         };
+
         match result {
             Ok(())
             | Err(
@@ -127,6 +130,7 @@ impl Inbound {
         let hello: Hello = greeting.map_err(|_| FrameError::Closed)??;
         self.me.check_hello(&hello)?;
         frame::write(connection, &self.me).await?;
+
         loop {
             let Ok(read) = timeout(IDLE_LIMIT, frame::read_within(connection, MAX_FRAME)).await else { return Ok(()) };
             let packet: Packet = read?;

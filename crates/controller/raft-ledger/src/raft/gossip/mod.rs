@@ -101,11 +101,13 @@ impl Service {
         // Ends the spawned tasks, also when this future is dropped.
         let tasks = CancellationToken::new();
         let _end = tasks.clone().drop_guard();
+
         let cluster_ref = ClusterRef { cluster: options.cluster, epoch: options.epoch };
         let hello = Hello { cluster_ref, identity: options.identity };
         let (events, mut incoming) = mpsc::channel(MAX_WAITING);
         let inbound = Inbound::new(&options, hello, events.clone(), tasks.clone());
         let accepting = tokio::spawn(inbound.run(acceptor));
+
         let mut core = Core {
             swim: Swim::new(options.identity, options.seed, Instant::now()),
             outbound: Outbound::new(options.network.clone(), hello, events, tasks.clone()),
@@ -114,6 +116,7 @@ impl Service {
             labels: PeerLabels::default(),
         };
         core.count(Change::Joined, options.identity.address.ip());
+
         let mut greet_at = Instant::now();
         let mut seeds_change = true;
         loop {
@@ -133,11 +136,14 @@ impl Service {
                 }
                 Some(event) = incoming.recv() => core.handle(event),
             }
+
             core.process_output();
         }
+
         if leave.is_cancelled() {
             core.announce_leave().await;
         }
+
         tasks.cancel();
         if accepting.await.is_err() {
             tracing::error!("the gossip port's listener has panicked; this is a bug");
@@ -177,10 +183,12 @@ impl Core {
         for (to, packet) in self.swim.take_outgoing() {
             self.outbound.send(to.address, PeerRequest::Send(to.node, Payload::Swim(packet)));
         }
+
         let changes = self.swim.take_changes();
         if changes.is_empty() {
             return;
         }
+
         for (change, member) in changes {
             tracing::info!(node = %member.node, address = %member.address, "gossip: a peer {}", describe(change));
             if matches!(change, Change::Left | Change::Failed) {
@@ -188,6 +196,7 @@ impl Core {
             }
             self.count(change, member.address.ip());
         }
+
         (self.wake)();
     }
 

@@ -77,6 +77,7 @@ impl Outbound {
         if self.peers.len() >= MAX_PEERS {
             return;
         }
+
         let (requests, waiting) = mpsc::channel(MAX_WAITING);
         let peer = Peer {
             network: self.network.clone(),
@@ -87,6 +88,7 @@ impl Outbound {
             connection: None,
             failed: None,
         };
+
         let stop = self.stop.clone();
         self.tasks.spawn(async move {
             tokio::select! {
@@ -95,6 +97,7 @@ impl Outbound {
                 () = peer.run() => {}
             }
         });
+
         if requests.try_send(request).is_ok() {
             self.peers.insert(address, requests);
         }
@@ -140,8 +143,10 @@ impl Peer {
                 // The peer sends nothing on this connection, so a result means that it was closed.
                 _ = connection.stream.read_u8() => {}
             }
+
             self.connection = None;
         }
+
         self.requests.recv().await
     }
 
@@ -150,12 +155,14 @@ impl Peer {
             if self.failed.is_some_and(|at| at.elapsed() < REDIAL_PAUSE) {
                 return;
             }
+
             match timeout(DIAL_LIMIT, dial(&*self.network, self.address, &self.me)).await {
                 Ok(Ok(dialled)) => (self.connection, self.failed) = (Some(dialled), None),
                 Ok(Err(error)) => return self.set_unreachable(&error.to_string()),
                 Err(_) => return self.set_unreachable("no answer in time"),
             }
         }
+
         let Some((connection, hello)) = &mut self.connection else { return };
         let (target, payload) = match request {
             PeerRequest::Identify => {
@@ -164,10 +171,12 @@ impl Peer {
             }
             PeerRequest::Send(target, payload) => (target, payload),
         };
+
         // Another node may have the address by now.
         if target != hello.identity.node {
             return;
         }
+
         let packet = Packet { cluster_ref: self.me.cluster_ref, source: self.me.identity.node, target, payload };
         if !matches!(timeout(WRITE_LIMIT, frame::write(connection, &packet)).await, Ok(Ok(()))) {
             self.connection = None;

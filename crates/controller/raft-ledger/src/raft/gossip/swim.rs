@@ -130,6 +130,7 @@ impl Swim {
                     self.output.changes.push((Change::Reaped, *gone));
                 }
             }
+
             let done = self.foca.handle_timer(timer, &mut self.output);
             log_error(done);
         }
@@ -146,6 +147,7 @@ impl Swim {
                 *change = Change::Left;
             }
         }
+
         changes
     }
 }

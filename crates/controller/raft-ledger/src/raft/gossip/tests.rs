@@ -112,6 +112,7 @@ async fn start(mesh: &Arc<Mesh>, n: u8, boot: u64, cluster: ClusterId, seeds: &[
         wake: Arc::new(move || wake.notify_one()),
         seed: u64::from(n) + boot,
     };
+
     let (service, handle) = Service::bind(options).await.unwrap();
     let stop = CancellationToken::new();
     let task = tokio::spawn(service.run(stop.clone()));
@@ -129,6 +130,7 @@ async fn three(mesh: &Arc<Mesh>) -> [Node; 3] {
         nodes[0].sees() == [2, 3] && nodes[1].sees() == [1, 3] && nodes[2].sees() == [1, 2]
     })
     .await;
+
     nodes
 }
 
@@ -146,8 +148,10 @@ async fn three_nodes_find_each_other_through_one_seed() {
     let mesh = Arc::new(Mesh::default());
     let nodes = three(&mesh).await;
     assert_eq!(nodes[0].counted(Change::Joined), ["10.0.0.1", "10.0.0.2", "10.0.0.3"]);
+
     timeout(Duration::from_secs(1), nodes[0].woken.notified()).await.unwrap();
     sleep(Duration::from_secs(600)).await;
+
     for node in &nodes {
         assert_eq!(node.history().len(), 3, "nothing else happens in ten quiet minutes");
     }
@@ -159,10 +163,12 @@ async fn dead_node_has_failed_and_is_reaped_later() {
     let nodes = three(&mesh).await;
     nodes[2].stop.cancel();
     until("its death is seen", || nodes[0].sees() == [2] && nodes[1].sees() == [1]).await;
+
     for node in &nodes[..2] {
         assert_eq!(node.counted(Change::Failed), ["10.0.0.3"]);
         assert_eq!(node.counted(Change::Left), [""; 0]);
     }
+
     sleep(Duration::from_secs(601)).await;
     assert_eq!(nodes[0].counted(Change::Reaped), ["10.0.0.3"]);
     assert_eq!(nodes[1].counted(Change::Reaped), ["10.0.0.3"]);
@@ -175,9 +181,11 @@ async fn leaving_node_has_left_at_once() {
     timeout(LEAVE_LIMIT * 2, three.handle.leave()).await.unwrap();
     three.task.await.unwrap();
     sleep(Duration::from_millis(100)).await;
+
     for node in [&one, &two] {
         assert_eq!(node.counted(Change::Left), ["10.0.0.3"]);
     }
+
     sleep(Duration::from_secs(30)).await;
     assert_eq!((one.counted(Change::Failed), two.counted(Change::Failed)), (vec![], vec![]));
     assert_eq!((one.sees(), two.sees()), (vec![2], vec![1]));
@@ -189,6 +197,7 @@ async fn restarted_node_is_a_new_member() {
     let [one, two, three] = three(&mesh).await;
     three.stop.cancel();
     three.task.await.unwrap();
+
     let _again = start(&mesh, 3, 2, CLUSTER, &[1]).await;
     let joined = |node: &Node| node.counted(Change::Joined).iter().filter(|node| *node == "10.0.0.3").count();
     let is_second = |node: &Node| joined(node) == 2 && node.counted(Change::Failed) == ["10.0.0.3"];
@@ -217,6 +226,7 @@ fn same_seeds_give_the_same_history() {
             [nodes[0].history(), nodes[1].history()]
         })
     };
+
     let first = run();
     assert!(first[0].iter().any(|(_, what, _)| *what == Change::Failed));
     assert_eq!(first, run());
@@ -229,6 +239,7 @@ async fn new_seed_is_contacted_at_once() {
     let two = start(&mesh, 2, 1, CLUSTER, &[2]).await;
     sleep(Duration::from_secs(30)).await;
     assert_eq!(two.sees(), [0; 0]);
+
     two.seeds.send_replace(vec![at(1), at(2)]);
     sleep(Duration::from_millis(100)).await;
     assert_eq!((one.sees(), two.sees()), (vec![2], vec![1]));
@@ -247,8 +258,10 @@ async fn node_of_another_cluster_does_not_join() {
 async fn port_is_free_after_a_stop() {
     let mesh = Arc::new(Mesh::default());
     let one = start(&mesh, 1, 1, CLUSTER, &[]).await;
+
     let socket = Socket(mesh.clone(), ip(1));
     assert!(socket.bind(at(1)).await.is_err());
+
     one.stop.cancel();
     one.task.await.unwrap();
     assert!(socket.bind(at(1)).await.is_ok());
@@ -282,15 +295,19 @@ async fn misdirected_or_invalid_frames_are_counted() {
         connection.stream.write_all(bytes).await.unwrap();
         assert!(closed(&mut connection).await, "{bytes:?}");
     }
+
     let mut wrong = hello(CLUSTER);
     wrong.cluster_ref.epoch = Epoch(1);
+
     for greeting in [hello(ClusterId(8)), wrong] {
         let mut connection = stranger.connect(at(1)).await.unwrap();
         frame::write(&mut connection, &greeting).await.unwrap();
         assert!(closed(&mut connection).await, "{greeting:?}");
     }
+
     let counted = [&one.meter.other_clusters, &one.meter.other_epochs].map(|count| count.load(Ordering::Relaxed));
     assert_eq!(counted, [1, 1]);
+
     let me = hello(CLUSTER).identity;
     let bye = || packet(Payload::Leaving(me));
     for bad in [
@@ -310,10 +327,13 @@ async fn misdirected_or_invalid_frames_are_counted() {
         frame::write(&mut connection, &bad).await.unwrap();
         assert!(closed(&mut connection).await, "{bad:?}");
     }
+
     let counted = |count: &AtomicU64| count.load(Ordering::Relaxed);
     assert_eq!((counted(&one.counts.bad_frames), counted(&one.counts.misdirected)), (6, 3));
+
     let counted = [&one.meter.other_clusters, &one.meter.other_epochs].map(|count| count.load(Ordering::Relaxed));
     assert_eq!(counted, [2, 2]);
+
     // Valid connections still work.
     let two = start(&mesh, 2, 1, CLUSTER, &[1]).await;
     until("they meet", || one.sees() == [2] && two.sees() == [1]).await;
@@ -330,6 +350,7 @@ async fn two_clusters_count_each_other_and_stay_apart() {
     let met = |node: &Node| node.meter.other_clusters.load(Ordering::Relaxed);
     until("each has met the other", || met(&one) > 0 && met(&two) > 0 && met(&apart) > 0).await;
     assert_eq!((one.sees(), two.sees(), apart.sees()), (vec![2], vec![1], vec![]));
+
     let before = met(&one);
     until("the count continues, so that an alert stays", || met(&one) > before).await;
 }
@@ -339,12 +360,15 @@ async fn one_address_cannot_use_all_connections() {
     let mesh = Arc::new(Mesh::default());
     let one = start(&mesh, 1, 1, CLUSTER, &[]).await;
     let stranger = Socket(mesh.clone(), ip(9));
+
     let two = start(&mesh, 2, 1, CLUSTER, &[1]).await;
     until("they meet", || one.sees() == [2] && two.sees() == [1]).await;
+
     let mut held = Vec::new();
     for _ in 0..200 {
         held.push(stranger.connect(at(1)).await.unwrap());
     }
+
     let three = start(&mesh, 3, 1, CLUSTER, &[1]).await;
     sleep(Duration::from_millis(100)).await;
     assert_eq!((one.sees(), three.sees()), (vec![2, 3], vec![1, 2]));
@@ -356,6 +380,7 @@ fn gossip_messages_keep_their_format() {
     let cluster_ref = ClusterRef { cluster: ClusterId(7), epoch: Epoch(1) };
     let identity = Identity::new(NodeId(1), ([10, 0, 0, 1], PORT).into(), BootId(0x99));
     let packet = |payload| Packet { cluster_ref, source: NodeId(1), target: NodeId(2), payload };
+
     let mut formats = Formats::default();
     formats.check_message("gossip.hello", &Hello { cluster_ref, identity });
     formats.check_message("gossip.swim", &packet(Payload::Swim(vec![1, 2, 3])));

@@ -96,10 +96,12 @@ impl Hello {
         if packet.target != self.identity.node {
             return Err(ProtocolError::WrongTarget);
         }
+
         let source = hello.identity.node;
         if packet.source != source || packet.payload.source()? != source {
             return Err(ProtocolError::WrongSource);
         }
+
         Ok(())
     }
 }

@@ -32,31 +32,37 @@ const ATTEMPTS: u32 = 5;
 /// Starts an election if `leader`, whose connection was closed, has crashed.
 pub(crate) async fn replace_leader(running: Arc<Running>, leader: NodeId, timings: Timings) {
     let last_heard = Instant::now();
+
     // A node that is stopping leaves the election to the others.
     if running.stops.is_cancelled() {
         return;
     }
+
     let Some((_, address)) = running.leader().filter(|(node, _)| *node == leader) else { return };
     let address = SocketAddr::new(address, running.links.port);
     let dialled = timeout(DIAL_LIMIT, running.links.network.connect(address)).await;
     if !matches!(dialled, Ok(Err(error)) if error.kind() == ErrorKind::ConnectionRefused) {
         return;
     }
+
     let voters: BTreeSet<NodeId> = running.metrics().membership_config.membership().voter_ids().collect();
     let after = campaign_after(voters, running.identity.node, leader, timings.election_max, STAGGER);
     let Some(after) = after else { return };
     tracing::info!(%leader, "the leader's port is closed: an election starts when its lease ends");
     sleep_until(last_heard + after).await;
+
     let mut vote = running.metrics().vote;
     for wait in waits() {
         if running.leader().is_some_and(|(node, _)| node != leader) {
             return;
         }
+
         // If another node has started an election meanwhile, a second one would make both fail.
         let now = running.metrics().vote;
         if now == vote && running.raft.trigger().elect(true).await.is_err() {
             return;
         }
+
         vote = now;
         sleep(wait).await;
     }

@@ -28,6 +28,7 @@ pub(crate) async fn run(running: Arc<Running>, boot: BootId, leaderships: mpsc::
         if let Some((term, _ends)) = current.take_if(|(term, _)| Some(*term) != leads_in) {
             tracing::info!(term = term.0, "this replica is no longer the leader");
         }
+
         if let (Some(term), None) = (leads_in, &current)
             && running.applied_term() == Some(term)
         {
@@ -38,6 +39,7 @@ pub(crate) async fn run(running: Arc<Running>, boot: BootId, leaderships: mpsc::
                 break;
             }
         }
+
         if metrics.changed().await.is_err() {
             break;
         }

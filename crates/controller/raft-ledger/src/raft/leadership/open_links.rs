@@ -26,6 +26,7 @@ pub(crate) async fn run(running: Arc<Running>) {
         } else {
             Vec::new()
         };
+
         links.election_links.keep(&links.network, &addresses).await;
         sleep(LOOK_EVERY).await;
     }

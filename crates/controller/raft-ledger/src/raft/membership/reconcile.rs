@@ -46,6 +46,7 @@ pub(crate) async fn run(
             // The full metrics, which `while_leading` reads, may change a moment later.
             yield_now().await;
         }
+
         if metrics.changed().await.is_err() {
             return;
         }
@@ -59,6 +60,7 @@ async fn while_leading(running: &Running, directory: &Arc<dyn Directory>, grace:
     while running.is_leader() {
         let silent = running.progress().values().any(|progress| progress.silent_for > running.alive_within);
         directory.urgent(silent);
+
         let age = if silent { LIST_EVERY_URGENT } else { LIST_EVERY };
         let fresh = list.as_ref().is_some_and(|(_, at)| at.elapsed() < age) && !changed.has_changed().unwrap_or(false);
         if !fresh {
@@ -69,6 +71,7 @@ async fn while_leading(running: &Running, directory: &Arc<dyn Directory>, grace:
             }
             list = Some((listed, Instant::now()));
         }
+
         let listed = list.as_ref().and_then(|(listed, _)| listed.as_deref());
         let situation = View::of(running);
         if let Some(change) = decide(&situation.situation(running, listed, &gone, grace)) {
@@ -81,6 +84,7 @@ async fn while_leading(running: &Running, directory: &Arc<dyn Directory>, grace:
                 continue;
             }
         }
+
         upgrade.propose_if_due(running).await;
         tokio::select! {
             () = running.wake.notified() => {}
@@ -89,6 +93,7 @@ async fn while_leading(running: &Running, directory: &Arc<dyn Directory>, grace:
             () = sleep(LOOK_EVERY) => {}
         }
     }
+
     directory.urgent(false);
 }
 
@@ -137,12 +142,15 @@ impl View {
             all.retain(|_, presented| presented.format.is_none_or(|newest| newest >= format));
             all.iter().map(|(node, presented)| (presented.at, *node, presented.member.clone())).collect()
         };
+
         // If two nodes presented themselves from one pod, the later one replaced the other.
         shown.sort_by_key(|(at, node, _)| (*at, *node));
+
         let presented = shown.into_iter().map(|(_, node, member)| {
             let shown = RunningNode { node, address: member.address, bound_to_pod: member.bound_to_pod };
             (member.pod, shown)
         });
+
         Self {
             presented: presented.collect(),
             configuration: running.configuration(),

@@ -27,6 +27,7 @@ use domain::membership::Member;
 pub(crate) async fn with_single_voter(store: &Store, identity: Identity, member: Member) -> io::Result<Marker> {
     let Identity { node, cluster, epoch: Epoch(epoch) } = identity;
     let (_, shared) = Machine::load(store.clone())?;
+
     let mut log = LogStore::new(store.clone());
     let mut applied = shared.read(Clone::clone);
     let next = applied.log_id.map_or(0, |log_id| log_id.index() + 1);
@@ -37,10 +38,12 @@ pub(crate) async fn with_single_voter(store: &Store, identity: Identity, member:
         }
         applied.log_id = Some(entry.log_id);
     }
+
     let last = applied.log_id.ok_or_else(|| io::Error::other("the log is empty"))?;
     let membership =
         Membership::new(vec![BTreeSet::from([node])], BTreeMap::from([(node, member)])).map_err(io::Error::other)?;
     let meta = SnapshotMeta { last_log_id: Some(last), last_membership: StoredMembership::new(Some(last), membership) };
+
     let ledger = snapshot::encode(&applied.ledger)?;
     let mut batch = SnapshotStore::new(store.clone()).replacement(&meta, &ledger).await?;
     batch.delete_range(Family::Log, keys::all());

@@ -106,6 +106,7 @@ impl Rounds {
             Some(probe) => self.ask_all(&peers, probe).await,
             None => BTreeMap::new(),
         };
+
         let mut round = Round { listed, heard, second: None, unlisted: Vec::new(), identity: self.identity };
         let mut ruling = self.responder.with(|bootstrap| bootstrap.decide(&round));
         if ruling.decision == Decision::ReadAgain {
@@ -113,6 +114,7 @@ impl Rounds {
             round.second = Some(self.listed().await?);
             ruling = self.responder.with(|bootstrap| bootstrap.decide(&round));
         }
+
         self.log_ruling(&ruling, &round);
         Some(RoundResult { listed: round.listed, heard: round.heard, ruling })
     }
@@ -155,6 +157,7 @@ impl Rounds {
             };
             (peer.uid.clone(), heard.of(&peer.uid, pod))
         });
+
         heard.collect()
     }
 
@@ -188,6 +191,7 @@ impl Rounds {
             // The caller logs whether it could join.
             _ => return,
         }
+
         self.log(&lines);
     }
 
@@ -220,10 +224,13 @@ mod tests {
     async fn lines_repeat_on_change_and_every_ten_seconds() {
         let (mut log, one, other) = (PeriodicLog::default(), ["one".to_owned()], ["other".to_owned()]);
         assert!(log.is_due(&one));
+
         tokio::time::advance(LOG_EVERY / 2).await;
         assert!(!log.is_due(&one) && log.is_due(&other));
+
         tokio::time::advance(LOG_EVERY / 2).await;
         assert!(!log.is_due(&other));
+
         tokio::time::advance(LOG_EVERY / 2).await;
         assert!(log.is_due(&other));
     }
@@ -245,6 +252,7 @@ mod tests {
             name: format!("kv-{n}").into(),
             address: [10, 0, 0, n].into(),
         };
+
         let member = |n: u8, cluster| {
             let standing =
                 NodeState::Member { cluster: ClusterId(cluster), epoch: Epoch(0), ever_voter: true, leader: true };
@@ -259,8 +267,10 @@ mod tests {
                 held: false,
                 log: None,
             };
+
             (uid, ProbeResult::Answer(answer))
         };
+
         let heard = [member(1, 7), member(2, 8), member(3, 7)].into();
         let round = Round {
             listed: vec![peer(1), peer(2), peer(3)],
@@ -269,6 +279,7 @@ mod tests {
             unlisted: Vec::new(),
             identity: true,
         };
+
         let named = |cluster| with_members(ClusterId(cluster), &round);
         assert_eq!(named(7), format!("{}: kv-1 (10.0.0.1), kv-3 (10.0.0.3)", ClusterId(7)));
         assert_eq!(named(8), format!("{}: kv-2 (10.0.0.2)", ClusterId(8)));

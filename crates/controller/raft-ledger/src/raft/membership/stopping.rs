@@ -29,11 +29,14 @@ impl Running {
         for successor in self.successors() {
             let Some(term) = self.leads_in() else { return };
             tracing::info!(%successor, "handing over the leadership");
+
             // FENCING: give up the lease before the successor can learn of the transfer.
             self.give_up_lease(term);
+
             if self.raft.trigger().transfer_leader(successor).await.is_err() {
                 return;
             }
+
             let mut metrics = self.raft.metrics();
             let handed = async {
                 while self.is_leader() {
@@ -42,6 +45,7 @@ impl Running {
                     }
                 }
             };
+
             if timeout(TRANSFER_WAIT, handed).await.is_ok() {
                 return;
             }
@@ -64,6 +68,7 @@ impl Running {
     pub(crate) fn successors(&self) -> Vec<NodeId> {
         let metrics = self.metrics();
         let progress = self.progress();
+
         let stopping = self.nodes_with_intent(Intent::Stops);
         let voters = metrics.membership_config.membership().voter_ids();
         let others = voters.filter(|voter| *voter != self.identity.node).filter_map(|node| {
@@ -88,6 +93,7 @@ impl Running {
                 sleep(ASK_AGAIN).await;
             }
         };
+
         if timeout(LEAVE_LIMIT, left).await.is_err() {
             tracing::warn!(
                 "stopped while still a member: the other replicas remove this one once they know that it is gone"
@@ -99,6 +105,7 @@ impl Running {
         if self.is_leader() {
             return self.may_leave(self.identity.node);
         }
+
         match self.ask_leader(MemberRequest::Leave).await {
             Ok(response) => matches!(response, MemberResponse::Done),
             Err(error) => {

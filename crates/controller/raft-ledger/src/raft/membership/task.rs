@@ -62,6 +62,7 @@ impl MembershipTask {
     pub(crate) async fn run(mut self, recoveries: &mut mpsc::Receiver<RecoverRequest>) -> ExitReason {
         let mut changed = self.directory.changed();
         let mut metrics = self.running.raft.server_metrics();
+
         let mut leaderless_since: Option<Instant> = None;
         let mut leader_seen = None;
         let stopping = self.running.stops.clone();
@@ -71,6 +72,7 @@ impl MembershipTask {
                 changed.mark_unchanged();
                 self.update_own_address().await;
             }
+
             let leader = self.running.leader().map(|(node, _)| node);
             let mut wait = PRESENT_EVERY_URGENT;
             if leader.is_some() {
@@ -91,6 +93,7 @@ impl MembershipTask {
                 }
                 wait = ROUND_EVERY;
             }
+
             leader_seen = leader.or(leader_seen);
             let until = Instant::now() + wait;
             loop {
@@ -153,6 +156,7 @@ impl MembershipTask {
             }
             return true;
         }
+
         let request = if stops { MemberRequest::Stops } else { MemberRequest::Present(member) };
         self.running.ask_leader(request).await.is_ok_and(|response| matches!(response, MemberResponse::Done))
     }
@@ -168,6 +172,7 @@ impl MembershipTask {
                 self.running.links.addresses.set_current(answer.node, peer.address);
             }
         }
+
         Some(found)
     }
 
@@ -182,11 +187,13 @@ impl MembershipTask {
         if !self.running.progress().iter().any(is_silent) {
             return false;
         }
+
         let is_old =
             self.round().await.is_some_and(|found| quorum::has_leader_in_later_epoch(cluster, epoch, &found.heard));
         if is_old {
             tracing::warn!("{NEW_EPOCH}");
         }
+
         is_old
     }
 
@@ -195,6 +202,7 @@ impl MembershipTask {
         self.directory.urgent(true);
         let mut found = self.round().await?;
         self.set_own_address(&found.listed);
+
         match &found.ruling.decision {
             Decision::StartOver { cluster } if !self.has_unlisted_voter(&found).await => {
                 tracing::warn!(%cluster, "no voter of the remembered cluster is left: starting over as a new node");
@@ -206,9 +214,11 @@ impl MembershipTask {
             }
             _ => {}
         }
+
         if self.present_to_members(&mut found).await {
             return None;
         }
+
         match self.verdict(found).await? {
             Verdict::Reform(Epoch(epoch)) => {
                 tracing::warn!(epoch, "all other voters have lost their storage: forming the cluster again");
@@ -237,14 +247,17 @@ impl MembershipTask {
         if self.running.stops.is_cancelled() {
             return false;
         }
+
         let Some(member) = &self.myself else { return false };
         let without_quorum = self.nodes_without_leader(found);
         for (uid, heard) in &mut found.heard {
             let ProbeResult::Answer(answer) = heard else { continue };
             let Some(peer) = found.listed.iter().find(|peer| peer.uid == *uid) else { continue };
+
             if !answer.node_state.knows_leader() || !self.is_same_cluster(answer) {
                 continue;
             }
+
             let request = MemberRequest::Present(member.clone());
             let links = &self.running.links;
             let mut shown = links.ask_once((answer.node, peer.address), request.clone()).await;
@@ -255,10 +268,12 @@ impl MembershipTask {
                 }
                 shown = links.ask_once(leader, request).await;
             }
+
             if matches!(shown, Ok(MemberResponse::Done)) {
                 return true;
             }
         }
+
         false
     }
 
@@ -274,6 +289,7 @@ impl MembershipTask {
             }
             _ => None,
         });
+
         let own = self.running.leader().is_none().then_some(self.running.identity.node);
         others.chain(own).collect()
     }
@@ -320,6 +336,7 @@ impl MembershipTask {
         let identity = self.running.identity;
         let (_, log) = self.running.standing();
         let configuration = self.running.configuration();
+
         Some(f(&quorum::Round {
             node: identity.node,
             uid: &self.uid,

@@ -27,6 +27,7 @@ impl Upgrade {
         if running.format() == Format::NEWEST {
             return;
         }
+
         let common = self.window.observe(&formats(running), self.began.elapsed());
         let Some(format) = common.filter(|common| *common > running.format()) else { return };
         match timeout(PROPOSE_LIMIT, running.propose(Command::Upgrade(format))).await {
@@ -41,6 +42,7 @@ impl Upgrade {
 fn formats(running: &Running) -> Vec<Option<Format>> {
     let (members, progress) = (running.configuration().members, running.progress());
     let presented = running.presented.lock();
+
     let is_up = |node: &NodeId, shown: &RunningNode| match *node == running.identity.node {
         true => !running.stops.is_cancelled(),
         false => {

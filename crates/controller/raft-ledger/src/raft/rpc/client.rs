@@ -87,17 +87,20 @@ impl Link {
             Some(connection) => connection,
             None => self.dial().await?,
         };
+
         let mut answered = ask(&mut connection, request, pieces).await;
         // The peer may have closed an idle connection because it restarted. Try a new one.
         if matches!(answered, Err(FrameError::Closed | FrameError::Truncated | FrameError::Io(_))) && !fresh {
             connection = self.dial().await?;
             answered = ask(&mut connection, request, pieces).await;
         }
+
         let response = answered.map_err(|error| CallError::Frame(self.address, error))?;
         if !matches!(response, Response::Misdirected { .. } | Response::NotMember { .. }) {
             self.connection = Some(connection);
             self.used = Instant::now();
         }
+
         Ok(response)
     }
 
@@ -118,6 +121,7 @@ impl Link {
             }))
         });
         let dialled = dialling.await;
+
         self.dialling = None;
         dialled.map_err(io::Error::other).flatten().map_err(|error| CallError::Connect(address, error))
     }
@@ -128,10 +132,12 @@ async fn ask(connection: &mut Connection, request: &Request, pieces: &[u8]) -> R
     if needed > connection.format {
         return Err(FrameError::Format { found: needed, agreed: connection.format });
     }
+
     frame::write(connection, request).await?;
     for piece in pieces.chunks(PIECE_BYTES) {
         frame::write_bytes(connection, piece).await?;
     }
+
     frame::read(connection).await
 }
 
@@ -350,6 +356,7 @@ impl RaftNetworkV2<TypeConfig> for MemberLink {
         _option: RPCOption,
     ) -> Result<SnapshotResponse<TypeConfig>, StreamingError<TypeConfig>> {
         self.update_address();
+
         let bytes = snapshot.snapshot.len() as u64;
         let request = RaftRequest::Snapshot { vote: vote.into(), meta: (&snapshot.meta).into(), bytes };
         let request = Request::Raft(self.address, request);
@@ -358,6 +365,7 @@ impl RaftNetworkV2<TypeConfig> for MemberLink {
             closed = cancel => return Err(closed.into()),
             answer = timeout(SNAPSHOT_LIMIT, self.link.exchange(&request, &snapshot.snapshot)) => answer,
         };
+
         let answer = answer.unwrap_or(Err(CallError::Late(address)));
         match self.decode(answer, RPCTypes::InstallSnapshot, SNAPSHOT_LIMIT) {
             Ok(RaftResponse::Snapshot(vote)) => Ok(SnapshotResponse::new(vote.into())),

@@ -80,6 +80,7 @@ async fn read_bytes_within(connection: &mut Connection, limit: usize) -> Result<
 
 async fn read_rest(connection: &mut Connection, mut head: [u8; 5], limit: usize) -> Result<Vec<u8>, FrameError> {
     connection.stream.read_exact(&mut head[1..]).await.map_err(cut_off)?;
+
     let length = u32::from_be_bytes([head[0], head[1], head[2], head[3]]) as usize;
     if length > limit {
         return Err(FrameError::Oversized(length));
@@ -87,6 +88,7 @@ async fn read_rest(connection: &mut Connection, mut head: [u8; 5], limit: usize)
     if head[4] != connection.format.0 {
         return Err(FrameError::Format { found: Format(head[4]), agreed: connection.format });
     }
+
     let mut body = Vec::new();
     let read = (&mut connection.stream).take(length as u64).read_to_end(&mut body).await.map_err(cut_off)?;
     if read < length { Err(FrameError::Truncated) } else { Ok(body) }
@@ -111,6 +113,7 @@ pub async fn write_bytes(connection: &mut Connection, body: &[u8]) -> Result<(),
     frame.extend(length.to_be_bytes());
     frame.push(connection.format.0);
     frame.extend(body);
+
     // One write, so that a small frame goes out in one segment.
     connection.stream.write_all(&frame).await?;
     connection.stream.flush().await?;
@@ -152,8 +155,10 @@ mod tests {
         assert!(matches!(read_from(&wire[..3]).await, Err(FrameError::Truncated)));
         assert!(matches!(read_from(&[]).await, Err(FrameError::Closed)));
         assert!(matches!(read_from(b"\x7f\xff\xff\xff\x01").await, Err(FrameError::Oversized(0x7fff_ffff))));
+
         wire[4] = 9;
         assert!(matches!(read_from(&wire).await, Err(FrameError::Format { found: Format(9), .. })));
+
         wire[4] = 1;
         wire[5] = 0xff;
         assert!(matches!(read_from(&wire).await, Err(FrameError::Body(_))));
@@ -166,6 +171,7 @@ mod tests {
         let mut far = Connection::new(far, Format::V1);
         let mut reads = pin!(read::<String>(&mut far));
         assert!(timeout(Duration::from_secs(600), &mut reads).await.is_err());
+
         near.write_all(&[0, 0]).await.unwrap();
         let since = Instant::now();
         assert!(matches!(reads.await, Err(FrameError::Truncated)));

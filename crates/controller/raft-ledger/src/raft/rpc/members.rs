@@ -47,6 +47,7 @@ impl Links {
                 response => return Ok(response),
             }
         }
+
         Err(AskError::LeaderChanges)
     }
 

@@ -69,6 +69,7 @@ impl PeerListener {
             result = timeout(HANDSHAKE_LIMIT, incoming.handshake) => result,
             () = slot.evicted() => return Err(self.crowded_out(from)),
         };
+
         let (refused, why) = match handshake {
             Ok(Ok(connection)) => return Ok((connection, self.peers.enter(from))),
             Ok(Err(error)) => {
@@ -78,6 +79,7 @@ impl PeerListener {
             }
             Err(_) => (AdmissionError::Stranger, "no handshake in time".to_owned()),
         };
+
         self.log_refusal(from, "stranger", &why);
         Err(refused)
     }

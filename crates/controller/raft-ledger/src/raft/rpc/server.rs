@@ -69,6 +69,7 @@ impl Counts {
             AdmissionError::CrowdedOut => &self.crowded_out,
         };
         counter.fetch_add(1, Ordering::Relaxed);
+
         if matches!(refused, AdmissionError::AnotherSecret) {
             let (labels, counted) = &mut *self.by_peer.lock();
             *counted.entry(labels.of(from)).or_default() += 1;
@@ -118,6 +119,7 @@ impl Server {
                 () = self.stop.cancelled() => return,
                 accepted = self.peer_listener.accept(&mut *acceptor) => accepted,
             };
+
             let server = self.clone();
             tokio::spawn(async move {
                 tokio::select! {
@@ -134,6 +136,7 @@ impl Server {
             Ok(admitted) => admitted,
             Err(refused) => return self.counts.refuse(from, &refused),
         };
+
         let mut raft_source = None;
         let result = tokio::select! {
             result = self.answer_requests(from, &mut connection, &mut raft_source) => result,
@@ -142,12 +145,14 @@ impl Server {
                 Ok(())
             }
         };
+
         if let Err(error) = result
             && !matches!(error, FrameError::Closed | FrameError::Io(_))
         {
             self.counts.bad_frames.fetch_add(1, Ordering::Relaxed);
             self.peer_listener.log_refusal(from, error.label(), &error.to_string());
         }
+
         drop(connection);
         if let Some(source) = raft_source {
             self.handler.connection_closed(source);
@@ -166,6 +171,7 @@ impl Server {
             if let Request::Raft(address, _) = &request {
                 *raft_source = Some(address.source);
             }
+
             let response = match request {
                 Request::Raft(address, RaftRequest::Snapshot { vote, meta, bytes }) => {
                     let data = read_pieces(connection, bytes).await?;
@@ -174,6 +180,7 @@ impl Server {
                 request => self.handler.answer(connection.format, request).await,
             };
             frame::write(connection, &response).await?;
+
             match response {
                 Response::Misdirected { .. } => {
                     self.counts.misdirected.fetch_add(1, Ordering::Relaxed);
@@ -187,6 +194,7 @@ impl Server {
                         "not_member",
                         "a frame of a node that is not a member of this cluster",
                     );
+
                     return Ok(());
                 }
                 _ => {}
@@ -198,6 +206,7 @@ impl Server {
 async fn read_pieces(connection: &mut Connection, bytes: u64) -> Result<Vec<u8>, FrameError> {
     let total = usize::try_from(bytes).ok().filter(|total| *total <= snapshot::MAX_BYTES);
     let total = total.ok_or(FrameError::Oversized(usize::try_from(bytes).unwrap_or(usize::MAX)))?;
+
     // Memory grows with the received data, not with the announced size.
     let mut data = Vec::new();
     while data.len() < total {
@@ -207,5 +216,6 @@ async fn read_pieces(connection: &mut Connection, bytes: u64) -> Result<Vec<u8>,
         }
         data.extend(piece);
     }
+
     Ok(data)
 }

@@ -25,6 +25,7 @@ impl Service {
     pub(super) async fn form(&mut self) -> Result<(Arc<Running>, Option<Member>), Error> {
         self.responder.reset(myself(&self.options), NodeState::Uninitialised);
         self.options.directory.urgent(true);
+
         let mut rounds = self.rounds();
         let mut changed = self.options.directory.changed();
         let mut kept_out_since = None;
@@ -32,6 +33,7 @@ impl Service {
             let found = rounds.run_round().await;
             let kept_out = found.as_ref().is_some_and(|found| found.ruling.fails_on_identity_alone());
             kept_out_since = kept_out.then(|| kept_out_since.unwrap_or_else(Instant::now));
+
             // A node that is not listed yet has to wait.
             if let Some(found) = found
                 && let Some(member) = self.member(&found.listed)
@@ -47,6 +49,7 @@ impl Service {
                             tracing::info!(%cluster, "joining the cluster");
                             return Ok((self.start(cluster, epoch, true).await?, Some(member)));
                         };
+
                         let why = format!("cluster {cluster} has not accepted this node yet: {}", with_causes(&why));
                         let reasons = found.ruling.reasons.iter().map(ToString::to_string);
                         rounds.log(&reasons.chain([why]).collect::<Vec<_>>());
@@ -56,10 +59,12 @@ impl Service {
                     Decision::Wait | Decision::ReadAgain | Decision::Conflict { .. } => {}
                 }
             }
+
             self.forming.send_replace(FormingStatus {
                 reasons: rounds.reasons(),
                 ready_anyway: kept_out_since.is_some_and(|since| since.elapsed() >= READY_WITHOUT_IDENTITY_AFTER),
             });
+
             tokio::select! {
                 () = sleep(ROUND_EVERY) => {}
                 Ok(()) = changed.changed() => {}
@@ -71,8 +76,10 @@ impl Service {
     async fn initialise(&mut self, member: Member) -> Result<Arc<Running>, Error> {
         let cluster = ClusterId(self.options.random.next_u64());
         tracing::info!(%cluster, "initialising a new cluster");
+
         let running = self.start(cluster, Epoch(0), false).await?;
         running.mark_as_voter(&self.options.store).await.map_err(Error::Storage)?;
+
         let node = running.identity.node;
         let alone = BTreeMap::from([(node, member)]);
         running.raft.initialize(alone).await.map_err(|error| Error::Raft(error.to_string()))?;

@@ -37,9 +37,11 @@ impl Handle {
             }
             return Err(NotReady::NoCluster(progress.reasons));
         };
+
         if self.ledger.running().is_some_and(|running| running.is_waiting_for_voter()) {
             return Ok(());
         }
+
         seen.ready()
     }
 

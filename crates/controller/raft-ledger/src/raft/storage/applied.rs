@@ -42,6 +42,7 @@ impl Applied {
         if next.index() == expected && self.log_id.is_none_or(|last| last < *next) {
             return Ok(());
         }
+
         let last = self.log_id.map_or_else(|| "none".to_owned(), |last| last.to_string());
         let why = format!(
             "log entry {next} does not follow the last applied one ({last}): an entry is missing; empty raftDir, and this \

@@ -52,6 +52,7 @@ impl LogStore {
             let records = self.store.scan(Family::Log, keys::log_from(next), MAX_READ).map_err(io::Error::other)?;
             let follow = (next..).zip(&records).take_while(|(index, (key, _))| *key == keys::log(*index)).count();
             next += follow as u64;
+
             if follow < records.len() {
                 tracing::warn!(
                     index = next,
@@ -59,16 +60,19 @@ impl LogStore {
                 );
                 batch.delete_range(Family::Log, keys::log_from(next));
             }
+
             if follow < MAX_READ {
                 break;
             }
         }
+
         if self.read_log_id(COMMITTED)?.is_some_and(|committed| committed.index() >= next) {
             batch.delete(Family::Meta, COMMITTED);
         }
         if batch.0.is_empty() {
             return Ok(());
         }
+
         self.store.commit(batch).await.map_err(io::Error::other)
     }
 
@@ -97,6 +101,7 @@ fn bounds(range: &impl RangeBounds<u64>) -> (u64, u64) {
         Bound::Excluded(&start) => start.saturating_add(1),
         Bound::Unbounded => 0,
     };
+
     let end = match range.end_bound() {
         Bound::Included(&end) => end.saturating_add(1),
         Bound::Excluded(&end) => end,
@@ -116,12 +121,15 @@ impl RaftLogReader<TypeConfig> for LogStore {
             let records =
                 self.store.scan(Family::Log, keys::log_range(start..end), MAX_READ).map_err(io::Error::other)?;
             let full = records.len() == MAX_READ;
+
             for (key, value) in &records {
                 entries.push(decode_entry(key, value)?);
             }
+
             let Some(last) = entries.last().filter(|_| full) else { break };
             start = last.log_id.index() + 1;
         }
+
         Ok(entries)
     }
 
@@ -180,6 +188,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
             let value = codec::encode_as(format, &entry).map_err(io::Error::other)?;
             batch.put(Family::Log, keys::log(entry.log_id.index), value);
         }
+
         let durable = move |result: Result<(), _>| callback.io_completed(result.map_err(io::Error::other));
         self.store.append(batch, durable).await.map_err(io::Error::other)
     }
@@ -241,6 +250,7 @@ mod tests {
         for (lost, last) in [(6, Some(log_id(5))), (9, Some(log_id(8))), (0, None)] {
             let (_, mut log) = log_of(10).await;
             log.save_committed(Some(log_id(9))).await.unwrap();
+
             let mut batch = Batch::default();
             log.store.commit(batch.delete(Family::Log, keys::log(lost)).clone()).await.unwrap();
             log.drop_after_gap().await.unwrap();

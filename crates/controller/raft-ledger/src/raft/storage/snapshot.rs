@@ -109,14 +109,17 @@ impl SnapshotStore {
         if data.len() > MAX_BYTES {
             return Err(invalid(&format!("it has {} bytes; at most {MAX_BYTES} are kept", data.len())));
         }
+
         let open = self.open.lock().await;
         if !*open {
             return Err(io::Error::other("Raft has stopped, and stores no more snapshots"));
         }
+
         let before = self.current()?;
         if before.as_ref().is_some_and(|before| before.meta.last_log_id > meta.last_log_id.map(from_log_id)) {
             return Ok(());
         }
+
         let batch = self.replacement(meta, data).await?;
         self.store.commit(batch).await.map_err(io::Error::other)
     }
@@ -131,9 +134,11 @@ impl SnapshotStore {
             self.store.write(batch).await.map_err(io::Error::other)?;
             pieces += 1;
         }
+
         // A power failure can lose an older unsynced write and keep a newer one, and the record must not exist without
         // its pieces. See `LogStore::drop_after_gap`.
         self.store.commit(Batch::default()).await.map_err(io::Error::other)?;
+
         let record = Current { meta: meta.into(), serial, pieces, bytes: data.len() as u64 };
         let mut batch = Batch::default();
         batch.put(Family::Meta, CURRENT, codec::encode(&record).map_err(io::Error::other)?);
@@ -152,9 +157,11 @@ impl SnapshotStore {
             let piece = piece.ok_or_else(|| invalid(&format!("piece {number} of {} is missing", current.pieces)))?;
             data.extend(piece);
         }
+
         if data.len() as u64 != current.bytes {
             return Err(invalid(&format!("it ends after {} of {} bytes", data.len(), current.bytes)));
         }
+
         Ok(Some(Snapshot { meta: current.meta.try_into()?, snapshot: data }))
     }
 
@@ -182,6 +189,7 @@ mod tests {
         let meta = SnapshotMeta { last_log_id: Some(log_id(7)), ..SnapshotMeta::default() };
         let batch = snapshots.replacement(&meta, &vec![1; 2 * keys::SNAPSHOT_PIECE_BYTES]).await.unwrap();
         engine.crash();
+
         let snapshots = SnapshotStore::new(Store::inline(engine.reopen()));
         snapshots.store.commit(batch).await.unwrap();
         assert_eq!(snapshots.get().unwrap().map(|found| found.snapshot.len()), Some(2 * keys::SNAPSHOT_PIECE_BYTES));

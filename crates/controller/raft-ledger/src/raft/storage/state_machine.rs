@@ -57,6 +57,7 @@ impl RaftStateMachine<TypeConfig> for Machine {
             let reply = self.shared.write(|applied| {
                 applied.check_next(&entry.log_id)?;
                 applied.log_id = Some(entry.log_id);
+
                 Ok::<_, io::Error>(match &entry.payload {
                     EntryPayload::Blank => Reply::Done,
                     EntryPayload::Normal(command) => applied.ledger.apply(command, term_of(&entry.log_id)),
@@ -66,10 +67,12 @@ impl RaftStateMachine<TypeConfig> for Machine {
                     }
                 })
             })?;
+
             if let Some(responder) = responder {
                 responder.send(reply);
             }
         }
+
         Ok(())
     }
 
@@ -147,11 +150,13 @@ mod tests {
     async fn entry_after_a_gap_is_not_applied() {
         let (mut machine, ledger) = Machine::load(Store::inline(MemEngine::new())).unwrap();
         apply(&mut machine, 5).await;
+
         for wrong in [7, 5, 0] {
             let error = machine.apply(stream::iter([Ok((claim(wrong), None))])).await.unwrap_err().to_string();
             assert!(error.contains("does not follow the last applied one"), "{error}");
             assert_eq!(ledger.read(|applied| (applied.log_id, applied.ledger.len())), (Some(log_id(5)), 5));
         }
+
         let (mut empty, _) = Machine::load(Store::inline(MemEngine::new())).unwrap();
         assert!(empty.apply(stream::iter([Ok((claim(1), None))])).await.is_err());
     }
@@ -160,14 +165,17 @@ mod tests {
     async fn snapshot_is_made_once_the_log_has_grown() {
         let (mut machine, ledger) = Machine::load(Store::inline(MemEngine::new())).unwrap();
         apply(&mut machine, 1_000).await;
+
         let mut builder = machine.try_create_snapshot_builder(false).await.expect("the first one is due");
         builder.build_snapshot().await.unwrap();
         apply(&mut machine, 1_100).await;
         assert_eq!(ledger.read(|applied| applied.ledger.len()), 1_100);
         assert!(machine.try_create_snapshot_builder(false).await.is_none(), "100 entries for 1,100");
         assert!(machine.try_create_snapshot_builder(true).await.is_some(), "forced");
+
         apply(&mut machine, 3_000).await;
         assert!(machine.try_create_snapshot_builder(false).await.is_some(), "1,900 entries for 3,000");
+
         // A restart knows the last entry in the snapshot.
         let (mut machine, _) = Machine::load(machine.snapshots.store().clone()).unwrap();
         assert!(machine.try_create_snapshot_builder(false).await.is_none(), "nothing is newer than the snapshot");
@@ -178,8 +186,10 @@ mod tests {
         let engine = MemEngine::new();
         let (mut machine, _) = Machine::load(Store::inline(engine.clone())).unwrap();
         apply(&mut machine, 10).await;
+
         let whole = machine.get_snapshot_builder().await.build_snapshot().await.unwrap().snapshot;
         assert!(engine.damage(Family::Snapshot, &keys::snapshot_piece(0, 0), |bytes| bytes.truncate(100)));
+
         let error = Machine::load(Store::inline(engine)).err().expect("loading should fail");
         let expected = format!("it ends after 100 of {} bytes; empty raftDir", whole.len());
         assert!(error.to_string().contains(&expected), "{error}");

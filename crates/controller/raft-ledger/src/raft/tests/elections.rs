@@ -19,6 +19,7 @@ fn led(sim: &Simulation) -> Option<(u8, Term)> {
 async fn returning_follower_does_not_cause_an_election() {
     let sim = three().await;
     let before = led(&sim);
+
     let follower = others(sim.leader().unwrap())[0];
     sim.cut(follower, &others(follower), true);
     sleep(Duration::from_secs(10)).await;
@@ -40,6 +41,7 @@ async fn restarted_follower_waits_for_the_leaders_lease() {
         sim.cut(old, &[free], true);
         sleep(Duration::from_secs(1)).await;
         sim.kill(restarts);
+
         sim.cut(old, &[restarts], true);
         sim.start(restarts).await;
         sim.until("another leader", |sim| {
@@ -50,6 +52,7 @@ async fn restarted_follower_waits_for_the_leaders_lease() {
         })
         .await;
         sim.cut(old, &[restarts, free], false);
+
         let follow = |sim: &Simulation| {
             sim.replicas.iter().all(|(n, replica)| {
                 replica.running().is_some_and(|node| node.leader().is_some() && (*n != old || !node.is_leader()))
@@ -70,10 +73,13 @@ async fn leader_that_reaches_one_follower_is_replaced() {
         if voters == 4 {
             sim.replicas[&gone].handle.leave().await;
         }
+
         sim.until("the voters", |sim| sim.voters() == voters).await;
         sim.kill(gone);
+
         let cut: Vec<u8> = others.into_iter().filter(|n| ![reached, gone].contains(n)).collect();
         sim.cut(old, &cut, true);
+
         let since = Instant::now();
         sim.until("another leader", |sim| led(sim).is_some_and(|(n, now)| n != old && now > term)).await;
         assert_eq!(claim_at_leader(&sim, 1).await, Reply::Done);

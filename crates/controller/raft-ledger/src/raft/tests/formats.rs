@@ -137,9 +137,11 @@ fn ledger() -> Ledger {
         apply(issued(instance, "a", by, Timestamp(1_001)));
         apply(outcome(instance, "a", verdict, false, Timestamp(1_002)));
     }
+
     apply(claim(10, "a", by, Timestamp(2_000)));
     apply(claim(11, "a", by, Timestamp(2_000)));
     apply(issued(11, "a", by, Timestamp(2_001)));
+
     let states: Vec<AttemptState> =
         ledger.open().flat_map(|(_, entry)| &entry.attempts).map(|attempt| attempt.state).collect();
     assert!(
@@ -179,12 +181,14 @@ fn snapshot_meta() -> SnapshotMeta {
 async fn write_storage(store: &Store) -> Marker {
     marker::claim(store, claimant()).await.unwrap();
     let marker = marker::join(store, CLUSTER, Epoch(2)).await.unwrap();
+
     let mut log = LogStore::new(store.clone());
     log.save_vote(&Vote::new(7, NodeId(0xabcd))).await.unwrap();
     log.blocking_append([blank(0)].into_iter().chain(entries())).await.unwrap();
     log.save_committed(Some(log_id(4))).await.unwrap();
     log.purge(log_id(0)).await.unwrap();
     SnapshotStore::new(store.clone()).put(&snapshot_meta(), &snapshot::encode(&ledger()).unwrap()).await.unwrap();
+
     let mut voter = Batch::default();
     voter.put(Family::Meta, b"voter", Vec::new());
     store.commit(voter).await.unwrap();
@@ -214,14 +218,17 @@ async fn stored_records_keep_their_format() {
         assert!(names.contains(name), "no record is written any more for {name}\n{ADVICE}");
         batch.put(family, unhex(key), value);
     }
+
     old.commit(batch).await.unwrap();
     assert_eq!(marker::claim(&old, claimant()).await.unwrap(), marker);
     assert!(was_voter(&old).unwrap());
+
     let mut log = LogStore::new(old.clone());
     assert_eq!(log.read_vote().await.unwrap(), Some(Vote::new(7, NodeId(0xabcd))));
     assert_eq!(log.read_committed().await.unwrap(), Some(log_id(4)));
     assert_eq!(log.get_log_state().await.unwrap().last_purged_log_id, Some(log_id(0)));
     assert_eq!(log.try_get_log_entries(1..).await.unwrap(), entries());
+
     let (_, applied) = Machine::load(old).unwrap();
     applied.read(|applied| {
         assert_eq!(applied.ledger, ledger());
@@ -235,9 +242,11 @@ async fn records_of_format_2_keep_their_format() {
     seeded(1, write_storage(&store)).await;
     ledger.apply(&upgrade, Term(3));
     ledger.apply(&claim(12, "a", Proposer { term: Term(4), boot: BootId(1) }, Timestamp(3_000)), Term(4));
+
     let (mut log, entry) =
         (LogStore::new(store.clone()), Entry { log_id: log_id(6), payload: EntryPayload::Normal(upgrade) });
     seeded(1, log.blocking_append([entry.clone()])).await.unwrap();
+
     let mut formats = Formats::default();
     formats.check("format2.marker", &store.get(Family::Meta, keys::MARKER).unwrap().unwrap());
     formats.check("format2.upgrade", &store.get(Family::Log, &keys::log(6)).unwrap().unwrap());
@@ -253,12 +262,14 @@ fn requests() -> Vec<(&'static str, Request)> {
     let raft = |request| Request::Raft(address, request);
     let member_request = |request| Request::Member(address, request);
     let asked = || format::VoteRequest::from(VoteRequest::new(vote, Some(log_id(9))));
+
     let append = AppendEntriesRequest {
         vote: Vote::new_committed(7, NodeId(1)),
         prev_log_id: Some(log_id(0)),
         entries: entries(),
         leader_commit: Some(log_id(1)),
     };
+
     let from = Listed { uid: "pod-1".into(), name: "kubernetes-vault-1".into(), address: [10, 0, 0, 1].into() };
     vec![
         ("request.append", raft(RaftRequest::Append(append.into()))),
@@ -290,6 +301,7 @@ fn responses() -> Vec<(&'static str, Response)> {
     let member_response = Response::Member;
     let refused = |refused| Response::Member(MemberResponse::Applied(Reply::Refused(refused)));
     let (cluster, epoch) = (CLUSTER, Epoch(2));
+
     let answer = |node_state, list| {
         let at = |index| LogId { term: Term(7), index };
         Response::Probe(Answer {
@@ -303,6 +315,7 @@ fn responses() -> Vec<(&'static str, Response)> {
             log: Some(LogState { last: at(9), configuration: at(5) }),
         })
     };
+
     vec![
         ("response.append.success", appended(AppendResponse::Success)),
         ("response.append.partial", appended(AppendResponse::PartialSuccess(Some(from_log_id(log_id(4)))))),
@@ -341,9 +354,11 @@ fn messages_between_replicas_keep_their_format() {
     for (name, request) in requests() {
         formats.check_message(name, &request);
     }
+
     for (name, response) in responses() {
         formats.check_message(name, &response);
     }
+
     formats.finish();
 }
 
@@ -372,6 +387,7 @@ fn thousand_commands(clock_error: impl Fn(Term) -> u64) -> Vec<(Command, Term)> 
         state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
         (state >> 33) % limit
     };
+
     let command = |step: u64| {
         let term = Term(1 + step / 300);
         // Some commands are committed after their leader's term.
@@ -379,6 +395,7 @@ fn thousand_commands(clock_error: impl Fn(Term) -> u64) -> Vec<(Command, Term)> 
         // Old entries expire after ten minutes.
         let at = Timestamp(step * 3_000 + below(2_000) + clock_error(by.term));
         let instance = u32::try_from(below(12) + step / 100).unwrap();
+
         let attempt = ["a", "b", "c"][usize::try_from(below(3)).unwrap()];
         let command = match below(5) {
             0 | 1 => claim(instance, attempt, by, at),
@@ -399,8 +416,10 @@ fn thousand_commands_give_the_released_ledger() {
     for reply in [Refused::Fenced, Refused::Closed, Refused::Busy, Refused::NotOpen].map(Reply::Refused) {
         assert!(replies.contains(&reply), "no {reply:?}");
     }
+
     assert!(replies.iter().filter(|reply| **reply == Reply::Done).count() > 200);
     assert!(ledger.tombstones() > 0 && ledger.open().count() > 0);
+
     let digest = crc32fast::hash(&postcard::to_allocvec(&(&ledger, &replies)).unwrap());
     assert_eq!(digest, 1_261_509_314, "{RULES_ADVICE}");
 }
@@ -409,9 +428,11 @@ fn thousand_commands_give_the_released_ledger() {
 fn thousand_commands_give_the_ledger_of_format_2() {
     let (mut ledger, mut digest) = (Ledger::default(), crc32fast::Hasher::new());
     ledger.apply(&Command::Upgrade(Format::V2), Term(1));
+
     for (command, term) in thousand_commands(|term| if term == Term(2) { 3_600_000 } else { 0 }) {
         let reply = ledger.apply(&command, term);
         digest.update(&postcard::to_allocvec(&(&ledger, ledger.rules, reply)).unwrap());
     }
+
     assert_eq!(digest.finalize(), 3_296_893_983, "{RULES_ADVICE}");
 }

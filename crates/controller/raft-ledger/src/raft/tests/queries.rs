@@ -26,18 +26,22 @@ async fn ask(sim: &Simulation, n: u8, text: &str) -> Result<String, QueryError> 
 async fn leader_answers_queries_within_the_size_limits() {
     let (sim, leader, follower) = cluster().await;
     assert!(ask(&sim, follower, "1").await.unwrap_err().to_string().contains("it is starting"));
+
     let mut queries = sim.replicas[&leader].handle.queries();
     tokio::spawn(async move {
         while let Some(query) = queries.recv().await {
             let _ = query.answer.send("x".repeat(query.text.trim().parse().unwrap()));
         }
     });
+
     let padded = |bytes| format!("{:<bytes$}", 2);
     assert_eq!(ask(&sim, follower, &padded(MAX_QUERY_BYTES)).await.unwrap(), "xx");
     assert_eq!(ask(&sim, follower, &MAX_ANSWER_BYTES.to_string()).await.unwrap().len(), MAX_ANSWER_BYTES);
+
     for query in [padded(MAX_QUERY_BYTES + 1), (MAX_ANSWER_BYTES + 1).to_string()] {
         assert!(ask(&sim, follower, &query).await.unwrap_err().to_string().contains("too long"));
     }
+
     assert!(sim.replicas[&leader].handle.query_leader("1".to_owned(), LIMIT).await.is_none());
 }
 
@@ -57,6 +61,7 @@ async fn follower_stops_waiting_for_a_lost_leader() {
     let (sim, leader, follower) = cluster().await;
     let mut queries = sim.replicas[&leader].handle.queries();
     let since = Instant::now();
+
     let (answer, _query) = tokio::join!(ask(&sim, follower, "1"), async {
         let query = queries.recv().await;
         // Heartbeats stop, and the connection of the query stays open.
@@ -79,6 +84,7 @@ async fn leader_that_closes_is_not_asked_in_its_term() {
     });
     assert!(matches!(answer, Err(QueryError::Closed)), "{answer:?}");
     assert!(matches!(ask(&sim, follower, "1").await, Err(QueryError::Closed)) && queries.is_empty());
+
     let third = sim.replicas[&others(leader)[1]].running().unwrap().identity.node;
     sim.replicas[&leader].running().unwrap().raft.trigger().transfer_leader(third).await.unwrap();
     sim.until("another leader", |sim| sim.replicas[&follower].handle.status().unwrap().leader == Some(third)).await;

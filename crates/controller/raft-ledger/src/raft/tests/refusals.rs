@@ -32,21 +32,26 @@ async fn invalid_frames_close_the_connection() {
     sim.list(&[1]);
     sim.start(1).await;
     sim.until("a leader", |sim| sim.leader() == Some(1)).await;
+
     for bytes in [&b"\x7f\xff\xff\xff\x01"[..], b"\0\0\0\x01\x09\0", b"\0\0\0\x01\x02\xff"] {
         let mut peer = sim.dial(9, 1).await;
         peer.stream.write_all(bytes).await.unwrap();
         assert!(read_until_closed(peer).await.is_empty(), "{bytes:?}");
     }
+
     let since = Instant::now();
     for ends in [true, false] {
         let mut peer = sim.dial(9, 1).await;
         peer.stream.write_all(b"\0\0").await.unwrap();
+
         if ends {
             peer.stream.shutdown().await.unwrap();
         }
+
         assert!(read_until_closed(peer).await.is_empty());
         assert_eq!(since.elapsed().as_secs(), if ends { 0 } else { 10 }, "an incomplete frame has ten seconds");
     }
+
     let mine = sim.replicas[&1].running().unwrap().identity;
     let (cluster, epoch, source, target) = (mine.cluster, mine.epoch, NodeId(9), mine.node);
     for cluster in [ClusterId(!cluster.0), cluster] {
@@ -54,8 +59,10 @@ async fn invalid_frames_close_the_connection() {
         let request = Request::Raft(Address { cluster, epoch, source, target }, RaftRequest::Vote(vote));
         let mut peer = sim.dial(9, 1).await;
         frame::write(&mut peer, &request).await.unwrap();
+
         let answer: Response = frame::read(&mut peer).await.unwrap();
         assert!(read_until_closed(peer).await.is_empty());
+
         let is_expected = match answer {
             Response::NotMember { cluster: of, .. } => cluster == mine.cluster && of == cluster,
             Response::Misdirected { node, .. } => cluster != mine.cluster && node == mine.node,
@@ -63,6 +70,7 @@ async fn invalid_frames_close_the_connection() {
         };
         assert!(is_expected, "{answer:?}");
     }
+
     let refused = [
         ("stranger", 0),
         ("another_secret", 0),
@@ -80,10 +88,12 @@ async fn starting_voter_reports_its_cluster() {
     let voted =
         |sim: &Simulation| sim.replicas[&1].running().is_some_and(|node| node.ever_voter.load(Ordering::Relaxed));
     sim.until("it knows that it votes", voted).await;
+
     let Identity { cluster, epoch, .. } = sim.replicas[&1].running().unwrap().identity;
     sim.kill(1);
     sim.start(1).await;
     assert!(sim.replicas[&1].running().is_none(), "its log is not read yet");
+
     let standing = sim.replicas[&1].handle.responder.with(|bootstrap| bootstrap.node_state());
     assert_eq!(standing, NodeState::Remembers { cluster, epoch, ever_voter: true });
 }
@@ -95,6 +105,7 @@ async fn snapshot_is_discarded_after_raft_has_stopped() {
     sim.list(&[1]);
     sim.start(1).await;
     sim.until("a leader", |sim| sim.leader() == Some(1)).await;
+
     let running = sim.replicas[&1].running().unwrap();
     let mut builder = Builder::new(running.snapshots.clone(), running.ledger.read(Clone::clone));
     running.stop().await;
@@ -111,10 +122,12 @@ async fn newcomer_names_the_cluster_it_waits_for() {
     sim.kill(leader);
     sim.kill_and_wipe(newcomer);
     sim.start(newcomer).await;
+
     let names = |line: &str| line.contains(&format!("cluster {cluster} has not accepted this node yet"));
     let is_named = |sim: &Simulation| sim.replicas[&newcomer].handle.forming().iter().any(|line| names(line));
     sim.until("it names the cluster", is_named).await;
     assert!(names(&sim.replicas[&newcomer].handle.ready().unwrap_err().to_string()));
+
     sim.start(leader).await;
     let votes = |sim: &Simulation| sim.replicas[&newcomer].running().is_some_and(|node| node.is_voter());
     sim.until("it is a voter", votes).await;
@@ -126,11 +139,14 @@ async fn cluster_waits_for_a_running_but_silent_replica() {
     let mut sim = Simulation::new();
     sim.list(&[1, 2, 3]);
     sim.pod(3, PodState::Running);
+
     for n in [1, 2] {
         sim.start(n).await;
     }
+
     sleep(Duration::from_secs(60)).await;
     assert!(sim.clusters().is_empty());
+
     for n in [1, 2] {
         let reasons = sim.replicas[&n].handle.forming();
         assert!(
@@ -138,6 +154,7 @@ async fn cluster_waits_for_a_running_but_silent_replica() {
             "{reasons:?}"
         );
     }
+
     sim.pod(3, PodState::NotRunning);
     sim.until("a cluster of the two", |sim| sim.members() == 2).await;
     sim.start(3).await;
@@ -156,17 +173,21 @@ async fn replicas_with_a_new_secret_form_a_new_cluster() {
         sim.list(&listed);
         sim.give_new_secret(new);
         sim.start(new).await;
+
         let ready = |sim: &Simulation| sim.replicas[&new].handle.ready();
         sleep(Duration::from_secs(59)).await;
         assert!(ready(&sim).unwrap_err().to_string().contains("from another secret"), "{:?}", ready(&sim));
+
         sleep(Duration::from_secs(2)).await;
         assert_eq!(ready(&sim), Ok(()));
         assert_eq!(sim.clusters(), old);
+
         sim.kill_and_wipe(gone);
         sim.pod(gone, PodState::Gone);
         listed.retain(|n| *n != gone);
         sim.list(&listed);
     }
+
     sim.until("three voters among the new ones", |sim| sim.voters() == 3).await;
     assert!(sim.clusters().len() == 1 && sim.clusters() != old);
 }

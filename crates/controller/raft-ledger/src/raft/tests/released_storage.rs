@@ -94,20 +94,24 @@ async fn open_and_grow(version: &str, format: Format, tombstones: usize) -> (Sim
     let dir = unpack(version);
     let store = Store::inline(RocksEngine::open(dir.path()).unwrap());
     assert!(store.last(Family::Snapshot).unwrap().is_some());
+
     let mut sim = Simulation::new();
     sim.lasting = true;
     sim.rollback_window = Duration::from_secs(10);
     sim.list(&[1]);
     sim.start_on(1, store.clone(), OWNER).await;
     sim.until("a leader", |sim| sim.leader() == Some(1)).await;
+
     let read = ledger(&sim, 1);
     let over = Some(vec![AttemptState::Over(Verdict::Accepted)]);
     assert_eq!(states(&read, 0), None, "it has expired");
     assert_eq!(states(&read, DELIVERIES - 1), over);
+
     let open = [AttemptState::Claimed, AttemptState::Issued, AttemptState::Unknown];
     for (number, state) in (DELIVERIES..).zip(open) {
         assert_eq!(states(&read, number), Some(vec![state]));
     }
+
     assert_eq!(states(&read, DELIVERIES + 3), over);
     assert_eq!((read.open().count(), read.tombstones()), (3, tombstones));
     assert_eq!(read.format(), format);

@@ -37,6 +37,7 @@ async fn replica_behind_a_snapshot_catches_up() {
     let absent = others(sim.leader().unwrap())[0];
     commit(&sim, 0..10).await;
     sim.kill(absent);
+
     // A repeated claim changes nothing, which keeps the ledger small.
     commit(&sim, repeat_n(10, MANY)).await;
     sim.start(absent).await;
@@ -50,6 +51,7 @@ async fn replica_with_an_old_backup_catches_up() {
     let leader = sim.leader();
     let restored = others(leader.unwrap())[0];
     commit(&sim, 0..10).await;
+
     let backup = sim.back_up(restored);
     commit(&sim, 10..1_000).await;
     sim.kill(restored);

@@ -207,6 +207,7 @@ impl Simulation {
             owner: owner.to_owned(),
             now: Timestamp(1),
         };
+
         let marker = marker::claim(&store, claimant.clone()).await.unwrap();
         let urgent = Arc::<AtomicBool>::default();
         let options = Options {
@@ -227,6 +228,7 @@ impl Simulation {
             rollback_window: self.rollback_window,
             random,
         };
+
         let (service, handle, leaderships) = Service::new(options);
         let stop = CancellationToken::new();
         let task = tokio::spawn(service.run(stop.clone()));
@@ -238,10 +240,12 @@ impl Simulation {
     pub(super) fn kill(&mut self, n: u8) {
         let replica = self.replicas.remove(&n).unwrap();
         replica.task.abort();
+
         // The killed replica may still write to this engine, which no other replica opens.
         let engine = self.engines.remove(&n).unwrap();
         engine.crash();
         self.engines.insert(n, engine.reopen());
+
         let (ip, _) = self.address_and_uid(n);
         let mut network = self.network.lock();
         network.listening.remove(&ip);
@@ -297,6 +301,7 @@ impl Simulation {
             }
             sleep(Duration::from_millis(10)).await;
         }
+
         panic!("not within a minute: {what}; {}", self.describe());
     }
 

@@ -13,6 +13,7 @@ use domain::peers::PodState;
 async fn stopping_leader_is_not_elected_again() {
     let sim = three().await;
     let first = sim.leader().unwrap();
+
     let stop = |n: u8| {
         let handle = sim.replicas[&n].handle.clone();
         async move {
@@ -20,16 +21,20 @@ async fn stopping_leader_is_not_elected_again() {
             handle.hand_over().await;
         }
     };
+
     stop(first).await;
     sim.until("another leader", |sim| sim.leader().is_some_and(|n| n != first)).await;
+
     let second = sim.leader().unwrap();
     stop(second).await;
+
     let third = others(first).into_iter().find(|n| *n != second);
     sim.until("the remaining replica leads", |sim| {
         assert_ne!(sim.leader(), Some(first));
         sim.leader() == third
     })
     .await;
+
     sleep(Duration::from_secs(10)).await;
     assert_eq!(sim.leader(), third);
 }
@@ -41,14 +46,17 @@ async fn stopping_leader_hands_over_when_a_voter_returns() {
     for n in others(leader) {
         sim.kill(n);
     }
+
     sleep(Duration::from_secs(2)).await;
     let handle = sim.replicas[&leader].handle.clone();
     handle.prepare_stop();
     handle.hand_over().await;
     assert_eq!(sim.leader(), Some(leader));
+
     for n in others(leader) {
         sim.start(n).await;
     }
+
     sim.until("another leader", |sim| sim.leader().is_some_and(|n| n != leader)).await;
 }
 
@@ -58,11 +66,13 @@ async fn handover_tries_the_next_voter() {
     let old = sim.leader().unwrap();
     let running = sim.replicas[&old].running().unwrap();
     sim.until("two that can take over", |_| running.successors().len() == 2).await;
+
     let first = running.successors()[0];
     let is_first = |n: &u8| sim.replicas[n].running().unwrap().identity.node == first;
     let (silent, next): (Vec<u8>, Vec<u8>) = others(old).into_iter().partition(is_first);
     // It answered a moment ago, so the leader still considers it alive.
     sim.cut(silent[0], &[old, next[0]], true);
+
     let stopped = Instant::now();
     let handle = sim.replicas[&old].handle.clone();
     handle.prepare_stop();
@@ -80,8 +90,10 @@ async fn leader_gives_up_its_lease_on_transfer() {
     let term = running.leads_in().unwrap();
     sim.cut(old, &others(old), true);
     assert!(sim.ledger(old).holds_lease(term));
+
     timeout(Duration::from_millis(1), sim.replicas[&old].handle.hand_over()).await.unwrap_err();
     assert!(running.is_leader() && !sim.ledger(old).holds_lease(term));
+
     sim.until("another leader", |sim| sim.leader().is_some_and(|n| n != old)).await;
     sim.cut(old, &others(old), false);
     sim.until("the old one follows", |_| !running.is_leader()).await;
@@ -94,10 +106,12 @@ async fn four_are_scaled_down_to(left: &[u8]) {
     sim.start(4).await;
     sim.until("a replica in reserve", |sim| sim.members() == 4).await;
     sleep(Duration::from_secs(2)).await;
+
     let stopping: Vec<u8> = (1..=4).rev().filter(|n| !left.contains(n)).collect();
     for n in &stopping {
         sim.replicas[n].handle.prepare_stop();
     }
+
     for n in stopping {
         let handle = sim.replicas[&n].handle.clone();
         handle.hand_over().await;
@@ -105,6 +119,7 @@ async fn four_are_scaled_down_to(left: &[u8]) {
         sim.kill_and_wipe(n);
         sim.pod(n, PodState::Gone);
     }
+
     sim.list(left);
     let whole = |sim: &Simulation| sim.leader().is_some_and(|n| left.contains(&n)) && sim.voters() == left.len();
     sim.until("all remaining replicas vote, and one leads", whole).await;

@@ -43,6 +43,7 @@ impl RaftStateMachine<TypeConfig> for GapFiller {
             let missing: Vec<_> = (next..entry.log_id.index()).map(blank).collect();
             self.0.apply(stream::iter(missing.into_iter().chain([Ok((entry, responder))]))).await?;
         }
+
         Ok(())
     }
 
@@ -101,21 +102,27 @@ async fn each_acknowledged_change_is_synced() {
     let (engine, syncs) = RocksEngine::open_counted(dir.path()).unwrap();
     let store = Store::start(engine).unwrap();
     let (mut machine, _) = Machine::load(store.clone()).unwrap();
+
     let mut log = LogStore::new(store);
     let mut before = syncs.count();
     let mut since = || {
         let now = syncs.count();
         now - std::mem::replace(&mut before, now)
     };
+
     let run = async {
         log.save_vote(&Vote::new(1, NodeId(1))).await.unwrap();
         assert_eq!(since(), 1, "the vote");
+
         log.blocking_append((0..10).map(blank)).await.unwrap();
         assert_eq!(since(), 1, "entries");
+
         log.truncate_after(Some(log_id(7))).await.unwrap();
         assert_eq!(since(), 1, "a truncation");
+
         log.purge(log_id(3)).await.unwrap();
         assert_eq!(since(), 1, "a purge");
+
         let meta = SnapshotMeta { last_log_id: Some(log_id(20)), ..SnapshotMeta::default() };
         machine.install_snapshot(&meta, codec::encode(&Ledger::default()).unwrap()).await.unwrap();
         // One sync for the pieces and one for the record. RocksDB may also sync for a compaction.

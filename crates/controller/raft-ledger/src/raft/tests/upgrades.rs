@@ -49,9 +49,11 @@ async fn upgrade_waits_for_the_last_replica_and_the_window() {
     let mut sim = cluster(Some(3)).await;
     sleep(3 * WINDOW).await;
     assert_format_1(&sim);
+
     sim.replace(3).await;
     sleep(WINDOW).await;
     assert_format_1(&sim);
+
     upgraded(&sim).await;
 }
 
@@ -62,6 +64,7 @@ async fn upgrade_waits_for_a_member_that_is_down() {
     sim.kill(down);
     sleep(3 * WINDOW).await;
     assert_format_1(&sim);
+
     sim.start(down).await;
     upgraded(&sim).await;
 }
@@ -74,6 +77,7 @@ async fn old_version_cannot_join_an_upgraded_cluster() {
     sim.list(&[1, 2, 3, 4]);
     sim.start(4).await;
     sleep(WINDOW).await;
+
     let why = sim.replicas[&4].handle.ready().unwrap_err().to_string();
     assert!(why.contains("the cluster has the format 2, and this replica knows 1 at most: run the newer"), "{why}");
     assert_eq!((sim.members(), sim.clusters().len()), (3, 1));
@@ -85,12 +89,15 @@ async fn old_backup_is_upgraded_only_by_the_new_version() {
     let restored = others(sim.leader().unwrap());
     let backups = [sim.back_up(restored[0]), sim.back_up(restored[1])];
     upgraded(&sim).await;
+
     for ((n, backup), format) in restored.into_iter().zip(backups).zip([Format::V2, Format::V1]) {
         sim.kill(n);
         sim.restore(n, backup);
+
         if format == Format::V1 {
             sim.give_old_version(n);
         }
+
         sim.start(n).await;
         commit(&sim, 0..1).await;
         sleep(WINDOW).await;
@@ -105,12 +112,16 @@ async fn full_disk_during_the_upgrade_loses_nothing() {
         let leader = sim.leader().unwrap();
         let full = if is_leader { leader } else { others(leader)[0] };
         sleep(WINDOW / 5).await;
+
         // The next write is the upgrade.
         sim.fill_disk(full);
+
         let error = with_causes(&sim.end(full).await.unwrap_err());
         assert!(error.starts_with("the storage in raftDir has failed"), "{error}");
+
         sim.kill(full);
         assert_eq!(marker_format(&sim, full), Format::V1);
+
         sim.start(full).await;
         upgraded(&sim).await;
     }
@@ -121,12 +132,15 @@ async fn snapshot_carries_the_format() {
     let mut sim = cluster(None).await;
     upgraded(&sim).await;
     commit(&sim, repeat_n(0, MANY)).await;
+
     // No leader may repair a lost format with another upgrade.
     sim.rollback_window = Duration::MAX;
+
     for n in 1..=3 {
         sim.kill(n);
         sim.start(n).await;
     }
+
     upgraded(&sim).await;
     sim.replace(others(sim.leader().unwrap())[0]).await;
     upgraded(&sim).await;
@@ -136,13 +150,16 @@ async fn snapshot_carries_the_format() {
 async fn recovered_cluster_keeps_its_format() {
     let mut sim = cluster(None).await;
     upgraded(&sim).await;
+
     let survivor = sim.leader().unwrap();
     for n in others(survivor) {
         sim.replace(n).await;
     }
+
     sim.until("a new epoch", |sim| sim.replicas[&survivor].running().is_some_and(|now| now.identity.epoch.0 == 1))
         .await;
     assert_eq!((marker_format(&sim, survivor), ledger(&sim, survivor).unwrap().format()), (Format::V2, Format::V2));
+
     upgraded(&sim).await;
 }
 

@@ -41,6 +41,7 @@ impl SnapshotCompactor {
             None => range,
         });
         drop(deleted);
+
         // If the channel is full, the thread is about to wake up.
         let _ = self.wake.as_ref().map(|wake| wake.try_send(()));
     }
@@ -59,6 +60,7 @@ fn run(db: &DB, deleted: &Mutex<Option<Range<Vec<u8>>>>, woken: &Receiver<()>) {
     let mut options = CompactOptions::default();
     // Allows RocksDB's own compactions at the same time.
     options.set_exclusive_manual_compaction(false);
+
     while woken.recv().is_ok() {
         let range = deleted.lock().take();
         if let (Some(range), Some(family)) = (range, db.cf_handle(Family::Snapshot.name())) {

@@ -78,6 +78,7 @@ impl RocksEngine {
         let failed = |error: io::Error| open_error(RocksError::parse(&error.to_string(), None));
         create_durably(dir).map_err(failed)?;
         check_log(dir).map_err(failed)?;
+
         // RocksDB's error says that a log is damaged. Only the warning before it names the file and the size of the
         // damage.
         let warning = Arc::new(Mutex::new(None));
@@ -88,6 +89,7 @@ impl RocksEngine {
                 *keep.lock() = Some(line.to_owned());
             }
         });
+
         let cache = options::cache();
         let families =
             Family::ALL.map(|family| ColumnFamilyDescriptor::new(family.name(), options::family(family, &cache)));
@@ -95,6 +97,7 @@ impl RocksEngine {
             let context = warning.lock();
             open_error(RocksError::parse(error.as_ref(), context.as_deref()))
         })?;
+
         let db = Arc::new(db);
         let compactor = SnapshotCompactor::start(&db).map_err(failed)?;
         Ok((Self { compactor, db }, WalSyncs(Arc::new(options))))
@@ -106,16 +109,19 @@ impl RocksEngine {
     fn write_within(&self, batch: &Batch, limit: Duration) -> Result<(), EngineError> {
         let (mut options, began) = (WriteOptions::default(), Instant::now());
         options.set_no_slowdown(true);
+
         loop {
             match self.db.write_opt(self.writes(batch)?, &options) {
                 Err(error) if error.kind() == ErrorKind::Incomplete => {}
                 result => return result.map_err(failed(WRITE)),
             }
+
             if began.elapsed() >= limit {
                 let cause =
                     format!("it has stalled for {limit:?}: free up space on the disk of raftDir, or use a faster one");
                 return Err(EngineError { operation: WRITE, cause: cause.into() });
             }
+
             std::thread::sleep(STALL_PAUSE);
         }
     }
@@ -133,6 +139,7 @@ impl RocksEngine {
                 }
             }
         }
+
         Ok(writes)
     }
 
@@ -166,8 +173,10 @@ fn create_durably(dir: &Path) -> io::Result<()> {
     if dir.as_os_str().is_empty() || dir.is_dir() {
         return Ok(());
     }
+
     let parent = dir.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
     create_durably(parent)?;
+
     match fs::create_dir(dir) {
         Err(error) if error.kind() != io::ErrorKind::AlreadyExists => Err(error),
         _ => File::open(parent)?.sync_all(),
@@ -181,9 +190,11 @@ fn check_log(dir: &Path) -> io::Result<()> {
     for file in fs::read_dir(dir)? {
         extensions.extend(file?.path().extension().map(OsStr::to_owned));
     }
+
     if extensions.contains(OsStr::new("sst")) && !extensions.contains(OsStr::new("log")) {
         return Err(io::Error::other("Corruption: there is no write-ahead log (*.log)"));
     }
+
     Ok(())
 }
 
@@ -201,6 +212,7 @@ impl Engine for RocksEngine {
                 self.compactor.compact(range);
             }
         }
+
         Ok(())
     }
 
@@ -216,10 +228,13 @@ impl Engine for RocksEngine {
         if range.start >= range.end {
             return Ok(Vec::new());
         }
+
         let mut options = ReadOptions::default();
         options.set_iterate_upper_bound(range.end);
+
         // A snapshot is read once, and would evict everything else from the cache.
         options.fill_cache(family != Family::Snapshot);
+
         let from = IteratorMode::From(&range.start, Direction::Forward);
         let records = self.db.iterator_cf_opt(self.family(family)?, options, from);
         let records = records.take(limit).map(|record| record.map(|(key, value)| (key.into_vec(), value.into_vec())));
@@ -246,9 +261,11 @@ mod tests {
         engine.write(put("before")).unwrap();
         engine.db.flush_cf(log).unwrap();
         engine.db.set_options_cf(log, &[("level0_stop_writes_trigger", "1")]).unwrap();
+
         let error = engine.write_within(&put("stalled"), STALL_PAUSE).unwrap_err();
         assert!(error.cause.to_string().starts_with("it has stalled for 2ms: free up space"), "{error:?}");
         assert_eq!(engine.get(Family::Log, b"stalled").unwrap(), None);
+
         engine.db.set_options_cf(log, &[("level0_stop_writes_trigger", "36")]).unwrap();
         engine.write(put("after")).unwrap();
     }

@@ -48,6 +48,7 @@ pub(super) fn database(statistics: bool, log: impl Fn(&str) + Send + Sync + 'sta
     options.create_if_missing(true);
     options.create_missing_column_families(true);
     options.set_max_open_files(OPEN_FILES);
+
     options.set_max_file_opening_threads(1);
     options.set_max_background_jobs(BACKGROUND_JOBS);
     options.set_compaction_readahead_size(COMPACTION_BYTES);
@@ -55,18 +56,23 @@ pub(super) fn database(statistics: bool, log: impl Fn(&str) + Send + Sync + 'sta
     options.set_max_total_wal_size(WAL_BYTES);
     options.set_max_manifest_file_size(MANIFEST_BYTES);
     options.set_manifest_preallocation_size(MANIFEST_STEP_BYTES);
+
     // Drops an incomplete write at the end of the log: it was never acknowledged. Damage before the end is an error.
     // RocksDB's default would silently drop acknowledged writes after the damage.
     options.set_wal_recovery_mode(DBRecoveryMode::TolerateCorruptedTailRecords);
+
     // Reports a closed log file that is missing or shorter than at its last sync. The newest one is not tracked.
     options.set_track_and_verify_wals_in_manifest(true);
+
     // Atomic flush is for databases without a write-ahead log. With a log, RocksDB syncs the closed log files before a
     // flush counts (`FlushMemTableToOutputFile`), so no family gets ahead of the others. Atomic flush would flush the
     // few bytes of meta with each memtable of the log.
     options.set_atomic_flush(false);
+
     // Calls return their errors, so there is no LOG file, which would be a new one at each start. `open` uses the last
     // warning to name the damaged file.
     options.set_keep_log_file_num(1);
+
     let on_line = move |level, line: &str| {
         // RocksDB logs hundreds of options at each start, whatever the level.
         if matches!(level, LogLevel::Warn | LogLevel::Error | LogLevel::Fatal) {
@@ -76,10 +82,12 @@ pub(super) fn database(statistics: bool, log: impl Fn(&str) + Send + Sync + 'sta
     options.set_info_logger(InfoLogger::new_callback_logger(LogLevel::Warn, on_line));
     options.set_stats_dump_period_sec(0);
     options.set_stats_persist_period_sec(0);
+
     if statistics {
         options.enable_statistics();
         options.set_statistics_level(StatsLevel::ExceptHistogramOrTimers);
     }
+
     options
 }
 
@@ -91,6 +99,7 @@ pub(super) fn family(family: Family, cache: &Cache) -> Options {
     let mut blocks = BlockBasedOptions::default();
     blocks.set_block_cache(cache);
     blocks.set_cache_index_and_filter_blocks(true);
+
     let mut options = Options::default();
     options.set_block_based_table_factory(&blocks);
     options.set_write_buffer_size(match family {
@@ -98,8 +107,10 @@ pub(super) fn family(family: Family, cache: &Cache) -> Options {
         Family::Log => TABLE_BYTES,
         Family::Snapshot => SNAPSHOT_TABLE_BYTES,
     });
+
     options.set_max_write_buffer_number(TABLES);
     options.set_target_file_size_base(FILE_BYTES);
+
     // Explicit, although no codec is compiled in: compressed data could not be opened without it.
     options.set_compression_type(DBCompressionType::None);
     options

@@ -41,11 +41,13 @@ fn on_a_small_disk(test: &str, mount: &str) {
         let found = std::env::split_paths(&path).any(|directory| directory.join(program).is_file());
         assert!(found, "this test needs `{program}`: install the package {package}");
     }
+
     let dir = tempfile::tempdir().unwrap();
     let script = format!("{mount} && exec \"$0\" \"$@\"");
     let mut command = Command::new("unshare");
     command.args(["--user", "--map-root-user", "--mount", "sh", "-c", &script]);
     command.arg(std::env::current_exe().unwrap()).args(only(test)).arg("--ignored").env(CHILD, dir.path());
+
     let output = command.output().unwrap();
     let (out, err) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
     assert!(
@@ -95,6 +97,7 @@ fn killed_process_keeps_its_writes() {
         }
         std::process::abort();
     }
+
     let dir = tempfile::tempdir().unwrap();
     let mut child = child("killed_process_keeps_its_writes", dir.path());
     assert!(!child.wait().unwrap().success());
@@ -109,16 +112,20 @@ fn second_process_cannot_open_the_dir() {
         std::io::stdin().read_to_end(&mut Vec::new()).unwrap();
         return;
     }
+
     let dir = tempfile::tempdir().unwrap();
     let mut child = child("second_process_cannot_open_the_dir", dir.path());
     // Keep the pipe open: the child's test runner prints more.
     let mut lines = BufReader::new(child.stdout.take().unwrap()).lines().map(|line| line.unwrap());
     lines.find(|line| line.ends_with("opened")).expect("the child opens the directory");
+
     let (kind, line) = open_error(dir.path());
     assert_eq!(kind, RocksErrorKind::InUse);
     assert!(line.contains("another process has it open: give each replica its own directory (raftDir)"), "{line}");
+
     drop(child.stdin.take());
     assert!(child.wait().unwrap().success());
+
     RocksEngine::open(dir.path()).unwrap();
 }
 
@@ -160,8 +167,10 @@ fn full_disk_keeps_acknowledged_writes() {
         let mount = format!("mount -t tmpfs -o size=12m none \"${CHILD}\"");
         return on_a_small_disk("full_disk_keeps_acknowledged_writes", &mount);
     };
+
     let filler = dir.join("filler");
     fs::write(&filler, vec![0; 4 << 20]).unwrap();
+
     let raft = dir.join("raft");
     let engine = RocksEngine::open(&raft).unwrap();
     let mut acknowledged = 0;
@@ -171,13 +180,16 @@ fn full_disk_keeps_acknowledged_writes() {
         }
         acknowledged += 1;
     };
+
     let cause = error.cause.downcast_ref::<RocksError>().unwrap();
     assert_eq!(cause.kind, RocksErrorKind::Full, "{cause}");
     assert!(acknowledged > 100, "{acknowledged}");
+
     drop(engine);
     if let Err(error) = RocksEngine::open(&raft) {
         assert_eq!(error.cause.kind, RocksErrorKind::Full, "{error}");
     }
+
     fs::remove_file(&filler).unwrap();
     let found = indexes(&RocksEngine::open(&raft).unwrap());
     assert!(found.starts_with(&(0..acknowledged).collect::<Vec<_>>()), "{acknowledged} were acknowledged: {found:?}");
@@ -187,13 +199,16 @@ fn full_disk_keeps_acknowledged_writes() {
 fn newer_storage_is_rejected_and_unchanged() {
     let dir = tempfile::tempdir().unwrap();
     RocksEngine::open(dir.path()).unwrap().write(put(1)).unwrap();
+
     let names = Family::ALL.map(Family::name);
     let mut newer = rocksdb::DB::open_cf(&rocksdb::Options::default(), dir.path(), names).unwrap();
     newer.create_cf("bindings", &rocksdb::Options::default()).unwrap();
     drop(newer);
+
     let (kind, line) = open_error(dir.path());
     assert_eq!(kind, RocksErrorKind::Newer, "{line}");
     assert!(line.contains("run that version"), "{line}");
+
     let names = names.into_iter().chain(["bindings"]);
     let newer = rocksdb::DB::open_cf(&rocksdb::Options::default(), dir.path(), names).unwrap();
     let log = newer.cf_handle(Family::Log.name()).unwrap();
@@ -207,6 +222,7 @@ fn torn_tail_loses_only_the_last_write() {
     for index in 0..10 {
         engine.write(long(index)).unwrap();
     }
+
     drop(engine);
     let log = file(dir.path(), "log");
     let length = fs::metadata(&log).unwrap().len();
@@ -221,16 +237,19 @@ fn unwritten_block_leaves_a_gap() {
     const BLOCK: usize = 32 << 10;
     /// RocksDB's overhead for a value: each batch fills one block of its log.
     const AROUND: usize = 33;
+
     let dir = tempfile::tempdir().unwrap();
     let engine = RocksEngine::open(dir.path()).unwrap();
     for index in 0..10 {
         let mut batch = Batch::default();
         engine.write(batch.put(Family::Log, keys::log(index), vec![b'x'; BLOCK - AROUND]).clone()).unwrap();
     }
+
     drop(engine);
     let log = file(dir.path(), "log");
     let mut bytes = fs::read(&log).unwrap();
     assert_eq!(bytes.len(), 10 * BLOCK);
+
     bytes[5 * BLOCK..6 * BLOCK].fill(0);
     fs::write(&log, bytes).unwrap();
     assert_eq!(indexes(&RocksEngine::open(dir.path()).unwrap()), [0, 1, 2, 3, 4, 6, 7, 8, 9]);
@@ -243,12 +262,16 @@ fn damaged_log_is_rejected_with_its_file() {
     for index in 0..10 {
         engine.write(long(index)).unwrap();
     }
+
     engine.sync().unwrap();
     drop(engine);
+
     let log = file(dir.path(), "log");
     flip(&log, 70 << 10);
+
     let (kind, line) = open_error(dir.path());
     assert_eq!(kind, RocksErrorKind::Damaged, "{line}");
+
     let name = log.file_name().unwrap().to_str().unwrap();
     assert!(line.contains(name) && line.contains("dropping") && line.contains("never repair it"), "{line}");
 }
@@ -260,15 +283,19 @@ fn damaged_table_is_reported_with_its_offset() {
     for index in 0..10 {
         engine.write(long(index)).unwrap();
     }
+
     drop(engine);
     // Opening writes the content of the log to a table file.
     drop(RocksEngine::open(dir.path()).unwrap());
+
     let table = file(dir.path(), "sst");
     flip(&table, 50 << 10);
+
     let engine = RocksEngine::open(dir.path()).unwrap();
     let error = engine.scan(Family::Log, keys::all(), usize::MAX).unwrap_err();
     let cause = error.cause.downcast_ref::<RocksError>().unwrap();
     assert_eq!(cause.kind, RocksErrorKind::Damaged, "{cause}");
+
     let line = cause.to_string();
     let name = table.file_name().unwrap().to_str().unwrap();
     assert!(line.contains(name) && line.contains(" offset "), "{line}");
@@ -284,12 +311,14 @@ fn half_copied_dir_is_rejected() {
             // Opening writes the content of the log to a table file.
             RocksEngine::open(dir.path()).unwrap().write(put(index)).unwrap();
         }
+
         for file in fs::read_dir(dir.path()).unwrap().map(|file| file.unwrap().path()) {
             let name = file.file_name().unwrap().to_str().unwrap();
             if name.starts_with(missing) || name.ends_with(missing) {
                 fs::remove_file(&file).unwrap();
             }
         }
+
         let (kind, line) = open_error(dir.path());
         assert_eq!(kind, RocksErrorKind::Damaged, "without {missing}: {line}");
         assert!(line.contains("empty the directory"), "without {missing}: {line}");

@@ -32,6 +32,7 @@ fn run(dir: &Path, records: u64, snapshots: u64, snapshot_bytes: usize) -> (u64,
         for index in first..first + 100 {
             batch.put(Family::Log, keys::log(index), noise(&mut sequence, 250));
         }
+
         engine.write(batch).unwrap();
         if first % 5_000 == 0 && first > KEPT {
             let mut batch = Batch::default();
@@ -42,12 +43,14 @@ fn run(dir: &Path, records: u64, snapshots: u64, snapshot_bytes: usize) -> (u64,
             disk = disk.max(disk_bytes(dir).unwrap());
             memory = memory.max(resident().saturating_sub(before));
         }
+
         if first % (records / snapshots) == 0 {
             replace_snapshot(&engine, first, snapshot_bytes, &mut sequence);
             disk = disk.max(disk_bytes(dir).unwrap());
             memory = memory.max(resident().saturating_sub(before));
         }
     }
+
     (disk, memory)
 }
 
@@ -58,6 +61,7 @@ fn replace_snapshot(engine: &RocksEngine, number: u64, bytes: usize, sequence: &
         batch.put(Family::Snapshot, key, noise(sequence, keys::SNAPSHOT_PIECE_BYTES));
         engine.write(batch).unwrap();
     }
+
     let mut batch = Batch::default();
     batch.put(Family::Meta, "snapshot", number.to_be_bytes());
     batch.delete_range(Family::Snapshot, keys::snapshots_before(number));
@@ -73,6 +77,7 @@ fn noise(sequence: &mut u64, length: usize) -> Vec<u8> {
         let mixed = (*sequence ^ (*sequence >> 31)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
         bytes.extend_from_slice(&mixed.to_le_bytes());
     }
+
     bytes.truncate(length);
     bytes
 }
@@ -92,6 +97,7 @@ fn lowest_disk_usage(dir: &Path) -> u64 {
         least = least.min(disk_bytes(dir).unwrap());
         std::thread::yield_now();
     }
+
     least
 }
 
@@ -106,6 +112,7 @@ fn disk_and_memory_usage_stay_within_limits() {
         assert!(output.status.success() && printed.contains(MEASURED), "{printed}");
         return;
     };
+
     let (disk, memory) = run(&dir, 60_000, 4, 8 << 20);
     println!("{MEASURED}: at most {disk} bytes on disk, {memory} in memory");
     assert!(disk < DISK_BYTES, "{disk}");
@@ -118,6 +125,7 @@ fn deleted_snapshot_frees_its_disk_space() {
     let engine = RocksEngine::open(dir.path()).unwrap();
     replace_snapshot(&engine, 1, 20 << 20, &mut 0);
     assert!(disk_bytes(dir.path()).unwrap() > 20 << 20);
+
     replace_snapshot(&engine, 2, 1 << 10, &mut 0);
     let left = lowest_disk_usage(dir.path());
     assert!(left < 12 << 20, "{left}");

@@ -27,9 +27,11 @@ async fn only_synced_writes_survive_a_power_failure() {
         store.write(put(1)).await.unwrap();
         assert_eq!(store.get(Family::Log, &keys::log(1)).unwrap(), Some(b"record 1".to_vec()));
         assert_eq!((engine.syncs(), engine.unsynced()), (0, 1));
+
         store.commit(put(2)).await.unwrap();
         store.write(put(3)).await.unwrap();
         assert_eq!(store.last(Family::Log).unwrap().map(|record| record.0), Some(keys::log(3)));
+
         engine.crash();
         assert_eq!(indexes(&engine.reopen()), [1, 2]);
     }
@@ -47,6 +49,7 @@ async fn callbacks_run_in_the_order_of_appends() {
             };
             store.append(put(index), on_durable).await.unwrap();
         }
+
         store.close().await;
         let called = called.lock();
         assert_eq!(called.iter().map(|(index, _)| *index).collect::<Vec<_>>(), (0..300).collect::<Vec<_>>());
@@ -65,20 +68,25 @@ async fn slow_sync_delays_no_write_and_commits_share_syncs() {
         tokio::spawn(async move { store.commit(put(index)).await })
     };
     let first = commit(0);
+
     let waiting = engine.clone();
     tokio::task::spawn_blocking(move || waiting.wait_for_a_sync()).await.unwrap();
     let rest: Vec<_> = (1..=40).map(commit).collect();
+
     while engine.memory.writes() < 41 {
         tokio::task::yield_now().await;
     }
+
     // Returns only after the writer has handled all earlier batches.
     store.write(put(41)).await.unwrap();
     assert_eq!(indexes(&engine).len(), 42, "all can be read while the first sync is under way");
     assert!(!first.is_finished() && rest.iter().all(|commit| !commit.is_finished()));
+
     engine.open();
     for outcome in join_all(rest.into_iter().chain([first])).await {
         outcome.unwrap().unwrap();
     }
+
     assert_eq!(engine.memory.syncs(), 2);
 }
 
@@ -87,10 +95,12 @@ async fn inline_store_completes_in_the_first_poll() {
     let engine = MemEngine::new();
     let store = Store::inline(engine.clone());
     assert!(store.commit(put(1)).now_or_never().unwrap().is_ok());
+
     let (answer, mut durable) = oneshot::channel();
     assert!(store.append(put(2), |outcome| answer.send(outcome).unwrap()).now_or_never().unwrap().is_ok());
     assert!(durable.try_recv().unwrap().is_ok());
     assert_eq!(engine.syncs(), 2);
+
     store.close().now_or_never().unwrap();
     assert!(matches!(store.last(Family::Log), Err(StoreError::Closed)));
 }
@@ -100,12 +110,14 @@ async fn failed_sync_rejects_all_later_calls() {
     for (store, engine) in both() {
         store.commit(put(1)).await.unwrap();
         assert!(store.failed().now_or_never().is_none());
+
         engine.fail_next_sync();
         let first = store.commit(put(2)).await.unwrap_err();
         assert_eq!(
             with_causes(&first),
             "the storage has failed, and accepts no more writes: a sync failed: a failure was injected"
         );
+
         let writes = engine.writes();
         let (answer, result) = oneshot::channel();
         let on_durable = |outcome| answer.send(outcome).unwrap();
@@ -119,7 +131,9 @@ async fn failed_sync_rejects_all_later_calls() {
         ] {
             assert_eq!(with_causes(&later), with_causes(&first));
         }
+
         assert_eq!((engine.writes(), engine.syncs()), (writes, 1));
+
         engine.crash();
         assert_eq!(indexes(&engine.reopen()), [1]);
     }
@@ -155,6 +169,7 @@ async fn cancelled_commit_is_still_written() {
         let store = store.clone();
         async move { store.commit(put(1)).await }
     });
+
     let waiting = engine.clone();
     tokio::task::spawn_blocking(move || waiting.wait_for_a_sync()).await.unwrap();
     abandoned.abort();
@@ -172,6 +187,7 @@ async fn close_finishes_queued_writes_and_frees_the_dir() {
         let durable = Arc::clone(&durable);
         store.append(put(index), move |outcome| *durable.lock() += u32::from(outcome.is_ok())).await.unwrap();
     }
+
     let other = store.clone();
     tokio::join!(store.close(), other.close());
     assert_eq!(*durable.lock(), 50);
@@ -202,6 +218,7 @@ async fn callback_may_drop_the_last_handle() {
         })
         .await
         .unwrap();
+
     drop(store);
     engine.open();
     result.await.unwrap().unwrap();
@@ -213,16 +230,21 @@ async fn rocksdb_syncs_once_per_commit_and_not_for_writes() {
     let (engine, syncs) = RocksEngine::open_counted(dir.path()).unwrap();
     let store = Store::start(engine).unwrap();
     let before = syncs.count();
+
     for index in 0..10 {
         store.write(put(index)).await.unwrap();
     }
+
     assert_eq!(syncs.count() - before, 0);
     for index in 10..30 {
         store.commit(put(index)).await.unwrap();
     }
+
     assert_eq!(syncs.count() - before, 20);
+
     let group = join_all((30..60).map(|index| store.commit(put(index)))).await;
     assert!(group.iter().all(Result::is_ok));
+
     let shared = syncs.count() - before - 20;
     assert!((1..=30).contains(&shared), "{shared} syncs for 30 commits at once");
 }

@@ -55,8 +55,10 @@ fn read_all(engine: &impl Engine) -> Vec<String> {
                 results.push(format!("{records:?}"));
             }
         }
+
         results.push(format!("{:?}", engine.get(family, &[1, 255]).unwrap()));
     }
+
     results
 }
 

@@ -50,6 +50,7 @@ async fn token_with_a_short_period_is_renewed() {
     .await
     .usable()
     .await;
+
     rig.until(|rig| renewals(rig).len() >= 3).await;
     assert!(renewals(&rig).iter().all(|failed| !failed));
     assert!(rig.metrics.ttls.lock().iter().all(|ttl| *ttl == Some((2, 2))));
@@ -65,6 +66,7 @@ async fn metrics_show_the_current_and_the_longest_ttl() {
     .await
     .usable()
     .await;
+
     rig.until(|rig| rig.metrics.ttls.lock().len() >= 2).await;
     assert_eq!(rig.metrics.ttls.lock()[..2], [Some((4, 4)), Some((1, 4))]);
 }
@@ -74,6 +76,7 @@ async fn replicas_replace_their_tokens_at_different_times() {
     let rig = Rig::start(|_| None).await.usable().await;
     let session = Arc::clone(&rig.handle.shared.session);
     let client = session.client().unwrap();
+
     let login = Login::Kubernetes { mount: "kubernetes".into(), role: "kv".into(), token_path: "/nowhere".into() };
     let left: std::collections::BTreeSet<Duration> = (0..50)
         .map(|_| {
@@ -96,9 +99,11 @@ async fn retries_count_as_one_renewal() {
     .await
     .usable()
     .await;
+
     rig.until(|rig| !renewals(rig).is_empty()).await;
     assert_eq!((renewals(&rig), rig.fake.count(RENEW)), (vec![false], 3));
     assert_eq!(*rig.handle.state().borrow(), State::Usable);
+
     let states = rig.metrics.states.lock();
     assert!(states.iter().any(|state| matches!(state, State::Unavailable(_))), "the outage shows meanwhile");
 }
@@ -113,6 +118,7 @@ async fn failed_renewal_is_repeated_before_the_token_expires() {
     .await
     .usable()
     .await;
+
     let begun = Instant::now();
     rig.until(|rig| renewals(rig).len() >= 2).await;
     assert!(renewals(&rig).iter().all(|failed| *failed));
@@ -128,8 +134,10 @@ async fn replaced_token_is_revoked_after_its_requests() {
     });
     let rig = Rig::with(mk_kubernetes(jwt.path()), script).await.usable().await;
     rig.until(|rig| rig.fake.count(LOGIN) == 2 && rig.metrics.ttls.lock().len() == 2).await;
+
     let replaced = Instant::now();
     assert_eq!(rig.fake.count(REVOKE), 0, "requests may still be under way with it");
+
     rig.until(|rig| rig.fake.count(REVOKE) == 1).await;
     assert!(replaced.elapsed() >= REQUEST_TIMEOUT);
     assert_eq!(rig.fake.seen().pop().unwrap().token(), Some("hvs.login-1"));
@@ -144,8 +152,10 @@ async fn invalid_token_causes_one_login() {
         Some("hvs.login-1") if is_invalid.load(Ordering::Relaxed) => Some(errors(403, "permission denied")),
         _ => None,
     });
+
     let rig = Rig::with(mk_kubernetes(jwt.path()), script).await.usable().await;
     invalid.store(true, Ordering::Relaxed);
+
     let all: Vec<_> = (0..20)
         .map(|_| {
             let handle = rig.handle.clone();
@@ -155,6 +165,7 @@ async fn invalid_token_causes_one_login() {
     for one in all {
         assert!(matches!(one.await.unwrap(), Some(VaultError::NotLoggedIn(_))));
     }
+
     let rig = rig.usable().await;
     rig.handle.wrap(&mk_request("web")).await.err().unwrap();
     assert_eq!(rig.fake.seen().pop().unwrap().token(), Some("hvs.login-2"));
@@ -172,6 +183,7 @@ async fn sealed_vault_is_noticed_without_requests() {
     let rig = Rig::start(script).await.usable().await;
     let session = Arc::clone(&rig.handle.shared.session);
     let client = session.client().unwrap();
+
     let login = Login::File("/nowhere".into());
     let lease = lease::Lease::new(Instant::now(), Duration::from_secs(900), None, true);
     let mut renewer = TokenRenewer::new(
@@ -180,9 +192,11 @@ async fn sealed_vault_is_noticed_without_requests() {
         &login,
         VerifiedToken { token: Token::parse(CANARY).unwrap(), lease, is_own: true, uses_left: 0 },
     );
+
     sealed.store(true, Ordering::Relaxed);
     renewer.probe().await;
     assert_eq!(*rig.handle.state().borrow(), State::Usable, "each question is a line in Vault's audit log");
+
     renewer.last_probe -= PROBE_INTERVAL_WHILE_USABLE;
     renewer.probe().await;
     assert!(matches!(&*rig.handle.state().borrow(), State::Unavailable(_)));
@@ -192,6 +206,7 @@ async fn sealed_vault_is_noticed_without_requests() {
 async fn changed_token_file_is_checked_before_use() {
     let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(file.path(), "hvs.one\n").unwrap();
+
     let path = file.path().to_owned();
     let good = std::sync::Arc::new(Mutex::new("hvs.one"));
     let known = std::sync::Arc::clone(&good);
@@ -203,11 +218,13 @@ async fn changed_token_file_is_checked_before_use() {
     .await
     .usable()
     .await;
+
     let login = Login::File(file.path().to_owned());
     let session = std::sync::Arc::clone(&rig.handle.shared.session);
     let client = session.client().unwrap();
     let current = login::get_verified_token(&client, &login).await.ok().unwrap();
     let mut renewer = TokenRenewer::new(session, client, &login, current);
+
     let used = || rig.handle.shared.session.ready().ok().unwrap().1;
     for (content, now_good, expected) in [
         ("hvs.two\n", "hvs.one", "hvs.one"),
@@ -220,6 +237,7 @@ async fn changed_token_file_is_checked_before_use() {
         renewer.check_token_file().await;
         assert!(used().is(&Token::parse(expected).unwrap()), "{content:?}");
     }
+
     assert!(renewer.to_revoke.is_empty(), "others may use it, so it is not revoked");
 }
 
@@ -231,6 +249,7 @@ async fn token_is_renewed_at_once_after_a_sleep() {
     let client = session.client().unwrap();
     let current = login::get_verified_token(&client, &login).await.ok().unwrap();
     let mut renewer = TokenRenewer::new(session, client, &login, current);
+
     let before = renewals(&rig).len();
     for (slept_ms, expected) in [(0, before), (3_000_000, before + 1), (0, before + 1)] {
         renewer.last_clocks.1.0 -= slept_ms;

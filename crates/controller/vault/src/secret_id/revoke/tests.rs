@@ -45,8 +45,10 @@ async fn secret_id_is_destroyed_if_the_policy_allows_it() {
         for _ in 0..3 {
             assert_eq!(revoke(&rig, true).await, Revocation::Destroyed);
         }
+
         assert_eq!(rig.fake.count(CAPABILITIES), 1);
         assert_eq!(rig.fake.count(UNWRAP), 0);
+
         let last = rig.fake.seen().pop().unwrap();
         assert_eq!(last.body, r#"{"secret_id_accessor":"acc-s"}"#);
     }
@@ -80,6 +82,7 @@ async fn missing_young_secret_id_is_looked_for_again() {
         DESTROY_URL => Some(ok()),
         _ => None,
     };
+
     let rig = Rig::start(script).await.usable().await;
     rig.handle.shared.recent_secret_ids.insert("acc-s".into(), ());
     assert_eq!(revoke(&rig, false).await, Revocation::Destroyed);
@@ -102,6 +105,7 @@ async fn secret_id_is_unwrapped_without_the_capability() {
     assert_eq!(revoke(&rig, false).await, Revocation::LeftToExpire);
     assert_eq!(rig.fake.count(DESTROY_URL), 0);
     assert_eq!(rig.fake.count(CAPABILITIES), 1);
+
     let unwrap: Vec<_> = rig.fake.seen().into_iter().filter(|seen| seen.path == UNWRAP).collect();
     assert_eq!(unwrap[0].token(), Some(WRAPPING), "with the wrapping token itself");
 }
@@ -126,6 +130,7 @@ async fn invalid_token_says_nothing_about_the_policy() {
         "/v1/auth/token/lookup-self" if lookups.fetch_add(1, Ordering::Relaxed) == 0 => None,
         _ => Some(errors(403, "permission denied")),
     };
+
     let rig = Rig::start(script).await.usable().await;
     assert_eq!(revoke(&rig, false).await, Revocation::LeftToExpire);
     assert_eq!(rig.fake.count(CAPABILITIES), 1);
@@ -162,6 +167,7 @@ async fn temporary_errors_are_retried_a_few_times() {
         DESTROY_URL => Some(Reply::new(502, "")),
         _ => None,
     };
+
     let rig = Rig::start(script).await.usable().await;
     assert_eq!(revoke(&rig, false).await, Revocation::Destroyed);
     assert_eq!(tries.load(Ordering::Relaxed), 2);
@@ -182,8 +188,10 @@ async fn wait_for_a_slot_is_limited() {
     let rig = rig("update", ok(), unwrapped()).await;
     let all = u32::try_from(MAX_AT_ONCE).unwrap();
     let _taken = rig.handle.shared.revocation_slots.acquire_many(all).await.unwrap();
+
     // No socket is used from here on.
     tokio::time::pause();
+
     let done = tokio::time::timeout(2 * LIMIT, revoke(&rig, true)).await;
     assert_eq!(done.ok(), Some(Revocation::LeftToExpire));
 }

@@ -41,6 +41,7 @@ async fn wrapping_ttl_is_sent_as_configured() {
     assert_eq!(got.token.expose_secret(), "hvs.wrapping-canary");
     assert_eq!((got.ttl_seconds, got.creation_time.to_string().as_str()), (60, "2026-11-23T16:03:05.824878234Z"));
     assert_eq!(got.accessors, Accessors { wrapping: "acc-w".into(), secret_id: Some("acc-s".into()) });
+
     let seen = rig.fake.seen().pop().unwrap();
     assert_eq!(seen.header("x-vault-wrap-ttl"), Some("60"));
     assert_eq!(seen.token(), Some(CANARY));
@@ -51,8 +52,10 @@ fn metadata_is_the_same_for_all_pods_of_a_service_account() {
     let read = |request: &SecretIdRequest, of_the_pod| -> serde_json::Value {
         serde_json::from_str(&metadata(request, of_the_pod).unwrap()).unwrap()
     };
+
     let request = mk_request("web");
     assert_eq!(read(&request, false), serde_json::json!({"podNamespace": "shop", "serviceAccount": "web"}));
+
     let all = serde_json::json!({"pod": "web-0", "podNamespace": "shop", "podUID": "uid-1",
         "serviceAccount": "web", "node": "node-1", "attempt": "attempt-1"});
     assert_eq!(read(&request, true), all);
@@ -64,8 +67,10 @@ fn empty_metadata_is_omitted() {
     let mut request = mk_request("web");
     request.service_account = "".into();
     assert_eq!(metadata(&request, false).unwrap(), r#"{"podNamespace":"shop"}"#);
+
     request.node = "".into();
     assert!(!metadata(&request, true).unwrap().contains(r#""""#));
+
     request.pod.namespace = "".into();
     assert_eq!(metadata(&request, false), None);
     assert_eq!(serde_json::to_string(&Body::new(&RequestedLimits::default(), None)).unwrap(), "{}");
@@ -88,6 +93,7 @@ async fn wrapping_ttl_outside_the_policy_is_explained() {
         _ => None,
     })
     .await;
+
     let problem = rig.handle.wrap(&mk_request("web")).await.err().unwrap().problem();
     let remedy = problem.remedy().unwrap();
     assert!(remedy.contains("vault.wrappingTTL is 60") && remedy.contains("max_wrapping_ttl"), "{problem}");
@@ -121,6 +127,7 @@ async fn mount_namespace_and_role_are_in_the_request() {
         approle_mount: "/ci/approle/".into(),
         ..mk_options(url)
     };
+
     for prefix in ["", "team/a/"] {
         let response = wrapped(&format!("{prefix}auth/ci/approle/role/My.Role/secret-id"));
         let path = "/v1/auth/ci/approle/role/My.Role/secret-id";
@@ -152,6 +159,7 @@ async fn unwrapped_secret_id_is_destroyed() {
     .await;
     let error = rig.handle.wrap(&mk_request("web")).await.err().unwrap();
     assert!(matches!(error, VaultError::WrongAnswer(_)));
+
     let last = rig.fake.seen().pop().unwrap();
     assert_eq!(
         (last.path.as_str(), last.body.as_str()),
@@ -177,6 +185,7 @@ async fn refused_metadata_is_not_sent_again() {
         _ => None,
     })
     .await;
+
     for requests in [2, 3, 4] {
         rig.handle.wrap(&mk_request("web")).await.ok().unwrap();
         assert_eq!(rig.fake.count(PATH), requests);
@@ -198,6 +207,7 @@ async fn limits_are_sent_without_metadata_too() {
         _ => None,
     })
     .await;
+
     for requests in [2, 3] {
         rig.handle.wrap(&limited_request()).await.ok().unwrap();
         assert_eq!(rig.fake.count(PATH), requests);
@@ -215,6 +225,7 @@ async fn refused_limits_are_never_left_out() {
         _ => None,
     })
     .await;
+
     let problem = rig.handle.wrap(&limited_request()).await.err().unwrap().problem();
     assert!(problem.remedy().unwrap().contains("allowed_parameters"), "{problem}");
 }
@@ -238,6 +249,7 @@ async fn forbidden_role_does_not_invalidate_the_token() {
         let error = rig.handle.wrap(&mk_request("web")).await.err().unwrap();
         assert_eq!(error, VaultError::Forbidden("permission denied".into()));
     }
+
     // One at startup, and one for all three 403 responses.
     assert_eq!(rig.fake.count("/v1/auth/token/lookup-self"), 2);
     assert_eq!(*rig.handle.state().borrow(), State::Usable);
@@ -254,6 +266,7 @@ async fn invalid_token_is_not_used_again() {
     .await;
     let error = rig.handle.wrap(&mk_request("web")).await.err().unwrap();
     assert!(matches!(error, VaultError::NotLoggedIn(_)), "{error:?}");
+
     let asked = rig.fake.count(PATH);
     let error = rig.handle.wrap(&mk_request("web")).await.err().unwrap();
     assert!(error.to_string().contains("revoked or has expired"), "{error}");
@@ -274,6 +287,7 @@ async fn state_follows_an_outage_of_vault() {
     .await;
     assert_eq!(rig.handle.wrap(&mk_request("web")).await.err(), Some(VaultError::Sealed));
     assert!(matches!(&*rig.handle.state().borrow(), State::Unavailable(why) if why.remedy() == Some("unseal it")));
+
     failing.store(false, Ordering::Relaxed);
     rig.handle.wrap(&mk_request("web")).await.ok().unwrap();
     assert_eq!(*rig.handle.state().borrow(), State::Usable);

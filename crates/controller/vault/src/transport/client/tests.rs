@@ -22,6 +22,7 @@ async fn error_of(reply: Reply) -> VaultError {
 async fn requests_have_the_headers_that_vault_needs() {
     let fake = FakeVault::start(|_| Reply::new(200, "{}")).await;
     mk_client(&format!("{}/behind/", fake.url)).send(&mk_lookup()).await.unwrap();
+
     let seen = &fake.seen()[0];
     assert_eq!(seen.path, "/behind/v1/auth/token/lookup-self");
     assert_eq!(seen.token(), Some(CANARY));
@@ -34,6 +35,7 @@ async fn requests_have_the_headers_that_vault_needs() {
 #[tokio::test]
 async fn status_codes_map_to_errors() {
     use VaultError as T;
+
     let after = Some(Duration::from_secs(7));
     let limited = Reply::WithHeaders(429, vec![("retry-after", "7".into())], r#"{"errors":["quota exceeded"]}"#.into());
     let busy = Reply::WithHeaders(502, vec![("Retry-After", "7".into())], "<html>".into());
@@ -55,6 +57,7 @@ async fn status_codes_map_to_errors() {
         (Reply::new(404, "<html>nginx"), T::Unavailable { status: 404, retry_after: None, words: None }),
         (errors(400, "bad"), T::Rejected { status: 400, cause: "bad".into() }),
     ];
+
     for (reply, expected) in cases {
         assert_eq!(error_of(reply).await, expected);
     }
@@ -69,6 +72,7 @@ async fn vault_message_is_kept_for_every_status() {
         assert!(problem.cause().ends_with("could not load backend configuration; see above"), "{status}: {problem}");
         assert!(problem.remedy().is_none_or(|remedy| !remedy.contains("see above")), "{status}: {problem}");
     }
+
     let page = error_of(Reply::new(503, "<html>no healthy upstream</html>")).await.problem();
     assert!(page.cause().contains("does not come from Vault"), "{page}");
 }
@@ -82,6 +86,7 @@ async fn status_412_is_retried() {
     })
     .await;
     mk_client(&fake.url).send(&mk_lookup()).await.unwrap();
+
     let fake = FakeVault::start(|_| errors(412, "required index state not present")).await;
     let error = mk_client(&fake.url).send(&mk_lookup()).await.err().unwrap();
     assert!(error.to_string().contains("required index state"), "{error}");
@@ -107,6 +112,7 @@ async fn broken_connections_report_their_cause() {
         );
         assert!(error.may_have_issued());
     }
+
     let closed_port = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
     let error = mk_client(&format!("http://{closed_port}")).send(&mk_lookup()).await.err().unwrap();
     assert!(matches!(&error, VaultError::Unreachable(why) if why.cause().contains("refused")), "{error:?}");
@@ -138,9 +144,11 @@ async fn redirect_to_another_host_gets_no_token() {
         let fake = FakeVault::start(reply).await;
         let error = mk_client(&fake.url).send(&mk_lookup()).await.err().unwrap();
         assert_eq!(error, VaultError::Redirected(other.url.clone()));
+
         let health: Vec<_> = fake.seen().into_iter().filter(|seen| seen.path == "/v1/sys/health").collect();
         assert!(health.iter().all(|seen| seen.token().is_none()), "health needs no token");
     }
+
     assert!(other.seen().is_empty());
 }
 
@@ -162,11 +170,13 @@ async fn redirect_on_the_same_host_is_followed_once() {
         _ => Reply::WithHeaders(307, vec![("location", "/v1/end".into())], String::new()),
     })
     .await;
+
     let client = mk_client(&fake.url);
     let post = Request::post(ApiPath::default().then("begin"), &crate::transport::request::Empty {});
     client.send(&post).await.unwrap();
     assert_eq!(fake.paths(), ["/v1/begin", "/v1/end"]);
     assert_eq!(fake.seen()[1].body, "{}");
+
     let error = client.send(&Request::get(ApiPath::default().then("loop"))).await.err().unwrap();
     assert!(matches!(error, VaultError::Redirected(_)));
     assert_eq!(fake.count("/v1/loop"), 2);
@@ -180,6 +190,7 @@ async fn proxy_is_used_except_for_no_proxy() {
         let client = Client::new(&Url::parse(address).unwrap(), None, None, &proxies).unwrap();
         client.send(&mk_lookup()).await
     };
+
     ask("http://vault.test:8200").await.unwrap();
     assert_eq!(proxy.paths(), ["http://vault.test:8200/v1/auth/token/lookup-self"]);
     assert!(ask("http://inside.test:8200").await.is_err());

@@ -53,13 +53,16 @@ async fn connection_of_a_failed_node_is_not_used_again() {
                 move |seen| if seen.connection == 0 { reply(row, &seen.path) } else { Reply::new(200, "{}") },
             );
         let client = client(&first_node_fails.await);
+
         let case = format!("{}, {}", row.sender, request.path.plain());
         match client.send(&request).await {
             Ok(_) => assert!(row.is_temporary && !row.may_be_executed, "{case}: it was repeated"),
             Err(error) => assert_eq!(is_refusal(&error), !row.is_temporary, "{case}"),
         }
+
         assert_eq!(client.send(&request).await.is_err(), row.keeps_connection, "{case}");
     };
+
     for row in rows() {
         join_all(each_kind_of_request().map(|request| check(row, request))).await;
     }

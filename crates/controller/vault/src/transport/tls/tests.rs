@@ -33,6 +33,7 @@ fn serve(chain: Vec<CertificateDer<'static>>, key: &KeyPair, pem: String) -> Ser
 fn mk_issued(name: &str) -> Served {
     let mut params = CertificateParams::new(Vec::new()).unwrap();
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+
     let ca_key = KeyPair::generate().unwrap();
     let ca = params.self_signed(&ca_key).unwrap();
     let key = KeyPair::generate().unwrap();
@@ -47,6 +48,7 @@ fn mk_self_signed(name: &str, is_ca: bool) -> Served {
     if is_ca {
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
     }
+
     let key = KeyPair::generate().unwrap();
     let certificate = params.self_signed(&key).unwrap();
     serve(vec![certificate.der().clone()], &key, certificate.pem())
@@ -69,6 +71,7 @@ async fn only_the_configured_ca_is_trusted() {
     let served = mk_issued("127.0.0.1");
     ask(&served, &bundle(&served.pem), None).await.unwrap();
     ask(&served, &Trust::AnyServer, None).await.unwrap();
+
     for trust in [Trust::Public, bundle(&mk_issued("127.0.0.1").pem)] {
         let error = ask(&served, &trust, None).await.err().unwrap().to_string();
         assert!(error.contains("vault.tls.caCert"), "{error}");
@@ -78,14 +81,18 @@ async fn only_the_configured_ca_is_trusted() {
 #[tokio::test]
 async fn ssl_cert_file_replaces_the_public_roots() {
     let (served, other) = (mk_issued("127.0.0.1"), mk_issued("127.0.0.1"));
+
     fn roots(pem: &str) -> Trust<'_> {
         Trust::Bundle { key: ROOTS, pem }
     }
+
     ask(&served, &roots(&served.pem), None).await.unwrap();
     ask(&served, &roots(&other.pem), None).await.unwrap_err();
     ask(&served, &roots(&(other.pem.clone() + &served.pem)), None).await.unwrap();
+
     let own = mk_self_signed("127.0.0.1", true);
     ask(&own, &roots(&own.pem), None).await.unwrap();
+
     let url = Url::parse("https://127.0.0.1").unwrap();
     let missing = Tls { public_roots: Some("/nowhere/roots.pem".into()), ..Tls::default() };
     let error = config_for(&url, None, &missing).err().unwrap().to_string();

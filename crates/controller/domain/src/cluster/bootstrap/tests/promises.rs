@@ -7,15 +7,19 @@ fn an_answer_promises_the_list_that_it_contains() {
     let mut one = node(1, NEW);
     run(&mut one, round(&[1, 2], &[(2, answer(2, NEW, &[1]))]), &[1, 2]);
     assert_eq!(one.answer(&probe(2)).list, Some(vec![uid(1), uid(2)]));
+
     // 2 is missing from the list, but its pod runs, so it may be about to initialise.
     let gone = |pod| round(&[1], &[(2, no_answer(pod))]);
     assert_eq!(one.begin(&list(&[1])), list(&[2]), "receivers of promises are probed");
+
     let result = run(&mut one, gone(PodState::Running), &[1]);
     assert_eq!((result.decision, result.reasons), (Decision::Wait, vec![Reason::Promised { to: listed(2) }]));
     assert!(one.answer(&probe(3)).held, "no other node may rely on this list");
+
     // The promise ends when 2 has another list or is gone, but not while it has the same list.
     let mut same = one.clone();
     assert_eq!(run(&mut same, round(&[1], &[(2, answer(2, NEW, &[1, 2]))]), &[1]).decision, Decision::Wait);
+
     let mut other = one.clone();
     assert_eq!(run(&mut other, round(&[1], &[(2, answer(2, NEW, &[2]))]), &[1]).decision, Decision::Initialise);
     assert_eq!(run(&mut one, gone(PodState::Gone), &[1]).decision, Decision::Initialise);
@@ -33,6 +37,7 @@ fn the_list_of_a_held_peer_does_not_count() {
 fn an_answer_older_than_a_promise_does_not_end_it() {
     let mut one = node(1, NEW);
     one.begin(&list(&[1, 2]));
+
     let older = round(&[1, 2], &[(2, answer(2, NEW, &[2]))]);
     one.answer(&probe(2));
     one.decide(&older);
@@ -66,9 +71,11 @@ fn an_omitted_peer_with_a_promise_prevents_a_cluster() {
         if restarted {
             initialised.boot = BootId(99);
         }
+
         let mut one = node(1, NEW);
         one.begin(&list(&[1, 2]));
         one.answer(&probe(2));
+
         // Joining may fail at first. 1 keeps probing 2, and each round ends the same way, even if 2 does not answer.
         for _ in 0..3 {
             let result = run(&mut one, round(&[1], &[(2, ProbeResult::Answer(initialised.clone()))]), &[1]);
@@ -77,6 +84,7 @@ fn an_omitted_peer_with_a_promise_prevents_a_cluster() {
             let result = run(&mut one, round(&[1], &[(2, no_answer(PodState::Running))]), &[1]);
             assert_eq!(result.decision, Decision::Wait, "{peer_state:?} {restarted}");
         }
+
         let result = run(&mut one, round(&[1], &[(2, no_answer(PodState::Gone))]), &[1]);
         assert_eq!(result.decision, Decision::Initialise, "{peer_state:?} {restarted}");
     }
@@ -89,6 +97,7 @@ fn an_unlisted_peer_with_a_cluster_prevents_another() {
         let mut one = node(1, NEW);
         one.begin(&list(&[1]));
         one.answer(&probe(2));
+
         for _ in 0..2 {
             let result = run(&mut one, round(&[1], &[(2, answer(2, peer_state, &[]))]), &[1]);
             assert!(matches!(result.decision, Decision::Wait | Decision::Join { .. }), "{peer_state:?}: {result:?}");

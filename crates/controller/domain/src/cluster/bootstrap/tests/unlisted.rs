@@ -14,6 +14,7 @@ fn a_new_node_waits_for_an_unlisted_replica() {
         assert_eq!(result.decision, Decision::Wait);
         assert!(lines(&result).contains("vault-2 (10.0.0.2) is not among the endpoints"), "{result:?}");
     }
+
     assert_eq!(decision(NEW, answer(2, remembers(7, true), &[])).decision, Decision::Wait);
     for heard in [no_answer(PodState::NotRunning), no_answer(PodState::Gone), answer(2, NEW, &[])] {
         assert_eq!(decision(NEW, heard).decision, Decision::Initialise);

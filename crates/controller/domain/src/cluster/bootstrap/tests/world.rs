@@ -139,6 +139,7 @@ impl World {
             let mut voters = self.pods.iter().filter(|pod| pod.exists && pod.listed && pod.stored.ever_voter());
             self.pods[at].stored.ever_voter() || voters.all(|voter| bound(&voter.me) || list.contains(&voter.me))
         };
+
         let mut oldest = latest.saturating_sub(back).max(process.since)..=latest;
         oldest.find_map(|nth| Some(&self.lists[nth]).filter(|list| named(list))).unwrap_or(&self.lists[latest]).clone()
     }
@@ -176,6 +177,7 @@ impl World {
         if let NodeState::Member { leader, .. } = &mut stored {
             *leader = leads;
         }
+
         if let Some(process) = &mut self.pods[at].process
             && process.bootstrap.node_state() != NodeState::Initialising
         {
@@ -189,7 +191,9 @@ impl World {
         if self.cuts.contains(&(from, to)) {
             return no_answer(ProbeError::TimedOut);
         }
+
         self.refresh(to);
+
         let me = self.pods[from].me.clone();
         let process = self.pods[from].process.as_ref().unwrap();
         let probe = process.bootstrap.probe(std::slice::from_ref(&me)).unwrap();
@@ -198,10 +202,12 @@ impl World {
         if let Some(list) = &answer.list {
             asked.promised.insert(me.uid, (probe.boot, list.clone()));
         }
+
         // The answer is lost, but the promise was made.
         if self.cuts.contains(&(to, from)) {
             return no_answer(ProbeError::TimedOut);
         }
+
         let promised = &mut self.pods[from].process.as_mut().unwrap().promised;
         if answer.node_state == NodeState::Uninitialised
             && let Some((boot, list)) = promised.get(&peer.uid)
@@ -209,12 +215,14 @@ impl World {
         {
             promised.remove(&peer.uid);
         }
+
         ProbeResult::Answer(answer)
     }
 
     /// One step of one node. Between two steps, all other events may happen.
     fn step(&mut self, at: usize, back: usize) -> Result<(), TestCaseError> {
         self.refresh(at);
+
         let list = self.list(at, back);
         let Some(process) = &mut self.pods[at].process else { return Ok(()) };
         let task = std::mem::replace(&mut process.task, Task::Read);
@@ -262,9 +270,11 @@ impl World {
                 Task::Read
             }
         };
+
         if let Some(process) = &mut self.pods[at].process {
             process.task = next;
         }
+
         Ok(())
     }
 
@@ -284,12 +294,14 @@ impl World {
                         "initialises although {uid} does not answer: {round:?}"
                     );
                 }
+
                 Task::Commit(ClusterId(self.draw()))
             }
             Decision::Join { at: contact, cluster, .. } => Task::Join(contact, cluster),
             Decision::StartOver { cluster } => {
                 prop_assert!(!self.pods[at].stored.ever_voter());
                 prop_assert!(!self.leads(cluster), "starts over although {cluster} lives");
+
                 let node = NodeId(self.draw());
                 let pod = &mut self.pods[at];
                 (pod.node, pod.stored, pod.process) = (node, STORAGE_LOST, None);
@@ -309,17 +321,21 @@ impl World {
         self.initialised += 1;
         let others: Vec<NodeState> = self.node_states().collect();
         prop_assert!(!others.iter().any(NodeState::ever_voter), "a second cluster: {others:?}");
+
         let pod = &mut self.pods[at];
         pod.stored = NodeState::Member { cluster, epoch: Epoch(0), ever_voter: true, leader: true };
+
         if let Some(process) = &mut pod.process {
             process.bootstrap.set_node_state(pod.stored, None);
         }
+
         Ok(())
     }
 
     fn join(&mut self, at: usize, contact: &Listed, cluster: ClusterId) {
         let to = self.find(&contact.uid);
         let reached = !self.cuts.contains(&(at, to)) && self.pods[to].process.is_some();
+
         let agreed = self.pods[to].stored.cluster().is_some_and(|(its, _)| its == cluster) && self.leads(cluster);
         let epoch = Epoch(0);
         let pod = &mut self.pods[at];
@@ -362,6 +378,7 @@ impl World {
                 }
             }
         }
+
         Ok(())
     }
 
@@ -369,10 +386,12 @@ impl World {
     pub(super) fn settle(&mut self) -> Result<(), TestCaseError> {
         self.cuts.clear();
         self.reads = if self.reads == Reads::Lagging { Reads::Fresh } else { self.reads };
+
         for at in 0..self.pods.len() {
             self.set_listed(at, self.pods[at].exists);
             self.start(at);
         }
+
         for _ in 0..300 {
             for at in 0..self.pods.len() {
                 self.step(at, 0)?;
@@ -381,8 +400,10 @@ impl World {
                 break;
             }
         }
+
         let node_states: Vec<NodeState> = self.node_states().collect();
         prop_assert!(node_states.iter().all(|s| matches!(s, NodeState::Member { .. })), "{node_states:?}");
+
         let clusters: BTreeSet<_> = node_states.iter().filter_map(NodeState::cluster).collect();
         prop_assert!(clusters.len() <= 1, "{clusters:?}");
         Ok(())

@@ -74,9 +74,11 @@ impl Cluster {
     pub(super) fn delete_pod(&mut self, pod: u64) {
         self.running.remove(&Self::uid(pod));
         self.gone.insert(Self::uid(pod));
+
         if let Some(listed) = &mut self.listed {
             listed.retain(|listed| listed.uid != Self::uid(pod));
         }
+
         let members = &self.configuration.members;
         for (_, progress) in self
             .progress
@@ -150,6 +152,7 @@ impl Cluster {
                 self.progress.remove(&node);
             }
         }
+
         Some(change)
     }
 
@@ -159,6 +162,7 @@ impl Cluster {
             for progress in self.progress.values_mut().filter(|progress| progress.silent_for < ALIVE_WITHIN) {
                 progress.caught_up = true;
             }
+
             if self.step().is_none() {
                 return changes;
             }
@@ -166,6 +170,7 @@ impl Cluster {
                 self.me = *self.configuration.voters.first().unwrap();
             }
         }
+
         panic!("changes never end: {:?}", self.decide());
     }
 
@@ -219,17 +224,21 @@ fn clusters() -> impl Strategy<Value = Cluster> {
         c.pod(1, 1);
         c.member(1, 1);
         c.configuration.voters.insert(NodeId(1));
+
         for (at, case) in (2..).zip(cases) {
             add(&mut c, at, &case);
         }
+
         if joint {
             c.configuration.outgoing = Some(c.configuration.voters.clone());
         }
+
         match list {
             1 => c.listed = None,
             2 => c.listed = Some(Vec::new()),
             _ => {}
         }
+
         c
     })
 }
@@ -243,18 +252,21 @@ fn add(c: &mut Cluster, at: u64, case: &MemberCase) {
             c.configuration.voters.insert(NodeId(at));
         }
     }
+
     if let Some(itself) = case.shows {
         c.pod(at, if itself { at } else { at + 100 });
     }
     if !case.bound {
         c.persistent_if_member(at);
     }
+
     if !case.listed
         && let Some(listed) = &mut c.listed
     {
         listed.retain(|listed| listed.uid != Cluster::uid(at));
         c.gone.extend(case.gone.then(|| Cluster::uid(at)));
     }
+
     if case.leaving {
         c.leave(at);
     }

@@ -51,6 +51,7 @@ impl Network for Socket {
         if ports.get(&address).is_some_and(|port| !port.is_closed()) {
             return Err(io::ErrorKind::AddrInUse.into());
         }
+
         ports.insert(address, dials);
         Ok(Box::new(Port(port)))
     }
@@ -61,6 +62,7 @@ impl Network for Socket {
         if cut(self.1) || cut(address.ip()) {
             return Err(refused());
         }
+
         let port = self.0.ports.lock().get(&address).cloned().ok_or_else(refused)?;
         let (client_end, mut near) = tokio::io::duplex(1 << 16);
         let (mut far, server_end) = tokio::io::duplex(1 << 16);
@@ -73,6 +75,7 @@ impl Network for Socket {
                 () = other.cancelled() => {}
             }
         });
+
         let handshake = Box::pin(async { Ok(Connection::new(server_end, Format::V1)) });
         port.send(Incoming { from: self.1, handshake }).await.map_err(|_| refused())?;
         Ok(Connection::new(client_end, Format::V1))

@@ -64,15 +64,19 @@ impl Network for SimNetwork {
         if cut {
             return std::future::pending().await;
         }
+
         let ((client_end, mut near), (mut far, server_end)) = (duplex(1 << 16), duplex(1 << 16));
         let refused = io::Error::from(io::ErrorKind::ConnectionRefused);
         let Some(dialled) = dialled else { return Err(refused) };
+
         if other_secret {
             return Err(io::ErrorKind::PermissionDenied.into());
         }
+
         let is_old = !self.network.lock().old_version.is_disjoint(&[self.from, address.ip()].into());
         let format = if is_old { Format::V1 } else { Format::NEWEST };
         dialled.send((self.from, Connection::new(server_end, format))).await.map_err(|_| refused)?;
+
         let link = tokio::spawn(async move { drop(copy_bidirectional(&mut near, &mut far).await) });
         self.network.lock().links.push(((self.from, address.ip()), link.abort_handle()));
         Ok(Connection::new(client_end, format))
