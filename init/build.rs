@@ -4,6 +4,7 @@ use std::env::var;
 
 fn main() {
     println!("cargo::rerun-if-changed=build.rs");
+
     // The library `wire` has no such limit.
     if var("CARGO_FEATURE_PROGRAM").is_ok() && var("CARGO_CFG_TARGET_OS").is_ok_and(|system| system != "linux") {
         println!(

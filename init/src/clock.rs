@@ -57,6 +57,7 @@ mod tests {
         if std::env::var_os("KUBERNETES_VAULT_TEST_INSIDE").is_some() {
             return assert!(Clocks::read().boot.as_secs() >= SUSPENDED_SECS);
         }
+
         let output = std::process::Command::new("unshare")
             .args(["--user", "--map-root-user", "--time", "--fork", &format!("--boottime={SUSPENDED_SECS}")])
             .arg(std::env::current_exe().unwrap())

@@ -135,23 +135,28 @@ impl Config {
         if get("VAULT_ROLE_ID").is_none() && get("VAULT_AUTH_ROLE").is_none() {
             return Err(invalid("The VAULT_ROLE_ID environment variable must be set."));
         }
+
         let mode = match (is_true(get("RETRIEVE_TOKEN")), is_true(get("UNWRAP_SECRET"))) {
             (true, true) => Mode::Token,
             (true, false) => return Err(invalid("UNWRAP_SECRET cannot be false if RETRIEVE_TOKEN is true.")),
             (false, true) => Mode::SecretId,
             (false, false) => Mode::WrappedSecretId,
         };
+
         let timeout = get("TIMEOUT").unwrap_or_else(|| TIMEOUT.to_owned());
         let timeout = duration::parse(&timeout).map_err(|e| invalid(format!("Invalid timeout ({timeout}): {e}.")))?;
         let vault_addr = get("VAULT_ADDR").map(parse_vault_addr).transpose()?;
+
         let server_name = get("VAULT_TLS_SERVER_NAME");
         if server_name.as_deref().is_some_and(|name| ServerName::try_from(name).is_err()) {
             return Err(invalid("Invalid VAULT_TLS_SERVER_NAME: it is not a host name or an IP address."));
         }
+
         let login = match get("VAULT_ROLE_ID") {
             Some(role_id) => LoginMethod::AppRole(AppRole::read(get, role_id)?),
             None => LoginMethod::ServiceAccount(ServiceAccount::read(get, mode, vault_addr.clone())?),
         };
+
         let ca_text = get("VAULT_CACERT_BYTES").filter(|_| matches!(login, LoginMethod::ServiceAccount(_)));
         let proxies = Proxies::read(&get);
         if let Some(address) = &vault_addr
@@ -160,6 +165,7 @@ impl Config {
             // Vault will certainly be called at this address, so an unusable proxy is reported now.
             proxies.for_target(&address.endpoint).map_err(|why| invalid(format!("{why}.")))?;
         }
+
         Ok(Self {
             command,
             login,
@@ -187,6 +193,7 @@ impl Config {
             Some(own) => own.endpoint.clone(),
             None => pushed.clone()?,
         };
+
         // The server name in the push belongs to the address in the push.
         let is_same = pushed.is_ok_and(|pushed| pushed.same_server(&endpoint));
         let pushed_name = push.vault_server_name.as_ref().filter(|_| is_same);
@@ -202,12 +209,14 @@ impl Config {
         if let Some(name) = &self.server_name {
             lines.push(format!("VAULT_TLS_SERVER_NAME is set: Vault's certificate must be for {name}."));
         }
+
         if self.vault_cas.is_some() {
             lines.push("VAULT_CACERT is set: it overrides the push.".to_owned());
         }
         if let Some(namespace) = &self.vault_namespace {
             lines.push(format!("VAULT_NAMESPACE is set: {namespace} overrides the push."));
         }
+
         lines
     }
 }
@@ -228,12 +237,14 @@ impl ServiceAccount {
         if mode != Mode::Token {
             return Err(invalid("VAULT_AUTH_ROLE gives a token and no secret_id, so RETRIEVE_TOKEN cannot be false."));
         }
+
         let written = get("VAULT_AUTH_MOUNT").unwrap_or_else(|| AUTH_MOUNT.to_owned());
         let mount = written.trim_matches('/');
         let mount = mount.strip_prefix("auth/").unwrap_or(mount);
         if !mount.split('/').all(is_path_part) {
             return Err(invalid(format!("Invalid VAULT_AUTH_MOUNT ({written}): write a path such as {AUTH_MOUNT}.")));
         }
+
         let token_path = get("VAULT_AUTH_TOKEN_PATH").as_deref().unwrap_or(AUTH_TOKEN_PATH).into();
         Ok(Self { role: get("VAULT_AUTH_ROLE").unwrap_or_default(), mount: mount.to_owned(), token_path, address })
     }

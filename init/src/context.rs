@@ -36,6 +36,7 @@ impl Context {
         });
         let ca_file = ca_file.transpose().map_err(|e| invalid(e.to_string()))?;
         let identity_volume = IdentityVolume::open(config.identity_path.clone(), &config.credentials_path)?;
+
         // A pod that logs in by itself needs the controller's CA only for reports, so it starts without it.
         if let LoginMethod::AppRole(role) = &config.login {
             if let Some(volume) = &identity_volume {
@@ -44,12 +45,14 @@ impl Context {
                 return Err(invalid("CALL_AFTER needs the volume at IDENTITY_PATH: see docs/authentication.md."));
             }
         }
+
         if wanted.plan.is_some() && config.mode != Mode::Token {
             return Err(invalid("SECRET_FILES and SECRET_ENV need a token, so RETRIEVE_TOKEN cannot be false."));
         }
         if let Some(on_change) = &config.on_change {
             check_on_change(on_change, wanted.plan.as_ref(), identity_volume.is_some())?;
         }
+
         Ok(Self {
             directory: Directory::open(&config.credentials_path)?,
             config,
@@ -103,12 +106,14 @@ impl Context {
         if self.discards_token() {
             return Ok(());
         }
+
         match bundle {
             Some(pem) => self.directory.write(token_file::CA, pem)?,
             // Vault now has a public certificate, which the bundle of an earlier login would reject.
             None if self.config.command == Command::Keep => token_file::remove_cas(&self.directory)?,
             None => {}
         }
+
         token_file::write(&self.directory, login, address, options, self.config.bare_token)
     }
 }

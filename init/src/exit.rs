@@ -174,6 +174,7 @@ impl ExitError {
         if matches!(self.cause, Cause::Reference | Cause::Secret | Cause::Login) {
             what = format!("{what} {STATEFUL_SET_ADVICE}");
         }
+
         let text = format!("{what} {}", self.cause.advice());
         // Without a controller the pod has no Event, so `kubectl describe pod` shows only this message. It includes
         // the advice.
@@ -193,6 +194,7 @@ pub(crate) fn join_errors(errors: &[String]) -> String {
     });
     let (shown, others) = errors.split_at(fitting.count());
     errors.iter().skip(1).for_each(|error| log::error(error));
+
     match others.len() {
         0 => shown.join(" "),
         count => format!("{} The log has {count} more.", shown.join(" ")),

@@ -30,6 +30,7 @@ pub(crate) fn ready(options: &[String]) -> ExitCode {
     if has(options, "--terminating") {
         return announce_termination(&directory.join(TERMINATING));
     }
+
     let problem = match token_file::read(&directory) {
         Ok(_) => keep::secret_problem(&directory, variable_remedy(options, &directory)),
         Err(e) => {

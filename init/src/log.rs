@@ -62,6 +62,7 @@ pub(crate) fn debug_limited(message: &str) {
         window.1 = window.1.saturating_add(1);
         window.1
     };
+
     match lines {
         ..=LIMITED_LINES_MAX => debug(message),
         n if n == LIMITED_LINES_MAX + 1 => {
@@ -96,6 +97,7 @@ fn line(now: Timestamp, level: &str, message: &str) -> String {
             line.push_str("...");
             break;
         }
+
         match c {
             '"' | '\\' => line.extend(['\\', c]),
             '\n' => line.push_str("\\n"),
@@ -104,6 +106,7 @@ fn line(now: Timestamp, level: &str, message: &str) -> String {
             _ => _ = write!(line, "\\u{{{:x}}}", u32::from(c)),
         }
     }
+
     line.push_str("\"\n");
     line
 }

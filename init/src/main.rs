@@ -82,10 +82,12 @@ fn main() -> ExitCode {
         // The Go version ignores its arguments.
         _ => {}
     }
+
     // Memory with secrets must not be written to the node in a core dump. One byte is too small for any file, and if
     // core dumps are piped to a program, Linux honours only this limit. The call fails if a stricter limit is set.
     let least = Rlimit { current: Some(1), maximum: Some(1) };
     let _ = setrlimit(Resource::Core, least);
+
     match start(if command.as_deref() == Some("keep") { Command::Keep } else { Command::Init }) {
         Ok(()) => ExitCode::SUCCESS,
         Err(failure) => {
@@ -104,18 +106,21 @@ fn version() -> String {
     if let Some(date) = option_env!("KUBERNETES_VAULT_BUILD_DATE").filter(|date| !date.is_empty()) {
         line += &format!(" built on {date}");
     }
+
     line
 }
 
 fn start(command: Command) -> Result<(), ExitError> {
     let started = Instant::now();
     log::set_debug(config::debug_wanted(&variables::get)?);
+
     let config = Config::read(&variables::get, command)?;
     if command == Command::Init
         && let Some(restart) = Restart::find(&config)
     {
         return restart.run(config, &runtime()?, |config, wanted, backup| run(config, wanted, Some(backup), started));
     }
+
     run(config, plan::read(&variables::get, command)?, None, started)
 }
 
@@ -162,6 +167,7 @@ async fn keep_token(context: Arc<Context>, login: Login, sigterm: Signal) -> Res
     if context.discards_token() {
         return Err(ExitError::new(Cause::Configuration, "`keep` needs a token, so DISCARD_TOKEN cannot be true."));
     }
+
     keep::run(context, login, sigterm).await
 }
 
@@ -174,12 +180,14 @@ async fn initialize(
 ) -> Result<Summary, ExitError> {
     // A TIMEOUT beyond the range of the clock means no deadline.
     let deadline = started.checked_add(Duration::try_from(context.config.timeout).unwrap_or(Duration::ZERO));
+
     // Before it listens, so that a missing volume costs no secret_id.
     let volumes = context.plan.clone().map(|plan| Volumes::open(plan, &context.directory)).transpose()?;
     let (logged_in, session) = login.first(&mut sigterm, deadline).await;
     let (Some(volumes), Some(session)) = (volumes, session) else {
         return logged_in.map(|()| Summary { has_unresolved: context.unresolved.is_some(), ..Summary::default() });
     };
+
     // The port is closed by now: the controller serves an init container again if it still listens after 30 s.
     let mut delivery = Delivery::new(context, &volumes, session, backup, deadline);
     let result = async {
@@ -191,6 +199,7 @@ async fn initialize(
             keep::hand_over(context, &volumes, reads, delivery.mounts().await)
         }
     };
+
     let result = result.await;
     delivery.finish(result).await
 }

@@ -68,12 +68,15 @@ impl Restart {
         let directory = config.credentials_path.clone();
         let needs_login = self.mark.needs_login;
         self.mark.consume(&self.credentials)?;
+
         let wanted = plan::read(&variables::get, Command::Init);
         let is_edited =
             wanted.as_ref().map_or(true, |wanted| self.volumes.plan.needs_full_run(wanted, &variables::get));
+
         // An application that sees the token may revoke it when it exits, as Spring Vault does.
         let is_revoked = || config.bare_token && runtime.block_on(keep::is_token_revoked(&config, TOKEN_CHECK_MAX));
         let has_unresolved = wanted.as_ref().is_ok_and(|wanted| wanted.unresolved.is_some());
+
         if is_edited || needs_login || is_revoked() {
             config.timeout = config.timeout.min(LOGIN_MAX);
             let backup = Backup::take(&self.credentials, config.bare_token);
@@ -84,12 +87,14 @@ impl Restart {
                 result => return result,
             }
         }
+
         if is_edited {
             warnings::leave(Warning::EditNotApplied, "a Secret or ConfigMap");
         }
         if has_unresolved {
             exit::append_to_message(&Summary { has_unresolved, ..Summary::default() }.line());
         }
+
         keep::log_versions(&directory);
         log::debug("The containers restart with the files that `keep` has written.");
         Ok(())

@@ -52,8 +52,10 @@ fn push() {
 #[test]
 fn answers() {
     use answer::*;
+
     let statuses: [u16; 6] = [DONE, NOT_A_PUSH, NOT_FOUND, METHOD_NOT_ALLOWED, TOO_SLOW, BUSY];
     assert_eq!(statuses, [200, 400, 404, 405, 408, 409]);
+
     let statuses: [u16; 6] = [DONE_EARLIER, NO_PUSH_CAN_MEND, TOO_LARGE, NOT_THIS_POD, TOKEN_REFUSED, CANNOT_NOW];
     assert_eq!(statuses, [410, 412, 413, 421, 422, 503]);
     assert_eq!(NOT_A_PUSH_TEXT, "Could not decode wrapped secret.");
@@ -65,6 +67,7 @@ fn answers() {
 #[test]
 fn token_faults() {
     const USED: &str = TokenFault::Used.word();
+
     let all: [TokenFault; 4] = TokenFault::ALL;
     for fault in all {
         let word = match fault {
@@ -73,6 +76,7 @@ fn token_faults() {
             TokenFault::Path => "path",
             TokenFault::Refused => "refused",
         };
+
         let body = answer::with_remedy(&fault.body("cause"), Some("remedy"));
         assert_eq!(body, format!("{word}: cause\nremedy"));
         assert_eq!((TokenFault::parse(&body), answer::parse_remedy(&body)), (Some(fault), Some("remedy")));
@@ -83,20 +87,24 @@ fn token_faults() {
 fn durations() {
     assert_eq!(duration::parse("1.5m"), Ok(SignedDuration::from_secs(90)));
     assert_eq!(duration::format(SignedDuration::from_secs(90)), "1m30s");
+
     let describe = |text| match duration::parse(text).unwrap_err() {
         duration::Error::Invalid(text) | duration::Error::MissingUnit(text) => text,
         duration::Error::UnknownUnit { unit, text } => format!("{unit} in {text}"),
     };
     assert_eq!(["x", "5", "5d"].map(describe), ["x", "5", "d in 5d"]);
+
     let _: Box<dyn std::error::Error> = duration::Error::Invalid(String::new()).into();
 }
 
 #[test]
 fn json() {
     const RESERVED: usize = gojson::string_len_max("<");
+
     let mut string = Vec::with_capacity(RESERVED);
     gojson::push_string(&mut string, "<");
     assert_eq!(string, br#""\u003c""#);
+
     for value in [Value::String("a"), Value::Number(1_i64), Value::Bool(true), Value::Null, Value::Base64(b"a")] {
         let expected = match value {
             Value::String(text) => format!("{text:?}"),
@@ -105,6 +113,7 @@ fn json() {
             Value::Null => "null".to_owned(),
             Value::Base64(bytes) => format!("{:?}", wire::base64_encode(bytes)),
         };
+
         assert_eq!(*gojson::object(&[("k", value)]), format!(r#"{{"k":{expected}}}"#).into_bytes());
     }
 }
@@ -121,6 +130,7 @@ fn protocol_limits() {
 #[test]
 fn proofs() {
     use proof::*;
+
     assert_eq!([PROTOCOL, PROOF_PATH, CALL_PATH], ["kv-push/1", "/proof", "/v1/call"]);
     assert_eq!((CALL_PORT, NOT_THE_LEADER, TOKEN_BYTES_MAX), (45_680_u16, 421_u16, 8192_usize));
     assert_eq!(IDENTITY_PATH, "/var/run/secrets/kubernetes-vault");
@@ -132,8 +142,10 @@ fn proofs() {
 #[test]
 fn connection_to_vault() {
     assert!(NoProxy::parse(".svc").covers("vault.svc", 8200) && !NoProxy::default().covers("vault.svc", 8200));
+
     #[expect(deprecated, reason = "ring has no post-quantum algorithms, but it is our one provider: see deny.toml")]
     let provider = Arc::new(rustls::crypto::ring::default_provider());
+
     let vault = rcgen::generate_simple_self_signed(["vault".to_owned()]).unwrap().cert;
     let name = ServerName::try_from("vault").unwrap();
     let now = UnixTime::since_unix_epoch(Duration::from_secs(1 << 30));

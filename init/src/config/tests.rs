@@ -80,6 +80,7 @@ fn only_false_in_any_letter_case_is_false() {
 fn invalid_variables_are_named() {
     let expected = "UNWRAP_SECRET cannot be false if RETRIEVE_TOKEN is true.";
     assert_eq!(error(&[ROLE, ("UNWRAP_SECRET", "false"), ("TIMEOUT", "x")]), expected);
+
     for (timeout, expected) in [
         ("5", "Invalid timeout (5): time: missing unit in duration \"5\"."),
         ("abc", "Invalid timeout (abc): time: invalid duration \"abc\"."),
@@ -87,10 +88,12 @@ fn invalid_variables_are_named() {
     ] {
         assert_eq!(error(&[ROLE, ("TIMEOUT", timeout)]), expected);
     }
+
     assert!(error(&[ROLE, ("REVOKE_TOKEN", "no")]).starts_with("Invalid REVOKE_TOKEN"));
     for interval in ["5", "0s", "999ms", "-1m"] {
         assert!(error(&[ROLE, ("TOKEN_CHECK_INTERVAL", interval)]).starts_with("Invalid TOKEN_CHECK_INTERVAL"));
     }
+
     assert!(error(&[ROLE, ("CALL_AFTER", "10")]).starts_with("Invalid CALL_AFTER"));
     assert!(error(&[ROLE, ("CALL_AFTER", "10s")]).contains("IDENTITY_PATH"));
     assert!(error(&[ROLE, ("VAULT_ADDR", "vault:8200")]).contains("VAULT_ADDR"));
@@ -127,6 +130,7 @@ fn pushed_server_name_needs_the_pushed_address() {
         let config = read(&[&[ROLE], env].concat()).ok().unwrap();
         config.vault_endpoint(&push).ok().unwrap().1
     };
+
     let own = ("VAULT_TLS_SERVER_NAME", "vault.example");
     assert_eq!(name(&[]).as_deref(), Some("vault.internal"));
     assert_eq!(name(&[("VAULT_ADDR", "https://10.0.0.1:8200/")]).as_deref(), Some("vault.internal"));

@@ -62,6 +62,7 @@ impl IdentityVolume {
             }
             None => return Ok(None),
         };
+
         let file = path.join("token");
         let token = read(&file, TOKEN_BYTES_MAX)?;
         let claims = str::from_utf8(&token).ok().and_then(proof::unverified_claims);
@@ -70,6 +71,7 @@ impl IdentityVolume {
         let controller = claims.aud.iter().find_map(|audience| proof::parse_audience(audience));
         let (namespace, service) =
             controller.ok_or_else(|| unusable(&file, "its audience is not kubernetes-vault://NAMESPACE/SERVICE"))?;
+
         Ok(Some(Self {
             path,
             pod_uid: claims.kubernetes.pod.uid,

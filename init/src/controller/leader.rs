@@ -105,6 +105,7 @@ pub(crate) async fn send(
         .map_err(|why| unreachable(format!("cannot resolve it: {why}"), why.remedy().unwrap_or(NAME_REMEDY)))?;
     let connector = connector(identity).map_err(|failure| unreachable(failure.what, failure.cause.advice()))?;
     let mut addresses = addresses.into_iter().take(ADDRESSES_MAX);
+
     let mut connections = JoinSet::new();
     let mut causes = Vec::new();
     let mut has_old_replica = false;
@@ -113,8 +114,10 @@ pub(crate) async fn send(
             let connector = connector.clone();
             connections.spawn(async move { (address, timeout(ANSWER_MAX, connect(connector, address)).await) });
         }
+
         let Ok(next) = timeout(NEXT_REPLICA_AFTER, connections.join_next()).await else { continue };
         let Some(Ok((address, connected))) = next else { break };
+
         // One request at a time: the leader may have two addresses, and would refuse the second request.
         let answer = async { ask(identity, purpose, connected.map_err(|_| failed("no handshake in time"))??).await };
         match timeout(ANSWER_MAX, Box::pin(answer)).await {
@@ -125,6 +128,7 @@ pub(crate) async fn send(
             Err(_) => causes.push(format!("{address}: no answer in time")),
         }
     }
+
     Err(if has_old_replica { LeaderError::ReportsNotSupported } else { unreachable(causes.join("; "), CALL_REMEDY) })
 }
 
@@ -143,12 +147,14 @@ async fn ask(
         }
         _ => {}
     }
+
     let (head, text) = response.into_parts();
     let text = body::read(text, ANSWER_BYTES_MAX, None).await.unwrap_or_default();
     let why = String::from_utf8_lossy(&text).into_owned();
     if head.status == NOT_THE_LEADER {
         return Err(ReplicaError::Failed(why));
     }
+
     let seconds = head.headers.get(RETRY_AFTER).and_then(|value| value.to_str().ok()?.parse().ok());
     Err(ReplicaError::Refused { why, wait: Duration::from_secs(seconds.unwrap_or(0)).min(RETRY_WAIT_MAX) })
 }
@@ -168,6 +174,7 @@ async fn connect(connector: TlsConnector, address: IpAddr) -> Result<Box<dyn Str
     let stream = timeout(CONNECT_MAX, TcpStream::connect(std::net::SocketAddr::new(address, CALL_PORT))).await;
     let stream = stream.map_err(|_| failed("no connection in time"))?.map_err(failed)?;
     let _ = stream.set_nodelay(true);
+
     // The same type as for Vault, so that the binary has the TLS client once.
     let stream: Box<dyn Stream> = Box::new(stream);
     let secured = connector.connect(address.into(), stream).await;
@@ -179,20 +186,25 @@ fn request(identity: &IdentityVolume, purpose: Purpose<'_>) -> Result<Request<Fu
     let bearer = Zeroizing::new([b"Bearer ", token.trim_ascii()].concat());
     let mut bearer = HeaderValue::from_maybe_shared(Bytes::from_owner(bearer)).map_err(failed)?;
     bearer.set_sensitive(true);
+
     let mut request = Request::new(Full::default());
     *request.method_mut() = Method::POST;
+
     let (target, connection) = match purpose {
         Purpose::Call => (CALL_PATH.to_owned(), "upgrade"),
         Purpose::Report(report) => (format!("{}?{}", report::PATH, report.query()), "close"),
     };
     *request.uri_mut() = target.parse().map_err(failed)?;
+
     let headers = request.headers_mut();
     headers.insert(HOST, HeaderValue::from_str(&identity.controller_host).map_err(failed)?);
     headers.insert(AUTHORIZATION, bearer);
     headers.insert(CONNECTION, HeaderValue::from_static(connection));
+
     if matches!(purpose, Purpose::Call) {
         headers.insert(UPGRADE, HeaderValue::from_static(PROTOCOL));
     }
+
     Ok(request)
 }
 

@@ -56,6 +56,7 @@ impl CaFile {
                 last.1 = true;
             }
         }
+
         last.0.clone()
     }
 }
@@ -65,9 +66,11 @@ fn read(path: &str) -> Result<Vec<u8>, CaFileError> {
     std::fs::File::open(path)
         .and_then(|file| file.take(BYTES_MAX + 1).read_to_end(&mut pem))
         .map_err(|e| CaFileError::Read(path.to_owned(), e))?;
+
     if pem.len() as u64 > BYTES_MAX {
         return Err(CaFileError::TooLong(path.to_owned()));
     }
+
     let pem = without_byte_order_mark(pem);
     wire::verifier::certificates(&pem).map_err(|why| CaFileError::Content(path.to_owned(), why))?;
     Ok(pem)

@@ -48,6 +48,7 @@ impl Directory {
             let why = if is_link { "it is a symbolic link".to_owned() } else { io::Error::from(e).to_string() };
             unwritable(&name, &why)
         })?;
+
         let directory = Self { fd, name };
         directory.sweep();
         directory.check()?;
@@ -101,6 +102,7 @@ impl Directory {
         if owner == user || unlinkat(&self.fd, name, AtFlags::REMOVEDIR) != Err(Errno::PERM) {
             return Ok(());
         }
+
         let why = format!(
             "{name} belongs to user {owner}, this container runs as user {user}, and in this volume only the owner can \
              replace a file. Give `keep` and the init container the same runAsUser"
@@ -145,6 +147,7 @@ impl Directory {
             let _ = unlinkat(&self.fd, &temporary, AtFlags::empty());
             return placed;
         }
+
         // DURABILITY: the rename has to survive a crash, too.
         Ok(rustix::fs::fsync(&self.fd)?)
     }
@@ -190,6 +193,7 @@ fn read_open_file(mut file: File, most: usize) -> io::Result<Zeroizing<Vec<u8>>>
     if !metadata.is_file() {
         return Err(io::Error::other("it is not a regular file"));
     }
+
     let length = usize::try_from(metadata.len()).ok().filter(|length| *length <= most);
     let length = length.ok_or_else(|| io::Error::other(format!("it is longer than {most} bytes")))?;
     let mut content = Zeroizing::new(vec![0; length]);
@@ -219,6 +223,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let directory = Directory::open(dir.path()).ok().unwrap();
         assert!(names(dir.path()).is_empty());
+
         for content in ["first", "second, over a file of mode 0444"] {
             directory.write("vault-token", content.as_bytes()).ok().unwrap();
             let path = dir.path().join("vault-token");
@@ -245,8 +250,10 @@ mod tests {
         let directory = Directory::open(dir.path()).unwrap();
         directory.write("own", b"x").unwrap();
         symlink("own", dir.path().join("link")).unwrap();
+
         // Only root can give a file away, and for any other user a file of root is foreign.
         directory.write("foreign", b"x").unwrap();
+
         let is_root = std::os::unix::fs::chown(dir.path().join("foreign"), Some(4711), None).is_ok();
         let names = ["own", "link", if is_root { "foreign" } else { "/etc/passwd" }];
         assert_eq!(names.map(|name| directory.read_own(name, 1 << 20).is_ok()), [true, false, false]);
@@ -257,10 +264,12 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         std::fs::create_dir(dir.path().join("real")).unwrap();
         symlink(dir.path().join("real"), dir.path().join("link")).unwrap();
+
         for name in ["link", "link/", "link/.", "link//"] {
             let failure = Directory::open(&dir.path().join(name)).err().unwrap();
             assert!(failure.what.contains("symbolic link"), "{}", failure.what);
         }
+
         assert!(Directory::open(&dir.path().join("link/../real/")).is_ok());
     }
 

@@ -69,6 +69,7 @@ pub(crate) fn write(
         let server_name = options.server_name.as_deref().map_or(Value::Null, Value::String);
         directory.write(VAULT_OPTIONS, &gojson::object(&[("namespace", namespace), ("serverName", server_name)]))?;
     }
+
     write_uses(directory, login, 0)?;
     if bare && directory.check_replaceable(BARE).is_err() {
         log::warning(
@@ -77,6 +78,7 @@ pub(crate) fn write(
     } else if bare {
         directory.write_replaceable(BARE, login.client_token.0.as_bytes())?;
     }
+
     directory.write(NAME, &content(login, address))
 }
 

@@ -112,6 +112,7 @@ impl Machine {
         if self.calls.is_running() || self.secrets.is_replacing() || expiries().any(is_near) {
             return None;
         }
+
         expiries().map(|expiry| expiry.at).min()
     }
 
@@ -121,18 +122,22 @@ impl Machine {
         let is_unused = |token: &mut Token| Some(token.id()) != self.current && !self.secrets.depends_on(token.id());
         let unused = self.tokens.extract_if(.., is_unused).filter(|token| !token.record().is_batch);
         let revocable: Vec<_> = unused.map(|token| token.id()).collect();
+
         for kept in &mut self.tokens {
             kept.record.is_first = Some(kept.id()) == self.current;
         }
+
         if !self.settings.revokes {
             return;
         }
+
         if let Some(token) = self.tokens().current().filter(|token| token.record.uses_left.is_none()).map(Token::id) {
             // Vault revokes the leases of a token with it.
             let others = leases.into_iter().filter(|(_, _, owner)| !revocable.contains(owner));
             self.actions
                 .extend(others.map(|(source, lease, _)| Action::Secret(SecretAction::Revoke(source, lease, token))));
         }
+
         self.actions.extend(revocable.into_iter().map(Action::Release));
     }
 
@@ -145,16 +150,20 @@ impl Machine {
     pub(crate) fn step(&mut self, event: Event, now: Time) -> Vec<Action> {
         self.now = now;
         self.apply(event, now);
+
         while let Some(ended) = self.tokens.iter().find(|token| self.end_of(token).is_some_and(|end| end <= now)) {
             self.lose(ended.id(), Loss::Expired, now);
         }
+
         self.tokens.iter_mut().for_each(Token::settle);
         let first_request = self.actions.len();
+
         let tokens = Tokens { all: &self.tokens, current: self.current };
         for action in self.secrets.step(tokens, self.stop.is_some(), now) {
             self.tokens.iter_mut().filter(|token| action.spends() == Some(token.id())).for_each(Token::spend_use);
             self.actions.push(Action::Secret(action));
         }
+
         match &self.stop {
             Some(stop) if stop.revocations > 0 => {}
             Some(stop) if self.calls.is_running() && now < stop.since + STOP_PUSH_MAX => {}
@@ -162,6 +171,7 @@ impl Machine {
             None if self.tokens.is_empty() && !self.settings.can_call => self.actions.push(Action::Exit(Exit::NoToken)),
             None => self.start_requests(now),
         }
+
         self.save(first_request);
         std::mem::take(&mut self.actions)
     }
@@ -180,6 +190,7 @@ impl Machine {
         if let Some(stop) = &self.stop {
             return (stop.revocations == 0).then_some(stop.since + STOP_PUSH_MAX);
         }
+
         let requests = (0..self.tokens.len()).filter_map(|index| self.request_at(index));
         let ends = self.tokens.iter().filter_map(|token| self.end_of(token));
         let secrets = self.secrets.wake_at(self.tokens(), self.now);
@@ -236,23 +247,28 @@ impl Machine {
         let mut token = Token::new(Record { is_first, ..record }, !self.secrets.is_empty(), now);
         token.was_called_for = self.calls.is_running();
         self.tokens.iter_mut().for_each(|old| old.retry_after_call(now));
+
         if token.was_called_for {
             self.secrets.retry_after_call(now);
         } else {
             token.delay_first_renewal(!self.secrets.is_empty(), self.settings.check_interval, &mut self.jitter);
             self.secrets.delay_first_renewals(record.id, self.settings.check_interval);
         }
+
         self.tokens.push(token);
         self.current = Some(record.id);
+
         let first: Vec<_> = (0..self.tokens.len()).filter(|index| self.tokens[*index].record.is_first).collect();
         if first.len() > FIRST_TOKENS_MAX {
             self.tokens[first[1]].record.is_first = false;
         }
+
         if let Some(index) = (0..self.tokens.len()).find(|index| !self.is_renewed(*index))
             && self.tokens.len() > TOKENS_MAX
         {
             self.tokens.remove(index);
         }
+
         self.revoke_if_stopping(record, now);
     }
 
@@ -260,8 +276,10 @@ impl Machine {
         // After `Stop`, an answer may be about a token that was just revoked.
         let Some(token) = self.tokens.iter_mut().find(|token| token.id() == id && self.stop.is_none()) else { return };
         let finding = token.answered(answer, now, self.settings.check_interval, &mut self.jitter);
+
         let is_current = self.current == Some(id);
         self.was_unusable &= !(is_current && token.has_worked);
+
         match finding {
             Some(Finding::Revoked) => self.lose(id, Loss::Revoked, now),
             Some(Finding::Unusable) => self.lose(id, Loss::Unusable, now),
@@ -276,9 +294,11 @@ impl Machine {
             self.actions.extend((loss != Loss::Stopped).then_some(Action::Log(Notice::ReplacedTokenEnded)));
             return;
         }
+
         self.current = None;
         self.calls.reset_back_off();
         self.actions.push(Action::Remove(id, loss));
+
         // The first such token may have been revoked before its first renewal.
         if loss == Loss::Unusable {
             if self.was_unusable {
@@ -295,10 +315,12 @@ impl Machine {
 
     fn revoke_if_stopping(&mut self, record: Record, now: Time) {
         let Some(stop) = self.stop.as_mut().filter(|_| self.settings.revokes) else { return };
+
         // Vault does not store batch tokens, so it cannot revoke them.
         if record.is_batch {
             return;
         }
+
         stop.revocations += 1;
         self.actions.push(Action::Revoke(record.id, (stop.since + STOP_MAX).saturating_sub(now)));
     }
@@ -310,9 +332,11 @@ impl Machine {
                 self.actions.push(Action::Ask(self.tokens[index].id(), request, limit));
             }
         }
+
         if self.needs().all(|(from, _)| now < from) {
             self.calls.reset_back_off();
         }
+
         if let Some((_, expires)) = self.next_call().filter(|(at, _)| *at <= now) {
             // If this call hangs, the current token or a secret may need the next one.
             let others = self.secrets.needs(self.tokens()).filter_map(|(_, expires)| expires);

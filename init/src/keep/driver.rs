@@ -72,6 +72,7 @@ pub(crate) async fn run(context: Arc<Context>, login: Login, mut sigterm: Signal
     if !settings.can_call {
         log::debug("There is no volume at IDENTITY_PATH: the token is renewed, but cannot be replaced.");
     }
+
     let now = Clocks::read();
     let (mut tokens, saved) = TokenStore::open(Arc::clone(&context), now)?;
     let role = Arc::new(Role::default());
@@ -82,11 +83,13 @@ pub(crate) async fn run(context: Arc<Context>, login: Login, mut sigterm: Signal
              replaced sooner. Set it to 0.",
         );
     }
+
     let current = tokens.id_in_file();
     // Before the secrets, because the init container's token owns their leases.
     let first_event = tokens.new_token(now.boot).map_or(Event::Tick, Event::NewToken);
     let secrets = context.plan.clone().map(|plan| SecretDriver::open(&context, plan, &tokens, now)).transpose()?;
     let (secrets, sources) = secrets.unzip();
+
     let seed = entropy::random().unwrap_or(0);
     let mut machine = Machine::new(settings, saved, current, sources.unwrap_or_default(), now.boot, seed);
     if matches!(config.on_change, Some(OnChange::RestartContainers))
@@ -97,8 +100,10 @@ pub(crate) async fn run(context: Arc<Context>, login: Login, mut sigterm: Signal
             secrets.histories().forget_earlier_values();
         }
     }
+
     let volumes = secrets.as_ref().map(SecretDriver::volumes);
     tokio::spawn(vault_ca::follow(Arc::clone(&context)));
+
     let mut driver = Driver {
         changes: ChangeDriver::open(Arc::clone(&context), volumes, seed)?,
         reports: ReportSender::new(Arc::clone(&context), seed),
@@ -121,8 +126,10 @@ pub(crate) async fn run(context: Arc<Context>, login: Login, mut sigterm: Signal
     if let ControlFlow::Break(result) = driver.step_machine(first_event, Clocks::read()) {
         return result;
     }
+
     // Until this file exists, a new start releases the unused leases again. No read has run yet.
     driver.changes.application.save()?;
+
     let mut event = Event::Tick;
     loop {
         if let ControlFlow::Break(result) = driver.handle(event) {
@@ -142,6 +149,7 @@ impl Driver {
             self.summary_log.wake_at(),
             self.machine.current().and(self.secrets.as_ref()).and_then(|secrets| secrets.revocations.wake_at()),
         ];
+
         let of_others = of_others.into_iter().flatten().filter(|_| !*self.stop.borrow());
         let wake_at = of_others.chain(self.machine.wake_at()).min().unwrap_or(Duration::MAX);
         loop {
@@ -150,11 +158,13 @@ impl Driver {
             if now.wall_jumped_since(earlier) {
                 return Ok(Event::ClockJumped);
             }
+
             if self.refresh.step(now.boot) {
                 self.secrets.iter_mut().for_each(|secrets| secrets.revocations.refresh(now.boot));
                 self.summary_log.on_refresh(now.boot);
                 return Ok(Event::Refresh);
             }
+
             let wake_at = wake_at.min(self.refresh.wake_at().unwrap_or(Duration::MAX));
             let Some(wait) = wake_at.checked_sub(now.boot) else { return Ok(Event::Tick) };
             tokio::select! {
@@ -220,15 +230,18 @@ impl Driver {
         if *self.stop.borrow() {
             return End::Continue(());
         }
+
         if let Some(volumes) = self.secrets.as_ref().map(SecretDriver::volumes)
             && self.edits.step(volumes, now.boot)
         {
             self.on_read(None);
             self.check_encodings();
         }
+
         // The reads above have started with the hold. A later time keeps them from counting for a restart.
         let now = Clocks::read();
         self.last_step = now.boot;
+
         match self.step_application(now) {
             Ok(events) => events.into_iter().try_for_each(|event| self.step_machine(event, now))?,
             Err(exit) => {
@@ -237,6 +250,7 @@ impl Driver {
                 return End::Break(Err(exit));
             }
         }
+
         let health = self.changes.health(&self.machine, now.boot);
         let warnings = self.warnings.current(self.edits.has_refused_one(), now.boot);
         self.reports.step(health, warnings, self.changes.needs_rollout(), now.boot);
@@ -341,6 +355,7 @@ impl Driver {
                 )));
             }
         }
+
         End::Continue(())
     }
 
@@ -364,6 +379,7 @@ impl Driver {
             SecretAction::Log(_, SecretNotice::ShortMaxTtl) if matches!(self.login, Login::ServiceAccount(_)) => {}
             SecretAction::Log(source, notice) => secrets.log(source, notice),
         }
+
         self.secrets = Some(secrets);
     }
 

@@ -72,6 +72,7 @@ async fn wait_for_push(
 ) -> Result<(), ExitError> {
     let config = &handler.context.config;
     let timeout = config.timeout;
+
     let listener = match listener::listen() {
         Err(failure) if handler.role.call_after.is_some() => {
             log::debug(&format!("{} Calling the controller instead.", failure.what));
@@ -80,9 +81,11 @@ async fn wait_for_push(
         listener => Some(listener?),
     };
     let certificate = cert::create(timeout)?;
+
     for line in config.overrides() {
         log::debug(&line);
     }
+
     if listener.is_some() {
         log::debug(&format!(
             "Listening on port {}, waiting {} for the secret_id.",
@@ -90,6 +93,7 @@ async fn wait_for_push(
             wire::duration::format(timeout)
         ));
     }
+
     tokio::select! {
         result = server::serve(listener, certificate, handler, deadline) => result,
         _ = sigterm.recv() => Err(ExitError::new(Cause::Terminated, "Terminated while waiting for the secret_id.")),

@@ -35,14 +35,17 @@ pub(crate) async fn read(
     let capacity = promised.unwrap_or(0).min(limit);
     let mut content = Zeroizing::new(Vec::with_capacity(capacity));
     let mut seen = 0_usize;
+
     if promised.is_some_and(|n| n > limit.max(discard.unwrap_or(0))) {
         return Err(Error::TooLarge);
     }
+
     while let Some(frame) = body.frame().await {
         let Ok(data): Result<Bytes, _> = frame.map_err(Error::Http)?.into_data() else {
             continue;
         };
         seen = seen.saturating_add(data.len());
+
         if seen <= limit {
             if seen > content.capacity() {
                 // Vault sends a long answer without its length. `Vec` would not wipe the smaller buffer.
@@ -50,10 +53,12 @@ pub(crate) async fn read(
                 larger.extend_from_slice(&content);
                 content = larger;
             }
+
             content.extend_from_slice(&data);
         } else if seen > discard.unwrap_or(0) {
             break;
         }
     }
+
     if seen > limit { Err(Error::TooLarge) } else { Ok(content) }
 }

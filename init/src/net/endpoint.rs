@@ -38,11 +38,13 @@ impl Endpoint {
             Some("https") => true,
             _ => return Err(EndpointError::Scheme),
         };
+
         // Checked in the whole text: `http://user:12#34@vault` parses as host `user`, and part of the password as the
         // port.
         if text.contains('@') {
             return Err(EndpointError::User);
         }
+
         let authority = uri.authority().ok_or(EndpointError::NoHost)?.as_str();
         let host = uri.host().unwrap_or_default();
         let port = match authority.strip_prefix(host).unwrap_or_default() {
@@ -50,10 +52,12 @@ impl Endpoint {
             "" => 80,
             port => port_number(port).ok_or(EndpointError::Port)?,
         };
+
         let host = host.trim_start_matches('[').trim_end_matches(']');
         if host.is_empty() {
             return Err(EndpointError::NoHost);
         }
+
         Ok(Self {
             https,
             host: host.to_owned(),
@@ -136,6 +140,7 @@ mod tests {
                 assert!(port.len() < 2 || !error.contains(port), "{error}");
             }
         }
+
         assert!(Endpoint::parse("http://vault:82OO").unwrap_err().to_string().contains("port"));
     }
 
@@ -149,6 +154,7 @@ mod tests {
         ] {
             assert!(same(one, other), "{one} {other}");
         }
+
         for other in ["http://vault:443", "https://vault:8200", "https://vault-1"] {
             assert!(!same("https://vault", other), "{other}");
         }

@@ -24,10 +24,12 @@ fn proxy_address() {
         let proxies = Proxies::read(&|name| (name == "HTTPS_PROXY").then(|| text.to_owned()));
         let proxy = proxies.for_target(&vault).ok()?.unwrap();
         assert_eq!(proxy.authorization.is_some(), text.contains('@'));
+
         if let Some((_, after_password)) = text.rsplit_once('@') {
             assert!(after_password.starts_with(&proxy.endpoint.authority));
             HeaderValue::from_str(&proxy.authorization.unwrap()).unwrap();
         }
+
         Some(())
     });
 }

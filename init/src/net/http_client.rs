@@ -229,6 +229,7 @@ impl Client {
             Ok::<_, hyper::Error>((head, body))
         })
         .await;
+
         let (head, body) = match answered {
             Err(_) => return Err(Error::Timeout { sent: true }),
             // With TLS 1.3, the alert comes after the client's part of the handshake.
@@ -263,20 +264,25 @@ impl Client {
             Some(_) => format!("http://{}{}", self.endpoint.authority, parts.path),
             None => parts.path.to_owned(),
         };
+
         let invalid = |_| Error::Connect("invalid request URL".into());
         let uri: Uri = uri.parse().map_err(invalid)?;
+
         // hyper then wipes the buffer when it is done with it.
         let mut request = Request::new(Full::new(Bytes::from_owner(parts.body)));
         *request.method_mut() = parts.method;
         *request.uri_mut() = uri;
         *request.headers_mut() = parts.headers;
+
         let host = HeaderValue::from_str(&self.endpoint.authority)
             .map_err(|_| Error::Connect("invalid Host header".into()))?;
         request.headers_mut().insert(HOST, host);
         request.headers_mut().insert(USER_AGENT, user_agent());
+
         if let Some(value) = through_proxy.and_then(|(proxy, _)| proxy_header(proxy)) {
             request.headers_mut().insert(PROXY_AUTHORIZATION, value);
         }
+
         Ok(request)
     }
 
@@ -287,11 +293,13 @@ impl Client {
         if let Some(opened) = timeout_at(deadline, opening.join_next()).await.map_err(late)? {
             self.connection = opened.ok().flatten();
         }
+
         if let Some(mut connection) = self.connection.take()
             && timeout_at(deadline, connection.sender.ready()).await.map_err(late)?.is_ok()
         {
             return Ok(connection);
         }
+
         self.open(deadline).await
     }
 }
@@ -313,12 +321,14 @@ pub(crate) async fn handshake(stream: Box<dyn Stream>, upgrades: bool) -> Result
         .handshake(TokioIo::new(stream))
         .await
         .map_err(|e| Error::Connect(describe(&e).into()))?;
+
     // The task ends when the sender is dropped or the server disconnects. The sender gets the error, too.
     if upgrades {
         tokio::spawn(async move { connection.with_upgrades().await.ok() });
     } else {
         tokio::spawn(async move { connection.await.ok() });
     }
+
     Ok(sender)
 }
 

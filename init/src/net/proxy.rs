@@ -66,12 +66,14 @@ impl Proxy {
         if scheme.starts_with("socks") {
             return Err(AddressError::Socks);
         }
+
         let authority_end = rest.find(['/', '?', '#']).unwrap_or(rest.len());
         let (authority, behind) = rest.split_at(authority_end);
         if behind.contains('@') {
             // The text before it would be parsed as host and port, which are logged.
             return Err(AddressError::NotEscaped);
         }
+
         let (user, host) = match authority.rsplit_once('@') {
             Some((user, host)) => (Some(user), host),
             None => (None, authority),
@@ -86,9 +88,11 @@ impl Proxy {
 fn basic_authorization(user_and_password: &str) -> Zeroizing<String> {
     let mut plain = Zeroizing::new(Vec::with_capacity(user_and_password.len() + 1));
     percent_decode_str(user_and_password).for_each(|byte| plain.push(byte));
+
     if !plain.contains(&b':') {
         plain.push(b':');
     }
+
     let encoded = Zeroizing::new(wire::base64_encode(&plain));
     Zeroizing::new(["Basic ", &encoded].concat())
 }

@@ -28,6 +28,7 @@ impl ReloadUrl {
         if !endpoint.host.parse().is_ok_and(|address: IpAddr| address.is_loopback()) {
             return None;
         }
+
         let uri: Uri = text.parse().ok()?;
         let query = uri.query().map(|query| format!("?{query}")).unwrap_or_default();
         Some(Self { endpoint, path: format!("{}{query}", uri.path()) })
@@ -43,6 +44,7 @@ impl ReloadUrl {
             body: Zeroizing::default(),
             answer_max: None,
         };
+
         match Client::new(self.endpoint.clone(), None, None, None).send(request, deadline).await {
             Ok(reply) if reply.status.is_success() => Ok(()),
             Ok(reply) => Err(format!("it answers {}", reply.status)),
@@ -64,6 +66,7 @@ mod tests {
         {
             assert_eq!(ReloadUrl::parse(url).map(|url| url.path).as_deref(), Some(path), "{url}");
         }
+
         for url in [
             "Restart",
             "127.0.0.1:9090",

@@ -82,10 +82,12 @@ impl Resolver {
         if let Ok(address) = host.parse() {
             return Ok(vec![address]);
         }
+
         let mut progress = self.join_or_start(host, Instant::now())?;
         if timeout_at(deadline, progress.wait_for(Option::is_some)).await.is_err() {
             return Err(LookupError::Timeout { servers: name_servers() });
         }
+
         self.lookups().retain(|(_, other)| !other.same_channel(&progress));
         let finished = progress.borrow().clone();
         let panicked = || Err(LookupError::Other(io::Error::other("the lookup panicked").into()));
@@ -97,6 +99,7 @@ impl Resolver {
         lookups.retain(|(_, progress)| {
             progress.borrow().as_ref().is_none_or(|(answer, at)| answer.is_ok() && now < *at + LATE_ANSWER_AGE_MAX)
         });
+
         if let Some((_, progress)) = lookups.iter().find(|(name, _)| name == host) {
             return Ok(progress.clone());
         }
@@ -104,6 +107,7 @@ impl Resolver {
             let finished = lookups.iter().position(|(_, progress)| progress.borrow().is_some());
             lookups.remove(finished.ok_or_else(|| LookupError::Busy { servers: name_servers() })?);
         }
+
         let (sender, progress) = watch::channel(None);
         let resolve = self.resolve;
         let name = host.to_owned();
@@ -174,6 +178,7 @@ mod tests {
             let answer = resolver.lookup(&format!("vault-{name}"), Instant::now()).await;
             assert!(matches!(answer, Err(LookupError::Timeout { .. })), "{answer:?}");
         }
+
         assert!(matches!(resolver.lookup("other", later()).await, Err(LookupError::Busy { .. })));
         for address in ["10.1.2.3", "fd00::1"] {
             assert!(resolver.lookup(address, later()).await.is_ok(), "an address needs no thread");
@@ -183,10 +188,12 @@ mod tests {
     #[tokio::test]
     async fn late_answer_is_used_once_while_it_is_fresh() {
         static CALLS: AtomicU8 = AtomicU8::new(0);
+
         let resolver = Resolver::new(|_| Ok(vec![[10, 0, 0, CALLS.fetch_add(1, Ordering::Relaxed)].into()]));
         let found = async || resolver.lookup("vault", later()).await.unwrap()[0].to_string();
         abandon(&resolver, "vault", Instant::now()).await;
         assert_eq!([found().await, found().await], ["10.0.0.0", "10.0.0.1"]);
+
         abandon(&resolver, "vault", Instant::now()).await;
         abandon(&resolver, "vault", Instant::now() + LATE_ANSWER_AGE_MAX).await;
         assert_eq!(found().await, "10.0.0.3");
@@ -195,6 +202,7 @@ mod tests {
     #[tokio::test]
     async fn late_error_is_not_used() {
         static CALLS: AtomicU8 = AtomicU8::new(0);
+
         let resolver = Resolver::new(|_| match CALLS.fetch_add(1, Ordering::Relaxed) {
             0 => Err(LookupError::NoSuchName),
             _ => Ok(Vec::new()),

@@ -80,11 +80,13 @@ impl<'a> Delivery<'a> {
     pub(crate) async fn write_secrets(&mut self, sigterm: &mut Signal) -> Result<Vec<Read<'a>>, ExitError> {
         let plan = &self.volumes.plan;
         check_uses(plan, &self.login)?;
+
         let (answers, failures) = tokio::select! {
             answers = self.reader.read_all() => answers?,
             _ = sigterm.recv() => return Err(ExitError::new(Cause::Terminated, "Terminated while reading the secrets.")),
         };
         write_files(self.volumes, answers, failures, self.backup.is_some())?;
+
         let read = |answer: &Fetched| Read {
             id: answer.source,
             source: &plan.sources[answer.source],
@@ -93,6 +95,7 @@ impl<'a> Delivery<'a> {
             status_path: answer.values.status_path.clone(),
             asked: answer.asked,
         };
+
         let reads = answers.iter().map(read).collect();
         token_file::write_uses(&self.context.directory, &self.login, self.reader.tries())?;
         Ok(reads)
@@ -112,26 +115,31 @@ impl<'a> Delivery<'a> {
             }
             (Err(_), None) => remove_files(self.context, self.volumes),
         }
+
         let (answers, mut vault) = self.reader.finish().await;
         let mut summary = Summary::default();
         if result.is_ok() {
             summary = summarize(self.context, plan, &answers, &self.login);
+
             // The controller makes Events of these lines.
             let expiry = summary.sources.iter().filter_map(|secret| secret.expires_seconds).min();
             let mut lines = Vec::from_iter(expiry.map(|first| expiry_line(first.unsigned_abs())));
             lines.extend(log_warnings(self.volumes, &answers));
+
             if !lines.is_empty() {
                 exit::leave_message_after(self.attempt.as_deref(), &lines.join("\n"));
             }
         } else {
             log_lost_certificates(plan, &answers);
         }
+
         if result.is_err() || plan.discard_token {
             revoke(&mut vault, &self.login, plan, &answers).await;
         } else if is_unused(plan, &answers, &self.login) {
             remove_token_files(self.context);
             revoke(&mut vault, &self.login, plan, &answers).await;
         }
+
         result.map(|()| summary).map_err(|failure| failure.after(self.attempt))
     }
 }
@@ -149,6 +157,7 @@ fn check_uses(plan: &Plan, login: &LoginAnswer) -> Result<(), ExitError> {
     if uses == 0 || uses > reads {
         return Ok(());
     }
+
     let what = format!(
         "The token has {uses} uses, and needs one for each of {reads} paths and one more. Set token_num_uses of the \
          pod's role to 0, or to at least {}.",
@@ -167,12 +176,14 @@ fn write_files(
     let plan = &volumes.plan;
     let values: Vec<_> = answers.iter().map(|answer| (answer.source, &answer.values)).collect();
     failures.extend(entry_errors(plan, &values));
+
     if plan.discard_token {
         let setting = variables::written_name("DISCARD_TOKEN");
         let why = &format!("it has a lease, which would end with the token. Remove {setting}, or this reference");
         let leased = answers.iter().filter(|answer| matches!(answer.lifetime, Lifetime::Lease { .. }));
         failures.extend(leased.map(|answer| ReadError::new(&plan.sources[answer.source], why).text));
     }
+
     if !failures.is_empty() {
         return Err(ExitError::new(Cause::Secret, exit::join_errors(&failures)));
     }
@@ -180,12 +191,14 @@ fn write_files(
         // The files of an earlier run would take up space, and no container reads them now.
         volumes.clear()?;
     }
+
     volumes.replace_all(&values)?;
     for answer in answers {
         if let Some(version) = answer.values.version {
             log::debug(&format!("Wrote version {} of {}.", version.number, plan.sources[answer.source]));
         }
     }
+
     log::debug(&format!("Wrote the secrets of {} paths.", answers.len()));
     Ok(())
 }
@@ -244,12 +257,14 @@ fn log_expiry(plan: &Plan, answer: &Fetched, login: &LoginAnswer) -> Option<Time
         Lifetime::Lease { length, .. } if length.is_zero() => return None,
         Lifetime::Lease { length, .. } => (format!("The lease of {source} expires"), length),
     };
+
     let after = SignedDuration::try_from(after).unwrap_or_default();
     let at = Timestamp::from_second(clock::now().as_second() + after.as_secs()).unwrap_or_default();
     log::debug(&format!(
         "{event} in {}, at {at}. Without `keep`, it stops working then.",
         wire::duration::format(after)
     ));
+
     Some(at)
 }
 

@@ -15,11 +15,13 @@ fn secret_files() {
             Target::File(name) | Target::Directory(name) => std::path::PathBuf::from(name),
             Target::Variable { .. } | Target::Part { .. } => unreachable!(),
         };
+
         let names: Vec<_> = plan.entries.iter().map(|entry| name(&entry.target)).collect();
         for name in &names {
             assert!(name.is_relative() && name.iter().all(|part| !part.as_encoded_bytes().starts_with(b"..")));
             assert_eq!(names.iter().filter(|other| other.starts_with(name)).count(), 1);
         }
+
         assert!((0..plan.sources.len()).all(|source| plan.entries.iter().any(|entry| entry.source == source)));
         Some(())
     });

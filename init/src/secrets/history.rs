@@ -121,8 +121,10 @@ impl History {
         places.retain(|place, values| {
             digests.contains_key(place) || values.first().is_some_and(|first| first.digest != Some(ABSENT))
         });
+
         let mut all: Digests = places.keys().map(|place| (place.clone(), ABSENT)).collect();
         all.extend(digests);
+
         let version = origin.version.map(|version| version.number);
         for (place, digest) in all {
             let mut values =
@@ -134,12 +136,15 @@ impl History {
                     values.push(Value { digest: Some(digest), period });
                 }
             }
+
             if values.len() > PERIODS_MAX {
                 values[1].period.was_read |= values.remove(2).period.was_read;
                 values[1].digest = None;
             }
+
             self.places.push((place, values));
         }
+
         self.origin = origin;
         self.is_held_back = false;
     }
@@ -161,6 +166,7 @@ impl History {
                 has_unread |= !earlier.is_empty() && !last.period.was_read;
             }
         }
+
         has_unread
     }
 

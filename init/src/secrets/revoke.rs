@@ -19,10 +19,12 @@ pub(super) async fn revoke(vault: &mut Vault, login: &LoginAnswer, plan: &Plan, 
     let Err(failed) = vault.revoke_self(token, Instant::now() + REVOKE_MAX).await else {
         return log::debug("Revoked the token.");
     };
+
     let remedy = permission(&failed.error, "auth/token/revoke-self");
     let lease = login.lease_duration;
     let why = failed.error.text();
     log::error(&format!("Cannot revoke the token, so it stays valid for up to {lease} s: {why}.{remedy}"));
+
     // For example, Vault cannot revoke a batch token.
     let deadline = Instant::now() + REVOKE_MAX;
     for answer in answers {

@@ -25,6 +25,7 @@ pub(crate) fn null_references(plan: &Plan, source: usize, values: &Values) -> BT
             None => keys.extend(&values.null_keys),
         }
     }
+
     keys.into_iter().map(|key| format!("{}#{}", plan.sources[source], encode(key))).collect()
 }
 
@@ -93,6 +94,7 @@ pub(super) fn in_texts<'a>(
             found.push((Warning::NotEncoded, origin.clone()));
         }
     }
+
     let is_escaped = |entry: &Entry| {
         entry.options.encoding == Some(Encoding::Json) && value_of(entry).is_some_and(|value| value.contains(&b'\\'))
     };
@@ -101,5 +103,6 @@ pub(super) fn in_texts<'a>(
         let first = parts.find(|(part, _)| plan.entries.get(*part).is_some_and(is_escaped));
         found.extend(first.map(|(_, line)| (Warning::KeptEscape, format!("{}, line {line}", template.origin))));
     }
+
     found
 }

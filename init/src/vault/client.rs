@@ -123,6 +123,7 @@ impl Vault {
         };
         let via = proxy.as_ref().map(|(p, _)| format!(" through the proxy {}", p.endpoint)).unwrap_or_default();
         crate::log::debug(&format!("Asking Vault at {endpoint}{via}."));
+
         let namespace = options.namespace.as_deref().map(HeaderValue::from_str).transpose();
         let namespace = namespace.map_err(|_| SetupError::Namespace)?;
         let index = index.and_then(|index| HeaderValue::from_str(index).ok());
@@ -176,6 +177,7 @@ impl Vault {
                 Err(failed) => failed,
             };
             lost |= failed.lost && call.kind != CallKind::Lookup;
+
             let wait = if lost && call.kind == CallKind::AppRoleLogin {
                 None
             } else if failed.error.is_unknown_token() && !lost {
@@ -183,11 +185,13 @@ impl Vault {
             } else {
                 retries.wait_after(&failed.error)
             };
+
             // The earlier error says more than a timeout.
             let error = match (failed.error, earlier) {
                 (VaultError::Timeout(_), Some(earlier)) => earlier,
                 (error, _) => error,
             };
+
             let Some(wait) = wait else { return Err(CallError { error, lost }) };
             crate::log::debug(&format!("{} failed, trying again in {wait:?}: {}", call.path, error.text()));
             earlier = Some(error);
@@ -209,12 +213,14 @@ impl Vault {
             };
             crate::log::debug(&format!("{} failed, trying another connection: {}", call.path, earlier.text()));
             result = self.send_to_one_node(call, deadline).await;
+
             // The earlier error says more than a timeout.
             if let Err(FailedTry { cause: CallError { error: error @ VaultError::Timeout(_), .. }, .. }) = &mut result {
                 *error = earlier;
                 break;
             }
         }
+
         result
     }
 
@@ -229,20 +235,24 @@ impl Vault {
             if reply.status.is_success() {
                 return Ok(reply.body);
             }
+
             if !reply.status.is_redirection() {
                 let cause = with_loss(classify(&reply, self.client.endpoint(), call.secrets));
                 if !retry::keeps_connection(&cause.error) {
                     self.client.disconnect();
                 }
+
                 return Err(FailedTry {
                     cause,
                     not_found: (reply.status == StatusCode::NOT_FOUND).then_some(reply.body),
                 });
             }
+
             was_redirected = true;
             self.client.disconnect();
             path = same_server_path(&reply, self.client.endpoint()).map_err(|why| self.redirect_error(why))?;
         }
+
         Err(self.redirect_error(RedirectError::Loop).into())
     }
 
@@ -297,6 +307,7 @@ impl Vault {
         // Vault Agent and Vault Proxy can require this header as a protection against SSRF.
         headers.insert(HeaderName::from_static("x-vault-request"), HeaderValue::from_static("true"));
         headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
+
         if let Some(token) = token {
             let mut value = HeaderValue::from_str(token).map_err(|_| VaultError::Refused {
                 status: 0,
@@ -305,12 +316,14 @@ impl Vault {
             value.set_sensitive(true);
             headers.insert(HeaderName::from_static("x-vault-token"), value);
         }
+
         if let Some(namespace) = &self.namespace {
             headers.insert(HeaderName::from_static("x-vault-namespace"), namespace.clone());
         }
         if let Some(index) = &self.index {
             headers.insert(X_VAULT_INDEX, index.clone());
         }
+
         Ok(headers)
     }
 }

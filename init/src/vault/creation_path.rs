@@ -37,6 +37,7 @@ mod tests {
         ] {
             assert_eq!(mount(path, None).as_deref(), Some(expected), "{path}");
         }
+
         assert_eq!(mount("ns1/ns2/auth/approle/role/app/secret-id", Some("/ns1/ns2/")).as_deref(), Some("approle"));
         assert_eq!(mount("auth/approle/role/app/secret-id", Some("ns1")).as_deref(), Some("approle"));
     }

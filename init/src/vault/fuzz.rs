@@ -48,6 +48,7 @@ fn creation_path() {
         let mount = creation_path::mount(path, Some("ns"))?;
         assert!(mount.chars().all(|c| c.is_ascii_alphanumeric() || "-._~/%".contains(c)));
         assert!(mount.split('/').all(|segment| !matches!(segment, "" | "." | "..")));
+
         let start = format!("auth/{}/role/", percent_decode_str(&mount).decode_utf8().unwrap());
         let role = path.strip_prefix("ns/").unwrap_or(path).strip_prefix(&start).unwrap();
         assert!(!role.strip_suffix("/secret-id").unwrap().contains('/'));

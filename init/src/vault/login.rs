@@ -79,6 +79,7 @@ impl Vault {
             secrets: &[token],
             kind: CallKind::Lookup,
         };
+
         let reply = self.call(&call, deadline).await?;
         Ok(parse::<Data<Created>>(&reply, "lookup")?.data.creation_path)
     }

@@ -126,11 +126,13 @@ pub(super) fn classify(reply: &Reply, own: &Endpoint, secrets: &[&str]) -> CallE
     let errors = serde_json::from_slice::<Errors>(&reply.body).ok();
     let is_temporary = errors.iter().flat_map(|list| &list.errors).any(|error| words::is_temporary(error));
     let words = errors.map(|errors| one_line(&errors.errors, secrets));
+
     let retry_after = reply
         .headers
         .get(RETRY_AFTER)
         .and_then(|value| value.to_str().ok()?.trim().parse().ok())
         .map(|secs: u64| secs.min(RETRY_AFTER_SECS_MAX));
+
     let cannot = is_temporary || reply.status.is_server_error() || matches!(status, 408 | 412 | 429 | 472..=474);
     let error = match words {
         // Vault answers 500 if the secret_id belongs to another role.
@@ -146,6 +148,7 @@ pub(super) fn classify(reply: &Reply, own: &Endpoint, secrets: &[&str]) -> CallE
         }
         None => VaultError::NotFromVault { status },
     };
+
     let lost = match error {
         // A proxy also answers 503 if its connection breaks, and a standby if the active node has not answered.
         VaultError::Unavailable { status: 503, .. } => !error.contains(&[words::SEALED]),
@@ -175,6 +178,7 @@ fn one_line(errors: &[String], secrets: &[&str]) -> String {
     for secret in secrets.iter().filter(|secret| !secret.is_empty()) {
         text = text.replace(secret, "(withheld)");
     }
+
     let text: String = text.trim().chars().map(|c| if c.is_control() { ' ' } else { c }).collect();
     let words: Vec<_> = text.split(' ').map(|word| if words::has_token(word) { "(withheld)" } else { word }).collect();
     let text: String = words.join(" ").chars().take(WORDS_CHARS_MAX).collect();
@@ -213,11 +217,13 @@ pub(super) fn same_server_path(reply: &Reply, own: &Endpoint) -> Result<String, 
     if target.starts_with('/') && !target.starts_with("//") {
         return Ok(target.to_owned());
     }
+
     let other = Endpoint::parse(target)?;
     if other.same_server(own) {
         let uri: hyper::Uri = target.parse().map_err(|_| EndpointError::NoUrl)?;
         return Ok(uri.path_and_query().map_or_else(|| "/".to_owned(), ToString::to_string));
     }
+
     Err(RedirectError::AnotherHost(other.authority))
 }
 

@@ -91,7 +91,9 @@ impl Retries {
             | VaultError::Redirected(_)
             | VaultError::Unavailable { .. } => back_off(&mut self.failures, WAIT_MIN, self.wait_max),
         };
+
         self.grace = None;
+
         // Vault names the same moment to all pods, so the random wait comes after it.
         let wait = Duration::from_secs(error.retry_after().unwrap_or(0)) + wait;
         (Instant::now() + wait < self.deadline).then_some(wait)
@@ -126,6 +128,7 @@ mod tests {
             tokio::time::advance(wait).await;
             waits.push(wait);
         }
+
         waits
     }
 
@@ -145,6 +148,7 @@ mod tests {
             assert!(seconds.contains(&waits.iter().sum::<Duration>().as_secs()), "{waits:?}");
             assert!(waits.iter().all(|wait| *wait <= WAIT_MAX));
         }
+
         assert!(waits(VaultError::Permanent("".into()), 300).await.is_empty());
         assert!(waits(VaultError::Refused { status: 400, words: String::new() }, 300).await.is_empty());
     }

@@ -25,6 +25,7 @@ async fn ask(address: &str, certificate: Option<CertifiedKey>, request: &str) ->
         Some(certificate) => builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(certificate))),
         None => builder.with_no_client_auth(),
     };
+
     let stream = TcpStream::connect(address).await.unwrap();
     let connected = TlsConnector::from(Arc::new(config)).connect("pod".try_into().unwrap(), stream).await;
     let Ok(mut stream) = connected else { return String::new() };

@@ -32,8 +32,10 @@ async fn logged_in(renewal: fn(usize) -> Answer) -> (FakeVault, TempDir) {
     let vault = FakeVault::start(move |path, n| if path == RENEW { renewal(n) } else { good(path) }).await;
     let init = Init::listening(&[BARE]).await;
     assert_eq!(post(push_body(&vault.address(), r#","namespace":"team""#)).await.status, 200);
+
     let end = init.end().await;
     assert_eq!(end.file("token"), CLIENT_TOKEN);
+
     make_first_renewal_due(&end.directory, SIX_HOURS);
     (vault, end.directory)
 }
@@ -160,6 +162,7 @@ async fn keep_names_both_users_if_it_cannot_replace() {
     if !rustix::process::geteuid().is_root() {
         return eprintln!("not run: only root can act as two users");
     }
+
     // The other user may be unable to enter the target directory.
     let program = std::fs::File::open(env!("CARGO_BIN_EXE_kubernetes-vault-init")).unwrap();
     // The token has expired. If `keep` can replace files, it removes this one and exits with 8.
@@ -170,8 +173,10 @@ async fn keep_names_both_users_if_it_cannot_replace() {
         chown(&token, Some(1337), None).unwrap();
         std::fs::set_permissions(&token, PermissionsExt::from_mode(0o444)).unwrap();
         std::fs::set_permissions(&files, PermissionsExt::from_mode(mode)).unwrap();
+
         let mut keep = tokio::process::Command::new(format!("/proc/self/fd/{}", program.as_raw_fd()));
         keep.arg("keep").uid(user).env_clear().env("VAULT_ROLE_ID", ROLE_ID).env("CREDENTIALS_PATH", files.path());
+
         let output = timeout(CASE_TIMEOUT, keep.kill_on_drop(true).output()).await.expect("the case hangs").unwrap();
         let log = String::from_utf8_lossy(&output.stderr);
         assert_eq!((output.status.code(), token.exists()), (Some(code), code == 4), "{log}");

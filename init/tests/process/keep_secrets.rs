@@ -55,6 +55,7 @@ impl Pod {
             LOOKUP => json(r#"{"data":{"ttl":21600}}"#.to_owned()),
             _ => engines(path),
         };
+
         let vault = FakeVault::start(move |path, n| script(path, n).unwrap_or_else(|| other(path))).await;
         let volumes = SecretVolumes::new();
         let end = volumes.pushed(&vault, env).await.end().await;

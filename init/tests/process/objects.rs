@@ -36,15 +36,19 @@ impl Objects {
     pub(crate) fn edit(&self, name: &str, keys: &[(&str, &str)]) {
         let object = self.path("secret").join(name);
         std::fs::create_dir_all(&object).unwrap();
+
         let version = tempfile::Builder::new().prefix("..version").tempdir_in(&object).unwrap().keep();
         for (key, value) in keys {
             std::fs::write(version.join(key), value).unwrap();
         }
+
         symlink(&version, object.join("..new")).unwrap();
         std::fs::rename(object.join("..new"), object.join("..data")).unwrap();
+
         for (key, _) in keys.iter().filter(|(key, _)| !object.join(key).is_symlink()) {
             symlink(format!("..data/{key}"), object.join(key)).unwrap();
         }
+
         for name in names(&object).into_iter().filter(|name| !object.join(name).exists()) {
             std::fs::remove_file(object.join(name)).unwrap();
         }

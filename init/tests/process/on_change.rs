@@ -19,6 +19,7 @@ async fn started(secret: fn(usize) -> Answer) -> (FakeVault, SecretVolumes, Temp
         _ => engines(path),
     })
     .await;
+
     let volumes = SecretVolumes::new();
     let credentials = volumes.pushed(&vault, &FILES).await.end().await.directory;
     (vault, volumes, credentials)

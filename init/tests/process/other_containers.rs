@@ -22,10 +22,12 @@ async fn keep_starts_beside_the_files_of_another_user() {
     if chown(image.path(), Some(OUR_USER), None).is_err() {
         return println!("LEFT OUT: two real users, which need root");
     }
+
     let program = image.path().join("init");
     // If this process wrote the copy, a fork in another thread could keep it open, and Linux would not execute it.
     let copied = Command::new("cp").arg(env!("CARGO_BIN_EXE_kubernetes-vault-init")).arg(&program).status().await;
     assert!(copied.unwrap().success());
+
     let vault = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     for (foreign, bare, expected) in [
         ("token", "false", "Asking Vault"),
@@ -38,9 +40,11 @@ async fn keep_starts_beside_the_files_of_another_user() {
         fs::write(files.path().join(foreign), "own").unwrap();
         chown(files.path().join("vault-token"), Some(OUR_USER), None).unwrap();
         chown(files.path().join(foreign), Some(OTHER_USER), None).unwrap();
+
         let mut command = Command::new(&program);
         command.arg("keep").uid(OUR_USER).stderr(Stdio::piped()).kill_on_drop(true);
         command.env_clear().env("CREDENTIALS_PATH", files.path()).envs([("VAULT_ROLE_ID", "a"), ("BARE_TOKEN", bare)]);
+
         let mut keep = command.spawn().unwrap();
         let mut lines = BufReader::new(keep.stderr.take().unwrap()).lines();
         let mut log = String::new();

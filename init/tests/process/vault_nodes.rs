@@ -54,6 +54,7 @@ async fn two_nodes(bad_port: u16, good_port: u16) -> u16 {
             tokio::spawn(async move { tokio::io::copy_bidirectional(&mut client, &mut node).await });
         }
     });
+
     port
 }
 

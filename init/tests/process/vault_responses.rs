@@ -50,6 +50,7 @@ fn reuses_a_failed_connection(vault: &FakeVault) -> bool {
 async fn life_of_a_pod(row: Row) {
     let vault = failing_once(row).await;
     let pod = Pod::new(&vault);
+
     let volumes = SecretVolumes::new();
     let env = volumes.variables(&[
         ("SECRET_FILES", FILES),
@@ -59,6 +60,7 @@ async fn life_of_a_pod(row: Row) {
     let end = pod.init(&env).end().await;
     assert_eq!(end.code, Some(0), "{}: {}", row.sender, end.log);
     assert!(!end.log.contains("Correct the reference"), "{}: {}", row.sender, end.log);
+
     let keep = pod.run(end.directory, &env, &["keep"]);
     let count = |path| vault.paths().iter().filter(|other| *other == path).count();
     vault
@@ -66,6 +68,7 @@ async fn life_of_a_pod(row: Row) {
             [RENEW, LOOKUP, "sys/leases/renew", "sys/leases/lookup"].into_iter().all(|path| count(path) >= 2)
         })
         .await;
+
     let end = keep.stop().await;
     assert_eq!([LOGIN, CREDS, REVOKE].map(count), [2, 2, 2], "{}: {}", row.sender, end.log);
     assert_eq!(reuses_a_failed_connection(&vault), row.keeps_connection, "{}", row.sender);

@@ -62,6 +62,7 @@ impl Application {
             Ok(known) => String::from_utf8_lossy(&known).into_owned(),
             Err(_) => version.clone(),
         };
+
         let sources = vec![Source::default(); context.plan.as_ref().map_or(0, |plan| plan.sources.len())];
         Ok(Self { context, was_outdated: version != known_version, version, known_version, sources })
     }
@@ -112,10 +113,12 @@ impl Application {
             source.expires = expires;
             source.is_held_back = is_held_back;
         }
+
         match read_version(&self.context, volumes) {
             Ok(version) => self.version = version,
             Err(failure) => log::error(&failure.what),
         }
+
         if self.context.restarts_on_change() && !self.was_outdated {
             // A value may have been changed back, or may not concern the application.
             let has_changed = self.sources.iter().any(|source| source.has_changed);

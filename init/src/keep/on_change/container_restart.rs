@@ -53,10 +53,12 @@ impl ContainerRestart {
         self.outdated_since = is_outdated.then(|| self.outdated_since.unwrap_or(now));
         self.urgent_since =
             (is_outdated && (is_urgent || replaced.is_none())).then(|| self.urgent_since.unwrap_or(now));
+
         if self.due().is_none_or(|due| now < due) {
             self.attempt_since = None;
             return false;
         }
+
         if !situation.are_files_valid || situation.read_since < *self.attempt_since.get_or_insert(now) {
             return false;
         }
@@ -64,6 +66,7 @@ impl ContainerRestart {
             self.attempt_since = None;
             self.not_before = now + RETRY_AFTER;
         }
+
         situation.are_changes_written
     }
 

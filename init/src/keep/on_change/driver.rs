@@ -89,6 +89,7 @@ impl ChangeDriver {
                 events.extend(restart.schedule.attempt_since.map(Event::ReadAgain));
             }
         }
+
         // `keep` holds no values, so it must read them again to write them.
         let end_of_hold = self.hold.end().filter(|end| *end <= now.boot && self.application.has_held_back_values());
         events.extend(end_of_hold.map(Event::ReadAgain));

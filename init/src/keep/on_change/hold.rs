@@ -64,10 +64,12 @@ mod tests {
         let mut hold = Hold::new(FIRST_ANSWER_MAX);
         hold.step(true, secs(100));
         assert_eq!(hold.end(), Some(secs(110)));
+
         for (is_under_way, now, end) in [(true, 101, 191), (false, 106, 106), (true, 1_890, 1_900)] {
             hold.answered(is_under_way, secs(now));
             assert_eq!(hold.end(), Some(secs(end)));
         }
+
         hold.step(false, secs(2_000));
         assert!(hold.is_active(secs(2_000)));
     }

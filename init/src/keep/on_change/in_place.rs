@@ -36,6 +36,7 @@ impl InPlace {
     pub(super) fn open(context: Arc<Context>, seed: u64) -> Result<Self, ExitError> {
         // The kubelet starts no container in a pod that is being deleted, so the hook has run for another reason.
         context.directory.remove(TERMINATING)?;
+
         let misses = restart_mark::withdraw(&context.directory)?;
         let interval = match misses {
             0 => INTERVAL_MIN,
@@ -48,6 +49,7 @@ impl InPlace {
                 INTERVAL_AFTER_MISSES
             }
         };
+
         let not_before = restart_mark::after_last_exit(&context.directory, interval, Clocks::read());
         Ok(Self { context, schedule: ContainerRestart::new(not_before, seed), misses, is_terminating: false })
     }
@@ -76,9 +78,11 @@ impl InPlace {
             are_files_valid: valid_until.is_some(),
             are_changes_written: !application.has_held_back_values() && !needs_read,
         };
+
         if !self.schedule.step(situation, now.boot) || self.is_pod_terminating() {
             return Ok(());
         }
+
         let mark = Mark {
             volumes_version: volumes.version(true)?,
             boot_id: clock::boot_id(),
@@ -86,6 +90,7 @@ impl InPlace {
             exits: self.misses.saturating_add(1),
             needs_login: self.schedule.may_be_a_loop(),
         };
+
         mark.leave(&self.context.directory, now)?;
         Err(ExitError::new(Cause::Restart, "A secret has changed."))
     }

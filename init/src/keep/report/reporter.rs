@@ -147,11 +147,13 @@ impl Reporter {
                 self.retry.succeed();
                 let is_first = self.sent.outdated && !self.accepted.outdated;
                 let wait_max = if is_first { SECOND_REPORT_AFTER } else { REPEAT_INTERVAL };
+
                 self.accepted = self.sent;
                 self.accepted_at = now;
                 self.unanswered_until = Time::ZERO;
                 self.paused_until = Time::ZERO;
                 self.differs_since = None;
+
                 let left = self.restart_needed_by().and_then(|expires| expires.checked_sub(now));
                 let wait = left.map_or(wait_max, |left| (left / 4).clamp(REPEAT_MIN, wait_max));
                 self.repeat_at = now + self.jitter.apply(wait);
@@ -201,6 +203,7 @@ impl Reporter {
     fn report(&self, now: Time) -> Report {
         let seconds_until = |at: Time| u32::try_from(at.saturating_sub(now).as_secs()).unwrap_or(u32::MAX);
         let Health { expiry, replaced, .. } = self.health;
+
         let mut report = self.current.warnings;
         report.outdated = self.current.outdated;
         report.failure = self.current.failure;
@@ -242,6 +245,7 @@ mod tests {
             }
             next = reporter.wake_at(now);
         }
+
         reports
     }
 

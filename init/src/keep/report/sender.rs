@@ -89,10 +89,12 @@ impl ReportSender {
                 (ReportAnswer::Failed { retry_after: Duration::ZERO }, format!("{causes}. {remedy}"))
             }
         };
+
         if !self.has_logged {
             let host = &identity(&self.context).controller_host;
             log::error(&format!("Cannot report to the controller at {host}:{CALL_PORT}: {why} This is logged once."));
         }
+
         self.has_logged = true;
         answer
     }

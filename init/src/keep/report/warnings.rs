@@ -80,9 +80,11 @@ impl ValueWarnings {
         report.edit_refused = edit_refused;
         report.set_refused_value(self.refused_values.values().next().copied());
         report.set_rolled_back(now < self.rolled_back_until);
+
         for (warning, _) in self.reported_until.iter().filter(|(_, until)| now < *until) {
             report.add_warning(*warning);
         }
+
         report
     }
 }

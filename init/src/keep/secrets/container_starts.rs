@@ -33,6 +33,7 @@ impl ContainerStarts {
                 .extend(pairs().filter(|(_, container)| volumes.has_started_with_current_variables(container)));
             pairs().all(|pair| self.up_to_date.contains(&pair))
         });
+
         replaced
     }
 }

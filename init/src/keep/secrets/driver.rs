@@ -82,6 +82,7 @@ impl SecretDriver {
             let what = format!("The init container has not delivered {}. {remedy}", plan.sources[*source]);
             return Err(ExitError::new(Cause::Configuration, what));
         }
+
         let state = State::read(&context.config.credentials_path, now).unwrap_or_else(|e| {
             log::error(&format!("Cannot use {SECRET_STATE}: {e}. Reading all secrets again."));
             State::default()
@@ -93,13 +94,16 @@ impl SecretDriver {
                 let token = state.owners.iter().find(|(id, _)| Some(*id) == lease.owner);
                 lease.owner = token.and_then(|(_, token)| tokens.id_of(token));
             }
+
             record
         });
+
         let records: Vec<_> = records.collect();
         let known_mounts = || Arc::new(Mounts::with(&state.mounts));
         let common = known_mounts();
         let mounts =
             records.iter().map(|record| record.valid_until.map_or_else(|| Arc::clone(&common), |_| known_mounts()));
+
         let histories = Histories::resume(state.histories, &volumes)?;
         let mut revocations = Revocations::new(plan.refresh_interval);
         for (id, source) in plan.sources.iter().enumerate() {
@@ -107,6 +111,7 @@ impl SecretDriver {
                 revocations.watch(id, path.clone(), now.boot);
             }
         }
+
         let round = Round::new(plan.sources.len());
         let shared =
             Arc::new(Shared { mounts: mounts.collect(), plan, volumes, histories, round, unreported_writes: 0.into() });
@@ -253,6 +258,7 @@ impl SecretDriver {
             records.iter().flat_map(SourceRecord::leases).filter_map(|lease| lease.owner).collect();
         owners.sort_unstable();
         owners.dedup();
+
         let Shared { plan, volumes, .. } = &*self.shared;
         let readers = plan.sources.iter().zip(&plan.variable_readers);
         let in_variables = readers.filter(|(_, containers)| !containers.is_empty() && volumes.shows_container_starts());
@@ -267,6 +273,7 @@ impl SecretDriver {
             versions: self.versions.clone(),
             histories: plan.sources.iter().map(ToString::to_string).zip(self.histories().all()).collect(),
         };
+
         if let Err(failure) = state.write(&context.directory, now) {
             log::error(&format!("{} `ready` does not learn of renewals, and may fail.", failure.what));
         }

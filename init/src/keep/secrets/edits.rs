@@ -55,10 +55,12 @@ impl Edits {
     pub(crate) fn step(&mut self, volumes: &Volumes, now: Time) -> bool {
         let Some(resolved) = volumes.plan.resolved.as_ref().filter(|_| self.next_at <= now) else { return false };
         self.next_at = now + INTERVAL;
+
         let mut has_changed = false;
         for (volume, copy) in self.copies.iter_mut().enumerate() {
             has_changed |= copy.follow(volumes, resolved, volume);
         }
+
         has_changed
     }
 }
@@ -69,14 +71,18 @@ impl Followed {
         if self.version.as_ref() == Some(&version) {
             return false;
         }
+
         let edit = volumes.plan.read_edit(resolved, volume, &variables::get);
+
         // The files may be of two versions.
         if self.read_version() != version {
             return false;
         }
+
         self.version = Some(version);
         let written = edit.and_then(|edit| volumes.apply_edit(resolved, edit));
         self.is_refused = written.is_err();
+
         let name = resolved.volume_name(volume);
         match &written {
             Ok(true) => log::debug(&format!("Updated the volume {name} after an edit.")),
@@ -86,6 +92,7 @@ impl Followed {
                 failure.what
             )),
         }
+
         written.unwrap_or(false)
     }
 

@@ -45,11 +45,13 @@ impl Refresh {
         if let Some(value) = &value {
             self.schedule.observe(value, now);
         }
+
         let starts = self.schedule.take_round(now);
         if starts {
             self.started_for = value.and_then(|value| refresh_mark(&value));
             log::debug("Reading the secrets and checking the leases, as the annotation vault-refresh asks.");
         }
+
         starts
     }
 
@@ -75,9 +77,11 @@ impl Schedule {
     fn observe(&mut self, value: &[u8], now: Time) {
         let mut hasher = DefaultHasher::new();
         hasher.write(value);
+
         let earlier = self.value_hash.replace(hasher.finish());
         let is_edit = earlier.is_some() && earlier != self.value_hash;
         self.has_seen_edit |= is_edit;
+
         // The first value may have been set after the last read, while `keep` did not run.
         if is_edit || (earlier.is_none() && !value.is_empty()) {
             self.due.get_or_insert((now + self.delay).max(self.not_before));

@@ -164,6 +164,7 @@ impl Shared {
     ) -> Result<Observation, ExitError> {
         let comparison = self.volumes.compare(id, values)?;
         let has_container_started = self.has_container_started(id);
+
         let is_held_back = may_hold_back && comparison.new != comparison.current;
         if is_held_back {
             self.histories.hold_back(id);
@@ -171,6 +172,7 @@ impl Shared {
         } else {
             self.write(id, values, origin)?;
         }
+
         Ok(Observation { source: id, comparison, expires, has_container_started, is_held_back })
     }
 
@@ -198,6 +200,7 @@ impl Shared {
             }
             Err(error) => error,
         };
+
         let permission = format!("The token needs the permission `update` on {}sys/leases/renew.", source.namespace());
         let answer = failed(&format!("renew the lease of {source}"), &error, &permission);
         if error.contains(&LEASE_IS_UNKNOWN) { Answer::Unknown } else { answer }
@@ -232,6 +235,7 @@ impl Shared {
         if request.role.has_limited_uses() {
             return Answer::Valid(None);
         }
+
         let source = &self.plan.sources[id];
         let lease = request.about_lease(source.namespace(), lease_id);
         let checked = async { request.vault()?.check_lease(&lease).await };

@@ -87,6 +87,7 @@ impl Revocations {
         let Some(certificate) = checked else { return false };
         certificate.is_checking = false;
         certificate.is_unchecked = is_revoked.is_err();
+
         match is_revoked {
             Ok(true) => _ = self.certificates.remove(&check.source),
             Ok(false) => _ = certificate.wanted.take_if(|wanted| *wanted <= check.started),
@@ -96,6 +97,7 @@ impl Revocations {
                 }
             }
         }
+
         is_revoked == Ok(true)
     }
 }
@@ -119,6 +121,7 @@ mod tests {
         let check = revocations.start_next(INTERVAL).unwrap();
         assert!(!revocations.on_answer(&check, OUTAGE, INTERVAL));
         assert_eq!(revocations.wake_at(), Some(2 * INTERVAL));
+
         revocations.refresh(INTERVAL);
         let check = revocations.start_next(INTERVAL).unwrap();
         revocations.on_answer(&check, OUTAGE, INTERVAL);
@@ -133,6 +136,7 @@ mod tests {
         revocations.refresh(later);
         revocations.on_answer(&check, Ok(false), later);
         assert!(revocations.awaits_check());
+
         let check = revocations.start_next(later).unwrap();
         revocations.watch(0, "second".to_owned(), later);
         assert!(!revocations.on_answer(&check, Ok(true), later));

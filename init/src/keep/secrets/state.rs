@@ -105,6 +105,7 @@ impl State {
         let invalid = || io::Error::other("the init container did not write it");
         let mut state: Self = serde_json::from_slice(&content).map_err(|_| invalid())?;
         state.convert_times(|time| (time.min(TIME_MAX) + now.boot).saturating_sub(now.wall));
+
         for lease in state.sources.iter_mut().flat_map(|(_, record)| record.leases_mut()) {
             if lease.length > FOREVER || state.leases.get(lease.id).is_none() {
                 return Err(invalid());
@@ -112,6 +113,7 @@ impl State {
             // The wall clock may have been set back since.
             lease.expires = lease.expires.min(now.boot + lease.length);
         }
+
         Ok(state)
     }
 
@@ -127,6 +129,7 @@ impl State {
             for time in [&mut record.read_at, &mut record.valid_until, &mut record.rotation_due] {
                 *time = time.map(&convert);
             }
+
             record.leases_mut().for_each(|lease| lease.expires = convert(lease.expires));
             if let Some((first, _)) = &mut record.first_replaced {
                 first.expires = convert(first.expires);
@@ -145,27 +148,33 @@ pub(crate) fn hand_over(
 ) -> Result<(), ExitError> {
     // After a restart of the node, the application starts with the new files.
     context.directory.remove(KNOWN_VERSION)?;
+
     let now = Clocks::read();
     let owner = TokenId(0);
     let token = token_file::read(&context.config.credentials_path)
         .map_err(|e| ExitError::new(Cause::Directory, format!("Cannot read {}: {e}.", token_file::NAME)))?;
     let (_, token_expires) = crate::keep::token::store::lease_of(&token, now.boot);
+
     let mut state = State { mounts, ..State::default() };
     let digests = volumes.digests()?;
     for Read { id, source, lifetime, origin, status_path, asked } in reads {
         state.status_paths.extend(status_path.map(|path| (source.to_string(), path)));
         state.versions.extend(origin.version.map(|version| (source.to_string(), version)));
         state.histories.insert(source.to_string(), History::new(origin, digests[id].clone()));
+
         let lifetime = state.leases.register(context.scheduled_lifetime(id, lifetime));
         let mut record = SourceRecord::new(lifetime, asked.boot, owner, context.refresh_interval());
         if let Some(lease) = record.current {
             record.valid_until = Some(lease.expires.min(token_expires));
         }
+
         state.sources.push((source.to_string(), record));
     }
+
     if !state.leases.ids.is_empty() {
         state.owners.push((owner, token.client_token));
     }
+
     state.write(&context.directory, now)
 }
 

@@ -141,6 +141,7 @@ impl Engines {
                     max_expires,
                     is_revoked: false,
                 });
+
                 (Value::Lease(id), Lifetime::Lease { id, length: ttl, is_renewable })
             }
         }
@@ -159,12 +160,14 @@ impl Engines {
         if let Some(refusal) = Self::refusal(servers, token, route, now) {
             return refusal;
         }
+
         let has_ended = self.end(servers, Value::Lease(id)) <= now;
         let lease = &mut self.leases[id.0 as usize];
         let mut granted = lease.ttl.min(whole_seconds(now, lease.max_expires));
         if servers.scenario.kind == Kind::Batch {
             granted = granted.min(whole_seconds(now, servers.token(lease.owner).expires));
         }
+
         match self.fault {
             _ if !servers.has_permission => Answer::Forbidden,
             _ if has_ended => Answer::Unknown,

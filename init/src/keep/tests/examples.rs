@@ -99,6 +99,7 @@ fn jump_of_the_wall_clock_starts_a_renewal() {
         was_renewed: true,
         uses_left: None,
     };
+
     let mut machine = Machine::new(SETTINGS, vec![record], Some(FIRST), Vec::new(), secs(0), 1);
     machine.step(Event::Tick, secs(0));
     machine.step(Event::Answered(FIRST, Answer::Renewed { granted: length, is_capped: false }), secs(0));

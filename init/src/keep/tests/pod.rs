@@ -76,12 +76,15 @@ impl Pod {
             kill_after_write: false,
             had_unknown_token: false,
         };
+
         pod.run_init_container();
         pod.start_keep()?;
+
         for (when, fault) in &scenario.faults {
             pod.run_until(*when)?;
             pod.inject(*fault)?;
         }
+
         pod.run_until(scenario.end)?;
         pod.check_users(START)?;
         pod.stop()?;
@@ -92,11 +95,13 @@ impl Pod {
         let id = self.servers.login(self.now);
         self.write(id);
         self.observer.first = Some(id);
+
         let interval = self.servers.scenario.settings.refresh_interval;
         let reads = (0..self.servers.scenario.secrets.len()).map(|source| {
             let (value, lifetime) = self.engines.create(&self.servers, source, id, self.now);
             (value, SourceRecord::new(lifetime, self.now, id, interval))
         });
+
         (self.values, self.saved_sources) = reads.unzip();
         self.servers.tokens[id.0 as usize].uses_left =
             self.servers.scenario.uses.map(|uses| uses - self.values.len() as u32);
@@ -197,6 +202,7 @@ impl Pod {
                 self.start_keep()?;
             }
         }
+
         Ok(())
     }
 
@@ -221,6 +227,7 @@ impl Pod {
         self.check_secrets_until(now)?;
         self.check_uses_until(now)?;
         self.now = now;
+
         match self.pending.iter().position(|(at, _)| *at <= now) {
             Some(index) => {
                 let (_, pending) = self.pending.remove(index);
@@ -229,6 +236,7 @@ impl Pod {
             None if next.is_some() => self.step(Event::Tick)?,
             None => {}
         }
+
         Ok(next.is_some())
     }
 
@@ -239,6 +247,7 @@ impl Pod {
         {
             self.spend_use(id)?;
         }
+
         let event = match *pending {
             Pending::Timeout(event) => event,
             Pending::Ask(id, request, route) => Event::Answered(id, self.servers.answer(id, request, route, self.now)),
@@ -287,10 +296,12 @@ impl Pod {
         if scenario.verifies && scenario.has_preflight && self.servers.token(id).has_wrong_address {
             return self.step(Event::CallUnusable);
         }
+
         self.write(id);
         if std::mem::take(&mut self.kill_after_push) && self.observer.stopped.is_none() {
             return self.inject(Fault::Restart(0));
         }
+
         self.step(self.new_token(id))?;
         self.step(Event::CallEnded { retry_after: Duration::ZERO })
     }
@@ -300,6 +311,7 @@ impl Pod {
         let actions = machine.step(event, self.now);
         self.check_step(event, &actions)?;
         self.check_secret_step(event, &actions)?;
+
         for action in actions {
             if self.files.take_step().is_err() {
                 self.kill_keep();
@@ -308,6 +320,7 @@ impl Pod {
             self.check_release(&action)?;
             self.perform(action);
         }
+
         self.report_at(self.now)?;
         self.check_state()?;
         self.check_file()
@@ -347,6 +360,7 @@ impl Pod {
             }
             Action::Exit(Exit::Stopped | Exit::NoToken) => return self.kill_keep(),
         };
+
         let is_late = hangs || self.now + limit < answer_at;
         self.pending.push(if is_late { (self.now + limit, Pending::Timeout(timeout)) } else { (answer_at, pending) });
     }
@@ -355,8 +369,10 @@ impl Pod {
         if self.machine.is_none() {
             return Ok(());
         }
+
         self.observer.stopped = Some(self.now);
         self.step(Event::Stop)?;
+
         let until = self.now + secs(2);
         while self.advance(until)? {}
         self.check_end()

@@ -163,11 +163,13 @@ impl Pod {
         if self.observer.changed > since || is_excused {
             return Ok(());
         }
+
         let has_route = self.route == self.servers.route;
         if self.file == Some(id) {
             let had_a_way = (has_route && self.may_renew(id, at)) || self.may_call(since);
             return self.ensure(!had_a_way, Property::ValidToken, "the token in the file has expired");
         }
+
         // A call and the renewal after it need a window each. So does the first renewal after a call.
         let early = since - WINDOW;
         let had_route = has_route && self.servers.tokens.last().is_some_and(|last| last.created <= since);
@@ -182,17 +184,20 @@ impl Pod {
         if self.machine.is_none() || self.observer.stopped.is_some() {
             return Ok(());
         }
+
         for id in [self.file, self.observer.first, self.observer.replaced].into_iter().flatten() {
             let expires = self.servers.token(id).expires;
             if self.now < expires && expires <= until {
                 self.check_loss(id, expires)?;
             }
         }
+
         let settled = self.observer.changed + BACK_OFF;
         let Some(id) = self.file else {
             let since = settled.max(self.servers.next_call_from).max(self.now);
             return self.ensure(!self.may_call(since) || until <= since + BACK_OFF, Property::ValidToken, "no call");
         };
+
         let (scenario, token) = (&self.servers.scenario, self.servers.token(id));
         let dead_since = if token.has_wrong_address { token.created } else { token.expires };
         let is_clear = !scenario.has_terse_errors && !token.has_wrong_address;
@@ -216,6 +221,7 @@ impl Pod {
         for property in [Property::Cost, Property::Uses] {
             self.ensure(self.observer.steps_without_time < 100, property, "the machine spins")?;
         }
+
         let must_name_permission = self.observe(event);
         for action in actions {
             match *action {
@@ -240,6 +246,7 @@ impl Pod {
                 _ => {}
             }
         }
+
         let is_named = !must_name_permission || self.observer.notices.contains(&Notice::MayNotRenew);
         self.ensure(is_named, Property::Cost, "the log does not name the missing permission")
     }
@@ -256,6 +263,7 @@ impl Pod {
                 let is_just_after_login = self.servers.tokens.last().is_some_and(|last| now < last.created + WINDOW);
                 let has_failed = matches!(answer, Answer::Failed { .. } | Answer::Untrusted);
                 observer.failed_after_call |= has_failed && is_just_after_login && self.servers.tokens.len() > 1;
+
                 let series = observer.series.entry(Some(id)).or_default();
                 match (series.request, answer) {
                     (_, Answer::Failed { retry_after }) => series.asked_until = now + retry_after,
@@ -275,6 +283,7 @@ impl Pod {
             }
             _ => {}
         }
+
         false
     }
 
@@ -284,6 +293,7 @@ impl Pod {
         let last = std::mem::replace(series, Series { started: Some(self.now), request, asked_until, ..*series });
         let Some(last_start) = last.started else { return Ok(()) };
         self.ensure(self.now >= last_start + secs(1) / 2, Property::Cost, "two requests within half a second")?;
+
         // Less than half of a lease is left, so `keep` need not obey.
         let is_urgent = |id: TokenId| {
             let token = self.servers.token(id);
@@ -301,6 +311,7 @@ impl Pod {
         if can_know && self.observer.rejected.is_some_and(|at| self.now < at + PAUSE) {
             return false;
         }
+
         let is_ending = |id| {
             let token = self.servers.token(id);
             let has_little_left = token.expires < self.now + token.full_lease / 2;
@@ -321,6 +332,7 @@ impl Pod {
     /// Two seconds after SIGTERM.
     pub(super) fn check_end(&self) -> Result<(), Violation> {
         self.ensure(self.machine.is_none(), Property::OldTokens, "`keep` has not exited")?;
+
         let servers = &self.servers;
         // A push after SIGTERM may have brought the right address too late.
         let had_route = servers.tokens.last().is_some_and(|last| Some(last.created) <= self.observer.stopped);
@@ -328,6 +340,7 @@ impl Pod {
         if !can_revoke || !servers.scenario.settings.revokes || servers.scenario.kind == Kind::Batch {
             return Ok(());
         }
+
         let latest = (0..servers.tokens.len() as u32).rev().take(6).map(TokenId);
         let mut tokens = latest.chain(self.observer.first);
         let is_left = tokens.any(|id| servers.works(id, self.now) && !self.observer.given_up.contains(&id));

@@ -77,8 +77,10 @@ impl Pod {
         let is_outdated = self.values != reports.first_values || reports.outdated_since.is_some();
         reports.outdated_since = is_outdated.then(|| reports.outdated_since.unwrap_or(now));
         reports.stepped = now;
+
         let Some(report) = reports.reporter.step(health, is_outdated, now) else { return Ok(()) };
         reports.reporter.answered(ReportAnswer::Accepted, now);
+
         let previous = reports.last.replace((now, report));
         let is_false_alarm = reports.is_without_faults && (report.failure.is_some() || report.expires_in.is_some());
         self.ensure(
@@ -86,6 +88,7 @@ impl Pod {
             Property::Reports,
             "reports follow each other too fast",
         )?;
+
         self.ensure(!is_false_alarm, Property::Reports, "a pod without faults reports one")
     }
 
@@ -99,6 +102,7 @@ impl Pod {
         if reports.outdated_since.is_some_and(|since| since + DELAY_MAX < now) {
             self.ensure(recent.is_some_and(|report| report.outdated), Property::Reports, "a change is not reported")?;
         }
+
         // `keep` cannot know of a revocation at once, so this takes only what `ready` knows too.
         let expired = self.saved_sources.iter().filter_map(|source| source.valid_until).min();
         if expired.is_some_and(|at| at.max(reports.running_since).max(self.now) + secs(2) < now) {
@@ -108,6 +112,7 @@ impl Pod {
                 "an expiry is not reported",
             )?;
         }
+
         Ok(())
     }
 }

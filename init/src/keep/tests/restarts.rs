@@ -63,6 +63,7 @@ pub(super) fn scenarios() -> impl Strategy<Value = Scenario> {
         1 => Just(Fault::Secret(SecretFault::Put)),
         2 => Just(Fault::Refresh),
     ];
+
     (any_faults(), vec((0..9_usize, 0..100_u32, fault), 1..6)).prop_map(|(mut scenario, faults)| {
         for (index, after, fault) in faults {
             scenario.faults.insert(index.min(scenario.faults.len()), (When::After(after), fault));
@@ -76,16 +77,21 @@ impl Pod {
         let Some(valid_until) = self.machine.as_ref().and_then(|machine| machine.can_restart_until(self.now)) else {
             return Ok(());
         };
+
         self.files.store(KNOWN_VERSION, b"outdated").unwrap();
         self.files.steps_until_kill.set(Some(steps_until_kill));
+
         let has_exited = self.exit_with_mark(valid_until).is_ok();
         self.kill_keep();
+
         if has_exited {
             self.run_short_init_container()?;
         }
+
         while !self.start_after_exit(has_exited)? {
             self.kill_keep();
         }
+
         self.files.steps_until_kill.set(None);
         self.ensure(self.valid_mark().is_none(), Property::Restart, "the mark outlives the start of `keep`")?;
         if has_exited { self.check_only_files_are_kept() } else { Ok(()) }
@@ -110,8 +116,10 @@ impl Pod {
                 break;
             }
         }
+
         self.observer.first = self.file;
         self.observer.replaced = None;
+
         let unused: Vec<_> =
             (0..self.servers.tokens.len() as u32).map(TokenId).filter(|id| !self.is_in_use(*id)).collect();
         self.observer.given_up.extend(unused);

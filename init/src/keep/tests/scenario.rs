@@ -134,13 +134,16 @@ pub(super) fn scenario() -> impl Strategy<Value = Scenario> {
         check_interval: secs(interval),
         refresh_interval: secs(300),
     });
+
     let kind =
         prop_oneof![4 => Just(Kind::Periodic), 3 => (100..500_u32).prop_map(Kind::MaxTtl), 1 => Just(Kind::Batch)];
+
     let step = prop_oneof![
         1 => (0..3_u32, fault()).prop_map(|(after, fault)| (When::After(after), fault)),
         4 => (0..150_u32, fault()).prop_map(|(after, fault)| (When::After(after), fault)),
         2 => Just((When::BeforeExpiry, Fault::Heal)),
     ];
+
     let vault = (kind, select(&[12, 48, 180, 600, 3600][..]), any::<bool>(), mostly(), any::<bool>(), 5..400_u64);
     (settings, vault, proptest::collection::vec(step, 0..9), 0..300_u32, any::<u64>()).prop_map(
         |(settings, (kind, ttl, has_terse_errors, has_preflight, verifies, latency), faults, end, seed)| Scenario {

@@ -106,6 +106,7 @@ fn first_renewals_are_spread_over_minutes() {
         assert!(matches!(actions[..], [Action::Save(_)]), "{actions:?}");
         machine.wake_at().unwrap().as_secs()
     };
+
     let mut times: Vec<_> = (0..100).map(first_request).collect();
     times.sort_unstable();
     assert!((30..60).contains(&times[0]) && (120..=180).contains(&times[99]), "{times:?}");
@@ -154,6 +155,7 @@ fn overdue_rotation_is_read_less_and_less_often() {
         machine.step(Event::Secret(SecretEvent::Read(0, Outcome::Delivered(Lifetime::Rotates(secs(0))))), now);
         (now, count) = (machine.wake_at().unwrap(), count + 1);
     }
+
     assert!((7..=8).contains(&count), "{count}");
 }
 
@@ -172,6 +174,7 @@ fn useless_answer_never_causes_a_fast_loop() {
                 }
                 now = machine.wake_at().unwrap();
             }
+
             assert!((7..=8).contains(&count), "{useless:?}: {count}");
         }
     }

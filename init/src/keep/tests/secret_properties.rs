@@ -76,11 +76,13 @@ impl SecretObserver {
         let SecretEvent::Read(source, outcome) = event else { return };
         let reads = &mut self.sources[source];
         reads.is_running = false;
+
         match outcome {
             Outcome::Failed(Answer::Failed { retry_after }) => reads.asked_until = now + retry_after,
             Outcome::Failed(Answer::Untrusted | Answer::Unknown) => {}
             _ => reads.decided = reads.started.unwrap_or_default(),
         }
+
         reads.refreshed = reads.refreshed.filter(|at| reads.decided < *at);
         match outcome {
             Outcome::Delivered(Lifetime::Lease { id, .. }) => {
@@ -150,6 +152,7 @@ impl Pod {
         if self.machine.is_none() || self.observer.stopped.is_some() {
             return Ok(());
         }
+
         for (source, value) in self.values.iter().enumerate() {
             let end = self.end_of(*value);
             if self.servers.scenario.is_tolerable && matches!(value, Value::Lease(_)) {
@@ -157,15 +160,18 @@ impl Pod {
                 let is_ready = self.saved_sources[source].valid_until > Some(until);
                 self.ensure(is_ready, Property::SecretReady, "`ready` fails with a working secret")?;
             }
+
             if end <= until {
                 self.check_replacement(source, end, until)?;
                 self.check_recovery(source, end, until)?;
             }
+
             let leases = &self.secret_observer.sources[source].leases;
             for id in leases.iter().rev().take(4).chain(leases.first()) {
                 self.check_renewals(*id, until)?;
             }
         }
+
         Ok(())
     }
 
@@ -178,6 +184,7 @@ impl Pod {
             }
             _ => return Ok(()),
         };
+
         let (since, reads) = (end - ttl / 2, &self.secret_observer.sources[source]);
         let is_excused = end <= self.now || ttl < TOLERABLE_TTL || since < self.observer.changed;
         let has_token = self.has_token_since(until.min(end) + WINDOW).is_some_and(|at| at + WINDOW < end);
@@ -209,6 +216,7 @@ impl Pod {
             Value::Password { .. } | Value::Version(_) => interval + BACK_OFF,
             _ => BACK_OFF,
         };
+
         let pause = reads.unwritable.map_or(Time::ZERO, |at| at + scenario.ttl.max(TOLERABLE_TTL) / 4);
         let due = end.max(since).max(reads.asked_until).max(pause) + wait + WINDOW;
         self.ensure(until <= due, Property::ValidSecret, "an old secret stays in the files")
@@ -220,6 +228,7 @@ impl Pod {
         if end <= self.now || until < end || self.was_revoked(id) || self.observer.given_up.contains(&lease.owner) {
             return Ok(());
         }
+
         let is_quiet = self.has_token_since(end).is_some_and(|since| since + 2 * WINDOW < end);
         let is_renewable = end < lease.expires || (self.engines.fault.is_none() && end + WINDOW < lease.max_expires);
         let had_a_way = is_quiet && is_renewable && self.may_renew(lease.owner, end);
@@ -230,6 +239,7 @@ impl Pod {
         if let Event::Secret(event) = event {
             self.secret_observer.observe(event, self.now);
         }
+
         for action in actions {
             match *action {
                 Action::Secret(SecretAction::Read(source, token, _)) => {
@@ -246,6 +256,7 @@ impl Pod {
                 _ => {}
             }
         }
+
         Ok(())
     }
 
@@ -253,6 +264,7 @@ impl Pod {
         let (scenario, reads) = (&self.servers.scenario, &self.secret_observer.sources[source]);
         let has_gap = reads.started.is_none_or(|at| at + secs(1) / 2 <= self.now);
         self.ensure(has_gap && !reads.is_running, Property::Reads, "two reads within half a second")?;
+
         let has_reason = match self.values[source] {
             Value::Pinned => false,
             Value::Version(_) if reads.refreshed.is_some() => true,
@@ -279,6 +291,7 @@ impl Pod {
         let servers = &self.servers;
         let is_healthy = self.engines.fault.is_none() && servers.vault == Health::Up && servers.has_permission;
         let had_fault = !servers.scenario.is_tolerable && (!is_healthy || lease.created <= self.observer.changed + ttl);
+
         // Without a gain, the next read would follow at once.
         let gains = token != lease.owner || end < servers.token(token).expires || self.was_revoked(id);
         (is_due && gains) || had_fault
@@ -290,6 +303,7 @@ impl Pod {
         if self.observer.stopped.is_some() {
             return Ok(());
         }
+
         for (value, record) in self.values.iter().zip(&self.saved_sources) {
             let (end, is_known) = match *value {
                 Value::Lease(id) if !self.was_revoked(id) => {
@@ -298,12 +312,14 @@ impl Pod {
                 Value::Certificate { expires, .. } | Value::Token { expires, .. } => (expires, true),
                 _ => continue,
             };
+
             let holds = match record.valid_until {
                 Some(until) if is_known => until <= end,
                 until => until.is_some() && record.read_at == Some(Time::ZERO),
             };
             self.ensure(holds, Property::SecretReady, "the state promises more than the files hold")?;
         }
+
         Ok(())
     }
 
@@ -313,9 +329,11 @@ impl Pod {
         if !scenario.is_tolerable {
             return Ok(());
         }
+
         let rotations = |ttl: Duration, max_ttl: Duration| {
             (self.now - started).div_duration_f64(max_ttl - ttl * 2 / 3 - 2 * ROUNDING) as usize
         };
+
         // An outage may lead to a call. That token has less time left when it becomes an owner.
         let outages = scenario.faults.iter().filter(|(_, fault)| *fault == Fault::Heal).count();
         let tokens = rotations(scenario.ttl, self.max_expires(TokenId(0)) - started) + outages;
@@ -326,6 +344,7 @@ impl Pod {
             let most = 1 + rotations(ttl, max_ttl) + tokens + self.secret_observer.sources[source].interruptions;
             self.ensure(users <= most, Property::Reads, "the database has too many users")?;
         }
+
         Ok(())
     }
 }

@@ -67,6 +67,7 @@ fn secrets(ttl: Duration) -> impl Strategy<Value = Vec<Secret>> {
         let max_ttl = if is_renewable { secs((ttl * max_percent / 100).as_secs()) } else { ttl };
         Secret::Lease { ttl, max_ttl, is_renewable }
     });
+
     let others =
         [Secret::Kv, Secret::Pinned, Secret::StaticRole { period: ttl }, Secret::Certificate { life: ttl * 2 }];
     let period = secs(ttl.as_secs().next_multiple_of(60));
@@ -79,6 +80,7 @@ fn secrets(ttl: Duration) -> impl Strategy<Value = Vec<Secret>> {
 /// The scenarios of tokens, with secrets and their faults in between.
 pub(super) fn any_faults() -> impl Strategy<Value = Scenario> {
     use SecretFault as F;
+
     let faults = [F::Put, F::RevokeLeases, F::RevokeOwners, F::KillAfterWrite, F::Deleted, F::DatabaseDown];
     let faults = [&faults[..], &[F::RenewalsRefused, F::RenewalsFail, F::VolumeFull]].concat();
     // New CAs replace tokens that still work, so that old tokens own leases.
@@ -86,6 +88,7 @@ pub(super) fn any_faults() -> impl Strategy<Value = Scenario> {
         prop_oneof![3 => select(faults).prop_map(Fault::Secret), 1 => Just(Fault::Heal), 2 => Just(Fault::NewCa)];
     let faults = vec((0..9_usize, 0..100_u32, fault), 0..6);
     let with_secrets = scenario().prop_flat_map(|scenario| (secrets(scenario.ttl), Just(scenario)));
+
     (with_secrets, faults, select(&[1, 1, 10][..])).prop_map(|((secrets, mut scenario), faults, reads_per_ttl)| {
         for (index, after, fault) in faults {
             scenario.faults.insert(index.min(scenario.faults.len()), (When::After(after), fault));
@@ -133,6 +136,7 @@ pub(super) fn tolerable_faults() -> impl Strategy<Value = Scenario> {
         3 => (health(), 0..=100_u32).prop_map(|(health, percent)| Outage::All(health, percent)),
         1 => select(&[Fault::KillAfterPush, Fault::Secret(SecretFault::KillAfterWrite)][..]).prop_map(Outage::Kill),
     ];
+
     // In thousandths of the shortest TTL.
     let outages = vec((outage, 1000..2000_u32, prop_oneof![3 => Just(499), 1 => 0..499_u32]), 0..7);
     let ttls = select(&[30, 48, 200, 600][..]).prop_flat_map(|ttl| (Just(secs(ttl)), secrets(secs(ttl))));
@@ -141,6 +145,7 @@ pub(super) fn tolerable_faults() -> impl Strategy<Value = Scenario> {
             Secret::Lease { ttl, .. } => Some(*ttl),
             _ => None,
         });
+
         let unit = leases.fold(ttl, Duration::min) / 1000;
         let faults = outages.into_iter().flat_map(|(outage, after, length)| outage.faults(unit * after, unit * length));
         let least = ((ttl * 2 / 3 + TOLERABLE_TOKEN_MARGIN) * 100).as_secs().div_ceil(ttl.as_secs()) as u32;
@@ -149,6 +154,7 @@ pub(super) fn tolerable_faults() -> impl Strategy<Value = Scenario> {
             Kind::Batch if least > 100 => Kind::MaxTtl(least),
             kind => kind,
         };
+
         let settings = Settings { can_call: true, refresh_interval: ttl, ..scenario.settings };
         Scenario { settings, kind, ttl, secrets, is_tolerable: true, faults: faults.collect(), ..scenario }
     })

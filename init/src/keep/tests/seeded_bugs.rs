@@ -57,6 +57,7 @@ fn model_finds_each_bug() {
             "restarts" => super::restarts::scenarios().boxed(),
             other => panic!("{name} has unknown scenarios: {other}"),
         };
+
         ACTIVE_BUG.set(name);
         let (violation, _) = search(&scenarios, SCENARIOS, 0).unwrap_or_else(|| panic!("{name} is not found"));
         let property = format!("{:?}", violation.property);

@@ -84,6 +84,7 @@ impl Servers {
             was_renewed: false,
             uses_left: self.scenario.uses,
         });
+
         TokenId(self.tokens.len() as u32 - 1)
     }
 
@@ -112,6 +113,7 @@ impl Servers {
         if let Some(error) = self.outage(route) {
             return error;
         }
+
         let (works, token) = (self.works(id, now), self.token(id));
         let lease = self.lease(token.created, now);
         match request {

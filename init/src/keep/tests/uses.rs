@@ -43,8 +43,10 @@ impl Pod {
         if self.servers.outage(self.route).is_some() {
             return Ok(());
         }
+
         let Some(left) = &mut self.servers.tokens[id.0 as usize].uses_left else { return Ok(()) };
         *left -= 1;
+
         let is_left = *left > 0;
         self.ensure(is_left, Property::Uses, "the last use of a token is spent")
     }
@@ -55,6 +57,7 @@ impl Pod {
         if scenario.uses.is_none() || !scenario.is_tolerable || self.observer.stopped.is_some() {
             return Ok(());
         }
+
         for value in &self.values {
             // A read may wait for a call, and that for the one before it.
             let delay =
@@ -62,6 +65,7 @@ impl Pod {
             let end = self.engines.end(&self.servers, *value).saturating_add(delay);
             self.ensure(until < end, Property::Uses, "a new token comes too late")?;
         }
+
         Ok(())
     }
 }

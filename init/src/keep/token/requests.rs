@@ -88,10 +88,12 @@ impl TokenRequest {
                 Err(error) => return Err(error),
             }
         }
+
         let accepted = vault.accepts(&self.token.0, self.deadline).await?;
         if accepted != Some(false) {
             self.role.avoids_lookup.store(accepted.is_some(), Ordering::Relaxed);
         }
+
         Ok(accepted.map_or(undecided, |accepted| if accepted { Answer::Valid(None) } else { Answer::Rejected }))
     }
 
@@ -107,10 +109,12 @@ impl TokenRequest {
                 _ => Err(failed.error),
             }
         };
+
         let Err(error) = revoked.await else {
             log::debug(&format!("Revoked {}.", self.name));
             return true;
         };
+
         let remedy = match classify(&error) {
             Answer::Forbidden => " It needs the permission `update` on auth/token/revoke-self.",
             _ => "",
@@ -120,6 +124,7 @@ impl TokenRequest {
             self.name,
             error.text()
         ));
+
         false
     }
 
@@ -177,6 +182,7 @@ pub(crate) async fn log_in(login: Arc<ServiceAccountLogin>, limit: Duration) -> 
         // A restart checks the directory.
         Err(LoginError::Failed(failure)) => return Err(failure),
     };
+
     log::error(&format!("{} Trying again.", failure.what));
     Ok(Event::CallEnded { retry_after: Duration::from_secs(retry_after.unwrap_or(0)) })
 }
@@ -193,6 +199,7 @@ pub(crate) async fn call(
         connected = timeout(limit, Box::pin(call::controller(identity))) => connected,
         _ = stop.wait_for(|stop| *stop) => return ended(Duration::ZERO),
     };
+
     let (stream, peer) = match connected {
         Ok(Ok(connected)) => connected,
         Ok(Err(retry_after)) => return ended(retry_after),
@@ -201,6 +208,7 @@ pub(crate) async fn call(
             return ended(Duration::ZERO);
         }
     };
+
     match server::serve_call(Arc::clone(&handler), stream, peer).await {
         Ok(true) => log::debug("Replaced the token."),
         Ok(false) => log::error("The call returned no new token; the pod's Events name the cause. Trying again."),
@@ -211,5 +219,6 @@ pub(crate) async fn call(
         // A restart reads VAULT_ROLE_ID again, and checks the directory.
         Err(failure) => return Err(failure),
     }
+
     ended(Duration::ZERO)
 }

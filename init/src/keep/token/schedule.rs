@@ -131,6 +131,7 @@ impl Token {
     pub(crate) fn new(record: Record, has_secrets: bool, now: Time) -> Self {
         let mut lease = Lease::new(record.length, record.expires, record.is_renewable, now);
         lease.renews_early = has_secrets;
+
         Self {
             record,
             lease,
@@ -213,6 +214,7 @@ impl Token {
         if is_new_error && self.is_untrusted {
             return Some(Time::ZERO);
         }
+
         let needs_call =
             if is_current { is_failing || !self.lease.extends } else { is_new_error && self.lease.extends };
         needs_call.then(|| self.lease.last_third())
@@ -262,6 +264,7 @@ impl Token {
         jitter: &mut Jitter,
     ) -> Option<Finding> {
         self.is_untrusted = answer == Answer::Untrusted;
+
         let retry_after = match answer {
             Answer::Rejected if !self.has_worked && !self.retry.is_failing() => Some(REPLICATION_WAIT),
             _ => answer.retry_after(),
@@ -270,10 +273,12 @@ impl Token {
             self.retry.fail(now, retry_after, jitter);
             return None;
         }
+
         let asked = self.retry.succeed();
         let was_in_doubt = std::mem::take(&mut self.is_in_doubt);
         self.check_at = asked + jitter.apply(check_interval);
         self.was_called_for = false;
+
         match (answer, self.request) {
             (Answer::Renewed { granted, is_capped }, _) => {
                 self.lease.renewed(asked, now, granted, is_capped, jitter);

@@ -44,6 +44,7 @@ impl TokenStore {
         for name in token_file::names(&context.directory, context.config.bare_token).into_iter().chain([TOKEN_STATE]) {
             context.directory.check_replaceable(name)?;
         }
+
         let path = context.config.credentials_path.join(TOKEN_STATE);
         let state = read_file(&path, STATE_BYTES_MAX).and_then(|content| {
             let is_sane = |(_, record): &(Secret, Record)| record.length <= FOREVER && record.expires <= 2 * FOREVER;
@@ -51,6 +52,7 @@ impl TokenStore {
             let state = serde_json::from_slice::<State>(&content).ok().filter(|state| state.tokens.iter().all(is_sane));
             state.ok_or_else(|| io::Error::other("`keep` did not write it"))
         });
+
         let state = state.unwrap_or_else(|e| {
             if e.kind() != io::ErrorKind::NotFound {
                 log::error(&format!(
@@ -58,8 +60,10 @@ impl TokenStore {
                     path.display()
                 ));
             }
+
             State::default()
         });
+
         let mut store = Self { context, vault_addr: state.vault_addr, secrets: Vec::new(), next_id: 0 };
         let records = state.tokens.into_iter().map(|(secret, record)| {
             let expires = (record.expires + now.boot).saturating_sub(now.wall);
@@ -92,9 +96,11 @@ impl TokenStore {
         let file = self.read_file().ok()?;
         let (length, expires) = lease_of(&file, now);
         self.vault_addr = file.vault_addr;
+
         if self.id_of(&file.client_token).is_some() {
             return None;
         }
+
         Some(Record {
             length,
             expires,
@@ -121,6 +127,7 @@ impl TokenStore {
         if records.is_empty() {
             return self.context.directory.remove(TOKEN_STATE);
         }
+
         let tokens = records.iter().filter_map(|record| {
             let expires = (record.expires + now.wall).saturating_sub(now.boot);
             Some((self.secret(record.id)?.clone(), Record { expires, ..*record }))

@@ -28,6 +28,7 @@ pub(crate) async fn follow(context: Arc<Context>) {
         {
             log::error(message);
         }
+
         has_logged = result.is_err();
         sleep(READ_INTERVAL.min(context.config.check_interval)).await;
     }
@@ -39,6 +40,7 @@ async fn copy_if_changed(context: &Context) -> Result<(), String> {
     if token_file::read_cas(directory).as_ref() == Some(&pem) {
         return Ok(());
     }
+
     // Without a token, the next login writes the file.
     let Ok(address) = token_file::read(directory).map(|file| file.vault_addr) else { return Ok(()) };
     let verified =
@@ -46,6 +48,7 @@ async fn copy_if_changed(context: &Context) -> Result<(), String> {
     verified.await.map_err(|error| {
         format!("The new CAs in {origin} do not verify Vault yet, so ca.crt keeps the old ones: {}.", error.text())
     })?;
+
     context.directory.write(token_file::CA, &pem).map_err(|failure| failure.what)?;
     log::debug(&format!("Copied {origin} to ca.crt."));
     Ok(())
@@ -56,6 +59,7 @@ fn announced_cas(context: &Context) -> Option<(&'static str, Vec<u8>)> {
     if let Some(pem) = context.vault_cas() {
         return Some(("VAULT_CACERT", pem));
     }
+
     // A pod with the service account login does not let the controller choose which server it trusts.
     let volume =
         context.identity_volume.as_ref().filter(|_| matches!(context.config.login, LoginMethod::AppRole(_)))?;

@@ -26,6 +26,7 @@ pub(crate) async fn controller(identity: &IdentityVolume) -> Result<(Box<dyn Str
         Err(LeaderError::Unreachable { causes, remedy }) => (causes, remedy),
         Err(LeaderError::ReportsNotSupported) => unreachable!("a call is not a report"),
     };
+
     log_failure(identity, &causes, remedy);
     Err(Duration::ZERO)
 }

@@ -59,8 +59,10 @@ pub(crate) fn server(
         Some(identity) => builder.with_client_cert_verifier(identity.verifier()?),
         None => builder.with_no_client_auth(),
     };
+
     let mut config = builder.with_cert_resolver(certificate);
     config.alpn_protocols.extend(identity.map(|_| wire::proof::PROTOCOL.into()));
+
     // Each sender connects once or twice, so sessions are not stored.
     config.session_storage = Arc::new(NoServerSessionStorage {});
     config.send_tls13_tickets = 0;
@@ -71,6 +73,7 @@ fn params(timeout: SignedDuration, addresses: Vec<IpAddr>) -> CertificateParams 
     let now = clock::now().as_second();
     let lifetime = timeout.clamp(LIFETIME_MIN, LIFETIME_MAX).as_secs();
     let date = |secs: i64| rcgen::date_time_ymd(1970, 1, 1) + Duration::from_secs(secs.max(0).unsigned_abs());
+
     let mut params = CertificateParams::default();
     params.distinguished_name.push(DnType::CommonName, "kubernetes-vault-init");
     params.subject_alt_names = addresses.into_iter().map(SanType::IpAddress).collect();

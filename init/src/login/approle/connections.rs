@@ -30,6 +30,7 @@ impl Connections {
         if self.0.len() <= CONNECTIONS_MAX {
             return;
         }
+
         let held = |peer| self.0.iter().filter(|entry| entry.peer == peer).count();
         let most = self.0.iter().map(|entry| held(entry.peer)).max().unwrap_or(0);
         let victim = self.0.iter().position(|entry| held(entry.peer) == most);
@@ -62,15 +63,19 @@ mod tests {
             tasks.push(task);
         };
         open(&mut connections, 1);
+
         for _ in 0..CONNECTIONS_MAX * 3 {
             open(&mut connections, 2);
         }
+
         open(&mut connections, 1);
         assert_eq!(connections.0.len(), CONNECTIONS_MAX);
         assert_eq!(connections.0.iter().filter(|entry| entry.peer == peer(1)).count(), 2);
+
         let second = tasks.remove(1).await;
         assert!(second.unwrap_err().is_cancelled(), "the oldest of the most");
         assert!(!tasks[0].is_finished(), "the lone one stays");
+
         connections.release(0);
         assert_eq!(connections.0.len(), CONNECTIONS_MAX - 1);
     }

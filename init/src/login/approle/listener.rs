@@ -56,6 +56,7 @@ fn bind(ip: IpAddr) -> io::Result<TcpListener> {
         // One socket for IPv6 and IPv4, independent of the node's default.
         sockopt::set_ipv6_v6only(&socket, false)?;
     }
+
     // After a restart of the container the old connections are still in TIME_WAIT.
     sockopt::set_socket_reuseaddr(&socket, true)?;
     rustix::net::bind(&socket, &SocketAddr::new(ip, PORT))?;

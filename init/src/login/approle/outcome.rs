@@ -43,6 +43,7 @@ impl PushError {
             result: PushResult::Refused,
             failure: None,
         };
+
         match self {
             Self::Token(error, text, remedy) => {
                 let cause = error.body(&format!("{text}."));

@@ -76,11 +76,13 @@ impl PushHandler {
             },
             Err(error) => error.into_outcome(),
         };
+
         if !matches!(outcome.result, PushResult::Accepted { .. }) {
             let next = if outcome.failure.is_some() { "Giving up." } else { "Waiting for another push." };
             // The last log line contains the advice.
             let what = outcome.failure.as_ref().map_or_else(|| outcome.body.replace('\n', " "), |end| end.what.clone());
             let line = format!("Push not accepted ({}): {what} {next}", outcome.status);
+
             let is_keep = self.context.config.command == Command::Keep;
             if outcome.status == answer::TOKEN_REFUSED || (is_keep && outcome.failure.is_none()) {
                 log::error(&line);
@@ -88,6 +90,7 @@ impl PushHandler {
                 log::debug(&line);
             }
         }
+
         outcome
     }
 
@@ -98,17 +101,20 @@ impl PushHandler {
         let Some(volume) = &self.context.identity_volume else {
             return self.process(push, options, started).await;
         };
+
         let named =
             volume.named_vault().map_err(|failure| unavailable(failure.what.trim_end_matches('.').to_owned()))?;
         let Some(named) = named else {
             log::debug(&format!("IDENTITY_PATH has no {VAULT_FILE}, so the push may choose the Vault."));
             return self.process(push, options, started).await;
         };
+
         let is_other_vault = push.vault_addr != named.addr || push.namespace != named.namespace;
         push.vault_addr = named.addr;
         push.vault_cas = named.ca_cert.map(String::into_bytes);
         push.vault_server_name = named.server_name;
         push.namespace = named.namespace;
+
         match self.process(push, options, started).await {
             // This is no sign of a theft.
             Err(PushError::Token(TokenFault::Used, ..)) if is_other_vault => {
@@ -122,11 +128,13 @@ impl PushHandler {
     async fn process(&self, push: &Push, wanted: PushOptions, started: Instant) -> Result<(), PushError> {
         // Checked before unwrapping, so that the push stays usable.
         self.context.directory.check()?;
+
         // Vault checks the expiry, because this node's clock may be wrong.
         if push.ttl_secs <= 0 {
             let text = format!("its TTL is {} seconds", push.ttl_secs);
             return Err(PushError::Token(TokenFault::Expired, text, None));
         }
+
         let address = self.context.config.vault_addr.as_ref().map_or(push.vault_addr.as_str(), |a| a.text.as_str());
         let own_cas = self.context.vault_cas();
         let bundle = own_cas.as_deref().or(push.vault_cas.as_deref());
@@ -139,12 +147,14 @@ impl PushHandler {
             ]);
             return Ok(self.write(bundle, "vault-wrapped-secret-id", &content)?);
         }
+
         let (endpoint, server_name) = self
             .context
             .config
             .vault_endpoint(push)
             .map_err(|why| unavailable(format!("vaultAddr cannot be used: {why}")))?;
         let options = VaultOptions { namespace: self.namespace(push).map(str::to_owned), server_name };
+
         let mut vault = Vault::new(&self.context.config, endpoint, bundle, &options, push.vault_index.as_deref())
             .map_err(|why| unavailable(why.to_string()))?;
         let (mount, secret_id) = self.unwrap(&mut vault, push, started).await?;
@@ -157,10 +167,12 @@ impl PushHandler {
             ]);
             return Ok(self.write(bundle, "vault-secret-id", &content)?);
         }
+
         let login = self.login(&mut vault, &mount, &secret_id, started).await?;
         if wanted.verify_token {
             verify(&mut vault, &login, started).await?;
         }
+
         let written = self.context.write_token(bundle, &login, address, &options);
         if let Err(failure) = written {
             discard(&mut vault, &login, started).await;
@@ -170,6 +182,7 @@ impl PushHandler {
             let session = Session { vault, login, attempt: push.attempt.clone() };
             *self.session.lock().unwrap_or_else(PoisonError::into_inner) = Some(session);
         }
+
         Ok(())
     }
 
@@ -196,8 +209,10 @@ impl PushHandler {
             );
             return Err(PushError::Token(TokenFault::Path, text, None));
         };
+
         // The handshakes take as long as the next two requests.
         open_connections(vault, self.context.sources_to_read().unwrap_or(0));
+
         let unwrapped = vault.unwrap(&push.token, started + WORK_MAX).await;
         let body = unwrapped.map_err(|failed| self.token_error(failed, push, vault.time))?;
         match vault::secret_id_in(&body) {
@@ -212,6 +227,7 @@ impl PushHandler {
         let (PushError::Token(TokenFault::Used, text, _), Some(own)) = (&error, &self.context.config.vault_addr) else {
             return error;
         };
+
         let pushed = Endpoint::parse(&push.vault_addr).ok().filter(|pushed| !pushed.same_server(&own.endpoint));
         let Some(pushed) = pushed else { return error };
         let remedy = format!(
@@ -238,6 +254,7 @@ impl PushHandler {
             Err(failed) => failed,
         };
         let text = format!("login at auth/{mount}: {}", failed.error.text());
+
         let mut again = false;
         if failed.error.contains(&EITHER_ID) && !failed.lost {
             again = self.refused_before.swap(true, Ordering::Relaxed);
@@ -246,6 +263,7 @@ impl PushHandler {
             let what = format!("Vault does not know VAULT_ROLE_ID at auth/{mount}.");
             return Err(PushError::Fatal(ExitError::new(Cause::RoleId, what)));
         }
+
         Err(match &failed.error {
             VaultError::MfaRequired => PushError::Token(
                 TokenFault::Refused,
@@ -313,14 +331,17 @@ fn token_error(failed: CallError, push: &Push, time: Option<Timestamp>) -> PushE
             error => PushError::Unavailable(text, error.remedy(), error.retry_after()),
         };
     }
+
     if failed.lost {
         let text = "the connection broke while Vault unwrapped the secret_id, which is lost".to_owned();
         return PushError::Unavailable(text, None, None);
     }
+
     let left = push.expires_at().duration_since(time.unwrap_or_else(clock::now));
     if !left.is_positive() {
         return PushError::Token(TokenFault::Expired, "it expired before it was used".to_owned(), None);
     }
+
     let text = format!(
         "Vault does not know it after several tries, although it expires only in {}. SECURITY: ANOTHER CLIENT MAY HAVE \
          UNWRAPPED IT, and then has a secret_id of this role",

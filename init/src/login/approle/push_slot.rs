@@ -64,6 +64,7 @@ impl PushSlot {
 
     pub(crate) fn release(&mut self, result: PushResult) {
         debug_assert!(matches!(self.0, State::Busy { .. }), "only an admitted push can release the slot");
+
         self.0 = match (result, std::mem::take(&mut self.0)) {
             (PushResult::Accepted { attempt }, _) => State::Done { attempt },
             (PushResult::Fatal { why }, _) | (PushResult::Refused, State::Busy { closing: Some(why) }) => {
@@ -83,6 +84,7 @@ impl PushSlot {
             }
             State::Done { .. } | State::Ending { .. } => {}
         }
+
         true
     }
 }

@@ -41,6 +41,7 @@ fn mismatch_with(pod: &PodIdentity, push: &Push, mountinfo: impl FnOnce() -> Opt
             return Some(format!("it names {what} {named}, and {variable} is {own}"));
         }
     }
+
     let Some(named) = push.pod_uid.as_deref() else {
         // The controller of the Go version sends no UID. Such a push is accepted only if POD_UID is unset.
         return pod.uid.is_some().then(|| "it names no pod UID, and POD_UID is set".to_owned());
@@ -48,8 +49,10 @@ fn mismatch_with(pod: &PodIdentity, push: &Push, mountinfo: impl FnOnce() -> Opt
     if let Some(own) = &pod.uid {
         return differ(own, named).then(|| format!("it names pod UID {named}, and POD_UID is different"));
     }
+
     let uids = uids(&mountinfo()?);
     let differs = !uids.is_empty() && uids.iter().all(|own| differ(own, named));
+
     // In a virtual cluster the mounts belong to the pod of the host cluster.
     differs.then(|| {
         format!(
@@ -75,6 +78,7 @@ pub(super) fn uids(mountinfo: &str) -> BTreeSet<String> {
         let (Some(root), Some(point)) = (fields.nth(3), fields.next()) else {
             continue;
         };
+
         let source = fields.skip_while(|field| *field != "-").nth(2);
         for uid in [Some(root), source].into_iter().flatten().filter_map(uid_in) {
             all.insert(uid.to_owned());
@@ -83,9 +87,11 @@ pub(super) fn uids(mountinfo: &str) -> BTreeSet<String> {
             }
         }
     }
+
     if !own.is_empty() {
         return own;
     }
+
     // With several UIDs and no mount of the kubelet, some are of other pods' directories: this pod's UID is unknown.
     if all.len() == 1 { all } else { BTreeSet::new() }
 }
@@ -102,6 +108,7 @@ fn uid_in(path: &str) -> Option<&str> {
             }
         }
     }
+
     None
 }
 
@@ -138,6 +145,7 @@ mod tests {
         assert_eq!(mismatch(&push("", "", A)), None);
         assert!(mismatch(&push("q", "n", A)).unwrap().contains("POD_NAME"));
         assert!(mismatch(&push("p", "m", A)).unwrap().contains("POD_NAMESPACE"));
+
         // A sender with a wrong UID is refused, and does not learn the right one.
         for other in [push("p", "n", B), push("p", "n", "")] {
             let reason = mismatch(&other).unwrap();
@@ -150,8 +158,10 @@ mod tests {
         let kubelet = format!("/var/lib/kubelet/pods/{A}/volumes/kubernetes.io~empty-dir/x");
         assert!(!mismatch(&mounts(&[(&kubelet, "/x")]), A));
         assert!(mismatch(&mounts(&[(&kubelet, "/x")]), B));
+
         let reason = mismatch_with(&PodIdentity::default(), &push("p", "n", B), || Some(mounts(&[(&kubelet, "/x")])));
         assert!(!reason.unwrap().contains(A), "the answer contains the UID");
+
         let as_source = format!("700 699 0:9 / /x rw shared:1 master:2 - ext4 /kubelet/pods/{A}/v rw\n");
         assert!(mismatch(&as_source, B));
         assert!(!mismatch(&as_source, A));
@@ -162,6 +172,7 @@ mod tests {
         assert!(!mismatch("", B));
         assert!(!mismatch("nonsense\n700 699", B));
         assert!(!mismatch(&mounts(&[("/", "/"), ("/var/lib/kubelet/pods/readme/x", "/y")]), B));
+
         // A monitoring pod that mounts other pods' directories.
         let (a, static_pod) = (format!("/pods/{A}/v"), format!("/pods/{STATIC}/v"));
         assert!(!mismatch(&mounts(&[(&a, "/a"), (&static_pod, "/b")]), B));

@@ -95,11 +95,13 @@ pub(crate) async fn serve(
             duration::format(handler.context.config.timeout)
         ),
     );
+
     let (state, mut inbox) = State::new(handler);
     let mut calls = JoinSet::new();
     if let Some(after) = state.handler.role.call_after {
         calls.spawn(run_calls(Arc::clone(&state), if listener.is_some() { after } else { Duration::ZERO }));
     }
+
     let mut wake = deadline;
     let mut ended = None;
     for id in 0.. {
@@ -135,11 +137,13 @@ pub(crate) async fn serve(
                 }
             },
         }
+
         let late = deadline.is_some_and(|deadline| deadline <= Instant::now());
         if late && ended.is_none() && state.slot().close(&timed_out.what) {
             return Err(timed_out);
         }
     }
+
     Err(timed_out)
 }
 
@@ -180,13 +184,16 @@ pub(crate) async fn serve_call(
 ) -> Result<bool, ExitError> {
     let (state, mut inbox) = State::new(handler);
     serve_requests(&state, OWN_CONNECTION, stream, peer).await;
+
     // The queue stays open while a push is being processed, also if the connection broke.
     drop(state);
+
     while let Some(event) = inbox.recv().await {
         if let Event::Ended(result) = event {
             return result.map(|()| true);
         }
     }
+
     Ok(false)
 }
 
@@ -209,6 +216,7 @@ async fn serve_requests(state: &Arc<State>, id: u64, stream: Box<dyn Stream>, pe
         let last = Arc::clone(&last);
         Box::pin(async move { Ok::<_, Infallible>(state.answer(request, id, peer, &last).await) })
     });
+
     let mut connection = http1::Builder::new()
         .timer(TokioTimer::new())
         .header_read_timeout(HEAD_MAX)
@@ -221,6 +229,7 @@ async fn serve_requests(state: &Arc<State>, id: u64, stream: Box<dyn Stream>, pe
     if let Err(e) = served {
         log::debug_limited(&format!("Invalid request from {peer}: {e}."));
     }
+
     linger(connection.into_parts().io.into_inner()).await;
     if last.load(Ordering::Relaxed) {
         state.send(Event::Flushed).await;
@@ -267,12 +276,14 @@ impl State {
                 }
             };
         }
+
         if request.uri().path() != PATH {
             return response(answer::NOT_FOUND, String::new());
         }
         if request.method() != Method::POST {
             return response(answer::METHOD_NOT_ALLOWED, answer::METHOD_TEXT.to_owned());
         }
+
         // A client that sends `Expect: 100-continue` gets the answer before it sends the body. Other clients send all
         // of it first.
         let discard = (!request.headers().contains_key(EXPECT)).then_some(DISCARD_BYTES_MAX);
@@ -292,6 +303,7 @@ impl State {
                 return response(answer::TOO_SLOW, "The request took too long.".to_owned());
             }
         };
+
         match push {
             Ok((push, options)) => self.handle_push(push, options, id, peer, last).await,
             Err(e) => {
@@ -314,6 +326,7 @@ impl State {
             log::debug_limited(&format!("Push from {peer} is meant for another pod: {mismatch}."));
             return response(answer::NOT_THIS_POD, format!("{mismatch}."));
         }
+
         let entry = self.slot().acquire();
         match entry {
             Admission::Admitted => {}
@@ -323,11 +336,14 @@ impl State {
             }
             Admission::Ending { why } => return response(answer::NO_PUSH_CAN_MEND, why),
         }
+
         self.connections().release(id);
         log::debug(&format!("Received a push from {peer}, attempt id: {}.", push.attempt.as_deref().unwrap_or("none")));
+
         // In its own task: a sender that disconnects must not cancel the push halfway.
         let (result, outcome) = oneshot::channel();
         tokio::spawn(Arc::clone(&self).process(push, options, result));
+
         match outcome.await {
             Ok(outcome) => {
                 last.store(outcome.is_final(), Ordering::Relaxed);
@@ -335,10 +351,12 @@ impl State {
                 if let Some(secs) = outcome.retry_after {
                     response.headers_mut().insert(RETRY_AFTER, HeaderValue::from(secs));
                 }
+
                 let warning = self.handler.context.unresolved.as_deref();
                 if let Some(value) = warning.filter(|_| outcome.status == answer::DONE).and_then(header_value) {
                     response.headers_mut().insert(answer::UNRESOLVED_HEADER, value);
                 }
+
                 response
             }
             // Only if the task panicked.
@@ -350,6 +368,7 @@ impl State {
         let outcome = self.handler.handle(&mut push, options).await;
         let end = outcome.is_final().then(|| outcome.failure.clone().map_or(Ok(()), Err));
         self.slot().release(outcome.result.clone());
+
         let Some(end) = end else {
             self.send(Event::Idle).await;
             // Fails if the sender has disconnected. The push was refused, so that changes nothing.
@@ -359,6 +378,7 @@ impl State {
         if let (Ok(()), Some(attempt)) = (&end, &push.attempt) {
             crate::exit::leave_message(&attempt_body(attempt));
         }
+
         self.send(Event::Ended(end)).await;
         if result.send(outcome).is_err() {
             log::debug("The sender disconnected before it got the answer. The credentials are written.");
@@ -377,9 +397,11 @@ fn response(status: u16, body: String) -> Response<Full<Bytes>> {
     let mut response = Response::new(Full::new(Bytes::from(body)));
     *response.status_mut() = StatusCode::from_u16(status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
     response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
+
     if text {
         let plain = HeaderValue::from_static("text/plain; charset=utf-8");
         response.headers_mut().insert(CONTENT_TYPE, plain);
     }
+
     response
 }

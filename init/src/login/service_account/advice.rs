@@ -46,6 +46,7 @@ pub(super) fn of_error(login: &ServiceAccount, claims: &Claims, error: VaultErro
             format!("Cannot log in at auth/{mount} with the role {role}: {}. {remedy}", cause.trim_end_matches('.'));
         ExitError::new(Cause::Login, what.trim_end())
     };
+
     if error.contains(&KEYS_UNREACHABLE) {
         let remedy = format!(
             "Vault cannot get this cluster's keys. It must reach and trust the jwks_url or oidc_discovery_url in `vault \
@@ -54,10 +55,12 @@ pub(super) fn of_error(login: &ServiceAccount, claims: &Claims, error: VaultErro
         );
         return LoginError::Denied(failure(&remedy));
     }
+
     // Before the status, because older versions of Vault answer 500 for these causes.
     if let Some(remedy) = named_cause(login, claims, &error) {
         return LoginError::Failed(failure(&remedy));
     }
+
     match &error {
         VaultError::Refused { status, .. } => match of_times(claims, times) {
             Some(remedy) => LoginError::Failed(failure(&remedy)),
@@ -178,12 +181,14 @@ fn checklist(login: &ServiceAccount, claims: &Claims) -> String {
             "The mount is written as a part of a URL. Set the chart's serviceAccountLogin.mount to {mount}."
         );
     }
+
     if let Some((vault_namespace, mount)) = mount.split_once("/auth/") {
         return format!(
             "The mount seems to start with a Vault namespace. Set the chart's serviceAccountLogin.mount to {mount}, and \
              VAULT_NAMESPACE to {vault_namespace} in injection.env."
         );
     }
+
     let (namespace, account) = claims.account();
     format!(
         "Vault names no cause, so check in this order. 1: `vault auth list` must show {mount}/, in the pod's Vault \

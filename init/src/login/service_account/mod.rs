@@ -53,6 +53,7 @@ impl ServiceAccountLogin {
                 (Err(LoginError::Unavailable(failure, error)), _) => (failure, retries.wait_after(&error)),
             };
             let Some(wait) = wait else { return Err(failure) };
+
             // With LOG_LEVEL=error, the log would otherwise be empty until TIMEOUT.
             let log = if is_first_try { log::error } else { log::debug };
             log(&format!("{} Trying again in {wait:?}.", failure.what));
@@ -72,12 +73,14 @@ impl ServiceAccountLogin {
         let config = &context.config;
         let failed = |what: String| LoginError::Failed(ExitError::new(Cause::Login, what));
         let token = AccountToken::read(&account.token_path).map_err(|why| failed(advice::of_file(account, &why)))?;
+
         let bundle = context.vault_cas();
         let options =
             VaultOptions { namespace: config.vault_namespace.clone(), server_name: config.server_name.clone() };
         let mut vault = Vault::new(config, account.address.endpoint.clone(), bundle.as_deref(), &options, None)
             .map_err(|why| failed(format!("Cannot log in: {why}.")))?;
         open_connections(&mut vault, sources);
+
         let limit = deadline.min(Instant::now() + TRY_MAX);
         let login = match vault.login_with_jwt(&account.mount, &account.role, &token.text, limit).await {
             Ok(login) => login,
@@ -86,12 +89,14 @@ impl ServiceAccountLogin {
                 return Err(advice::of_error(account, &token.claims, answer.error, times));
             }
         };
+
         if let Err(failure) = context.write_token(bundle.as_deref(), &login, &account.address.text, &options) {
             if vault.revoke_self(&login.client_token.0, Instant::now() + REVOKE_MAX).await.is_err() {
                 log::error(&format!("Cannot revoke the token with the accessor {}.", login.accessor));
             }
             return Err(LoginError::Failed(failure));
         }
+
         log::debug(&format!("Logged in at auth/{} with the role {}.", account.mount, account.role));
         Ok(Session { vault, login, attempt: None })
     }

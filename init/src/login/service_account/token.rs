@@ -45,6 +45,7 @@ impl AccountToken {
         if claims.aud.iter().any(|audience| proof::parse_audience(audience).is_some()) {
             return Err(TokenError::ForController);
         }
+
         Ok(Self { text: text.to_owned().into(), claims })
     }
 }

@@ -150,8 +150,10 @@ async fn dial(endpoint: &Endpoint, addresses: Vec<IpAddr>) -> Result<(TcpStream,
                 last = format!("cannot connect to {address}: no answer within {CONNECT_MAX:?}");
             }
         }
+
         FAILED.add(address.ip());
     }
+
     Err(Error::Connect(Problem::new(last, CONNECT_REMEDY)))
 }
 
@@ -165,6 +167,7 @@ async fn secured(
     if !endpoint.https {
         return Ok(stream);
     }
+
     let tls = tls.ok_or_else(|| Error::Connect("no TLS configuration".into()))?;
     let name = name.unwrap_or(&endpoint.host);
     let name = ServerName::try_from(name.to_owned())
@@ -178,6 +181,7 @@ async fn secured(
 /// Explains a failed TLS handshake.
 fn handshake_error(endpoint: &Endpoint, error: &std::io::Error) -> Error {
     use rustls::{CertificateError as C, Error as E, InvalidMessage};
+
     let text = format!("TLS with {}: {error}", endpoint.authority);
     match error.get_ref().and_then(|inner| inner.downcast_ref::<E>()) {
         Some(E::InvalidMessage(InvalidMessage::InvalidContentType)) => {
@@ -209,20 +213,25 @@ async fn tunnel(stream: Box<dyn Stream>, proxy: &Proxy, target: &Endpoint) -> Re
     let failed = |why: String| Error::Connect(format!("proxy {}: {why}", proxy.endpoint.authority).into());
     let host = if target.host.contains(':') { format!("[{}]", target.host) } else { target.host.clone() };
     let authority = format!("{host}:{}", target.port);
+
     let mut request = Request::new(Full::new(Bytes::new()));
     *request.method_mut() = Method::CONNECT;
     *request.uri_mut() = authority.parse().map_err(|_| failed("invalid host name".to_owned()))?;
+
     let header = HeaderValue::from_str(&authority).map_err(|_| failed("invalid host name".to_owned()))?;
     request.headers_mut().insert(HOST, header);
     request.headers_mut().insert(hyper::header::USER_AGENT, super::user_agent());
+
     if let Some(value) = proxy_header(proxy) {
         request.headers_mut().insert(PROXY_AUTHORIZATION, value);
     }
+
     let mut sender = handshake(stream, true).await?;
     let response: Response<Incoming> = sender.send_request(request).await.map_err(|e| failed(describe(&e)))?;
     if !response.status().is_success() {
         return Err(failed(format!("it answered {} to CONNECT", response.status())));
     }
+
     let upgraded = hyper::upgrade::on(response).await.map_err(|e| failed(describe(&e)))?;
     Ok(Box::new(TokioIo::new(upgraded)))
 }

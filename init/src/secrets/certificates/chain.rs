@@ -44,6 +44,7 @@ impl Certificate {
             Ok(list) => normalized(&list.join("\n")),
             Err(_) => normalized(&String::from_utf8_lossy(value)),
         };
+
         let mut all = Vec::new();
         for der in CertificateDer::pem_slice_iter(text.as_bytes()) {
             if all.len() == CERTIFICATES_MAX {
@@ -51,11 +52,13 @@ impl Certificate {
             }
             all.push(der.ok().and_then(Self::parse).ok_or(CertificateError::Damaged)?);
         }
+
         // The parser skips a block with a damaged first line, and a truststore would then lack a root without a word.
         if text.matches("CERTIFICATE-----").count() > 2 * all.len() {
             let label = OTHER_LABELS.into_iter().find(|label| text.contains(&format!("-----BEGIN {label}-----")));
             return Err(label.map_or(CertificateError::Damaged, CertificateError::OtherLabel));
         }
+
         if all.is_empty() { Err(CertificateError::NoCertificate) } else { Ok(all) }
     }
 
@@ -72,6 +75,7 @@ impl Certificate {
                 _ => {}
             }
         }
+
         Some(Self {
             key_numbers: parsed.public_key().subject_public_key.data.iter().skip(1).copied().collect(),
             public_key: parsed.public_key().raw.to_vec(),
@@ -228,5 +232,6 @@ pub(super) fn pem(certificates: &[&Certificate]) -> String {
         }
         text += "-----END CERTIFICATE-----\n";
     }
+
     text
 }

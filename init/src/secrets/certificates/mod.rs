@@ -74,12 +74,14 @@ impl<'a> Identity<'a> {
         let needed = |name| values.keys.get(name).ok_or(CertificateError::MissingKey(name));
         let mut certificates = Certificate::parse_all(needed(CERTIFICATE)?.as_bytes())?;
         let key_pem = needed(PRIVATE_KEY)?;
+
         for name in ["ca_chain", "issuing_ca"] {
             let issuers = values.keys.get(name).filter(|text| !matches!(text.trim(), "" | "null" | "[]"));
             if let Some(issuers) = issuers {
                 certificates.extend(Certificate::parse_all(issuers.as_bytes())?);
             }
         }
+
         let key = PrivateKeyDer::from_pem_slice(chain::normalized(key_pem).as_bytes());
         let key = Zeroizing::new(key.map_err(|_| CertificateError::InvalidKey)?);
         let identity = Self { chain: Chain::new(certificates, now)?, key, key_pem };

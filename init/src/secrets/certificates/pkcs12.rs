@@ -38,6 +38,7 @@ pub(crate) fn truststore(value: &[u8]) -> Result<Content, CertificateError> {
         let alias: String = fingerprint.as_ref().iter().map(|byte| format!("{byte:02x}")).collect();
         store.add_entry(&alias, KeyStoreEntry::Certificate(entry(&certificate)?));
     }
+
     write(&store)
 }
 

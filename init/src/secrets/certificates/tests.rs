@@ -58,12 +58,14 @@ fn cross_signed_ca_gives_both_paths_to_pem_and_one_to_java() {
     let [old, new, ca, web] = ["root", "root", "intermediate", "web"].map(Party::new);
     let [leaf, by_old, by_new, old_root, new_root] =
         [(&web, &ca), (&ca, &old), (&ca, &new), (&old, &old), (&new, &new)].map(|(one, issuer)| one.signed_by(issuer));
+
     let key = web.key.serialize_pem();
     let chain = [&by_old, &by_new, &new_root, &old_root];
     let values =
         values(&json!({"certificate": leaf, "private_key": key.trim(), "ca_chain": chain, "issuing_ca": by_old}));
     let identity = Identity::of(&values, NOW).unwrap();
     assert_eq!(texts(&identity), [format!("{leaf}{by_old}{by_new}"), key, format!("{new_root}{old_root}")]);
+
     let store = pkcs12::keystore(&identity).unwrap();
     assert_eq!(pkcs12::certificates_in(&store), der(&[&leaf, &by_old, &old_root]));
 }
@@ -187,6 +189,7 @@ fn truststore_never_lacks_a_root_silently() {
             assert_eq!(pkcs12::truststore(text.as_bytes()).err(), Some(CertificateError::Damaged), "{text}");
         }
     }
+
     assert_eq!(pkcs12::truststore(b"").err(), Some(CertificateError::NoCertificate));
     assert_eq!(pkcs12::truststore(good.repeat(CERTIFICATES_MAX + 1).as_bytes()).err(), Some(CertificateError::TooMany));
 }

@@ -50,6 +50,7 @@ pub(super) fn unnamed_objects(get: Get<'_>, pod: Result<&PodObjects, &ExitError>
         let message = message.or(get("ENCODED_VARIABLES").as_deref().map(encoded_variables));
         Ok::<_, ExitError>(message.map(|message| format!("{message} {OPT_OUT}")))
     };
+
     match get("UNRESOLVED_REFERENCES").as_deref() {
         None | Some("ignore") => Ok(None),
         Some("refuse") => refuse(find()?).map(|()| None),
@@ -114,6 +115,7 @@ fn findings(pod: &PodObjects, is_checked: impl Fn(&Use) -> bool) -> Result<Vec<F
         }
         findings.extend(by_origin[&origin].clone().map(|found| Finding { used, found }));
     }
+
     Ok(findings)
 }
 
@@ -121,6 +123,7 @@ fn message(pod: &PodObjects, findings: &[Finding<'_>]) -> Option<String> {
     if findings.is_empty() {
         return None;
     }
+
     let mut places = BTreeSet::new();
     let mut objects = BTreeSet::new();
     let mut lines = BTreeSet::new();
@@ -136,20 +139,24 @@ fn message(pod: &PodObjects, findings: &[Finding<'_>]) -> Option<String> {
             _ => objects.insert(used.key.object.as_str()),
         };
     }
+
     let mut sentences = vec![format!("The pod reads a vault: reference as text, from {}.", some_places(&places))];
     if !objects.is_empty() {
         let all: Vec<&str> = pod.named.iter().map(String::as_str).chain(objects).collect();
         sentences.push(format!("Add the annotation `pod.boostport.com/vault-resolve: {}`.", all.join(",")));
     }
+
     if !lines.is_empty() {
         sentences.push(format!(
             "envFrom cannot be resolved: give the annotation pod.boostport.com/vault-secret-env {}.",
             all_lines(&lines)
         ));
     }
+
     if findings.iter().any(|finding| matches!(finding.found.form, Form::WithoutBraces)) {
         sentences.push("Inside a text, write a reference as ${vault:PATH#KEY}.".to_owned());
     }
+
     Some(sentences.join(" "))
 }
 
@@ -168,8 +175,10 @@ fn all_lines(lines: &BTreeSet<String>) -> String {
     if all.len() <= LINES_BYTES_MAX {
         return format!("the line {all}");
     }
+
     for line in lines {
         log::warning(&format!("vault-secret-env needs this line: {line}"));
     }
+
     format!("the {} lines in the log of this container, such as {}", lines.len(), quoted[0])
 }

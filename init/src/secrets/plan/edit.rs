@@ -46,6 +46,7 @@ impl Plan {
         let mut pod = PodObjects::read(get)?;
         let name = resolved.volume_name(volume);
         pod.uses.retain(|used| matches!(&used.place, Place::File { volume, .. } if *volume == name));
+
         let (snapshot, mut start_files) = Snapshot::take(&pod)?;
         let mut templates = Vec::new();
         for text in snapshot.texts {
@@ -54,6 +55,7 @@ impl Plan {
             let find = |line: Line| self.find_part(&known, line).ok_or_else(|| NEW_REFERENCE.to_owned());
             templates.push(Template::parse(text, get, find)?);
         }
+
         Ok(Edit { volume, files: start_files.copies.swap_remove(volume), templates })
     }
 
@@ -67,6 +69,7 @@ impl Plan {
                 && own.key == other.key
                 && own.options == other.options
         };
+
         self.variable_templates().count() != new.variable_templates().count()
             || self
                 .variable_templates()

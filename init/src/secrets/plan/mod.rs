@@ -85,17 +85,21 @@ pub(crate) fn read(get: Get<'_>, command: Command) -> Result<Wanted, ExitError> 
         Some(objects) => check::unnamed_objects(get, objects.as_ref())?,
         None => None,
     };
+
     let mut plan = Plan::from_lines(get)?;
     if get("SECRET_RESOLVE").is_some() {
         plan.add_objects(objects.transpose()?.as_ref(), get)?;
     }
+
     let readers = Readers::read(get);
     plan.usages = plan.find_usages(&readers);
     plan.variable_readers = plan.find_variable_readers(&readers);
+
     let is_empty = plan.entries.is_empty() && plan.resolved.is_none();
     if is_empty && plan.discard_token {
         return Err(invalid("DISCARD_TOKEN needs SECRET_FILES or SECRET_ENV: the pod would get nothing."));
     }
+
     Ok(Wanted { plan: (!is_empty).then_some(plan), unresolved })
 }
 
@@ -115,6 +119,7 @@ impl Plan {
             files_path: path("SECRETS_PATH", SECRETS_PATH),
             env_path: path("SECRET_ENV_PATH", SECRET_ENV_PATH),
         };
+
         let mut errors = Vec::new();
         for (variable, target) in [("SECRET_FILES", line::file as TargetParser), ("SECRET_ENV", line::variable)] {
             let text = get(variable).unwrap_or_default();
@@ -127,9 +132,11 @@ impl Plan {
                 }
             }
         }
+
         if errors.is_empty() {
             return Ok(plan);
         }
+
         Err(invalid(format!("{} {STATEFUL_SET_ADVICE}", exit::join_errors(&errors))))
     }
 
@@ -178,6 +185,7 @@ impl Plan {
                 Target::Part { .. } => {}
             }
         }
+
         if let Some(resolved) = &self.resolved {
             for template in &resolved.templates {
                 let usage = match &template.destination {
@@ -187,6 +195,7 @@ impl Plan {
                 template.parts().for_each(|number| add(&self.entries[number], usage));
             }
         }
+
         usages
     }
 
@@ -200,11 +209,13 @@ impl Plan {
                 add(entry, container);
             }
         }
+
         for template in self.variable_templates() {
             if let Destination::Variable { container, .. } = &template.destination {
                 template.parts().for_each(|number| add(&self.entries[number], container));
             }
         }
+
         containers
     }
 
@@ -218,10 +229,12 @@ impl Plan {
             Some(objects) => Snapshot::take(objects).map(|(snapshot, files)| (snapshot, Some(files)))?,
             None => (Snapshot::load(&self.env_path)?, None),
         };
+
         let mut templates = Vec::new();
         for text in snapshot.texts {
             templates.push(Template::parse(text, get, |line| self.add(line).map_err(|why| why.to_string()))?);
         }
+
         let volumes = snapshot.volumes.iter().map(|volume| objects::copy_path(get, volume)).collect();
         self.resolved = Some(Resolved { volumes, containers: snapshot.containers, templates, start_files });
         Ok(())
@@ -233,6 +246,7 @@ impl Plan {
         if let Target::Part { number, .. } = &mut target {
             *number = self.entries.len();
         }
+
         let source_index = self.sources.iter().position(|other| *other == source).unwrap_or(self.sources.len());
         let entry = Entry { target, source: source_index, key, options };
         for (index, other) in self.entries.iter().enumerate() {
@@ -244,13 +258,16 @@ impl Plan {
                 return Err(LineError::Conflict(self.describe_target(other)));
             }
         }
+
         if self.entries.len() == REFERENCES_MAX {
             return Err(LineError::TooMany);
         }
+
         self.entries.push(entry);
         if source_index == self.sources.len() {
             self.sources.push(source);
         }
+
         Ok(self.entries.len() - 1)
     }
 }

@@ -45,7 +45,9 @@ impl PodObjects {
         for object in description.objects() {
             names.insert(object.to_owned(), key_names(&path.join(object)).map_err(|e| unreadable(object, &e))?);
         }
+
         let named = get("SECRET_RESOLVE").iter().flat_map(|list| list.split(',')).map(str::to_owned).collect();
+
         // The policy defines it as `first`, and again as `$(DUPLICATE_VARIABLES),last`.
         let duplicates = match get("DUPLICATE_VARIABLES").as_deref() {
             None | Some("first,last") => Duplicates::Both,

@@ -46,6 +46,7 @@ impl Readers {
                 usage = usage.max(self.through(container, of_mount(sub_path, path)));
             }
         }
+
         usage
     }
 
@@ -97,6 +98,7 @@ mod tests {
             writing_init_containers: "seed".to_owned(),
             mounts: Some(mounts.to_owned()),
         };
+
         for (path, expected) in [
             ("tls/key", Usage::Fixed),
             ("all/", Usage::Fixed),
@@ -107,6 +109,7 @@ mod tests {
         ] {
             assert_eq!(readers.of_file("files", path), expected, "{path}");
         }
+
         assert_eq!(readers.of_file("other", "a"), Usage::Updated);
         assert_eq!(["migrate", "app"].map(|name| readers.of_variable(name)), [Usage::Finished, Usage::Fixed]);
     }

@@ -77,10 +77,12 @@ impl Snapshot {
         check::env_from(pod)?;
         let mut snapshot = Self::without_texts(pod);
         let mut copies = vec![Tree::new(); snapshot.volumes.len()];
+
         let uses: Vec<&Use> = pod.uses.iter().filter(|used| pod.is_named(&used.key.object)).collect();
         if uses.iter().filter(|used| matches!(used.place, Place::File { .. })).count() > FILES_MAX {
             return Err(too_large(&format!("{FILES_MAX} files")));
         }
+
         let mut bytes = 0;
         let mut without_key = None;
         let mut ciphertext = None;
@@ -92,11 +94,14 @@ impl Snapshot {
             without_key = without_key.or(line.map(|line| format!("{origin}, line {line}")));
             ciphertext =
                 ciphertext.or(str::from_utf8(&value).is_ok_and(text::is_kept_ciphertext).then(|| origin.clone()));
+
             let Some(destination) = snapshot.destination(used) else { continue };
             bytes += value.len();
+
             if bytes > TOTAL_BYTES_MAX {
                 return Err(too_large(&format!("{} MiB", TOTAL_BYTES_MAX >> 20)));
             }
+
             match (as_template(&origin, &value)?, destination) {
                 (Some(_), Destination::Variable { .. }) if pod.duplicates == Duplicates::First => {
                     return Err(lost_definition(&origin, "has a reference, which would arrive as text"));
@@ -118,6 +123,7 @@ impl Snapshot {
                 (None, Destination::Variable { .. }) => {}
             }
         }
+
         let content = serde_json::to_vec(&snapshot).expect("strings and numbers can be encoded").into();
         Ok((snapshot, StartFiles { snapshot: File { mode: PRIVATE_MODE, content }, copies, without_key, ciphertext }))
     }

@@ -65,6 +65,7 @@ impl Template {
         let failed = |line: usize, why: &dyn Display| {
             ExitError::new(Cause::Reference, format!("Invalid reference in {}: {why}.", origin(line)))
         };
+
         let literal = |text: String| Segment::Text(Secret(text.into()));
         let is_file = matches!(text.destination, Destination::File { .. });
         let mut segments = Vec::new();
@@ -80,6 +81,7 @@ impl Template {
                     if is_in_file {
                         parsed.options.encoding = parsed.options.encoding.map(|encoding| encoding.within(quotes));
                     }
+
                     let encoding = parsed.options.encoding.filter(|_| is_file);
                     let missing = encoding.map_or(Ok(""), |encoding| encoding.missing_quotes(position, quotes));
                     let missing = missing.map_err(|why| failed(line, &why))?;
@@ -92,6 +94,7 @@ impl Template {
                 }
             }
         }
+
         Ok(Self { origin: text.origin, destination: text.destination, segments })
     }
 
@@ -130,6 +133,7 @@ impl Template {
                 Segment::Text(_) | Segment::Part(_) => {}
             }
         }
+
         found
     }
 

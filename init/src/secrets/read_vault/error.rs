@@ -68,6 +68,7 @@ impl ReadError {
         if let Some(why) = failed.not_found.as_ref().and_then(|body| not_found(body, request)) {
             return Self::new(source, &why);
         }
+
         let is_upgraded = failed.not_found.is_some_and(|body| String::from_utf8_lossy(&body).contains(KV_UPGRADED));
         let error = match failed.error {
             VaultError::Unavailable { status, words: Some(words), .. }
@@ -77,6 +78,7 @@ impl ReadError {
             }
             error => error,
         };
+
         let why = match &error {
             _ if is_upgraded => "the mount now has KV version 2, which the next try uses".to_owned(),
             error if error.contains(&["invalid token"]) => token_refused(error),
@@ -101,6 +103,7 @@ fn not_found(body: &[u8], request: &SecretRequest) -> Option<String> {
             format!("there is no such secret or version at {}. Create it, or correct the reference", request.path);
         return (answer.get("errors") == Some("[]")).then_some(why);
     };
+
     let version = metadata.number("version")?;
     Some(if metadata.is_true("destroyed") {
         format!("version {version} is destroyed. Write a new version with `vault kv put`, or pin another one")
@@ -131,15 +134,18 @@ fn guess_rule(source: &Source) -> String {
     {
         return format!("Check that `vault secrets list` has the mount {mount}. {SPELLING_OR_RULE}: {plain}");
     }
+
     if let Some(mount) = mount_before(&["/cert/ca", "/ca/pem", "/ca_chain", "/issuer/"]) {
         return format!("{SPELLING_OR_RULE}: {plain}. {}", ca_reference(mount));
     }
     if ["/data/", "/issue/", "creds/"].iter().any(|part| source.path.contains(part)) {
         return format!("{SPELLING_OR_RULE}: {plain}");
     }
+
     let with_data = |(end, _): (usize, &str)| format!("{}/data{}", &source.path[..end], &source.path[end..]);
     let mut kv2_paths = source.path.match_indices('/').map(with_data);
     let kv2 = rule(source, &kv2_paths.next().unwrap_or_default(), false);
+
     let longer: Vec<_> = kv2_paths.take(LONGER_MOUNTS_MAX).collect();
     let longer = match longer.as_slice() {
         [] => String::new(),

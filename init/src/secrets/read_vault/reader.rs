@@ -102,13 +102,16 @@ impl Reader {
                     (vault, source, answer)
                 });
             }
+
             let Ok(Some(stored)) = timeout_at(give_up_at, self.next()).await else { break };
             stored?;
+
             if !self.failures.is_empty() {
                 self.shared.stop.send_replace(true);
                 give_up_at = give_up_at.min(Instant::now() + AFTER_FAILURE_MAX);
             }
         }
+
         self.answers.sort_unstable_by_key(|answer| answer.source);
         // The first sentence of the message must be the cause, and not an outage that another source was waiting for.
         self.failures.sort_unstable_by_key(|(source, error)| (error.is_outage(), *source));
@@ -138,6 +141,7 @@ impl Reader {
             return Some(Err(ExitError::panicked()));
         };
         self.idle.push(vault);
+
         match answer {
             Ok(answer) => {
                 self.answer_bytes += answer.values.json.len();
@@ -145,11 +149,13 @@ impl Reader {
             }
             Err(error) => self.failures.push((source, error)),
         }
+
         if self.answer_bytes > TOTAL_BYTES_MAX {
             let why = format!("the secrets have more than {} MiB in all. Use fewer", TOTAL_BYTES_MAX >> 20);
             let error = ReadError::new(&self.shared.plan.sources[source], &why);
             return Some(Err(ExitError::new(Cause::Secret, error.text)));
         }
+
         Some(Ok(()))
     }
 
@@ -172,20 +178,25 @@ impl Shared {
                 Ok((values, lifetime)) => return Ok(Fetched { source: index, values, lifetime, asked }),
                 Err(error) => error,
             };
+
             let wait = if error.is_token_refused {
                 retries.wait_within(GracePeriod::RESTARTED_NODE)
             } else {
                 error.vault.as_ref().and_then(|error| retries.wait_after(error))
             };
+
             // With LOG_LEVEL=error, the log would otherwise be empty until TIMEOUT.
             let log = if earlier.is_none() && !error.is_token_refused { log::error } else { log::debug };
+
             // The earlier error says more than a timeout.
             let error = earlier.filter(|_| matches!(error.vault, Some(VaultError::Timeout(_)))).unwrap_or(error);
             let Some(wait) = wait else { return Err(error) };
             log(&format!("{} Trying again in {wait:?}.", error.text));
+
             if timeout(wait, stop.wait_for(|stop| *stop)).await.is_ok() {
                 return Err(error);
             }
+
             earlier = Some(error);
         }
     }

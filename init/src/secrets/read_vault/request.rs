@@ -93,6 +93,7 @@ impl SecretRequest {
         {
             return Err(RequestError::NeedsPost);
         }
+
         let path = match (mount.engine, source.parameters.as_slice()) {
             // Vault would ignore these parameters, and answer with the latest version.
             (Engine::Kv1, [_, ..]) => return Err(RequestError::Kv1Parameter),
@@ -102,6 +103,7 @@ impl SecretRequest {
             (Engine::Kv2, _) if !name.starts_with("data/") => format!("{}data/{name}", mount.path),
             _ => source.path.clone(),
         };
+
         let parts: Vec<_> = name.split('/').collect();
         Ok(Self {
             path,
@@ -116,6 +118,7 @@ impl SecretRequest {
         if answer.object("wrap_info").is_some() {
             return Err(RequestError::Wrapped);
         }
+
         let warnings = json::strings(answer.get("warnings").unwrap_or_default());
         let warnings: Vec<_> = warnings.iter().map(|text| text.to_string()).collect();
         if let Some(warning) =
@@ -123,6 +126,7 @@ impl SecretRequest {
         {
             return Err(RequestError::IgnoredParameter(warning.clone()));
         }
+
         let data = answer.object("data").ok_or(RequestError::NoSecret)?;
         let values = if self.engine == Engine::Kv2 { data.get("data") } else { answer.get("data") };
         let mut values = values.and_then(Values::parse).ok_or(RequestError::NoSecret)?;
@@ -132,8 +136,10 @@ impl SecretRequest {
         if self.issues {
             values.add_chains();
         }
+
         let lifetime = self.lifetime(&answer, &data, time)?;
         values.counts_down = matches!(lifetime, Lifetime::Rotates(_) | Lifetime::Scheduled(_));
+
         if values.counts_down {
             values.rotated_micros = last_rotation(&data).map(Timestamp::as_microsecond);
         }
@@ -149,6 +155,7 @@ impl SecretRequest {
             let length = if length.is_zero() { length } else { time_left(length, time)? };
             return Ok(Lifetime::Lease { id, length, is_renewable: answer.is_true("renewable") });
         }
+
         match certificate_life {
             Some(life) => Ok(Lifetime::Certificate(life)),
             None if self.engine == Engine::Other => unleased_lifetime(data, time),
@@ -175,10 +182,12 @@ fn unleased_lifetime(data: &Object, time: AnswerTime) -> Result<Lifetime, Reques
     if data.text("rotation_schedule").is_some() {
         return Ok(Lifetime::Scheduled(scheduled_rotation(data, ttl, time.now)));
     }
+
     // With skip_import_rotation, the first is missing until the first rotation.
     if data.get("last_vault_rotation").is_some() || data.get("rotation_period").is_some() {
         return Ok(Lifetime::Rotates(ttl));
     }
+
     if data.get("token").is_some() { time_left(ttl, time).map(Lifetime::Token) } else { Ok(Lifetime::Static) }
 }
 

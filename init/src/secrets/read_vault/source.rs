@@ -30,6 +30,7 @@ pub(crate) async fn read(
     } else {
         vault.read(Method::GET, &(path + &source.query()), Zeroizing::default(), token, deadline).await
     };
+
     match answer {
         Ok(body) => {
             let time = AnswerTime { now: vault.time.unwrap_or_else(clock::now), age: vault.age };
@@ -37,6 +38,7 @@ pub(crate) async fn read(
             for warning in &answer.warnings {
                 log::warning(&format!("Vault warns about {source}: {warning}"));
             }
+
             let serial = answer.values.keys.get("serial_number").filter(|_| request.issues);
             let status_path =
                 serial.map(|serial| format!("{}{}cert/{}", source.namespace(), encode(&mount.path), encode(serial)));

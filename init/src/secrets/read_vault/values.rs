@@ -44,6 +44,7 @@ impl Values {
             null_keys.extend((value == "null").then(|| key.clone()));
             keys.insert(key, as_written(value)?);
         }
+
         Some(Self {
             json: text.to_owned().into(),
             keys,
@@ -83,6 +84,7 @@ impl Values {
             let full_chain = Zeroizing::new([first_certificate(certificate).trim_end(), "\n", &chain].concat());
             self.keys.insert("full_chain".to_owned(), full_chain);
         }
+
         if !chain.is_empty() {
             self.keys.insert("ca_chain".to_owned(), chain.into());
         }
@@ -122,6 +124,7 @@ mod tests {
         ] {
             assert_eq!(*values.keys[key], value);
         }
+
         assert_eq!(values.keys.len(), 8);
     }
 

@@ -29,6 +29,7 @@ pub(super) fn contents<'a>(entry: &Entry, values: &'a Values) -> Result<Vec<(&'a
     if let Some(format) = entry.options.format {
         return format::write(format, values).map_err(|why| why.to_string());
     }
+
     if let Some(key) = &entry.key {
         let value = values.get(key).ok_or_else(|| missing_key(key, values))?;
         return Ok(vec![("", convert(entry, "", value.as_bytes())?)]);
@@ -36,12 +37,14 @@ pub(super) fn contents<'a>(entry: &Entry, values: &'a Values) -> Result<Vec<(&'a
     if values.keys.is_empty() {
         return Err("the secret has no keys. Add one".to_owned());
     }
+
     if let Some(key) = values.keys.keys().find(|key| !is_file_name(key)) {
         return Err(format!(
             "the key {:?} is not a valid file name. Rename it, write each key with NAME=PATH#KEY, or use format=json",
             shorten(key)
         ));
     }
+
     // The caller refuses one file too many, so the others need no conversion.
     values.parts().into_iter().take(FILES_MAX + 1).map(|(key, value)| Ok((key, convert(entry, key, value)?))).collect()
 }
@@ -86,6 +89,7 @@ fn convert(entry: &Entry, key: &str, value: &[u8]) -> Result<Content, String> {
     if entry.options.is_truststore {
         return pkcs12::truststore(&content).map_err(|why| why.to_string());
     }
+
     let is_in_file = matches!(entry.target, Target::Part { is_in_file: true, .. });
     match entry.options.encoding {
         Some(encoding) => encoding.apply(&content).map_err(|why| why.to_string()),

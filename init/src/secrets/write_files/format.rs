@@ -53,6 +53,7 @@ fn assignment(key: &str, value: &str) -> Result<String, FormatError> {
     if value.contains('\0') {
         return Err(FormatError::Nul(shown()));
     }
+
     Ok(format!("{key}='{}'\n", value.replace('\'', r"'\''")))
 }
 

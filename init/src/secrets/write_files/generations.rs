@@ -37,6 +37,7 @@ impl<'a> Generations<'a> {
             left -= content.len();
             tree.insert(path, File { mode: 0, content });
         }
+
         Ok(tree)
     }
 
@@ -73,8 +74,10 @@ impl<'a> Generations<'a> {
         let random = crate::entropy::random().ok_or_else(|| io::Error::other("cannot get random bytes"))?;
         let generation = format!("{GENERATION}{random:016x}");
         let previous = self.current()?;
+
         // An edit may remove the last file.
         nofollow::directory(self.0, &generation, true)?;
+
         for (path, file) in tree {
             let new = format!("{generation}/{path}");
             match &previous {
@@ -84,6 +87,7 @@ impl<'a> Generations<'a> {
                 _ => nofollow::create(self.0, &new, file.mode, &file.content)?,
             }
         }
+
         Ok(generation)
     }
 
@@ -95,14 +99,17 @@ impl<'a> Generations<'a> {
         for other in &others {
             self.paths(other)?.difference(&paths).try_for_each(|path| nofollow::remove(self.0, path))?;
         }
+
         let mut directories = by_directory(&paths);
         let top = directories.remove("").unwrap_or_default();
+
         // First, because an application that watches `..data` reads these files as soon as it changes.
         for (path, names) in directories {
             let source = nofollow::directory(self.0, &format!("{generation}/{path}"), false)?;
             let directory = nofollow::directory(self.0, path, true)?;
             Links { volume: self.0, directory: directory.as_fd() }.replace_together(source.as_fd(), &names)?;
         }
+
         self.activate_top(generation, &top)?;
         others.iter().try_for_each(|other| nofollow::remove_all(self.0, other))
     }
@@ -111,16 +118,19 @@ impl<'a> Generations<'a> {
         let links = self.top();
         let source = nofollow::directory(self.0, generation, false)?;
         let previous = self.current()?.map(|name| nofollow::directory(self.0, &name, false)).transpose()?;
+
         let is_sticky = self.is_sticky()?;
         if is_sticky {
             names.iter().try_for_each(|name| links.hard_link(source.as_fd(), name))?;
         }
+
         if !links.points_to(DATA, generation) {
             links.symlink(DATA, generation)?;
         }
         if is_sticky {
             return Ok(());
         }
+
         for name in names {
             let target = format!("{DATA}/{name}");
             // An equal link replaces that of a changed file, because a watcher may wait for its name.
@@ -129,6 +139,7 @@ impl<'a> Generations<'a> {
                 links.symlink(name, &target)?;
             }
         }
+
         Ok(())
     }
 
@@ -142,6 +153,7 @@ impl<'a> Generations<'a> {
                 nofollow::remove(self.0, name)?;
             }
         }
+
         Ok(())
     }
 
@@ -160,6 +172,7 @@ impl<'a> Generations<'a> {
                     Links { volume: self.0, directory: directory.as_fd() }.remove_temporary_names()?;
                 }
             }
+
             for path in &paths {
                 match nofollow::remove(self.0, path) {
                     // The directory of another program, which is why the name could not be created.
@@ -167,8 +180,10 @@ impl<'a> Generations<'a> {
                     result => result?,
                 }
             }
+
             nofollow::remove_all(self.0, &generation)?;
         }
+
         [DATA, TEMPORARY].iter().try_for_each(|name| nofollow::remove(self.0, name))
     }
 

@@ -31,6 +31,7 @@ impl Links<'_> {
         if changed.len() > 1 && self.temporary_names()?.is_empty() {
             self.switch_together(source, &changed)?;
         }
+
         names.iter().try_for_each(|name| self.hard_link(source, name))?;
         self.remove_temporary_names()
     }
@@ -41,6 +42,7 @@ impl Links<'_> {
             let copy = nofollow::directory(self.directory, copy, true)?;
             names.iter().try_for_each(|name| linkat(files, *name, copy.as_fd(), *name, AtFlags::empty()))?;
         }
+
         self.symlink(DATA, BEFORE)?;
         names.iter().try_for_each(|name| self.symlink(name, &format!("{DATA}/{name}")))?;
         self.symlink(DATA, AFTER)

@@ -30,11 +30,13 @@ pub(super) fn parent<'a>(root: BorrowedFd<'_>, path: &'a str, create: bool) -> i
         let is_new =
             create && mkdirat(&parent, name, DIRECTORY_MODE).map_or_else(ignore(Errno::EXIST), |()| Ok(true))?;
         parent = openat(&parent, name, FLAGS | OFlags::DIRECTORY, Mode::empty())?;
+
         if is_new {
             // The umask does not apply to fchmod. With the inherited setgid bit, files get the pod's fsGroup.
             fchmod(&parent, DIRECTORY_MODE | (Mode::from_raw_mode(fstat(&parent)?.st_mode) & Mode::SGID))?;
         }
     }
+
     Ok((parent, name))
 }
 
@@ -69,6 +71,7 @@ pub(super) fn read(root: BorrowedFd<'_>, path: &str, most: usize) -> io::Result<
     let (parent, name) = parent(root, path, false)?;
     // Without NONBLOCK, a named pipe would stop the process.
     let open = |flags| openat(&parent, name, FLAGS | OFlags::NONBLOCK | flags, Mode::empty());
+
     // Only the owner of a file may leave its access time alone.
     let mut file = File::from(open(OFlags::NOATIME).or_else(|_| open(OFlags::empty()))?);
     let length = usize::try_from(file.metadata()?.len()).ok().filter(|length| *length <= most);
@@ -92,6 +95,7 @@ pub(super) fn list(root: BorrowedFd<'_>, path: &str) -> io::Result<Vec<String>> 
             names.push(name);
         }
     }
+
     Ok(names)
 }
 
@@ -100,6 +104,7 @@ pub(super) fn walk(root: BorrowedFd<'_>, path: String, files: &mut Vec<String>) 
     if path.len() > PATH_BYTES_MAX || files.len() >= FILES_MAX {
         return Err(io::Error::other("it contains files of another program"));
     }
+
     match list(root, &format!("{path}/")) {
         Ok(names) => names.iter().try_for_each(|name| walk(root, format!("{path}/{name}"), files)),
         Err(e) if matches!(Errno::from_io_error(&e), Some(Errno::NOTDIR | Errno::LOOP)) => {
@@ -118,6 +123,7 @@ pub(super) fn remove(root: BorrowedFd<'_>, path: &str) -> io::Result<()> {
         Err(e) if e.kind() != io::ErrorKind::NotFound => return Err(e),
         _ => {}
     }
+
     let _ = path.rmatch_indices('/').try_for_each(|(end, _)| unlink(&path[..end], AtFlags::REMOVEDIR));
     Ok(())
 }
@@ -129,8 +135,10 @@ pub(super) fn remove_all(root: BorrowedFd<'_>, path: &str) -> io::Result<()> {
         Err(Errno::ISDIR) if path.len() <= PATH_BYTES_MAX => {}
         result => return Ok(result?),
     }
+
     for child in list(root, &format!("{path}/"))? {
         remove_all(root, &format!("{path}/{child}"))?;
     }
+
     Ok(unlinkat(&parent, name, AtFlags::REMOVEDIR)?)
 }

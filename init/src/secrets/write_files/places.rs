@@ -27,6 +27,7 @@ pub(super) fn digests(plan: &Plan, trees: &Trees, only: Option<usize>) -> BTreeM
         // This also pushes the last bytes of the value out of the hasher.
         hash.write_usize(value.len());
     };
+
     for entry in plan.entries.iter().filter(is_wanted) {
         for (key, value) in trees.parts(entry).unwrap_or_default() {
             match &entry.target {
@@ -38,6 +39,7 @@ pub(super) fn digests(plan: &Plan, trees: &Trees, only: Option<usize>) -> BTreeM
             }
         }
     }
+
     if let Some(resolved) = &plan.resolved {
         for template in current_templates(resolved, &trees.edits(resolved).unwrap_or_default()) {
             for entry in template.parts().filter_map(|part| plan.entries.get(part)).filter(is_wanted) {

@@ -55,13 +55,16 @@ pub(crate) fn render(plan: &Plan, answers: &[(usize, &Values)], current: &Trees)
         };
         added.map_err(|why| ExitError::new(Cause::Secret, entry_error(plan, entry, &why)))?;
     }
+
     if let Some(resolved) = &plan.resolved {
         output.add_objects(resolved, current)?;
     }
+
     for (name, definitions) in output.definitions {
         let definitions: Vec<&[u8]> = definitions.iter().map(|definition| definition.as_slice()).collect();
         output.trees.env.insert(name, File { mode: MODE, content: definitions.concat().into() });
     }
+
     Ok(output.trees)
 }
 
@@ -161,6 +164,7 @@ impl Output {
             let unchanged = stores.iter().find(|(name, old)| *name == key && is_same(old));
             self.add(entry, key, unchanged.map_or(new, |(_, old)| old.to_vec().into()))?;
         }
+
         Ok(())
     }
 
@@ -180,6 +184,7 @@ impl Output {
                 self.trees.env.insert(part_name(*number), File { mode: PRIVATE_MODE, content });
             }
         }
+
         Ok(())
     }
 
@@ -190,24 +195,30 @@ impl Output {
             None => (current.env.get(SNAPSHOT_FILE), &current.copies),
         };
         self.trees.env.extend(snapshot.map(|file| (SNAPSHOT_FILE.to_owned(), file.clone())));
+
         let edited = self.add_edits(resolved, current)?;
         let templates = current_templates(resolved, &edited);
         self.trees.copies.clone_from(copies);
+
         for template in &templates {
             if let Destination::File { volume, path, .. } = &template.destination {
                 self.trees.copies[*volume].remove(path);
             }
         }
+
         let unchanged = self.trees.copies.iter().flat_map(Tree::values).chain(snapshot);
         let bytes = unchanged.map(|file| file.content.len()).sum();
         self.count(bytes).map_err(|why| ExitError::new(Cause::Secret, format!("Cannot copy the objects: {why}.")))?;
+
         for container in &resolved.containers {
             self.definitions.entry(env_file::file_name(container)).or_default();
         }
+
         for template in templates {
             self.add_template(template)
                 .map_err(|why| ExitError::new(Cause::Secret, format!("Cannot resolve {}: {why}.", template.origin)))?;
         }
+
         Ok(())
     }
 
@@ -220,6 +231,7 @@ impl Output {
             self.count(file.content.len()).map_err(|why| failed(&why))?;
             self.trees.env.insert(name, file);
         }
+
         Ok(edited)
     }
 
@@ -229,6 +241,7 @@ impl Output {
         // Before they are joined, because a text may repeat a large value many times.
         let bytes = pieces.iter().map(|piece| piece.len()).sum();
         self.bytes = within_limit(self.bytes, bytes)?;
+
         let content: Content = pieces.concat().into();
         match &template.destination {
             Destination::File { volume, path, mode } => {

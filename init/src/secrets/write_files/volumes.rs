@@ -65,10 +65,12 @@ impl Volumes {
         let open = |variable, path: &Path| {
             Directory::open_as(variable, path).map_err(|failure| ExitError::new(Cause::Volume, failure.what))
         };
+
         let has_files = plan.entries.iter().any(|entry| entry.target.is_file());
         let has_env = plan.entries.iter().any(|entry| !entry.target.is_file()) || plan.resolved.is_some();
         let files = has_files.then(|| open("SECRETS_PATH", &plan.files_path)).transpose()?;
         let env = has_env.then(|| open("SECRET_ENV_PATH", &plan.env_path)).transpose()?;
+
         let copy_paths = plan.resolved.iter().flat_map(|resolved| &resolved.volumes);
         let copies = copy_paths.map(|path| open("the copy of a volume", path)).collect::<Result<_, _>>()?;
         let volumes = Self { plan, files, env, copies };
@@ -78,6 +80,7 @@ impl Volumes {
                 return Err(ExitError::new(Cause::Configuration, what));
             }
         }
+
         volumes.for_each(Generations::repair)?;
         Ok(volumes)
     }
@@ -110,12 +113,14 @@ impl Volumes {
         let current = self.read()?;
         let mut edited = current.clone();
         edited.copies[edit.volume] = edit.files;
+
         let content = encode(edit.templates.iter());
         if content == encode(resolved.templates_of(edit.volume)) {
             edited.env.remove(&edit_name(edit.volume));
         } else {
             edited.env.insert(edit_name(edit.volume), File { mode: PRIVATE_MODE, content });
         }
+
         self.replace(&current, &render(&self.plan, &[], &edited)?)
     }
 
@@ -135,12 +140,14 @@ impl Volumes {
                 changed.push(Update { directory, current, new });
             }
         }
+
         if let Err(failure) = write(&changed) {
             if let Err(second) = self.for_each(Generations::repair) {
                 log::error(&second.what);
             }
             return Err(failure);
         }
+
         Ok(!changed.is_empty())
     }
 
@@ -193,6 +200,7 @@ impl Volumes {
                 }
             }
         }
+
         Digest(hash.finish().as_ref().try_into().expect("the length of SHA-256"))
     }
 

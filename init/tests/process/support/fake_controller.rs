@@ -22,6 +22,7 @@ pub(crate) struct FakeController {
 impl FakeController {
     pub(crate) async fn start() -> Self {
         std::fs::write("/etc/hosts", "127.0.0.3 kv.system.svc\n").unwrap();
+
         let ca = Ca::new();
         let builder = ServerConfig::builder_with_provider(crate::support::harness::tls_provider().into())
             .with_safe_default_protocol_versions();
@@ -58,6 +59,7 @@ impl FakeController {
         while !request.ends_with("\r\n\r\n") {
             request.push(stream.read_u8().await.unwrap().into());
         }
+
         assert!(request.contains(&token(AUDIENCE)));
         (request.strip_prefix("POST ").unwrap().split(' ').next().unwrap().to_owned(), stream)
     }
@@ -68,6 +70,7 @@ impl FakeController {
         let body = body.replacen('{', r#"{"podUID":"uid-1","#, 1);
         let push = format!("POST / HTTP/1.1\r\ncontent-length: {}\r\n\r\n{body}", body.len());
         stream.write_all(push.as_bytes()).await.unwrap();
+
         let mut answer = String::new();
         stream.read_to_string(&mut answer).await.unwrap();
         answer.split(' ').nth(1).unwrap().parse().unwrap()

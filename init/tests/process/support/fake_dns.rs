@@ -48,12 +48,14 @@ impl FakeDns {
     pub(crate) async fn start(address: &str, script: Script) -> Self {
         let server = Self { script, queries: watch::Sender::default() };
         tokio::spawn(server.clone().serve_udp(UdpSocket::bind((address, 53)).await.unwrap().into()));
+
         let (listener, tcp) = (TcpListener::bind((address, 53)).await.unwrap(), server.clone());
         tokio::spawn(async move {
             loop {
                 tokio::spawn(tcp.clone().serve_tcp(listener.accept().await.unwrap().0));
             }
         });
+
         server
     }
 
@@ -102,9 +104,11 @@ impl FakeDns {
             labels.push(str::from_utf8(&query[at + 1..end]).unwrap());
             at = end;
         }
+
         let (name, kind) = (labels.join("."), query[at + 2]);
         let reply = (self.script)(&name, kind);
         self.queries.send_modify(|queries| queries.push(Query { name, kind, tcp }));
+
         let (flags, addresses): (u16, &[&str]) = match reply {
             Reply::Silent => return None,
             Reply::Failed => (0x8182, &[]),
@@ -116,6 +120,7 @@ impl FakeDns {
                 (0x8180, addresses)
             }
         };
+
         let records: Vec<_> = addresses.iter().filter_map(|address| record(address, kind)).collect();
         let counts = [0, 1, 0, records.len().try_into().unwrap(), 0, 0, 0, 0];
         Some([&query[..2], &flags.to_be_bytes(), &counts, &query[HEADER_BYTES..at + 5], &records.concat()].concat())
@@ -128,6 +133,7 @@ fn record(address: &str, kind: u8) -> Option<Vec<u8>> {
         (IpAddr::V6(address), AAAA) => address.octets().to_vec(),
         _ => return None,
     };
+
     // A pointer to the name in the question, the type, the class IN, a TTL of 5 s, and the length.
     Some([vec![0xc0, 12, 0, kind, 0, 1, 0, 0, 0, 5, 0, data.len().try_into().unwrap()], data].concat())
 }

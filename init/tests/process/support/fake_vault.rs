@@ -166,6 +166,7 @@ impl FakeVault {
             arrived: Notify::new(),
             release: Notify::new(),
         });
+
         let state = Arc::clone(&shared);
         tokio::spawn(async move {
             loop {
@@ -173,6 +174,7 @@ impl FakeVault {
                 tokio::spawn(accept(stream, Arc::clone(&state)));
             }
         });
+
         Self { shared, port, ca: ca.unwrap_or_default() }
     }
 
@@ -222,6 +224,7 @@ async fn accept(stream: TcpStream, shared: Arc<Shared>) {
     if let Some(delay) = delay {
         tokio::time::sleep(delay).await;
     }
+
     let acceptor = shared.tls.lock().unwrap().clone();
     match acceptor {
         None => serve_connection(stream, connection, shared).await,
@@ -257,24 +260,29 @@ async fn answer(
         proxy_authorization: header("proxy-authorization"),
         body: String::new(),
     };
+
     let path = request.uri().path().trim_start_matches("/v1/").to_owned();
     seen.body = String::from_utf8(request.into_body().collect().await.unwrap().to_bytes().to_vec()).unwrap();
+
     let before = {
         let mut all = shared.seen.lock().unwrap();
         let before = all.iter().filter(|other| other.target == seen.target).count();
         all.push(seen);
         before
     };
+
     shared.arrived.notify_one();
     let response = |status: u16, body: String| {
         let mut response = Response::new(Full::new(Bytes::from(body)));
         *response.status_mut() = StatusCode::from_u16(status).unwrap();
         response
     };
+
     let put = |mut response: Response<_>, name: &'static str, value: &str| {
         response.headers_mut().insert(HeaderName::from_static(name), HeaderValue::from_str(value).unwrap());
         response
     };
+
     let never = std::future::pending::<Infallible>();
     let answer = match (shared.script)(&path, before) {
         Answer::WhenReleased => Answer::Held(Box::new(good(&path))),
@@ -301,11 +309,13 @@ fn tls() -> (TlsAcceptor, String) {
     let ca_key = rcgen::KeyPair::generate().unwrap();
     let mut ca = rcgen::CertificateParams::default();
     ca.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
+
     let ca_certificate = ca.self_signed(&ca_key).unwrap();
     let issuer = rcgen::Issuer::new(ca, ca_key);
     let key = rcgen::KeyPair::generate().unwrap();
     let names = vec!["127.0.0.1".to_owned(), "vault.test".to_owned()];
     let certificate = rcgen::CertificateParams::new(names).unwrap().signed_by(&key, &issuer).unwrap();
+
     let key = PrivateKeyDer::from(PrivatePkcs8KeyDer::from(key.serialize_der()));
     let config = ServerConfig::builder_with_provider(Arc::new(crate::support::harness::tls_provider()))
         .with_safe_default_protocol_versions()

@@ -75,6 +75,7 @@ pub(crate) fn sandbox(test: &str, body: impl Future<Output = ()>) {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
         return runtime.block_on(async { timeout(CASE_TIMEOUT, body).await.expect("the case hangs") });
     }
+
     let (_, name) = test.split_once("::").unwrap();
     // `ip` may be in a directory that only root has in its PATH.
     let path = format!("{}:/usr/sbin:/sbin", std::env::var("PATH").unwrap_or_default());
@@ -82,6 +83,7 @@ pub(crate) fn sandbox(test: &str, body: impl Future<Output = ()>) {
         let found = std::env::split_paths(&path).any(|directory| directory.join(program).is_file());
         assert!(found, "this test needs `{program}`: install the package {package}");
     }
+
     let mounts = tempfile::tempdir().unwrap();
     let output = std::process::Command::new("unshare")
         .args(["--user", "--map-root-user", "--net", "--mount", "--pid", "--fork", "--kill-child"])
@@ -93,6 +95,7 @@ pub(crate) fn sandbox(test: &str, body: impl Future<Output = ()>) {
         .env(INSIDE, "1")
         .output()
         .unwrap();
+
     let (out, err) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
     assert!(
         output.status.success() || !out.is_empty(),
@@ -176,6 +179,7 @@ impl Init {
             let line = line.unwrap_or_else(|| panic!("no {text:?} in the log:\n{}", self.seen));
             self.seen.push_str(&line);
             self.seen.push('\n');
+
             if line.contains(text) {
                 return line;
             }
@@ -223,13 +227,16 @@ impl Init {
             self.seen.push_str(&line);
             self.seen.push('\n');
         }
+
         let mut out = String::new();
         self.child.stdout.take().unwrap().read_to_string(&mut out).await.unwrap();
+
         let code = self.child.wait().await.unwrap().code();
         let message = std::fs::read_to_string("/dev/termination-log").unwrap();
         for output in [&self.seen, &out, &message] {
             assert!(!output.contains("CANARY"), "a secret got out:\n{output}");
         }
+
         let summary = Summary::last_in(&message).and_then(Result::ok);
         let certificate_expiry = certificate_expiry_in(&message);
         let message = message.split("secrets={").next().unwrap().trim_end_matches('\n').to_owned();
@@ -303,13 +310,16 @@ pub(crate) async fn send(
 ) -> Reply {
     let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await.unwrap();
     tokio::spawn(connection);
+
     let mut request = Request::new(Full::new(body.into()));
     *request.method_mut() = method;
     *request.uri_mut() = path.parse().unwrap();
     request.headers_mut().insert("host", HeaderValue::from_static("pod:50000"));
+
     for (name, value) in headers {
         request.headers_mut().insert(HeaderName::from_static(name), HeaderValue::from_str(value).unwrap());
     }
+
     let response = sender.send_request(request).await.unwrap();
     let (head, body) = response.into_parts();
     let body = body.collect().await.unwrap().to_bytes().to_vec();

@@ -23,6 +23,7 @@ pub(crate) fn engines(path: &str) -> Answer {
             _ => errors(403, "preflight capability check returned 403, please ensure client's policies grant access"),
         };
     }
+
     match path {
         CREDS => Answer::Json(
             200,

@@ -397,6 +397,7 @@ impl Schedule {
         let is_short = source.current.as_ref()?.ttl(tokens) < TTL_MIN;
         let needs_token =
             tokens.for_reads().is_some() && source.needs_token_from(tokens).is_some_and(|from| from <= now);
+
         let is_too_soon = self.called.is_some_and(|called| now < called + CALL_INTERVAL);
         let (notice, _) = [
             (SecretNotice::ShortTtl, is_short),

@@ -56,6 +56,7 @@ impl SecretLease {
         let LeaseRecord { id, owner, length, expires, is_renewable } = record;
         let mut lease = Lease::new(length, expires, is_renewable, now);
         lease.renews_early = true;
+
         Self {
             id,
             owner,
@@ -159,6 +160,7 @@ impl SecretLease {
         if self.wanted_check.take_if(|wanted| Some(*wanted) <= started).is_some() {
             self.wanted_check = answer.retry_after().map(|wait| now + wait.max(CHECK_AGAIN_AFTER));
         }
+
         match answer {
             Answer::Unknown => self.lease.revoked(now),
             // A policy may allow renewals and no lookups.
@@ -171,6 +173,7 @@ impl SecretLease {
         if let Some(retry_after) = answer.retry_after() {
             return self.retry.fail(now, retry_after, jitter);
         }
+
         if answer != Answer::Refused {
             self.refused_since = None;
         } else if self.lease.extends {
@@ -179,6 +182,7 @@ impl SecretLease {
                 return self.retry.fail(now, Duration::ZERO, jitter);
             }
         }
+
         let asked = self.retry.succeed();
         match answer {
             // Vault does not warn if a batch token cuts the lease. So a lowered TTL costs one new set, too.
@@ -212,6 +216,7 @@ impl SecretLease {
         if self.owner.and_then(|id| tokens.get(id)).is_some_and(Token::is_spent) {
             self.lease.stop_renewing();
         }
+
         self.owner.is_some()
     }
 }

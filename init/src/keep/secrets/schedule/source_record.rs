@@ -85,6 +85,7 @@ impl SourceRecord {
                 record.current = Some(LeaseRecord { id, owner: Some(token), length, expires, is_renewable });
             }
         }
+
         record
     }
 }

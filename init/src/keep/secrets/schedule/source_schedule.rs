@@ -182,16 +182,19 @@ impl SourceSchedule {
             let lease = self.replaced.iter().find(|lease| lease.id == *id);
             first.expires = lease.map_or(first.expires.min(now), |lease| lease.valid_until(tokens));
         }
+
         // The lease is extended again, so no further read will end the failure of the last one.
         let is_renewed = |lease: &SecretLease| lease.lease.renew_at.is_some_and(|at| now < at);
         if self.current.as_ref().is_some_and(is_renewed) && self.due_at(tokens).is_none() {
             self.failure = None;
         }
+
         let was_expired = self.has_expired;
         self.has_expired = match &mut self.current {
             Some(current) => !current.settle(tokens, now) || current.end(tokens) <= now,
             None => self.unleased_expires.is_some_and(|at| at <= now),
         };
+
         self.has_expired && !was_expired
     }
 
@@ -205,6 +208,7 @@ impl SourceSchedule {
         let earliest = self.retry.earliest(self.valid_until(tokens))?.max(self.paused_until).max(now);
         let due = self.due_at(tokens).map(|at| at.max(earliest));
         let Some(current) = &self.current else { return due };
+
         // Credentials from a token that is itself about to expire would be due at once.
         let regular = due.filter(|at| *at < current.may_own_until(token));
         let valid_until = current.valid_until(tokens);
@@ -227,6 +231,7 @@ impl SourceSchedule {
             return self.read_at.filter(|_| tokens.current().is_some_and(Token::is_spent)).map(|at| (at, None));
         };
         let lead = self.last_part(valid_until, tokens)?;
+
         // Vault may have moved, and the token's own expiry may be much later.
         let needs_address = tokens.current().is_some_and(Token::has_new_error);
         let for_address = needs_address.then(|| valid_until.saturating_sub(lead));
@@ -270,9 +275,11 @@ impl SourceSchedule {
             Outcome::Failed(answer) if answer.retry_after().is_some() => Some(Failure::VaultUnavailable),
             Outcome::Failed(_) => Some(Failure::Refused),
         };
+
         if let (Some(current), Some(Failure::VaultUnavailable)) = (&mut self.current, self.failure) {
             current.forget_refusals(now);
         }
+
         match outcome {
             Outcome::Delivered(lifetime) => self.delivered(lifetime, token, now, interval, jitter),
             Outcome::Unwritable(Lifetime::Lease { length: life, .. } | Lifetime::Certificate(life)) => {
@@ -298,12 +305,14 @@ impl SourceSchedule {
     ) {
         let asked = self.retry.started();
         let record = SourceRecord::new(lifetime, asked, token, interval);
+
         if self.is_rotation_overdue(lifetime, now) {
             // It may never happen.
             self.retry.fail(now, Duration::ZERO, jitter);
             self.read_at = Some(now);
             return;
         }
+
         if record.valid_until.is_some_and(|until| until <= now + USEFUL_MIN) {
             // The next answer will hardly be better. The expiry must not shorten the back-off.
             self.retry.fail(now, Duration::ZERO, jitter);
@@ -311,17 +320,21 @@ impl SourceSchedule {
         } else {
             self.retry.succeed();
         }
+
         if self.expires() && self.first_replaced.is_none() {
             // For a lease, `settle` follows the expiry.
             let first = Replaced { expires: self.unleased_expires.unwrap_or(now), since: now };
             self.first_replaced = Some((first, self.current_id()));
         }
+
         self.read_at = record.read_at;
         self.rotation_due = record.rotation_due;
         self.unleased_expires = record.valid_until.filter(|_| record.current.is_none());
+
         let new = record.current.map(|lease| SecretLease::fetched(lease, asked, now, jitter));
         let old = std::mem::replace(&mut self.current, new);
         self.replaced.extend(old);
+
         if self.replaced.len() > REPLACED_MAX {
             self.replaced.remove(1);
         }

@@ -16,6 +16,7 @@ fn checked(mode: &str, description: &str, contents: Contents<'_>) -> Result<Opti
 fn mode_chooses_between_refusal_and_warning() {
     let result = |mode| checked(mode, MOUNTED, &[("secret/a/k", b"CANARY\n${vault:kv/a#k}")]);
     let message = result("refuse").unwrap_err();
+
     let expected = "The pod reads a vault: reference as text, from secret/a, key k, line 2. Add the annotation \
                     `pod.boostport.com/vault-resolve: secret/named,secret/a`. If the application resolves references \
                     itself, add the annotation pod.boostport.com/vault-unresolved-references: ignore.";

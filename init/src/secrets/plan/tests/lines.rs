@@ -7,6 +7,7 @@ pub(crate) fn plan(files: &str, env: &str) -> Result<Plan, String> {
         "SECRET_ENV" => Some(env.to_owned()),
         _ => None,
     };
+
     let plan = read(&get, Command::Init).map_err(|failure| {
         assert_eq!(failure.cause, Cause::Configuration);
         failure.what
@@ -24,6 +25,7 @@ fn equal_sources_are_shared() {
     let plan = plan(files, "app/A=kv/b#y\nweb/A=kv/b?version=2#y").unwrap();
     assert_eq!(plan.sources.iter().map(ToString::to_string).collect::<Vec<_>>(), ["kv/a", "kv/b", "kv/b?version=2"]);
     assert_eq!(plan.entries.iter().map(|entry| entry.source).collect::<Vec<_>>(), [0, 1, 0, 1, 2]);
+
     let first = &plan.entries[0];
     assert_eq!(
         (first.key.as_deref(), first.options.is_base64, first.options.mode(), plan.entries[1].options.mode()),
@@ -53,6 +55,7 @@ fn lines_work_as_people_type_them() {
         let [typed, plain] = [typed, plain].map(|line| plan(line, "").unwrap());
         assert_eq!((typed.sources, typed.entries), (plain.sources, plain.entries));
     }
+
     assert_eq!(plan(r#"a=kv/a#"x""#, "").unwrap().entries[0].key.as_deref(), Some(r#""x""#));
 }
 
@@ -115,6 +118,7 @@ fn two_entries_cannot_write_to_one_place() {
             assert!(error(&text, "").contains("an earlier line has the"), "{text}");
         }
     }
+
     assert!(error("", "app/A=kv/a#x\napp/A=kv/a#y").contains("has the variable app/A"));
     assert!(plan("a=kv/a#x\nab=kv/a#x\nb/a=kv/a#x\nb/b/=kv/a\napp/A=kv/a#x", "app/A=kv/a#y").is_ok());
 }
@@ -124,6 +128,7 @@ fn malformed_variable_line_is_refused() {
     for name in ["A", "/A", "app/", "App/A", "../A", "app/1A", "app/A'", "app/A/B", "app/Ä"] {
         assert!(error("", &format!("{name}=kv/a#x")).contains("CONTAINER/VARIABLE"), "{name}");
     }
+
     assert!(error("", "app/A=kv/a").contains("one key"));
     for option in ["format=json", "mode=0400"] {
         assert!(error("", &format!("app/A=kv/a#x {option}")).contains("variables take decode=base64"));

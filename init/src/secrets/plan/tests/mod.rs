@@ -22,6 +22,7 @@ impl Mounted {
             std::fs::create_dir_all(path.parent().unwrap()).unwrap();
             std::fs::write(path, value).unwrap();
         }
+
         Self(directory)
     }
 

@@ -47,6 +47,7 @@ fn copy_has_the_same_names_and_modes() {
         ("secret/a/empty", b""),
         ("secret/a/..data/whole", b"the kubelet's"),
     ];
+
     let description = "secret/a required volume v 256\nsecret/a required volume w 493 whole ./d/p\n\
                        secret/a optional volume w 420 missing m\nmount v\nmount w d";
     let copies = resolved(description, contents, "v").unwrap().copies;
@@ -66,6 +67,7 @@ fn only_a_variable_with_a_reference_is_written() {
     let description = "container app\nenv A\nenv B\nenv C\nenv D\nsecret/a required key 0 quote\n\
                        secret/a optional key 1 missing\nsecret/a required key 2 url\nsecret/a required key 3 escape\n\
                        container other\nenv A\nsecret/a required key 0 quote";
+
     let contents: Contents<'_> = &[
         ("secret/a/quote", b"it's"),
         ("secret/a/url", b"p://${vault:kv/a#k encode=url}@$(B)"),
@@ -125,6 +127,7 @@ fn variable_survives_a_webhook_that_merges_by_name() {
         let trees = resolved_with(("DUPLICATE_VARIABLES", seen), description, &contents, "v")?;
         Ok::<_, String>(String::from_utf8(trees.env["app.env"].content.to_vec()).unwrap())
     };
+
     assert_eq!(with("first,last", b"").unwrap(), "VAULT_KEY_1='v'\n");
     assert_eq!(with("$(DUPLICATE_VARIABLES),last", b"shop").unwrap(), "VAULT_KEY_0='shop'\nVAULT_KEY_1='v'\n");
     assert!(with("$(DUPLICATE_VARIABLES),last", b"").unwrap_err().contains("key user, as Kyverno's"));

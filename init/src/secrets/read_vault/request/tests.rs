@@ -38,6 +38,7 @@ fn data_is_added_once_and_only_for_kv_2() {
 fn only_issue_on_a_pki_mount_is_a_write() {
     assert!(request("pki/issue/shop?common_name=a", Engine::Pki).unwrap().issues);
     assert!(request("pki/issuer/next/issue/shop", Engine::Pki).unwrap().issues);
+
     for (reference, engine) in [
         ("pki/issuer/next/revoke", Engine::Pki),
         ("pki/issue/shop", Engine::Kv1),
@@ -98,6 +99,7 @@ fn scheduled_rotation_may_be_due_early_in_a_minute() {
         };
         (rotation.age.as_secs(), rotation.may_be_due)
     };
+
     let last = r#""last_vault_rotation":"1970-01-01T01:00:02.5Z","#;
     assert_eq!(rotation(last, 3604), (2, false));
     assert_eq!(rotation(last, 7201), (3599, true));

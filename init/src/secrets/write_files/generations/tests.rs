@@ -83,6 +83,7 @@ impl Watcher {
         while let Ok(event) = events.next() {
             names.push(event.file_name().unwrap_or_default().to_str().unwrap().to_owned());
         }
+
         names
     }
 }
@@ -92,6 +93,7 @@ fn watcher_of_a_directory_notices_every_update() {
     for volume in MODES.map(Volume::new) {
         let paths = ["top", "tls/crt", "tls/key"];
         volume.write(&paths, "1");
+
         let [top, tls] = ["", "tls"].map(|path| Watcher::new(&volume.path(path), WatchFlags::MOVED_TO));
         for content in ["2", "3"] {
             volume.write(&paths, content);
@@ -138,8 +140,10 @@ fn directory_needs_nothing_outside_of_it() {
             fs::rename(&mounted, volume.path("tls")).unwrap();
             contents
         };
+
         volume.write(&PAIR, "1");
         assert_eq!(read_elsewhere(), ["1"; 2]);
+
         volume.switch_tls(&volume.prepare(&PAIR, "2"));
         assert_eq!(read_elsewhere(), ["2"; 2]);
     }
@@ -179,6 +183,7 @@ fn new_generation_replaces_all_files() {
         volume.write(&["a", "gone", "d/old", "d/e/f"], "1");
         let next = volume.prepare(&["a", "d/new", "d/e/f"], "2");
         assert_eq!([volume.read("a"), volume.read("d/e/f")], ["1", "1"]);
+
         volume.generations().activate(&next).unwrap();
         assert_eq!(["a", "d/new", "d/e/f", "..data/a"].map(|path| volume.read(path)), ["2"; 4]);
         assert_eq!(volume.list(""), ["..data", "..generation", "a", "d"]);
@@ -211,9 +216,11 @@ fn directories_keep_the_setgid_bit_of_fs_group() {
 fn repair_undoes_a_kill_between_two_renames() {
     let volume = Volume::new(0o1777);
     volume.write(&["crt", "key"], "1");
+
     let next = volume.prepare(&["crt", "key"], "2");
     volume.generations().top().hard_link(volume.open(&next).as_fd(), "crt").unwrap();
     assert_eq!([volume.read("crt"), volume.read("key")], ["2", "1"]);
+
     volume.generations().repair().unwrap();
     assert_eq!([volume.read("crt"), volume.read("key")], ["1", "1"]);
     assert_eq!(volume.list(""), ["..data", "..generation", "crt", "key"]);
@@ -227,6 +234,7 @@ fn repair_finishes_after_the_switch() {
         volume.generations().top().symlink(DATA, &next).unwrap();
         volume.generations().repair().unwrap();
         assert_eq!((volume.list("d"), volume.read("e")), (vec!["new".to_owned()], "2".to_owned()));
+
         let changed = || volume.0.path().metadata().map(|root| (root.mtime(), root.mtime_nsec())).unwrap();
         volume.1.set_modified(std::time::UNIX_EPOCH).unwrap();
         volume.generations().repair().unwrap();

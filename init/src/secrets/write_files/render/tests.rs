@@ -34,6 +34,7 @@ fn encoding_follows_the_decoding() {
 fn other_sources_come_from_the_current_files() {
     let files = "a/=kv/a\nab=kv/b#k decode=base64 mode=0400\nb/=kv/b";
     let env = "app/A=kv/a#k\napp/B=kv/b#k decode=base64";
+
     let (b, new) = (r#"{"k":"YQpi"}"#, r#"{"k":"2","new":"2"}"#);
     let current = rendered(files, env, &[r#"{"k":"1","old":"1"}"#, b]).unwrap();
     let (plan, values) = (plan(files, env).unwrap(), Values::parse(new).unwrap());
@@ -52,6 +53,7 @@ fn countdown_alone_changes_no_file() {
         let new = render(&plan(files, "").unwrap(), &[(0, &values)], &current).ok().unwrap();
         new.files.iter().filter(|(path, file)| current.files[*path].content != file.content).count()
     };
+
     assert_eq!(changes(r#"{"password":"one","ttl":59}"#, true), 0);
     assert_eq!(changes(r#"{"password":"two","ttl":59}"#, true), 3);
     assert_eq!(changes(r#"{"password":"one","ttl":59}"#, false), 2, "in KV, `ttl` is data");
@@ -70,6 +72,7 @@ fn error_names_the_reference_and_no_value() {
         let error = rendered(files, env, &[secret]).err().unwrap();
         assert!(error.contains(expected) && !error.contains("CANARY"), "{error}");
     }
+
     assert!(rendered("a/=kv/a", "", &["{}"]).err().unwrap().contains("no keys"));
 }
 
